@@ -57,7 +57,15 @@ public sealed record NodeOptions
     /// </summary>
     public int InboxMax { get; init; } = 65_536;
 
-    /// <summary>The most bytes of proposals waiting in the inbox. Default 64 MiB.</summary>
+    /// <summary>
+    /// The memory limit in bytes, at least 1 KiB: the node's queues, caches and retained log are bounded by shares of
+    /// it. Default 16 GiB; a server passes the limit of its process.
+    /// </summary>
+    public long MemoryBytesMax { get; init; } = 16L * 1024 * 1024 * 1024;
+
+    /// <summary>
+    /// The most bytes of proposals waiting in the inbox, if <see cref="MemoryBytesMax"/> allows. Default 64 MiB.
+    /// </summary>
     public long InboxBytesMax { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
@@ -156,6 +164,8 @@ public sealed record NodeOptions
     /// <summary>Sees what the replica does, for the simulator's invariants; null in a live node.</summary>
     internal ReplicaObserver? Observer { get; init; }
 
+    internal MemoryShares Memory => new(MemoryBytesMax);
+
     /// <summary>The initial cluster, or the contacts of a joining node.</summary>
     internal IReadOnlyList<MemberAddress> Initial => InitialMembers.Count > 0
         ? InitialMembers
@@ -186,6 +196,7 @@ public sealed record NodeOptions
         Require(TickInterval >= TimeSpan.FromMilliseconds(1), nameof(TickInterval), "at least 1 ms", TickInterval);
         Require(HeartbeatTicks >= 1, nameof(HeartbeatTicks), "at least 1", HeartbeatTicks);
         Require(ElectionTicks >= 2 * HeartbeatTicks, nameof(ElectionTicks), "at least two heartbeats", ElectionTicks);
+        Require(MemoryBytesMax >= 1024, nameof(MemoryBytesMax), "at least 1 KiB", MemoryBytesMax);
         Require(InboxMax >= 1, nameof(InboxMax), "at least 1", InboxMax);
         Require(InboxBytesMax >= KvLimits.CommandBytesMax, nameof(InboxBytesMax), "room for one command", InboxBytesMax);
         Require(SnapshotLogBytes >= 1, nameof(SnapshotLogBytes), "at least 1", SnapshotLogBytes);

@@ -138,6 +138,7 @@ public sealed class KvorumServer : IAsyncDisposable
             TickInterval = tick,
             HeartbeatTicks = (int)(options.HeartbeatInterval / tick),
             ElectionTicks = (int)(options.ElectionTimeout / tick),
+            MemoryBytesMax = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes,
             SnapshotLogBytes = options.SnapshotLogBytes,
             TrailingEntries = options.TrailingEntries,
             WalSegmentBytes = options.WalSegmentBytes,
