@@ -10,6 +10,9 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class Applier
 {
+    /// <summary>The engine gets one slice of maintenance for so many applied entries.</summary>
+    private const int EntriesPerMaintenance = 256;
+
     private readonly Lock _lock = new();
     private readonly KvMachine _machine;
     private readonly WatchHub _watches;
@@ -31,6 +34,7 @@ internal sealed class Applier
     private (LogIndex Index, ulong Hash, int Sessions) _stateHash;
     private EntryId _lastApplied;
     private volatile bool _hasMaintenance;
+    private long _maintainedRevision;
     private Membership _membership;
 
     public Applier(
@@ -58,6 +62,18 @@ internal sealed class Applier
 
     /// <summary>Sees every batch and every restored snapshot; null in a live node.</summary>
     public ReplicaObserver? Observer { get; init; }
+
+    public required ReadableEngine Readable { get; init; }
+
+    public required MemoryShares Memory { get; init; }
+
+    /// <summary>Whether a snapshot is being written, for which the engine keeps compacted rows.</summary>
+    public required Func<bool> IsStateCaptured { get; init; }
+
+    /// <summary>Any thread.</summary>
+    public bool IsShortOfMemory => StateBytes > Memory.StateBytes;
+
+    private long StateBytes => _machine.Engine.KeepsRecords ? 0 : _machine.Engine.BytesUsed;
 
     /// <summary>State hash with the index it belongs to, after the last finished batch. Any thread.</summary>
     public (LogIndex Index, ulong Hash, int Sessions) StateHash
@@ -142,6 +158,11 @@ internal sealed class Applier
     {
         while (true)
         {
+            if (IsShortOfMemory && IsStateCaptured())
+            {
+                return false; // Entries wait in the log; the end of the snapshot wakes this worker.
+            }
+
             Action<EntryId, Membership>? capture;
             List<ApplierQuestion> questions = [];
             lock (_lock)
@@ -178,6 +199,7 @@ internal sealed class Applier
 #endif
             if (_current.Entries.Count > 0)
             {
+                Maintain(_current.Entries.Count);
                 Apply(_current.Entries);
             }
 
@@ -188,6 +210,17 @@ internal sealed class Applier
 
             _current.Clear();
             capture?.Invoke(_lastApplied, _membership);
+        }
+    }
+
+    /// <summary>A backlog, such as the log at a start, leaves no idle turn in which to drop compacted rows.</summary>
+    private void Maintain(int entries)
+    {
+        _hasMaintenance |= _machine.Engine.CompactedRevision != _maintainedRevision || IsShortOfMemory;
+        _maintainedRevision = _machine.Engine.CompactedRevision;
+        for (; _hasMaintenance && (entries > 0 || IsShortOfMemory); entries -= EntriesPerMaintenance)
+        {
+            _hasMaintenance = _machine.Engine.DoMaintenance();
         }
     }
 
@@ -250,7 +283,10 @@ internal sealed class Applier
         if (snapshot.LastIncluded.Index > _machine.Applied)
         {
             using var body = _snapshots.OpenBody(snapshot);
-            _machine.Restore(body.Read, snapshot.LastIncluded.Term, MembershipCodec.Encode(snapshot.Membership));
+            var members = MembershipCodec.Encode(snapshot.Membership);
+            Readable.Load(
+                () => _machine.Restore(body.Read, snapshot.LastIncluded.Term, members),
+                discardsFirst: StateBytes > Memory.ReplacedStateBytes);
             Invariant.Holds(
                 _machine.Applied == snapshot.LastIncluded.Index, "A snapshot's body ends at the entry its header names.");
             _lastApplied = snapshot.LastIncluded;

@@ -8,8 +8,6 @@ public sealed partial class KvorumNode
     /// <param name="skipsPreVote">Without asking first whether it could win, which may depose a healthy leader.</param>
     public void Campaign(bool skipsPreVote = false) => Post(new ElectionDue(skipsPreVote));
 
-    private static long Size(LogEntry entry) => EntryCodec.Size(entry);
-
     private void PrepareSegment()
     {
         _running?.Snapshots.PrepareSegment();
@@ -34,7 +32,7 @@ public sealed partial class KvorumNode
             Raft = new RaftNode(
                 node._raftOptions with { Incarnation = recovery.Directory.Identity.Incarnation }, state);
             Compactor = new LogCompactor(
-                options.SnapshotLogBytes, (long)(state.Snapshot?.Length ?? 0), state.Entries.Sum(Size), time)
+                options.SnapshotLogBytes, (long)(state.Snapshot?.Length ?? 0), Raft.RecoveredLogBytes, time)
             {
                 IsStateKept = recovery.Machine.Engine.KeepsRecords,
             };
@@ -51,12 +49,22 @@ public sealed partial class KvorumNode
                 node._pendingProposals, node._pendingReads,
                 new Completions(node._executor, node._readable, time, node.Metrics), time, node.Metrics, node.Post)
             {
+                Readable = node._readable,
+                Memory = options.Memory,
+                IsStateCaptured = () => node._running?.Snapshots.HoldsState == true,
                 Observer = options.Observer,
             };
             Snapshots = new SnapshotWorker(
                 NodeRecovery.Group, recovery, new SnapshotPace(time, options.SnapshotBytesPerSecond), node._room,
                 node.Metrics, node.Post, node.Install, Compactor, time, node._logger);
             Replica = new Replica(Parts(node, now, metAs));
+            Snapshots.CaptureReleased = () =>
+            {
+                if (Applier.IsShortOfMemory)
+                {
+                    node._applierWorker.Wake();
+                }
+            };
             Snapshots.RequestSnapshot = Replica.RequestSnapshot;
         }
 

@@ -70,12 +70,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         Gate = new PeerGate(this);
 
         _readable = new ReadableEngine(recovery.Machine.Engine) { IsCorrupt = () => recovery.Machine.IsCorrupt };
-        _raftOptions = RaftOptionsOf(options, seed);
-        _inbox = new ReplicaInbox(options.InboxMax, options.InboxBytesMax);
+        _raftOptions = options.ToRaft(seed);
+        _inbox = new ReplicaInbox(
+            options.InboxMax, Math.Min(options.InboxBytesMax, options.Memory.ProposalBytes),
+            options.Memory.MessageBytes);
         _proposals = new ProposalDesk(
             _inbox, _pendingProposals, new Completions(executor, _readable, time, Metrics), Metrics,
-            _raftOptions.ProposalsMax,
-            seed >> 1);
+            _raftOptions.ProposalsMax, options.Memory.BatchBytes, seed >> 1);
         _reads = new ReadDesk(_pendingReads, new Completions(executor, _readable, time, Metrics), Metrics, seed >> 1);
         _room = LogRoom.Of(options);
         _syncs = new SyncClock(time);
@@ -190,6 +191,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     {
         if (consistency is Consistency.Local || NodeMutants.LocalReadAsLinearizable)
         {
+            _readable.ThrowIfLoading();
             using var view = OpenSoundView();
             return Task.FromResult(query.Execute(view));
         }
@@ -295,7 +297,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             return false;
         }
 
-        _inbox.AddMessage(new Receive(message));
+        _inbox.AddMessage(new Receive(message), frame.Length);
         _replicaWorker.Wake();
         return true;
     }
@@ -348,21 +350,6 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         ?? (recovery.Directory.Identity.MayVote
             ? null
             : recovery.Directory.ReadExplanation() ?? "this directory lost something in an earlier process.");
-
-    private static RaftOptions RaftOptionsOf(NodeOptions options, ulong seed) => new()
-    {
-        Node = new NodeId(options.Node),
-        Group = NodeRecovery.Group,
-        Seed = seed,
-        IsJoining = options.IsJoining,
-        HeartbeatTicks = options.HeartbeatTicks,
-        ElectionTicks = options.ElectionTicks,
-        TrailingEntries = options.TrailingEntries,
-        AppendEntriesMax = options.AppendEntriesMax,
-        InflightMessagesMax = options.InflightMessagesMax,
-        SnapshotChunkBytesMax = options.SnapshotChunkBytesMax,
-        SnapshotChunksInflightMax = options.SnapshotChunksInflightMax,
-    };
 
     private void Post(Input input)
     {

@@ -73,7 +73,10 @@ public sealed record NodeOptions
     /// </summary>
     public long SnapshotLogBytes { get; init; } = 256L * 1024 * 1024;
 
-    /// <summary>Applied entries kept in the log before a snapshot. Default 10,000.</summary>
+    /// <summary>
+    /// Applied entries kept in the log before a snapshot, up to 256 MiB and a quarter of <see cref="MemoryBytesMax"/>.
+    /// Default 10,000.
+    /// </summary>
     public ulong TrailingEntries { get; init; } = 10_000;
 
     /// <summary>Size of one log segment. Default 64 MiB.</summary>
@@ -170,6 +173,25 @@ public sealed record NodeOptions
     internal IReadOnlyList<MemberAddress> Initial => InitialMembers.Count > 0
         ? InitialMembers
         : [.. Voters.Select(node => new MemberAddress(node, "", "", []))];
+
+    internal Raft.RaftOptions ToRaft(ulong seed) => new()
+    {
+        Node = new Raft.NodeId(Node),
+        Group = NodeRecovery.Group,
+        Seed = seed,
+        IsJoining = IsJoining,
+        HeartbeatTicks = HeartbeatTicks,
+        ElectionTicks = ElectionTicks,
+        TrailingEntries = TrailingEntries,
+        TrailingBytesMax = Memory.TrailingLogBytes,
+        CacheBytesMax = Memory.LogCacheBytes,
+        UncommittedBytesMax = Memory.UnappliedBytes,
+        AppendEntriesMax = AppendEntriesMax,
+        InflightMessagesMax = InflightMessagesMax,
+        InflightBytesMax = Memory.InflightBytes,
+        SnapshotChunkBytesMax = SnapshotChunkBytesMax,
+        SnapshotChunksInflightMax = SnapshotChunksInflightMax,
+    };
 
     /// <exception cref="ArgumentException">
     /// An option is out of range; the message names it, what was expected and found.

@@ -12,7 +12,7 @@ namespace Kvorum.Node;
 /// </param>
 internal sealed class ProposalDesk(
     ReplicaInbox inbox, PendingProposals pending, Completions completions, NodeMetrics metrics, int proposalsMax,
-    ulong lastRequestId)
+    long batchBytesMax, ulong lastRequestId)
 {
     private readonly Queue<ProposalBatch> _held = new();
     private readonly List<ForwardedBatch> _forwarded = [];
@@ -27,10 +27,20 @@ internal sealed class ProposalDesk(
             return;
         }
 
-        for (var first = 0; first < batch.Count; first += proposalsMax)
+        var first = 0;
+        var bytes = 0L;
+        for (var i = 0; i < batch.Count; i++)
         {
-            _held.Enqueue(batch.Count <= proposalsMax ? batch : Slice(batch, first, Math.Min(proposalsMax, batch.Count - first)));
+            if (i - first == proposalsMax || (i > first && bytes + batch.Commands[i].Length > batchBytesMax))
+            {
+                _held.Enqueue(Slice(batch, first, i - first));
+                (first, bytes) = (i, 0);
+            }
+
+            bytes += batch.Commands[i].Length;
         }
+
+        _held.Enqueue(first == 0 ? batch : Slice(batch, first, batch.Count - first));
     }
 
     /// <summary>A command of the node's own, for which nobody waits.</summary>
@@ -47,13 +57,16 @@ internal sealed class ProposalDesk(
     /// <summary>The next batch to propose; null when there is none, or no leader to take it.</summary>
     public Propose? Next(bool hasLeader)
     {
-        if (!hasLeader || !_held.TryPeek(out _current))
+        if (!hasLeader || !_held.TryPeek(out _current) || IsLinkFull)
         {
             return null;
         }
 
         return new Propose(_current.Commands.AsMemory(0, _current.Count), ++_lastRequestId);
     }
+
+    /// <summary>More would overflow the transport's queue, and the outcome of a dropped batch is unknown.</summary>
+    private bool IsLinkFull => _forwarded.Count > 0 && _forwarded.Sum(static batch => batch.Bytes) > batchBytesMax;
 
     /// <summary>Something may still be on its way to the leader, also when its caller waits no more.</summary>
     public bool AwaitsLeader => _forwarded.Count > 0 || _hasGivenUp;

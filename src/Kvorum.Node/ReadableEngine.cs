@@ -8,7 +8,11 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class ReadableEngine(IEngine engine)
 {
+    private readonly Lock _loading = new();
     private int _isClosed;
+
+    /// <summary>Rises when the state is discarded and when it is loaded again: odd in between.</summary>
+    private int _generation;
 
     /// <summary>An alarm says that the nodes differ: what is read may be wrong.</summary>
     public Func<bool> IsCorrupt { get; init; } = static () => false;
@@ -16,8 +20,52 @@ internal sealed class ReadableEngine(IEngine engine)
     /// <summary>Called before the engine is disposed: no view opened from then on is given out.</summary>
     public void Close() => Interlocked.Exchange(ref _isClosed, 1);
 
+    /// <summary>Replaces the state. Applier's thread.</summary>
+    /// <param name="discardsFirst">Memory is too small for both states, so readers wait for the new one.</param>
+    public void Load(Action load, bool discardsFirst)
+    {
+        if (!discardsFirst)
+        {
+            load();
+            return;
+        }
+
+        lock (_loading)
+        {
+            Interlocked.Increment(ref _generation);
+            engine.Discard();
+            load();
+            Interlocked.Increment(ref _generation); // Not after a failure: the node stops, and has no state to show.
+        }
+    }
+
+    /// <summary>For callers that come in thousands, and must not block a thread each.</summary>
+    public void ThrowIfLoading()
+    {
+        if (int.IsOddInteger(Volatile.Read(ref _generation)))
+        {
+            throw new OverloadedException("the memory, into which a snapshot is being loaded,");
+        }
+    }
+
     /// <summary>A view of this moment; null when the engine is closed.</summary>
     public IEngineView? TryOpenView()
+    {
+        var generation = Volatile.Read(ref _generation);
+        var view = OpenUnlessClosed();
+        if (int.IsEvenInteger(generation) && generation == Volatile.Read(ref _generation))
+        {
+            return view;
+        }
+
+        view?.Dispose();
+        lock (_loading)
+        {
+            return int.IsEvenInteger(_generation) ? OpenUnlessClosed() : null;
+        }
+    }
+
+    private IEngineView? OpenUnlessClosed()
     {
         // First the view, then the question: a view of a disposed engine is never given out.
         IEngineView view;

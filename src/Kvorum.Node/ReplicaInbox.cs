@@ -8,12 +8,15 @@ namespace Kvorum.Node;
 /// Commands are encoded straight into shared chunks, so a waiting proposal costs no buffer of its own. Bounded: what
 /// does not fit is refused to the caller, or dropped where the protocol repeats itself.
 /// </summary>
-internal sealed class ReplicaInbox(int callersMax, long bytesMax)
+internal sealed class ReplicaInbox(int callersMax, long bytesMax, long messageBytesMax)
 {
     /// <summary>The most messages of peers waiting; more are dropped as a network would.</summary>
     public const int MessagesMax = 65_536;
 
     private const int ChunkBytes = 64 * 1024;
+
+    /// <summary>Commands and messages up to this size still fit when large ones have filled the inbox.</summary>
+    private const int SmallBytes = 1024;
 
     private readonly Lock _lock = new();
     private readonly List<PendingAdmin> _noAdmins = [];
@@ -24,6 +27,7 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax)
     private byte[] _chunk = [];
     private int _chunkUsed;
     private int _messages;
+    private long _messageBytes;
     private int _callersHeld;
     private int _readsHeld;
     private long _bytesHeld;
@@ -56,7 +60,7 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax)
         lock (_lock)
         {
             ThrowIfClosed();
-            if (_proposals.Count + _callersHeld >= callersMax || _proposals.Bytes + _bytesHeld + size > bytesMax)
+            if (_proposals.Count + _callersHeld >= callersMax || !Fits(size, _proposals.Bytes + _bytesHeld, bytesMax))
             {
                 throw new OverloadedException("the proposal queue");
             }
@@ -149,17 +153,18 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax)
     }
 
     /// <summary>Queues a peer's message, or drops it when too many wait or nobody will take it any more.</summary>
-    public void AddMessage(Receive input)
+    public void AddMessage(Receive input, int bytes)
     {
         lock (_lock)
         {
-            if (_messages >= MessagesMax || _closedBecause is not null)
+            if (_messages >= MessagesMax || !Fits(bytes, _messageBytes, messageBytesMax) || _closedBecause is not null)
             {
                 Dropped++;
                 return;
             }
 
             _messages++;
+            _messageBytes += bytes;
             _inputs.Add(input);
         }
     }
@@ -175,6 +180,7 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax)
             (reads, _reads) = (_reads, reads);
             _readsHeld += reads.Count;
             _messages = 0;
+            _messageBytes = 0;
             proposals = null;
             if (_proposals.Count > 0)
             {
@@ -231,6 +237,9 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax)
             _closedBecause ??= because;
         }
     }
+
+    private static bool Fits(int bytes, long held, long max) =>
+        held == 0 || held + bytes <= (bytes <= SmallBytes ? max : max - (max / 16));
 
     private void ThrowIfClosed()
     {

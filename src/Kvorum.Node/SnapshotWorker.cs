@@ -53,6 +53,9 @@ internal sealed class SnapshotWorker(
     /// <summary>Asks for a snapshot of the state as it is, in place of one that turned out damaged.</summary>
     public Action RequestSnapshot { get; set; } = static () => { };
 
+    /// <summary>Called when the engine may drop what a snapshot was written from.</summary>
+    public Action CaptureReleased { get; set; } = static () => { };
+
     public void Fetch(FetchEntries fetch) => Add(() =>
     {
         IReadOnlyList<LogEntry> entries;
@@ -134,6 +137,7 @@ internal sealed class SnapshotWorker(
         {
             Take(() => WriteWhole(capture, lastIncluded, membership), lastIncluded);
             LetGo(capture);
+            CaptureReleased();
         });
     }
 

@@ -63,7 +63,9 @@ public sealed class Effects
     /// </summary>
     public IReadOnlyList<AdminOutcome> Admin => Current(_admin);
 
-    /// <summary>Old entries a lagging peer needs and memory no longer has; answered by <see cref="Fetched"/>.</summary>
+    /// <summary>
+    /// Durable entries that are not in memory, for a lagging peer or this node; answered by <see cref="Fetched"/>.
+    /// </summary>
     public IReadOnlyList<FetchEntries> Fetches => Current(_fetches);
 
     /// <summary>Snapshot chunks to be read for a lagging peer; answered by <see cref="ChunkRead"/>.</summary>

@@ -463,7 +463,7 @@ public sealed partial class RaftNode
         }
 
         _lastLedTerm = _term;
-        _lead = new LeaderState(progress, termStart) { Settled = Settled, UnsettledBytes = BytesAfter(Settled) };
+        _lead = NewLead(progress, termStart);
         SetRole(Role.Leader, _options.Node);
 
         // Only an entry of the own term commits what earlier terms left behind (paper §5.4.2, §8).

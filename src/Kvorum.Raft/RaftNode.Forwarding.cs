@@ -43,7 +43,10 @@ public sealed partial class RaftNode
         }
 
         // A batch larger than the limit itself is taken when nothing else waits, or it could never be.
-        var isOver = lead.UnsettledBytes > 0 && lead.UnsettledBytes + bytes > _options.UncommittedBytesMax;
+        // The last sixteenth is reserved for small batches, so that large values cannot crowd out lease renewals.
+        var reserve = _options.UncommittedBytesMax / 16;
+        var bytesMax = _options.UncommittedBytesMax - (bytes > reserve / 16 ? reserve : 0);
+        var isOver = lead.UnsettledBytes > 0 && lead.UnsettledBytes + bytes > bytesMax;
         if (isOver || commands.IsEmpty || commands.Length > _options.ProposalsMax || lead.Transferee is not null)
         {
             return null;

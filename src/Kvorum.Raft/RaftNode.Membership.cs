@@ -246,20 +246,6 @@ public sealed partial class RaftNode
         return membership;
     }
 
-    private static MembershipHistory RecoverMemberships(RecoveredState recovered, RaftLog log)
-    {
-        var memberships = new MembershipHistory(recovered.Applied, recovered.Membership);
-        for (var index = recovered.Applied.Next; index <= log.Last.Index; index = index.Next)
-        {
-            if (log.At(index) is { Kind: EntryKind.Membership } entry)
-            {
-                memberships.Append(index, Decode(entry));
-            }
-        }
-
-        return memberships;
-    }
-
     /// <summary>The commit index rose: perhaps over a membership.</summary>
     private void CommitMemberships()
     {

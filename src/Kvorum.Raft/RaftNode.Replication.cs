@@ -3,11 +3,6 @@ namespace Kvorum.Raft;
 /// <summary>Log replication: thesis §3.5 and §3.6; writing to the leader's disk in parallel §10.2.1.</summary>
 public sealed partial class RaftNode
 {
-    /// <summary>
-    /// The most entries handed out for applying and not yet reported as applied; the rest follows as they are.
-    /// </summary>
-    internal const int ApplyingEntriesMax = 16_384;
-
     /// <summary>Old entries for a lagging peer are read this many messages at a time.</summary>
     private const int FetchedMessages = 16;
 
@@ -187,7 +182,7 @@ public sealed partial class RaftNode
 
     /// <summary>How many fetched entries fit one message; 0 when they are not the peer's next ones any more.</summary>
     /// <remarks>
-    /// Only committed entries count: beyond them the disk may still hold a tail that was replaced since.
+    /// The disk may still hold a tail that was replaced since; index and term identify an entry (paper §5.3).
     /// </remarks>
     private int CountSendable(PeerProgress peer, ReadOnlySpan<LogEntry> entries, out int bytes)
     {
@@ -198,7 +193,7 @@ public sealed partial class RaftNode
         {
             var entry = entries[count];
             var isOver = count > 0 && bytes + entry.Payload.Length > _options.AppendBytesMax;
-            if (isOver || entry.Index != next || entry.Index > _commit || entry.Term != _log.TermOf(entry.Index))
+            if (isOver || entry.Index != next || !_log.Contains(entry.Id))
             {
                 break;
             }
@@ -254,7 +249,7 @@ public sealed partial class RaftNode
         {
             known = (int)Math.Min(_commit.CountSince(previous), (ulong)entries.Length);
             while (known < entries.Length && entries[known].Index <= _log.Last.Index
-                && _log.At(entries[known].Index).Term == entries[known].Term && !RaftMutants.TruncateOnAnyAppend)
+                && _log.TermOf(entries[known].Index) == entries[known].Term && !RaftMutants.TruncateOnAnyAppend)
             {
                 known++;
             }
@@ -475,51 +470,6 @@ public sealed partial class RaftNode
             Invariant.Holds(commit <= _log.Last.Index, "Only entries of the log are committed.");
             _commit = commit;
             CommitMemberships();
-        }
-    }
-
-    /// <summary>Counts out what memory need not hold any more: what is applied and durable here.</summary>
-    /// <remarks>Commitment alone is not enough: the others' disks may be faster than ours for a long time.</remarks>
-    private void Settle(LeaderState lead)
-    {
-        var settled = Settled;
-        if (settled > lead.Settled)
-        {
-            lead.UnsettledBytes -= BytesBetween(lead.Settled, settled);
-            lead.Settled = settled;
-        }
-    }
-
-    private LogIndex Settled => LogIndex.Min(_applied, _writes.Durable);
-
-    private long BytesAfter(LogIndex index) => BytesBetween(index, _log.Last.Index);
-
-    private long BytesBetween(LogIndex after, LogIndex last)
-    {
-        var bytes = 0L;
-        for (var index = after.Next; index <= last; index = index.Next)
-        {
-            bytes += _log.At(index).Payload.Length;
-        }
-
-        return bytes;
-    }
-
-    /// <summary>
-    /// Committed entries go to the state machine, in order, each once (paper Fig. 2, rules for all servers).
-    /// </summary>
-    private void HandOut()
-    {
-        if (_installing is not null)
-        {
-            return; // The state machine is about to be replaced by a later state.
-        }
-
-        var last = LogIndex.Min(_commit, _applied.Plus(ApplyingEntriesMax));
-        while (_handedOut < last)
-        {
-            _handedOut = _handedOut.Next;
-            _effects.AddApply(_log.At(_handedOut));
         }
     }
 

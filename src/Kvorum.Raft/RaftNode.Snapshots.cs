@@ -8,6 +8,9 @@ public sealed partial class RaftNode
     /// </summary>
     internal const ulong LaggardEntriesMax = 1_000_000;
 
+    /// <summary>The same in bytes, or twice the snapshot's size if that is more.</summary>
+    private const long LaggardBytesMax = 1024L * 1024 * 1024;
+
     private SnapshotDescriptor? _snapshot;
 
     /// <summary>The transfer this replica receives; another leader or another snapshot replaces it.</summary>
@@ -34,7 +37,8 @@ public sealed partial class RaftNode
         Invariant.Holds(last.Index <= _applied || last.Index <= _handedOut, "A snapshot holds only what was applied.");
         _snapshot = taken.Snapshot;
         var cut = last.Index.Value > _options.TrailingEntries ? new LogIndex(last.Index.Value - _options.TrailingEntries) : LogIndex.Zero;
-        cut = LogIndex.Min(KeepForLaggards(cut), LogIndex.Min(_writes.Durable, _applied));
+        cut = LogIndex.Max(cut, _log.Sizes.CutFor(last.Index, _options.TrailingBytesMax));
+        cut = LogIndex.Min(KeepForLaggards(cut, (long)taken.Snapshot.Length), Settled);
         if (cut > _log.Start.Index)
         {
             _log.Compact(cut);
@@ -45,7 +49,7 @@ public sealed partial class RaftNode
     /// A live peer that is being caught up must find the log where its snapshot ends, or it would need snapshot after
     /// snapshot; within a limit, because a log is cut to save space.
     /// </summary>
-    private LogIndex KeepForLaggards(LogIndex cut)
+    private LogIndex KeepForLaggards(LogIndex cut, long snapshotBytes)
     {
         if (_lead is not { } lead)
         {
@@ -53,6 +57,7 @@ public sealed partial class RaftNode
         }
 
         var floor = cut.Value > LaggardEntriesMax ? new LogIndex(cut.Value - LaggardEntriesMax) : LogIndex.Zero;
+        floor = LogIndex.Max(floor, _log.Sizes.CutFor(cut, Math.Max(LaggardBytesMax, 2 * snapshotBytes)));
         var kept = cut;
         foreach (var peer in lead.Peers)
         {
@@ -260,7 +265,7 @@ public sealed partial class RaftNode
 
         _commit = LogIndex.Max(_commit, last.Index);
         _handedOut = last.Index;
-        _applied = last.Index;
+        OnApplied(last.Index);
         var membership = RaftMutants.StaleMembershipAfterInstall ? _membership : installed.Snapshot.Membership;
         _memberships.Install(last.Index, membership, isLogReplaced: _log.Last == last);
         _memberships.Commit(_commit);

@@ -47,8 +47,8 @@ public sealed partial class RaftNode
         _term = RaftMutants.TermResetOnRestart ? Term.Zero : recovered.HardState.Term;
         _votedFor = recovered.HardState.VotedFor;
         _snapshot = recovered.Snapshot;
-        _log = RecoverLog(recovered);
-        _memberships = RecoverMemberships(recovered, _log);
+        (_log, _memberships) = RecoverLog(recovered);
+        RecoveredLogBytes = _log.Sizes.Total;
         _membership = _memberships.InForce;
         _writes = new WriteLedger(_log.Last.Index);
         _commit = recovered.Applied;
@@ -58,7 +58,6 @@ public sealed partial class RaftNode
         Invariant.Holds(_applied <= _log.Last.Index, "Only entries of the log are applied.");
         Invariant.Holds(_log.Start.Index == LogIndex.Zero || _snapshot is not null, "Only a snapshot cuts the log.");
         MakePeers();
-        _log.Trim(_applied, _options.CacheBytesMax);
         StartElectionTimer();
     }
 
@@ -76,6 +75,9 @@ public sealed partial class RaftNode
 
     /// <summary>The entry just before the first in the log.</summary>
     public EntryId LogStart => _log.Start;
+
+    /// <summary>Encoded bytes of the entries that this replica started with.</summary>
+    public long RecoveredLogBytes { get; }
 
     /// <summary>How far the state machine is known to have come.</summary>
     public LogIndex AppliedIndex => _applied;
@@ -151,9 +153,10 @@ public sealed partial class RaftNode
             case Receive received: OnMessage(received.Message, received.HasRoom); break;
             case Propose propose: OnPropose(propose); break;
             case Persisted persisted: OnPersisted(persisted); break;
-            case Applied applied: OnApplied(applied); break;
+            case Applied applied: OnApplied(applied.Index); break;
             case ReadBarrier barrier: OnReadBarrier(barrier); break;
             case Fetched { Before.Index.Value: > 0 } fetched: OnFetchedForMending(fetched); break;
+            case Fetched fetched when fetched.Peer == Node: OnFetchedToApply(fetched); break;
             case Fetched fetched: OnFetched(fetched); break;
             case SnapshotTaken taken: OnSnapshotTaken(taken); break;
             case SnapshotInstalled installed: OnSnapshotInstalled(installed); break;
@@ -307,12 +310,19 @@ public sealed partial class RaftNode
         }
     }
 
-    private RaftLog RecoverLog(RecoveredState recovered)
+    /// <summary>Reads the entries once and keeps only the newest: the log may be larger than memory.</summary>
+    private (RaftLog, MembershipHistory) RecoverLog(RecoveredState recovered)
     {
-        var log = new RaftLog(recovered.LogStart, _options.LogBlockBits);
+        var log = new RaftLog(recovered.LogStart, _options.LogBlockBits, _options.TrailingBytesMax / 16);
+        var memberships = new MembershipHistory(recovered.Applied, recovered.Membership);
         foreach (var entry in recovered.Entries)
         {
             log.Append(entry);
+            log.Trim(entry.Index, _options.CacheBytesMax);
+            if (entry.Kind is EntryKind.Membership && entry.Index > recovered.Applied)
+            {
+                memberships.Append(entry.Index, Decode(entry));
+            }
         }
 
         // An installed snapshot is durable before the log is reset to it. After a crash in between, the log on disk
@@ -321,10 +331,11 @@ public sealed partial class RaftNode
         if (recovered.Snapshot is { LastIncluded: var last } && last.Index >= log.Start.Index && !log.Contains(last))
         {
             log.Reset(last);
+            memberships.Truncate(recovered.Applied.Next);
             _unwrittenStart = last;
         }
 
-        return log;
+        return (log, memberships);
     }
 
     private Peer? FindPeer(NodeId node)
@@ -378,20 +389,9 @@ public sealed partial class RaftNode
         if (_lead is { } lead)
         {
             lead.MayCommit = true;
-            Settle(lead);
-        }
-    }
-
-    private void OnApplied(Applied applied)
-    {
-        Invariant.Holds(applied.Index <= _handedOut, "Only entries that were handed out are applied.");
-        _applied = LogIndex.Max(_applied, applied.Index);
-        if (_lead is { } lead)
-        {
-            Settle(lead);
         }
 
-        _log.Trim(Settled, _options.CacheBytesMax);
+        Settle();
     }
 
     private void AssertInvariants((Term Term, LogIndex Commit, LogIndex HandedOut) before)

@@ -59,7 +59,7 @@ public sealed record RaftOptions
     /// <summary>The most commands in one <see cref="Propose"/> input. Default 4,096.</summary>
     public int ProposalsMax { get; init; } = 4096;
 
-    /// <summary>Applied entries kept in memory for peers that lag a little, in payload bytes. Default 8 MiB.</summary>
+    /// <summary>Applied entries kept in memory for peers that lag a little, in bytes. Default 8 MiB.</summary>
     public long CacheBytesMax { get; init; } = 8L * 1024 * 1024;
 
     /// <summary>Payload of one snapshot chunk, in bytes. Default 64 KiB.</summary>
@@ -79,6 +79,9 @@ public sealed record RaftOptions
     /// Default 10,000.
     /// </summary>
     public ulong TrailingEntries { get; init; } = 10_000;
+
+    /// <summary>About the most bytes that those entries may take. Default 256 MiB.</summary>
+    public long TrailingBytesMax { get; init; } = 256L * 1024 * 1024;
 
     /// <summary>
     /// The log in memory is kept and freed in blocks of two to this power, in entries. Default 9: 20 KB, below the size

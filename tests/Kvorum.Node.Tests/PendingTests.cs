@@ -131,7 +131,7 @@ public sealed class PendingTests
     public void A_batch_forwarded_in_parts_is_answered_part_by_part()
     {
         var pending = new PendingProposals();
-        var desk = new ProposalDesk(new ReplicaInbox(100, 1000), pending, _completions, new NodeMetrics(), 100, lastRequestId: 7);
+        var desk = new ProposalDesk(new ReplicaInbox(100, 1000, 1000), pending, _completions, new NodeMetrics(), 100, 1000, lastRequestId: 7);
         var waiters = Waiters(3);
         var batch = new ProposalBatch();
         foreach (var waiter in waiters)
@@ -156,7 +156,7 @@ public sealed class PendingTests
     [Fact]
     public void Reads_that_wait_for_a_quorum_take_places_of_the_inbox()
     {
-        var inbox = new ReplicaInbox(callersMax: 2, bytesMax: 1000);
+        var inbox = new ReplicaInbox(callersMax: 2, bytesMax: 1000, messageBytesMax: 1000);
         inbox.Add(Read());
         inbox.Add(Read());
         List<Input> inputs = [];
@@ -180,9 +180,9 @@ public sealed class PendingTests
     [Fact]
     public void Forwarded_proposals_take_places_of_the_inbox_until_the_leader_answers()
     {
-        var inbox = new ReplicaInbox(callersMax: 1, bytesMax: 1000);
+        var inbox = new ReplicaInbox(callersMax: 1, bytesMax: 1000, messageBytesMax: 1000);
         var desk = new ProposalDesk(
-            inbox, new PendingProposals(), _completions, new NodeMetrics(), 100, lastRequestId: 7);
+            inbox, new PendingProposals(), _completions, new NodeMetrics(), 100, 1000, lastRequestId: 7);
         inbox.Add(TestCluster.PutOf("key", "value"), new PendingProposal(deadlineTick: 10));
         List<Input> inputs = [];
         List<PendingRead> reads = [];
@@ -198,9 +198,9 @@ public sealed class PendingTests
     [Fact]
     public void What_was_forwarded_and_given_up_may_still_be_on_its_way_until_the_leader_changes()
     {
-        var inbox = new ReplicaInbox(100, 1000);
+        var inbox = new ReplicaInbox(100, 1000, 1000);
         var desk = new ProposalDesk(
-            inbox, new PendingProposals(), _completions, new NodeMetrics(), 100, lastRequestId: 7);
+            inbox, new PendingProposals(), _completions, new NodeMetrics(), 100, 1000, lastRequestId: 7);
         var batch = new ProposalBatch();
         batch.Add(new byte[] { 1 }, new PendingProposal(deadlineTick: 10));
         desk.Add(batch);

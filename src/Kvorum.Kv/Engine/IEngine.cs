@@ -94,6 +94,14 @@ public interface IEngine : IDisposable
     void Clear();
 
     /// <summary>
+    /// Frees the memory of the published rows before <see cref="Clear"/>. Views opened from here to the next publish
+    /// must not be read; open views stay as they are.
+    /// </summary>
+    void Discard()
+    {
+    }
+
+    /// <summary>
     /// Loads one row of a snapshot: rows come by key, then by rising revision, tombstones included; ends with
     /// <see cref="Publish"/>. Faster than <see cref="Put"/> because rows come in order.
     /// </summary>

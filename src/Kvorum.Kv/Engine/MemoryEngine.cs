@@ -133,6 +133,13 @@ public sealed class MemoryEngine : IEngine
         _stagedCompacted = 0;
     }
 
+    public void Discard()
+    {
+        Clear();
+        _held.Clear();
+        Enter(new Moment(new RowStore(), _newest.Epoch + 1, Applied, Revision, CompactedRevision, KeyCount));
+    }
+
     public void Load(in Row row) => _store.Load(row);
 
     public void LoadCompacted(long revision) => _stagedCompacted = revision;

@@ -16,13 +16,23 @@ namespace Kvorum.Raft;
 /// </remarks>
 internal sealed class RaftLog
 {
+    /// <summary>What an entry keeps alive beside its payload: its place in a block, its share of a frame.</summary>
+    public const int EntryOverheadBytes = 96;
+
+    /// <summary>Above this, forgotten entries are worth the copy of a block that releases them.</summary>
+    private const int StaleBytesMax = 512 * 1024;
+
     private readonly List<LogEntry[]> _blocks = [];
     private readonly List<TermRun> _runs = [];
     private readonly int _blockBits;
     private ulong _firstBlock;
 
-    public RaftLog(EntryId start, int blockBits)
+    /// <summary>Payloads before <see cref="MemoryFirst"/> that the first block still refers to.</summary>
+    private long _staleBytes;
+
+    public RaftLog(EntryId start, int blockBits, long sizeStrideBytes)
     {
+        Sizes = new LogSizes(sizeStrideBytes);
         _blockBits = blockBits;
         Reset(start);
     }
@@ -36,8 +46,10 @@ internal sealed class RaftLog
     /// <summary>The first index whose entry is in memory; one past the last if none is.</summary>
     public LogIndex MemoryFirst { get; private set; }
 
-    /// <summary>Payload bytes in memory.</summary>
+    /// <summary>Bytes of the entries in memory, overhead included.</summary>
     public long MemoryBytes { get; private set; }
+
+    public LogSizes Sizes { get; }
 
     private int BlockEntries => 1 << _blockBits;
 
@@ -110,26 +122,30 @@ internal sealed class RaftLog
         }
 
         _blocks[block][PlaceOf(entry.Index)] = entry;
-        MemoryBytes += entry.Payload.Length;
+        MemoryBytes += BytesOf(entry);
+        Sizes.Add(entry);
         Last = entry.Id;
     }
 
-    /// <summary>Removes the entries from <paramref name="from"/> on, all of which are in memory.</summary>
+    /// <summary>Removes the entries from <paramref name="from"/> on.</summary>
     public void Truncate(LogIndex from)
     {
-        Invariant.Holds(from >= MemoryFirst && from <= Last.Index, "Only a tail in memory is cut.");
-
-        for (var index = from; index <= Last.Index; index = index.Next)
+        Invariant.Holds(from > Start.Index && from <= Last.Index, "Only a tail of the log is cut.");
+        if (from <= MemoryFirst)
         {
-            MemoryBytes -= At(index).Payload.Length;
+            ClearMemory(from);
         }
+        else
+        {
+            for (var index = from; index <= Last.Index; index = index.Next)
+            {
+                MemoryBytes -= BytesOf(At(index));
+            }
 
-        var block = BlockOf(from);
-        var keep = PlaceOf(from);
-        _blocks.RemoveRange(block + 1, _blocks.Count - block - 1);
-        var replacement = new LogEntry[BlockEntries]; // The old block may still be read through a slice.
-        _blocks[block].AsSpan(0, keep).CopyTo(replacement);
-        _blocks[block] = replacement;
+            var block = BlockOf(from);
+            _blocks.RemoveRange(block + 1, _blocks.Count - block - 1);
+            KeepOnly(block, ..PlaceOf(from));
+        }
 
         Last = new EntryId(TermOf(from.Previous), from.Previous);
         while (_runs.Count > 0 && _runs[^1].First >= from)
@@ -172,12 +188,27 @@ internal sealed class RaftLog
     /// <summary>
     /// Forgets cached entries, oldest first, while more than <paramref name="bytesMax"/> are in memory.
     /// </summary>
-    /// <param name="upTo">The last index that may be forgotten: applied and durable.</param>
+    /// <param name="upTo">The last index that may be forgotten; it is durable.</param>
     public void Trim(LogIndex upTo, long bytesMax)
     {
-        while (MemoryBytes > bytesMax && _blocks.Count > 0 && LastOfFirstBlock() <= upTo)
+        while (MemoryBytes > bytesMax && MemoryFirst <= upTo)
         {
-            DropFirstBlock();
+            var bytes = BytesOf(At(MemoryFirst));
+            MemoryBytes -= bytes;
+            _staleBytes += bytes;
+            MemoryFirst = MemoryFirst.Next;
+            if (PlaceOf(MemoryFirst) == 0)
+            {
+                _blocks.RemoveAt(0);
+                _firstBlock++;
+                _staleBytes = 0;
+            }
+        }
+
+        if (_staleBytes > StaleBytesMax)
+        {
+            KeepOnly(0, PlaceOf(MemoryFirst)..);
+            _staleBytes = 0;
         }
     }
 
@@ -192,41 +223,39 @@ internal sealed class RaftLog
         }
 
         _runs.RemoveRange(0, covered);
-        while (_blocks.Count > 0 && LastOfFirstBlock() <= index)
-        {
-            DropFirstBlock();
-        }
-
-        MemoryFirst = LogIndex.Max(MemoryFirst, index.Next);
+        Trim(index, 0);
+        Sizes.Forget(index);
     }
 
     /// <summary>Replaces the whole log: it is empty and starts after <paramref name="start"/>.</summary>
     public void Reset(EntryId start)
     {
-        _blocks.Clear();
         _runs.Clear();
         Start = start;
         Last = start;
-        MemoryFirst = start.Index.Next;
-        MemoryBytes = 0;
+        ClearMemory(start.Index.Next);
+        Sizes.Forget(new LogIndex(ulong.MaxValue));
     }
+
+    private static int BytesOf(in LogEntry entry) => EntryOverheadBytes + entry.Payload.Length;
 
     private int PlaceOf(LogIndex index) => (int)(index.Value & ((1UL << _blockBits) - 1));
 
     private int BlockOf(LogIndex index) => (int)((index.Value >> _blockBits) - _firstBlock);
 
-    private LogIndex LastOfFirstBlock() => new(((_firstBlock + 1) << _blockBits) - 1);
-
-    private void DropFirstBlock()
+    private void ClearMemory(LogIndex first)
     {
-        foreach (ref readonly var entry in _blocks[0].AsSpan())
-        {
-            MemoryBytes -= entry.Payload.Length;
-        }
+        _blocks.Clear();
+        MemoryFirst = first;
+        MemoryBytes = 0;
+        _staleBytes = 0;
+    }
 
-        _blocks.RemoveAt(0);
-        _firstBlock++;
-        MemoryFirst = LogIndex.Max(MemoryFirst, new LogIndex(_firstBlock << _blockBits));
+    private void KeepOnly(int block, Range places)
+    {
+        var replacement = new LogEntry[BlockEntries]; // The old block may still be read through a slice.
+        _blocks[block].AsSpan(places).CopyTo(replacement.AsSpan(places));
+        _blocks[block] = replacement;
     }
 
     private LogEntry[] CopyAcrossBlocks(LogIndex from, int count)

@@ -49,4 +49,9 @@ public sealed record MendingOptions
 
     /// <summary>The most payload bytes in one answer to a peer; a single entry may be larger.</summary>
     public int BytesMax { get; init; } = 64 * 1024;
+
+    /// <summary>
+    /// The most bytes fetched from peers while a leader is heard: they wait in memory. A larger hole costs the vote.
+    /// </summary>
+    public long FetchedBytesMax { get; init; } = 1024L * 1024 * 1024;
 }

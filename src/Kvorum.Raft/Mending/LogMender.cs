@@ -29,6 +29,7 @@ public sealed class LogMender
     private int _asked;
     private LogIndex _askedFrom;
     private int _refusals;
+    private long _fetchedBytes;
     private long _now;
     private long _askedAt = long.MinValue / 2;
     private long _movedAt;
@@ -66,7 +67,7 @@ public sealed class LogMender
     /// the leader's log, to a node that gave up its vote.
     /// </summary>
     public bool IsHopeless => Mended is null
-        && (_isRemoved || (IsLeaderHeard && _now - StuckSince >= GiveUpTicks && HasLeaderRefused));
+        && (_isRemoved || (IsLeaderHeard && _now - StuckSince >= GiveUpTicks && (HasLeaderRefused || IsTooLarge)));
 
     /// <summary>Who was asked last; null when there is nobody to ask.</summary>
     public NodeId? Asked => _peers.Length == 0 || _askedAt < 0 ? null : _peers[_asked % _peers.Length];
@@ -80,6 +81,9 @@ public sealed class LogMender
     private LogEntry First => _end.Entries[0];
 
     private bool IsLeaderHeard => _now - _leaderHeardAt <= _options.LeaderSilenceTicksMax;
+
+    /// <summary>Without a leader the cluster may need this vote, so the repair goes on whatever it takes.</summary>
+    private bool IsTooLarge => _fetchedBytes > _options.FetchedBytesMax && IsLeaderHeard;
 
     private long StuckSince => Math.Max(_leaderSince, _movedAt);
 
@@ -136,7 +140,7 @@ public sealed class LogMender
         {
             case MendRequest request:
                 return Answer(request);
-            case MendReply reply when Mended is null && _peers.Contains(reply.From):
+            case MendReply reply when Mended is null && !IsTooLarge && _peers.Contains(reply.From):
                 return OnReply(reply);
             case AppendEntries or Heartbeat or InstallSnapshot or MembershipNotice when message.Term >= _hardState.Term:
                 OnLeader(message);
@@ -220,10 +224,15 @@ public sealed class LogMender
             _beforePending = reply.Previous;
         }
 
-        _pending.AddRange(entries);
+        foreach (ref readonly var entry in entries)
+        {
+            _pending.Add(entry);
+            _fetchedBytes += RaftLog.EntryOverheadBytes + entry.Payload.Length;
+        }
+
         if (isToTheEnd)
         {
-            _end = new LogRun(_beforePending, [.. _pending, .. _end.Entries]);
+            _end = new LogRun(_beforePending, new JoinedEntries([.. _pending], 0, _pending.Count, _end.Entries));
             _pending.Clear();
             Join();
         }
@@ -237,7 +246,7 @@ public sealed class LogMender
         while (_end.Previous is { } previous && TakeRunWith(previous) is { } run)
         {
             var count = (int)previous.Index.CountSince(run.Previous!.Value.Index);
-            _end = new LogRun(run.Previous, [.. run.Entries.Take(count), .. _end.Entries]);
+            _end = new LogRun(run.Previous, new JoinedEntries(run.Entries, 0, count, _end.Entries));
         }
 
         if (_end.Previous is { } start)
@@ -252,7 +261,7 @@ public sealed class LogMender
 
         if (Mended is null && First.Index <= _covered)
         {
-            Mended = Checked(First.Id, [.. _end.Entries.Skip(1)]);
+            Mended = Checked(First.Id, JoinedEntries.WithoutFirst(_end.Entries));
         }
     }
 
@@ -335,7 +344,7 @@ public sealed class LogMender
     private static LogRun? WithPrevious(LogRun run) => run switch
     {
         { Previous: not null } => run,
-        { Entries.Count: > 1 } => new LogRun(run.Entries[0].Id, [.. run.Entries.Skip(1)]),
+        { Entries.Count: > 1 } => new LogRun(run.Entries[0].Id, JoinedEntries.WithoutFirst(run.Entries)),
         _ => null,
     };
 

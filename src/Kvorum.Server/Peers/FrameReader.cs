@@ -8,9 +8,6 @@ namespace Kvorum.Server;
 /// </summary>
 internal sealed class FrameReader(ulong peer, PeerGate gate)
 {
-    private byte[] _shared = [];
-    private int _sharedUsed;
-
     /// <summary>Delivers every whole frame at the front of <paramref name="input"/> and moves it behind them.</summary>
     /// <returns>Null to go on, else why the connection must be closed.</returns>
     public string? Deliver(ref ReadOnlySequence<byte> input)
@@ -29,7 +26,8 @@ internal sealed class FrameReader(ulong peer, PeerGate gate)
                 return null;
             }
 
-            var frame = Rent(length);
+            // Its own array: a cached log entry keeps its frame alive, and would keep a shared array alive, too.
+            Memory<byte> frame = GC.AllocateUninitializedArray<byte>(length);
             input.Slice(PeerWire.FrameHeaderBytes, length).CopyTo(frame.Span);
             if (PeerWire.FrameChecksum(frame.Span) != checksum)
             {
@@ -45,26 +43,5 @@ internal sealed class FrameReader(ulong peer, PeerGate gate)
         }
 
         return null;
-    }
-
-    /// <summary>
-    /// Memory the gate may keep: a slice of a shared array for a small frame, an array of its own for others.
-    /// </summary>
-    private Memory<byte> Rent(int length)
-    {
-        if (length > PeerLimits.SharedFrameBytesMax)
-        {
-            return GC.AllocateUninitializedArray<byte>(length);
-        }
-
-        if (_shared.Length - _sharedUsed < length)
-        {
-            _shared = GC.AllocateUninitializedArray<byte>(PeerLimits.SharedArrayBytes);
-            _sharedUsed = 0;
-        }
-
-        var frame = _shared.AsMemory(_sharedUsed, length);
-        _sharedUsed += length;
-        return frame;
     }
 }

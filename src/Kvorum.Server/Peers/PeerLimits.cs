@@ -8,7 +8,8 @@ internal static class PeerLimits
     /// <summary>
     /// Frames waiting for one peer; more are dropped and counted, because the protocol repeats itself.
     /// </summary>
-    public const int OutgoingBytesMax = 32 * 1024 * 1024;
+    public static readonly int OutgoingBytesMax = (int)Math.Clamp(
+        GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48, FrameBytesMax + InitialBufferBytes, 32 * 1024 * 1024);
 
     /// <summary>A buffer that grew past this in a burst is given back when it runs half empty.</summary>
     public const int IdleBufferBytesMax = 1024 * 1024;
@@ -17,13 +18,6 @@ internal static class PeerLimits
 
     /// <summary>Text blocks: advertised client URLs and reasons.</summary>
     public const int TextBytesMax = 2048;
-
-    /// <summary>
-    /// Frames up to this size share an array with their neighbours, so that small ones cost no object each.
-    /// </summary>
-    public const int SharedFrameBytesMax = 2048;
-
-    public const int SharedArrayBytes = 16 * 1024;
 
     public const int FrameBytesMax = PeerGate.FrameBytesMax;
 

@@ -336,7 +336,7 @@ public sealed class LeaderReplicationTests
 
     /// <summary>The disk may still hold a tail that was replaced in memory and is being rewritten.</summary>
     [Fact]
-    public void Fetched_entries_beyond_the_commit_or_of_another_term_are_not_sent()
+    public void Fetched_entries_beyond_the_log_or_of_another_term_are_not_sent()
     {
         var options = Options() with { CacheBytesMax = 4, LogBlockBits = 2 };
         var node = SettledLeader(options: options);
@@ -354,7 +354,7 @@ public sealed class LeaderReplicationTests
         Assert.DoesNotContain(node.Step(new Fetched(new NodeId(3), wrongTerm)).Send, message => message is AppendEntries);
         var tooFar = Entries(1, [.. Enumerable.Repeat(1UL, 12)]);
         var append = Sent<AppendEntries>(node.Step(new Fetched(new NodeId(3), tooFar)).Send, 3);
-        Assert.Equal(10, append.Entries.Length);
+        Assert.Equal(node.LastEntry, append.Entries.Span[^1].Id);
     }
 
     [Fact]

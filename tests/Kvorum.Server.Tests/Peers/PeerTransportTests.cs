@@ -256,14 +256,14 @@ public sealed class PeerTransportTests
         // One buffer being written, one being filled, and what the two kernels take; far less than what is sent.
         const int FrameBytes = 1024 * 1024;
         const int FramesSent = 200;
-        const int FramesHeldMax = (2 * PeerLimits.OutgoingBytesMax / FrameBytes) + 32;
+        var framesHeldMax = (2 * PeerLimits.OutgoingBytesMax / FrameBytes) + 32;
         var frame = new byte[FrameBytes];
         for (var count = 0; count < FramesSent; count++)
         {
             node.Transport.Send(2, frame);
         }
 
-        Assert.InRange(node.Transport.FramesDropped, FramesSent - FramesHeldMax, FramesSent);
+        Assert.InRange(node.Transport.FramesDropped, FramesSent - framesHeldMax, FramesSent);
     }
 
     [Fact]
