@@ -17,6 +17,9 @@ internal sealed class LogRepair(
     NodeOptions options, IDisk disk, DataDirectory directory, SnapshotStore snapshots, ulong newIncarnation,
     ILogger logger)
 {
+    /// <summary>What a kept entry takes beside its payload: the headers of its records, its places in lists.</summary>
+    private const int KeptOverheadBytes = 256;
+
     private SalvagedLog _kept = SalvagedLog.Nothing;
     private string _problem = "";
     private string _lost = "";
@@ -54,8 +57,15 @@ internal sealed class LogRepair(
             return wal;
         }
 
-        _kept = Keep(salvaged);
-        _lost = RangeOf(_kept, salvaged.LastSeen);
+        var (start, intact) = Intact(salvaged);
+        var room = options.Memory.RepairBytes; // What is kept only saves sending it again, and waits in memory.
+        _kept = salvaged with
+        {
+            IsStartKnown = true,
+            LogStart = start,
+            Entries = [.. intact.TakeWhile(entry => (room -= KeptOverheadBytes + entry.Payload.Length) >= 0)],
+        };
+        _lost = RangeOf(start.Index.Plus((ulong)intact.Count()).Next, salvaged.LastSeen);
         if (FindBroken() is { } broken && !NodeMutants.VotesUnmended)
         {
             if (Mender(broken).Mended is { } mended)
@@ -63,13 +73,13 @@ internal sealed class LogRepair(
                 return Adopt(mended, out log); // What is damaged was needed for nothing any more.
             }
 
-            RefuseWhenAlone([.. _kept.Entries, .. broken.Runs[^1].Entries]);
+            RefuseWhenAlone(intact.Concat(broken.Runs[^1].Entries));
             Log.LogIsMended(logger, _problem);
             Broken = broken;
             return null;
         }
 
-        RefuseWhenAlone(_kept.Entries);
+        RefuseWhenAlone(intact);
         return GiveUp(reason =>
         {
             directory.Explain(reason);
@@ -86,6 +96,7 @@ internal sealed class LogRepair(
             GiveUpTicks = 3 * options.ElectionTicks,
             LeaderSilenceTicksMax = options.ElectionTicks,
             EntriesMax = options.AppendEntriesMax,
+            FetchedBytesMax = options.Memory.RepairBytes,
         },
         broken, Covered);
 
@@ -96,6 +107,7 @@ internal sealed class LogRepair(
         Wal.WriteMended(disk, directory.MendedWalPath, walOptions, NodeRecovery.Group, mended);
         directory.AdoptMendedLog();
         var wal = Wal.Open(disk, directory.WalPath, walOptions);
+        (_kept, Broken) = (SalvagedLog.Nothing, null);
         log = wal.TakeRecovered(NodeRecovery.Group);
         var last = log.LogStart.Index.Plus((ulong)log.Entries.Count);
         Log.LogMended(logger, last.Value, log.HardState.Term.Value, directory.DamagedWalPath);
@@ -177,22 +189,16 @@ internal sealed class LogRepair(
     }
 
     /// <summary>What may stay: a log that a whole snapshot, or nothing at all, precedes without a gap.</summary>
-    private SalvagedLog Keep(SalvagedLog salvaged)
+    private (EntryId Start, IEnumerable<LogEntry> Entries) Intact(SalvagedLog salvaged)
     {
         var covered = snapshots.Newest?.LastIncluded ?? EntryId.Start;
-        if (salvaged.IsStartKnown && salvaged.LogStart.Index <= covered.Index)
-        {
-            return salvaged;
-        }
-
-        var at = salvaged.Entries.ToList().FindIndex(entry => entry.Id == covered);
-        IReadOnlyList<LogEntry> entries = at >= 0 ? [.. salvaged.Entries.Skip(at + 1)] : [];
-        return salvaged with { IsStartKnown = true, LogStart = covered, Entries = entries };
+        return salvaged.IsStartKnown && salvaged.LogStart.Index <= covered.Index
+            ? (salvaged.LogStart, salvaged.Entries)
+            : (covered, salvaged.Entries.SkipWhile(entry => entry.Id != covered).Skip(1));
     }
 
-    private static string RangeOf(SalvagedLog kept, LogIndex lastSeen)
+    private static string RangeOf(LogIndex from, LogIndex lastSeen)
     {
-        var from = kept.LogStart.Index.Plus((ulong)kept.Entries.Count).Next;
         return lastSeen >= from
             ? $"entries {from} to {lastSeen}, perhaps more, and what was voted for"
             : $"perhaps entries after {from.Previous}, and what was voted for";

@@ -30,7 +30,7 @@ internal readonly record struct MemoryShares(long BytesMax)
     public long TrailingLogBytes => Share(4, 256 * MiB);
 
     /// <summary>Entries held while a damaged log is repaired.</summary>
-    public long RepairBytes => BytesMax / 8;
+    public long RepairBytes => Math.Max(BytesMax / 16, 4 * MiB);
 
     /// <summary>A state up to this size stays readable while a snapshot is loaded beside it.</summary>
     public long ReplacedStateBytes => BytesMax / 8;

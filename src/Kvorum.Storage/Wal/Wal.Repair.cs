@@ -20,6 +20,7 @@ public sealed partial class Wal
     public static Wal Rebuild(
         IDisk disk, string directory, string aside, WalOptions options, GroupId group, SalvagedLog kept)
     {
+        kept = kept with { Entries = [.. kept.Entries] }; // They are read from the files that move.
         new WalFiles(disk, directory, options.SegmentBytes).SetAside(aside);
         return Fill(disk, directory, options, group, new MendedLog(kept.HardState, kept.LogStart, kept.Entries));
     }
@@ -72,15 +73,21 @@ public sealed partial class Wal
                 wal.AppendReset(group, log.LogStart);
             }
 
-            LogEntry[] entries = [.. log.Entries];
-            for (var i = 0; i < entries.Length;)
+            var record = new List<LogEntry>();
+            var bytes = 0;
+            foreach (var entry in log.Entries)
             {
-                var (count, _) = Fit(entries.AsSpan(i));
-                wal.Append(group, entries.AsSpan(i, count));
-                wal.Sync(); // Bounds what waits; nobody acknowledges any of it.
-                i += count;
+                record.Add(entry);
+                bytes += EntryCodec.Size(entry);
+                if (bytes >= RecordBodyBytesMax)
+                {
+                    wal.Append(group, [.. record]);
+                    wal.Sync(); // Bounds what waits; nobody acknowledges any of it.
+                    (record, bytes) = ([], 0);
+                }
             }
 
+            wal.Append(group, [.. record]);
             wal.Sync();
             return wal;
         }

@@ -10,7 +10,7 @@ public sealed record WalOptions
     /// <summary>The smallest segment, in bytes.</summary>
     public const long SegmentBytesMin = 512;
 
-    /// <summary>The largest segment, in bytes: it is read as a whole when the log opens.</summary>
+    /// <summary>The largest segment, in bytes.</summary>
     public const long SegmentBytesMax = 1024L * 1024 * 1024;
 
     /// <summary>Size of one segment file in bytes, zero-filled before use. Default 64 MiB.</summary>
@@ -30,7 +30,7 @@ public sealed record WalOptions
 
 /// <summary>What the log held for one group when it was opened.</summary>
 /// <param name="LogStart">The entry just before the first one kept.</param>
-/// <param name="Entries">Payloads are slices of the segments as read; every checksum was verified.</param>
+/// <param name="Entries">Verified; read from the segments on demand, by one thread, until the log is cut.</param>
 public sealed record RecoveredLog(HardState HardState, EntryId LogStart, IReadOnlyList<LogEntry> Entries);
 
 /// <summary>The write-ahead log of all groups of a node: append, one sync for many, cut below a snapshot.</summary>
@@ -51,7 +51,7 @@ public sealed partial class Wal : IDisposable
     private readonly WalBatch _batch;
     private readonly WalIndex _index;
     private readonly SortedList<uint, WalGroup> _groups;
-    private readonly SortedList<uint, List<LogEntry>> _recovered;
+    private readonly SortedList<uint, IReadOnlyList<LogEntry>> _recovered;
     private readonly List<WalSegment> _segments;
 
     /// <summary>Groups of which the batch has a record and no hard state behind it.</summary>
@@ -86,7 +86,7 @@ public sealed partial class Wal : IDisposable
         else
         {
             var newest = recovery.Scans[^1];
-            _isClosedInOrder = newest.Records.Count > 0 && newest.Records[^1].Type == WalRecordType.Closed;
+            _isClosedInOrder = newest.Last?.Type == WalRecordType.Closed;
             _batch = new WalBatch(
                 options,
                 new WalPart(
@@ -136,7 +136,7 @@ public sealed partial class Wal : IDisposable
     {
         ThrowIfUnusable();
         var state = GroupOf(group);
-        IReadOnlyList<LogEntry> entries = _recovered.TryGetValue(group.Value, out var found) ? found : [];
+        var entries = _recovered.TryGetValue(group.Value, out var found) ? found : [];
         _recovered.Remove(group.Value);
         return new RecoveredLog(state.HardState, state.LogStart, entries);
     }
@@ -324,7 +324,7 @@ public sealed partial class Wal : IDisposable
         var locations = _index.Lease(group, from, bytesMax);
         try
         {
-            return WalReader.Read(locations, from, bytesMax);
+            return WalReader.Read(group, locations, from, bytesMax);
         }
         finally
         {
@@ -459,7 +459,7 @@ public sealed partial class Wal : IDisposable
         {
             if (change.Type == WalRecordType.Reset)
             {
-                _index.Reset(change.Group, change.First);
+                _index.Reset(change.Group);
                 continue;
             }
 

@@ -14,12 +14,16 @@ internal static class WalEntries
         }
     }
 
+    /// <summary>Whether the body holds what its header says.</summary>
+    public static bool IsWellFormed(in WalRecordHeader record, ReadOnlyMemory<byte> body) =>
+        record.Count > 0 && TryDecode(body, record.First, record.Count, output: null);
+
     /// <summary>Reads all <paramref name="count"/> entries of a body; payloads are slices of it.</summary>
     /// <returns>
     /// False when the body is not exactly <paramref name="count"/> entries with indexes rising from <paramref
     /// name="first"/>.
     /// </returns>
-    public static bool TryDecode(ReadOnlyMemory<byte> body, LogIndex first, int count, List<LogEntry> output)
+    public static bool TryDecode(ReadOnlyMemory<byte> body, LogIndex first, int count, List<LogEntry>? output)
     {
         for (var i = 0; i < count; i++)
         {
@@ -28,7 +32,7 @@ internal static class WalEntries
                 return false;
             }
 
-            output.Add(entry);
+            output?.Add(entry);
             body = body[consumed..];
         }
 

@@ -2,47 +2,27 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>Where one entries record lies, and which of its entries still count.</summary>
-internal readonly record struct WalLocation(
-    LogIndex First, int Count, WalSegment Segment, uint Offset, int PaddedLength)
-{
-    public LogIndex Last => First.Plus((ulong)Count - 1);
-}
-
-/// <summary>Log index → durable record, for all groups. One item per record, not per entry. Any thread.</summary>
+/// <summary>Log index → durable record, for all groups. Any thread.</summary>
 internal sealed class WalIndex
 {
     private readonly Lock _gate = new();
-    private readonly SortedList<uint, GroupRecords> _groups = [];
+    private readonly SortedList<uint, WalLocations> _groups = [];
 
     /// <summary>An entries record became durable: it follows the group's records or replaces their tail.</summary>
     public void Add(GroupId group, in WalLocation location)
     {
         lock (_gate)
         {
-            var records = RecordsOf(group).Items;
-            while (records.Count > 0 && records[^1].Last >= location.First)
-            {
-                var last = records[^1];
-                records.RemoveAt(records.Count - 1);
-                if (last.First < location.First)
-                {
-                    records.Add(last with { Count = (int)location.First.CountSince(last.First) });
-                }
-            }
-
-            records.Add(location);
+            Of(group).Add(location);
         }
     }
 
-    /// <summary>The group's log is empty and starts after <paramref name="logStart"/>.</summary>
-    public void Reset(GroupId group, LogIndex logStart)
+    /// <summary>The group's log is empty.</summary>
+    public void Reset(GroupId group)
     {
         lock (_gate)
         {
-            var records = RecordsOf(group);
-            records.Items.Clear();
-            records.LogStart = logStart;
+            Of(group).Clear();
         }
     }
 
@@ -51,15 +31,7 @@ internal sealed class WalIndex
     {
         lock (_gate)
         {
-            var records = RecordsOf(group);
-            var count = 0;
-            while (count < records.Items.Count && records.Items[count].Last <= kept)
-            {
-                count++;
-            }
-
-            records.Items.RemoveRange(0, count);
-            records.LogStart = kept;
+            Of(group).Cut(kept);
         }
     }
 
@@ -92,14 +64,14 @@ internal sealed class WalIndex
         var found = new List<WalLocation>();
         lock (_gate)
         {
-            if (!_groups.TryGetValue(group.Value, out var held) || from <= held.LogStart)
+            if (!_groups.TryGetValue(group.Value, out var held))
             {
                 return found;
             }
 
             var records = held.Items;
             long bytes = 0;
-            for (var i = Find(records, from); i >= 0 && i < records.Count && bytes < bytesMax; i++)
+            for (var i = held.Find(from); i >= 0 && i < records.Count && bytes < bytesMax; i++)
             {
                 // The front of the first record is skipped by the reader; its size does not count.
                 bytes += found.Count == 0 ? 1 : records[i].PaddedLength;
@@ -111,44 +83,15 @@ internal sealed class WalIndex
         return found;
     }
 
-    private static int Find(List<WalLocation> records, LogIndex index)
-    {
-        var (low, high) = (0, records.Count - 1);
-        while (low <= high)
-        {
-            var middle = (low + high) / 2;
-            if (records[middle].Last < index)
-            {
-                low = middle + 1;
-            }
-            else if (records[middle].First > index)
-            {
-                high = middle - 1;
-            }
-            else
-            {
-                return middle;
-            }
-        }
-
-        return -1;
-    }
-
-    private GroupRecords RecordsOf(GroupId group)
+    /// <summary>Takes no lock: for recovery, before other threads know this index.</summary>
+    public WalLocations Of(GroupId group)
     {
         if (!_groups.TryGetValue(group.Value, out var records))
         {
-            records = new GroupRecords();
+            records = new WalLocations();
             _groups.Add(group.Value, records);
         }
 
         return records;
-    }
-
-    private sealed class GroupRecords
-    {
-        public List<WalLocation> Items { get; } = [];
-
-        public LogIndex LogStart { get; set; }
     }
 }

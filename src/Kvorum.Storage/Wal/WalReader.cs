@@ -10,17 +10,14 @@ internal static class WalReader
     /// <summary>
     /// Entries from <paramref name="from"/> on, at least one, then up to <paramref name="bytesMax"/> encoded bytes.
     /// </summary>
-    public static IReadOnlyList<LogEntry> Read(IReadOnlyList<WalLocation> locations, LogIndex from, int bytesMax)
+    public static IReadOnlyList<LogEntry> Read(
+        GroupId group, IReadOnlyList<WalLocation> locations, LogIndex from, int bytesMax)
     {
         var entries = new List<LogEntry>();
-        var record = new List<LogEntry>();
         long bytes = 0;
         foreach (var location in locations)
         {
-            record.Clear();
-            ReadRecord(location, record);
-
-            // A later record may have replaced the end of this one.
+            var record = Read(location.Segment.File, group, location);
             for (var i = (int)from.CountSince(location.First); i < location.Count; i++)
             {
                 bytes += EntryCodec.Size(record[i]);
@@ -36,36 +33,48 @@ internal static class WalReader
         return entries;
     }
 
-    private static int ReadBytes(IDiskFile file, byte[] bytes, uint offset)
+    /// <summary>The entries of a location that still count; records of other types and groups lie between.</summary>
+    public static List<LogEntry> Read(IDiskFile file, GroupId group, in WalLocation location)
     {
+        var entries = new List<LogEntry>(location.Count);
+        Memory<byte> rest = GC.AllocateUninitializedArray<byte>(location.PaddedLength);
+        ReadExactly(file, rest.Span, location.Offset);
+        for (var offset = location.Offset; entries.Count < location.Count;)
+        {
+            var next = location.First.Plus((ulong)entries.Count);
+            var isWhole = WalRecordHeader.TryRead(rest.Span, location.Segment.Sequence, offset, out var head)
+                && head.Matches(location.Segment.Salt, rest.Span)
+                && (head.Type != WalRecordType.Entries || head.Group != group
+                    || WalEntries.TryDecode(rest[WalRecordHeader.Bytes..head.Length], next, head.Count, entries));
+            if (!isWhole)
+            {
+                throw new WalCorruptException(file.Path, offset, $"the record with entry {next}", "damage");
+            }
+
+            offset += (uint)head.PaddedLength;
+            rest = rest[head.PaddedLength..];
+        }
+
+        // A later record may have replaced the end of the last one.
+        entries.RemoveRange(location.Count, entries.Count - location.Count);
+        return entries;
+    }
+
+    public static void ReadExactly(IDiskFile file, Span<byte> bytes, long offset)
+    {
+        int count;
         try
         {
-            return file.Read(bytes, offset);
+            count = file.Read(bytes, offset);
         }
         catch (IOException e) when (DiskErrors.IsUnreadable(e))
         {
-            throw new WalCorruptException(file.Path, offset, "a readable record", e.Message);
+            throw new WalCorruptException(file.Path, offset, "a readable segment", e.Message);
         }
-    }
 
-    private static void ReadRecord(in WalLocation location, List<LogEntry> output)
-    {
-        var segment = location.Segment;
-        var bytes = GC.AllocateUninitializedArray<byte>(location.PaddedLength);
-        var count = ReadBytes(segment.File, bytes, location.Offset);
-        var isWhole = count == bytes.Length
-            && WalRecordHeader.TryRead(bytes, segment.Sequence, location.Offset, out var header)
-            && header.PaddedLength == bytes.Length
-            && header.Type == WalRecordType.Entries
-            && header.First == location.First
-            && header.Matches(segment.Salt, bytes)
-            && WalEntries.TryDecode(
-                bytes.AsMemory(WalRecordHeader.Bytes, header.Length - WalRecordHeader.Bytes),
-                header.First, header.Count, output);
-        if (!isWhole)
+        if (count != bytes.Length)
         {
-            throw new WalCorruptException(
-                segment.File.Path, location.Offset, $"the record with entry {location.First}", "damage");
+            throw new WalCorruptException(file.Path, offset, $"{bytes.Length} bytes", $"the end after {count}");
         }
     }
 }

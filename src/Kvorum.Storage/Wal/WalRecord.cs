@@ -60,12 +60,17 @@ internal readonly record struct WalRecordHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(output[40..], First.Value);
     }
 
+    /// <param name="input">The bytes from the record on, to the end of what may be read.</param>
+    public static bool TryRead(ReadOnlySpan<byte> input, ulong segment, uint offset, out WalRecordHeader header) =>
+        TryRead(input, input.Length, segment, offset, out header);
+
     /// <summary>
     /// Reads a header that belongs at <paramref name="offset"/> of <paramref name="segment"/>; the checksum is still to
     /// be checked.
     /// </summary>
-    /// <param name="input">The bytes from the record on, to the end of what may be read.</param>
-    public static bool TryRead(ReadOnlySpan<byte> input, ulong segment, uint offset, out WalRecordHeader header)
+    /// <param name="available">How many bytes the record may take at most.</param>
+    public static bool TryRead(
+        ReadOnlySpan<byte> input, long available, ulong segment, uint offset, out WalRecordHeader header)
     {
         header = default;
         if (input.Length < Bytes)
@@ -77,7 +82,7 @@ internal readonly record struct WalRecordHeader(
         var type = BinaryPrimitives.ReadUInt32LittleEndian(input[8..]);
         var count = BinaryPrimitives.ReadUInt32LittleEndian(input[36..]);
         var horizon = BinaryPrimitives.ReadUInt32LittleEndian(input[28..]);
-        if (length < Bytes || length > LengthMax || Pad((int)length) > input.Length
+        if (length < Bytes || length > LengthMax || Pad((int)length) > available
             || type is < (uint)WalRecordType.Entries or > (uint)WalRecordType.Closed
             || (BinaryPrimitives.ReadUInt64LittleEndian(input[16..]) != segment && !StorageMutants.RecordsAreNotTied)
             || (BinaryPrimitives.ReadUInt32LittleEndian(input[24..]) != offset && !StorageMutants.ChecksumWithoutPlace)

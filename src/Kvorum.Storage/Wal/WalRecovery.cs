@@ -14,31 +14,6 @@ internal sealed class WalGroup
     public LogIndex End { get; set; }
 }
 
-/// <summary>A segment as it was found.</summary>
-internal sealed class WalScan
-{
-    public required WalSegment Segment { get; init; }
-
-    public required WalSegmentHeader Header { get; init; }
-
-    public required byte[] Content { get; init; }
-
-    public List<WalRecordHeader> Records { get; } = [];
-
-    /// <summary>Where the records end; a sealed record is not counted.</summary>
-    public long End { get; set; } = WalSegmentHeader.Bytes;
-
-    /// <summary>Checksum of the last record, of the header when there is none.</summary>
-    public uint Chain { get; set; }
-
-    public bool IsSealed { get; set; }
-
-    /// <summary>
-    /// The lowest segment that belongs to the log, by the last checkpoint in here; 0 when there is none.
-    /// </summary>
-    public ulong FirstSegment { get; set; }
-}
-
 /// <summary>Reads all segments, decides between a torn tail and corruption, and adds the records up.</summary>
 /// <remarks>
 /// Two steps: <see cref="Read"/> changes nothing on disk, so that a refusal leaves everything as it was.
@@ -46,12 +21,13 @@ internal sealed class WalScan
 internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options)
 {
     private readonly List<WalScan> _scans = [];
+    private readonly WalWindow _window = new();
     private readonly List<ulong> _leftovers = [];
 
     public SortedList<uint, WalGroup> Groups { get; } = [];
 
     /// <summary>Entries per group until the owner takes them.</summary>
-    public SortedList<uint, List<LogEntry>> Entries { get; } = [];
+    public SortedList<uint, IReadOnlyList<LogEntry>> Entries { get; } = [];
 
     public WalIndex Index { get; } = new();
 
@@ -201,28 +177,33 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
     private WalCorruptException Missing(ulong sequence, ulong later) => new(
         files.PathOf(WalSegment.NameOf(sequence)), 0, $"this segment before segment {later}", "no such file");
 
-    private static int ReadAll(IDiskFile file, byte[] content)
-    {
-        try
-        {
-            return file.Read(content, 0);
-        }
-        catch (IOException e) when (DiskErrors.IsUnreadable(e))
-        {
-            throw new WalCorruptException(file.Path, 0, "a readable segment", e.Message);
-        }
-    }
-
     private static void RefuseTornTail(WalScan newest)
     {
-        if (newest.Content.AsSpan((int)newest.End).ContainsAnyExcept((byte)0))
+        if (newest.FindWritten() > newest.End)
         {
             throw new WalCorruptException(
                 newest.Segment.File.Path, newest.End, "nothing behind the last whole record", "a damaged one");
         }
     }
 
-    internal WalScan Load(ulong sequence)
+    /// <returns>Null when the header is damaged or any part of the file cannot be read.</returns>
+    internal WalScan? TryLoad(ulong sequence)
+    {
+        WalScan? scan = null;
+        try
+        {
+            scan = Load(sequence);
+            scan.FindWritten();
+            return scan;
+        }
+        catch (WalCorruptException)
+        {
+            scan?.Segment.Retire();
+            return null;
+        }
+    }
+
+    private WalScan Load(ulong sequence)
     {
         var path = files.PathOf(WalSegment.NameOf(sequence));
         var file = disk.Open(path, create: false);
@@ -234,21 +215,9 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
                 throw new WalCorruptException(path, 0, "a whole segment", $"a file of {length} bytes");
             }
 
-            var content = GC.AllocateUninitializedArray<byte>((int)length);
-            var count = ReadAll(file, content);
-            if (count != length)
-            {
-                throw new WalCorruptException(path, count, $"{length} bytes", $"the end after {count}");
-            }
-
-            var header = WalSegmentHeader.Read(path, content, options, sequence, out var salt);
-            return new WalScan
-            {
-                Segment = new WalSegment(file, sequence, header.Size, salt),
-                Header = header,
-                Content = content,
-                Chain = salt,
-            };
+            var front = _window.Read(file, length, 0, WalSegmentHeader.Bytes).Span;
+            var header = WalSegmentHeader.Read(path, front, length, options, sequence, out var salt);
+            return new WalScan(new WalSegment(file, sequence, header.Size, salt), header, _window);
         }
         catch
         {
@@ -263,13 +232,12 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
     /// </summary>
     private static void RewriteTail(WalScan scan)
     {
-        var start = scan.Records.Count > 0 ? scan.Records[^1].Horizon : scan.End;
-        var written = scan.Content.AsSpan().LastIndexOfAnyExcept((byte)0) + 1;
-        var tail = scan.Content.AsSpan((int)start, (int)(Math.Max(scan.End, written) - start)).ToArray();
-        tail.AsSpan((int)(scan.End - start)).Clear();
-        if (tail.Length > 0)
+        var end = Math.Max(scan.End, scan.FindWritten());
+        for (var offset = scan.Last?.Horizon ?? scan.End; offset < end; offset += WalWindow.Bytes)
         {
-            scan.Segment.File.Write(tail, start);
+            var part = scan.Read(offset, (int)Math.Min(WalWindow.Bytes, end - offset)).ToArray();
+            part.AsSpan((int)Math.Clamp(scan.End - offset, 0, part.Length)).Clear();
+            scan.Segment.File.Write(part, offset);
         }
 
         scan.Segment.File.Sync();
@@ -277,19 +245,11 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
 
     private void Replay()
     {
-        var replay = new WalReplay(Groups, Entries, Index, _scans.Count > 0 ? _scans[0].Header.Sequence : 1);
-        foreach (var scan in _scans)
+        var replay = new WalReplay(Groups, Index, _scans.Count > 0 ? _scans[0].Header.Sequence : 1);
+        _scans.ForEach(replay.Add);
+        foreach (var group in Groups.Keys.Select(id => new GroupId(id)))
         {
-            var content = scan.Content;
-            if (scan.End < content.Length / 2)
-            {
-                content = content.AsSpan(0, (int)scan.End).ToArray(); // Entries keep it alive: not more than needed.
-            }
-
-            foreach (var record in scan.Records)
-            {
-                replay.Add(scan.Segment, content, record);
-            }
+            Entries.Add(group.Value, Index.Of(group).ToEntries(disk, group));
         }
     }
 }

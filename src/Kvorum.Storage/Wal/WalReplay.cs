@@ -8,17 +8,30 @@ namespace Kvorum.Storage;
 /// Until the checkpoint that allowed the deletion, records are only collected; there, every group's log must be whole,
 /// and from there on every record must fit.
 /// </remarks>
-internal sealed class WalReplay(
-    SortedList<uint, WalGroup> groups, SortedList<uint, List<LogEntry>> entries, WalIndex index, ulong firstSegment)
+internal sealed class WalReplay(SortedList<uint, WalGroup> groups, WalIndex index, ulong firstSegment)
 {
     private bool _isWhole = firstSegment == 1;
 
     /// <summary>Whether nothing is missing in front of what was added.</summary>
     public bool IsWhole => _isWhole;
 
-    public void Add(WalSegment segment, byte[] content, in WalRecordHeader record)
+    /// <summary>Adds the records that a walk found whole.</summary>
+    public void Add(WalScan scan)
     {
-        var body = content.AsMemory((int)record.Offset + WalRecordHeader.Bytes, record.Length - WalRecordHeader.Bytes);
+        for (long offset = WalSegmentHeader.Bytes; offset < scan.End;)
+        {
+            if (!scan.TryReadAt(offset, out var record) || !scan.IsWhole(record))
+            {
+                throw new WalCorruptException(scan.Segment.File.Path, offset, "the record just read here", "damage");
+            }
+
+            Add(scan.Segment, record, scan.BodyOf(record));
+            offset += record.PaddedLength;
+        }
+    }
+
+    private void Add(WalSegment segment, in WalRecordHeader record, ReadOnlyMemory<byte> body)
+    {
         var isKnown = record.Type switch
         {
             WalRecordType.Entries => TryAddEntries(segment, record, body),
@@ -40,28 +53,19 @@ internal sealed class WalReplay(
     private bool TryAddEntries(WalSegment segment, in WalRecordHeader record, ReadOnlyMemory<byte> body)
     {
         var (group, list) = Of(record.Group);
-        if (record.Count == 0 || record.First <= group.LogStart.Index || (_isWhole && record.First > group.End.Next))
+        if (record.First <= group.LogStart.Index || (_isWhole && record.First > group.End.Next))
         {
             return false;
         }
 
         // What lies below the first entry seen is in segments that were deleted, and covered by a snapshot.
-        var first = list.Count > 0 ? list[0].Index : record.First;
-        var kept = record.First.CountSince(first);
-        if (kept > (ulong)list.Count)
-        {
-            return false;
-        }
-
-        list.RemoveRange((int)kept, list.Count - (int)kept);
-        if (!WalEntries.TryDecode(body, record.First, record.Count, list))
+        if (!list.Reaches(record.First) || !WalEntries.IsWellFormed(record, body))
         {
             return false;
         }
 
         group.End = record.First.Plus((ulong)record.Count - 1);
-        index.Add(
-            record.Group, new WalLocation(record.First, record.Count, segment, record.Offset, record.PaddedLength));
+        list.Add(WalLocation.Of(segment, record));
         return true;
     }
 
@@ -87,7 +91,6 @@ internal sealed class WalReplay(
         list.Clear();
         group.LogStart = WalBodies.ReadEntryId(body);
         group.End = group.LogStart.Index;
-        index.Reset(record.Group, group.End);
         return true;
     }
 
@@ -105,12 +108,10 @@ internal sealed class WalReplay(
             return false;
         }
 
-        var kept = list.FindIndex(entry => entry.Index > logStart.Index);
-        list.RemoveRange(0, kept >= 0 ? kept : list.Count);
+        list.Cut(logStart.Index);
         group.HardState = state;
         group.LogStart = logStart;
         group.End = LogIndex.Max(group.End, logStart.Index);
-        index.Cut(record.Group, logStart.Index);
         if (!_isWhole && first == firstSegment)
         {
             _isWhole = true;
@@ -123,29 +124,28 @@ internal sealed class WalReplay(
     /// <summary>Whether every group's entries follow its log start: nothing that is still needed was deleted.</summary>
     private bool AreAllWhole()
     {
-        foreach (var (id, list) in entries)
+        foreach (var (id, group) in groups)
         {
-            var group = groups[id];
-            if (list.Count > 0 && list[0].Index != group.LogStart.Index.Next)
+            var list = index.Of(new GroupId(id));
+            if (list.Count > 0 && list.First != group.LogStart.Index.Next)
             {
                 return false;
             }
 
-            group.End = list.Count > 0 ? list[^1].Index : group.LogStart.Index;
+            group.End = group.LogStart.Index.Plus((ulong)list.Count);
         }
 
         return true;
     }
 
-    private (WalGroup Group, List<LogEntry> Entries) Of(GroupId id)
+    private (WalGroup Group, WalLocations Entries) Of(GroupId id)
     {
         if (!groups.TryGetValue(id.Value, out var group))
         {
             group = new WalGroup();
             groups.Add(id.Value, group);
-            entries.Add(id.Value, []);
         }
 
-        return (group, entries[id.Value]);
+        return (group, index.Of(id));
     }
 }

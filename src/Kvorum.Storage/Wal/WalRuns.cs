@@ -17,7 +17,7 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
     private const int SearchFactorMax = 4;
 
     private readonly WalRecovery _recovery = new(disk, files, options);
-    private readonly WalRunReplay _replay = new(group);
+    private readonly WalRunReplay _replay = new(disk, group);
     private readonly List<WalScan> _open = [];
 
     /// <returns>Null when the end, or what was promised last, is not certain.</returns>
@@ -39,7 +39,7 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
         WalScan? last = null;
         for (var i = 0; i < sequences.Count; i++)
         {
-            var scan = TryLoad(sequences[i]);
+            var scan = _recovery.TryLoad(sequences[i]);
             var isNewest = i == sequences.Count - 1;
             if (scan is null)
             {
@@ -53,6 +53,7 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
                 continue;
             }
 
+            _open.Add(scan);
             if (i == 0)
             {
                 _replay.Begin(isWhole: sequences[0] == 1);
@@ -74,25 +75,11 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
         return true;
     }
 
-    private WalScan? TryLoad(ulong sequence)
-    {
-        try
-        {
-            var scan = _recovery.Load(sequence);
-            _open.Add(scan);
-            return scan;
-        }
-        catch (WalCorruptException)
-        {
-            return null;
-        }
-    }
-
     /// <returns>False when what can be read contradicts itself, or the end is not certain.</returns>
     private bool Read(WalScan scan, bool isNewest)
     {
-        var written = scan.Content.AsSpan().LastIndexOfAnyExcept((byte)0) + 1;
-        var budget = (long)SearchFactorMax * scan.Content.Length;
+        var written = scan.FindWritten();
+        var budget = SearchFactorMax * scan.Segment.Size;
         uint? chain = scan.Chain;
         long unprovenAt = -1;
         for (long offset = WalSegmentHeader.Bytes; ;)
@@ -111,14 +98,14 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
                     return true;
                 }
 
-                if (!_replay.TryAdd(record, scan.Content))
+                if (!_replay.TryAdd(record, scan))
                 {
                     return false;
                 }
 
                 chain = record.Checksum;
                 offset += record.PaddedLength;
-                (scan.End, scan.Chain) = (offset, record.Checksum);
+                (scan.End, scan.Last) = (offset, record);
                 continue;
             }
 
@@ -142,7 +129,7 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
         }
     }
 
-    private static long FindRecord(WalScan scan, long from, int written, ref long budget)
+    private static long FindRecord(WalScan scan, long from, long written, ref long budget)
     {
         for (var offset = from; offset < written && budget >= 0; offset += 8)
         {
@@ -157,28 +144,27 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
 
     private static bool TryReadAt(WalScan scan, long offset, ref long budget, out WalRecordHeader record)
     {
-        record = default;
-        if (offset >= scan.Content.Length || !WalRecordHeader.TryRead(
-            scan.Content.AsSpan((int)offset), scan.Segment.Sequence, (uint)offset, out record))
+        if (!scan.TryReadAt(offset, out record))
         {
             return false;
         }
 
         budget -= record.PaddedLength;
-        return record.Matches(scan.Segment.Salt, scan.Content.AsSpan((int)offset));
+        return scan.IsWhole(record);
     }
 }
 
 /// <summary>Adds records up for one group, anew behind each damaged place.</summary>
-internal sealed class WalRunReplay(GroupId group)
+internal sealed class WalRunReplay(IDisk disk, GroupId group)
 {
     private readonly List<LogRun> _earlier = [];
-    private readonly List<LogEntry> _decoded = [];
-    private List<LogEntry> _entries = [];
+    private readonly WalLocations _entries = new();
     private EntryId? _previous;
     private EntryId? _logStart;
     private HardState? _hardState;
     private bool _hasBegun;
+
+    private LogRun Run => new(_previous, _entries.ToEntries(disk, group));
 
     /// <summary>The first segment begins.</summary>
     /// <param name="isWhole">It is the first one there ever was, so the log began empty.</param>
@@ -198,33 +184,33 @@ internal sealed class WalRunReplay(GroupId group)
         _hasBegun = true;
         if (_entries.Count > 0)
         {
-            _earlier.Add(new LogRun(_previous, _entries));
+            _earlier.Add(Run);
         }
 
-        _entries = [];
+        _entries.Clear();
         _previous = null;
         _logStart = null;
         _hardState = null;
     }
 
     /// <returns>False when the record does not fit what came before.</returns>
-    public bool TryAdd(in WalRecordHeader record, byte[] content)
+    public bool TryAdd(in WalRecordHeader record, WalScan scan)
     {
         if (record.Group != group)
         {
             return true;
         }
 
-        var body = content.AsMemory((int)record.Offset + WalRecordHeader.Bytes, record.Length - WalRecordHeader.Bytes);
+        var body = scan.BodyOf(record);
         switch (record.Type)
         {
             case WalRecordType.Entries:
-                return record.Count > 0 && TryAddEntries(record, body);
+                return WalEntries.IsWellFormed(record, body) && TryAddEntries(WalLocation.Of(scan.Segment, record));
             case WalRecordType.HardState when body.Length == WalBodies.HardStateBytes:
                 _hardState = WalBodies.ReadHardState(body.Span);
                 return true;
             case WalRecordType.Reset when body.Length == WalBodies.ResetBytes:
-                _entries = [];
+                _entries.Clear();
                 _previous = WalBodies.ReadEntryId(body.Span);
                 return true;
             case WalRecordType.Checkpoint when body.Length == WalBodies.CheckpointBytes:
@@ -239,14 +225,12 @@ internal sealed class WalRunReplay(GroupId group)
     /// <returns>Null when the log's end or its hard state is lost: both must stand behind the damage.</returns>
     public BrokenLog? Finish() =>
         _hardState is { } state && (_entries.Count > 0 || _previous is not null)
-            ? new BrokenLog(state, [.. _earlier, new LogRun(_previous, _entries)])
+            ? new BrokenLog(state, [.. _earlier, Run])
             : null;
 
-    private bool TryAddEntries(in WalRecordHeader record, ReadOnlyMemory<byte> body)
+    private bool TryAddEntries(in WalLocation record)
     {
-        _decoded.Clear();
-        if (!WalEntries.TryDecode(body, record.First, record.Count, _decoded)
-            || (_previous is { } previous && record.First <= previous.Index))
+        if (!_entries.Reaches(record.First) || (_previous is { } previous && record.First <= previous.Index))
         {
             return false;
         }
@@ -256,22 +240,13 @@ internal sealed class WalRunReplay(GroupId group)
             return false;
         }
 
-        if (_previous is null && (_entries.Count == 0 || record.First < _entries[0].Index))
+        if (_previous is null && (_entries.Count == 0 || record.First < _entries.First))
         {
             // All before it is what is not known; the run begins here.
-            _entries = [.. _decoded];
             _previous = _logStart is { } start && start.Index.Next == record.First ? start : null;
-            return true;
         }
 
-        var kept = record.First.CountSince(_entries.Count > 0 ? _entries[0].Index : record.First);
-        if (kept > (ulong)_entries.Count)
-        {
-            return false;
-        }
-
-        _entries.RemoveRange((int)kept, _entries.Count - (int)kept);
-        _entries.AddRange(_decoded);
+        _entries.Add(record);
         return true;
     }
 
@@ -284,23 +259,18 @@ internal sealed class WalRunReplay(GroupId group)
             return _previous is null || _previous == logStart;
         }
 
-        if (logStart.Index.Next < _entries[0].Index)
+        if (logStart.Index.Next < _entries.First)
         {
             return _previous is null;
         }
 
-        var at = _entries.FindIndex(entry => entry.Index == logStart.Index);
-        if (at >= 0 && _entries[at].Id != logStart)
+        if (logStart.Index >= _entries.First && (_entries.Find(logStart.Index) < 0
+            || Run.Entries[(int)logStart.Index.CountSince(_entries.First)].Id != logStart))
         {
             return false;
         }
 
-        if (at < 0 && logStart.Index.Next != _entries[0].Index)
-        {
-            return false;
-        }
-
-        _entries.RemoveRange(0, at + 1);
+        _entries.Cut(logStart.Index);
         _previous = logStart;
         return true;
     }

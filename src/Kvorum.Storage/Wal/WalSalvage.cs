@@ -31,7 +31,7 @@ public sealed record SalvagedLog(
 internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options, GroupId group)
 {
     private readonly SortedList<uint, WalGroup> _groups = [];
-    private readonly SortedList<uint, List<LogEntry>> _entries = [];
+    private readonly WalIndex _index = new();
     private readonly List<LogEntry> _decoded = [];
     private HardState _hardState;
     private LogIndex _lastSeen;
@@ -45,12 +45,12 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
             return SalvagedLog.Nothing;
         }
 
-        var replay = new WalReplay(_groups, _entries, new WalIndex(), sequences[0]);
+        var replay = new WalReplay(_groups, _index, sequences[0]);
         WalScan? last = null;
         var isPrefix = true;
         foreach (var sequence in sequences)
         {
-            var scan = TryLoad(recovery, sequence);
+            var scan = recovery.TryLoad(sequence);
             isPrefix = isPrefix && scan is not null && Follows(last, scan.Header);
             if (scan is not null)
             {
@@ -62,26 +62,15 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
             }
         }
 
+        var entries = _index.Of(group).ToEntries(disk, group);
         return _groups.TryGetValue(group.Value, out var found)
-            ? new SalvagedLog(_hardState, replay.IsWhole, found.LogStart, _entries[group.Value], _lastSeen)
+            ? new SalvagedLog(_hardState, replay.IsWhole, found.LogStart, entries, _lastSeen)
             : SalvagedLog.Nothing with { HardState = _hardState, IsStartKnown = replay.IsWhole, LastSeen = _lastSeen };
     }
 
     private static bool Follows(WalScan? last, in WalSegmentHeader header) =>
         last is null || (header.Sequence == last.Header.Sequence + 1
             && header.PreviousEnd == last.End && header.PreviousChain == last.Chain);
-
-    private static WalScan? TryLoad(WalRecovery recovery, ulong sequence)
-    {
-        try
-        {
-            return recovery.Load(sequence);
-        }
-        catch (WalCorruptException)
-        {
-            return null;
-        }
-    }
 
     private static void Walk(WalScan scan)
     {
@@ -100,11 +89,7 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
     {
         try
         {
-            foreach (var record in scan.Records)
-            {
-                replay.Add(scan.Segment, scan.Content, record);
-            }
-
+            replay.Add(scan);
             return true;
         }
         catch (WalCorruptException)
@@ -116,12 +101,9 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
     /// <summary>Looks at every whole record of the segment, wherever it is.</summary>
     private void See(WalScan scan)
     {
-        var content = scan.Content.AsSpan();
-        for (var offset = WalSegmentHeader.Bytes; offset < content.Length;)
+        for (var offset = WalSegmentHeader.Bytes; offset < scan.FindWritten();)
         {
-            var rest = content[offset..];
-            if (!WalRecordHeader.TryRead(rest, scan.Segment.Sequence, (uint)offset, out var record)
-                || !record.Matches(scan.Segment.Salt, rest))
+            if (!scan.TryReadAt(offset, out var record) || !scan.IsWhole(record))
             {
                 offset += 8;
                 continue;
@@ -129,8 +111,7 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
 
             if (record.Group == group)
             {
-                var bodyBytes = record.Length - WalRecordHeader.Bytes;
-                See(record, scan.Content.AsMemory(offset + WalRecordHeader.Bytes, bodyBytes));
+                See(record, scan.BodyOf(record));
             }
 
             offset += record.PaddedLength;

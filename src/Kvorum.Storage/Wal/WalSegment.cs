@@ -49,7 +49,7 @@ internal readonly record struct WalSegmentHeader(
     /// It is whole, but of another cluster, node or version: no rot, and nothing to repair.
     /// </exception>
     public static WalSegmentHeader Read(
-        string file, ReadOnlySpan<byte> input, WalOptions options, ulong sequence, out uint checksum)
+        string file, ReadOnlySpan<byte> input, long fileBytes, WalOptions options, ulong sequence, out uint checksum)
     {
         if (input.Length < Bytes || !input.StartsWith(Magic))
         {
@@ -74,7 +74,7 @@ internal readonly record struct WalSegmentHeader(
             $"cluster {options.ClusterId:x}", $"a segment of cluster {header.ClusterId:x}");
         Require(header.Node == options.Node, file, $"node {options.Node}", $"a segment of node {header.Node}");
         Check(header.Sequence == sequence, file, 32, $"segment {sequence}", $"segment {header.Sequence}");
-        Check(header.Size == input.Length, file, 40, $"a file of {header.Size} bytes", $"{input.Length} bytes");
+        Check(header.Size == fileBytes, file, 40, $"a file of {header.Size} bytes", $"{fileBytes} bytes");
         return header;
     }
 

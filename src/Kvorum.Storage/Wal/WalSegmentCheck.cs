@@ -43,8 +43,7 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
     /// <exception cref="WalCorruptException">A whole record does not follow the one before.</exception>
     public void Walk()
     {
-        var content = scan.Content.AsSpan();
-        while (TryReadAt(scan.End, out var record) && record.Matches(scan.Segment.Salt, content[(int)scan.End..]))
+        while (scan.TryReadAt(scan.End, out var record) && scan.IsWhole(record))
         {
             if (record.Previous != scan.Chain && !StorageMutants.RecordsAreNotTied)
             {
@@ -61,12 +60,10 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
             if (record.Type == WalRecordType.Checkpoint
                 && record.Length == WalRecordHeader.Bytes + WalBodies.CheckpointBytes)
             {
-                var body = content.Slice((int)scan.End + WalRecordHeader.Bytes, WalBodies.CheckpointBytes);
-                scan.FirstSegment = WalBodies.ReadCheckpoint(body).FirstSegment;
+                scan.FirstSegment = WalBodies.ReadCheckpoint(scan.BodyOf(record).Span).FirstSegment;
             }
 
-            scan.Records.Add(record);
-            scan.Chain = record.Checksum;
+            scan.Last = record;
             scan.End += record.PaddedLength;
         }
     }
@@ -94,31 +91,23 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
             return; // Mutant 37: what is left of the old segment would be taken for a proof each time.
         }
 #endif
-        var content = scan.Content.AsSpan();
-        var written = content.LastIndexOfAnyExcept((byte)0) + 1;
-        var budget = (long)SearchFactorMax * content.Length;
+        var written = scan.FindWritten();
+        var budget = SearchFactorMax * scan.Segment.Size;
         for (var offset = scan.End + 8; offset < written; offset += 8)
         {
             // A record may end in zeros, so it need not end before the last byte that is not zero.
-            if (!TryReadAt(offset, out var record) || record.Horizon <= scan.End)
+            if (!scan.TryReadAt(offset, out var record) || record.Horizon <= scan.End)
             {
                 continue;
             }
 
             budget -= record.PaddedLength;
-            if (budget < 0 || record.Matches(scan.Segment.Salt, content[(int)offset..]))
+            if (budget < 0 || scan.IsWhole(record))
             {
                 throw new WalCorruptException(
                     Path, scan.End, "a whole record, because it had been synced before a later one was written",
                     $"damage; the later record is at {offset}");
             }
         }
-    }
-
-    private bool TryReadAt(long offset, out WalRecordHeader record)
-    {
-        record = default;
-        return offset < scan.Content.Length && WalRecordHeader.TryRead(
-            scan.Content.AsSpan((int)offset), scan.Segment.Sequence, (uint)offset, out record);
     }
 }

@@ -31,6 +31,7 @@ public sealed class WalSalvageTests
                 Logs.AssertSame(Logs.Entries(1, 1, 44, payloadBytes: 25).Take(kept.Entries.Count), kept.Entries);
                 Assert.InRange(kept.LastSeen.Value, (ulong)kept.Entries.Count, 44UL);
                 Assert.InRange(kept.HardState.Term.Value, 1UL, 41UL);
+                kept = kept with { Entries = [.. kept.Entries] }; // Their files move.
                 Wal.Rebuild(copy, Directory, Aside, _options, Logs.Group, kept).Dispose();
                 using var again = Wal.Open(copy, Directory, _options);
                 var found = again.TakeRecovered(Logs.Group);

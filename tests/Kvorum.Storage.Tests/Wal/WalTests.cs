@@ -9,6 +9,27 @@ public sealed class WalTests : IDisposable
 
     public void Dispose() => _directory.Dispose();
 
+    [Theory]
+    [InlineData(10, 200_000)]
+    [InlineData(1_500_000, 20)]
+    public void Opening_allocates_a_small_part_of_the_log(int payloadBytes, int count)
+    {
+        var options = Logs.Options(segmentBytes: 16 << 20);
+        var entries = Logs.Entries(term: 1, first: 1, count, payloadBytes);
+        using (var wal = Wal.Open(_disk, _directory.Path, options))
+        {
+            Array.ForEach(entries, entry => wal.Append(Logs.Group, [entry]));
+            wal.Sync();
+        }
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        using var again = Wal.Open(_disk, _directory.Path, options);
+        var found = again.TakeRecovered(Logs.Group).Entries;
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4 << 20);
+        Assert.Equal(entries, found, (a, b) => a.Id == b.Id && a.Payload.Span.SequenceEqual(b.Payload.Span));
+    }
+
     [Fact]
     public void What_was_synced_is_found_again()
     {

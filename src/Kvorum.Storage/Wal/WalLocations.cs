@@ -1,0 +1,117 @@
+using System.Collections;
+
+using Kvorum.Raft;
+
+namespace Kvorum.Storage;
+
+/// <summary>A stretch of a segment with consecutive entries of a group, and which of them still count.</summary>
+internal readonly record struct WalLocation(
+    LogIndex First, int Count, WalSegment Segment, uint Offset, int PaddedLength)
+{
+    public LogIndex Last => First.Plus((ulong)Count - 1);
+
+    public static WalLocation Of(WalSegment segment, in WalRecordHeader record) =>
+        new(record.First, record.Count, segment, record.Offset, record.PaddedLength);
+}
+
+/// <summary>Where the consecutive entries of one group lie. Not thread-safe.</summary>
+internal sealed class WalLocations
+{
+    /// <summary>Small records share an item up to this size, so that the list grows with bytes, not writes.</summary>
+    private const int SharedBytesMax = 32 * 1024;
+
+    private readonly List<WalLocation> _items = [];
+
+    public IReadOnlyList<WalLocation> Items => _items;
+
+    /// <summary>The first entry that counts, if there is one.</summary>
+    public LogIndex First { get; private set; }
+
+    public int Count => _items.Count == 0 ? 0 : (int)_items[^1].Last.Next.CountSince(First);
+
+    /// <summary>Whether entries from <paramref name="first"/> on would leave no gap.</summary>
+    public bool Reaches(LogIndex first) => _items.Count == 0 || first <= _items[^1].Last.Next;
+
+    /// <summary>A record follows the others or replaces their tail.</summary>
+    public void Add(in WalLocation record)
+    {
+        if (_items is [.., var last] && last.Last.Next == record.First && last.Segment == record.Segment
+            && record.Offset + record.PaddedLength - last.Offset is <= SharedBytesMax and var bytes)
+        {
+            _items[^1] = last with { Count = last.Count + record.Count, PaddedLength = (int)bytes };
+            return;
+        }
+
+        if (_items.Count == 0 || record.First <= First)
+        {
+            _items.Clear();
+            First = record.First;
+        }
+
+        while (_items is [.., var replaced] && replaced.Last >= record.First)
+        {
+            _items.RemoveAt(_items.Count - 1);
+            if (replaced.First < record.First)
+            {
+                _items.Add(replaced with { Count = (int)record.First.CountSince(replaced.First) });
+            }
+        }
+
+        _items.Add(record);
+    }
+
+    public void Clear() => _items.Clear();
+
+    /// <summary>Forgets entries up to <paramref name="kept"/>.</summary>
+    public void Cut(LogIndex kept)
+    {
+        _items.RemoveAll(item => item.Last <= kept);
+        First = LogIndex.Max(First, kept.Next);
+    }
+
+    /// <summary>The place in <see cref="Items"/> of an entry; negative when it is not there.</summary>
+    public int Find(LogIndex index) => index < First
+        ? -1
+        : System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_items).BinarySearch(new Holding(index));
+
+    /// <summary>The entries as of now, read on demand for as long as their files keep their names.</summary>
+    public IReadOnlyList<LogEntry> ToEntries(IDisk disk, GroupId group)
+    {
+        var copy = new WalLocations { First = First };
+        copy._items.AddRange(_items);
+        return new StoredEntries(copy, disk, group);
+    }
+
+    private readonly struct Holding(LogIndex index) : IComparable<WalLocation>
+    {
+        public int CompareTo(WalLocation other) => index < other.First ? -1 : index > other.Last ? 1 : 0;
+    }
+
+    private sealed class StoredEntries(WalLocations locations, IDisk disk, GroupId group) : IReadOnlyList<LogEntry>
+    {
+        private List<LogEntry> _read = [];
+
+        public int Count { get; } = locations.Count;
+
+        public LogEntry this[int place]
+        {
+            get
+            {
+                ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((uint)place, (uint)Count);
+                var index = locations.First.Plus((ulong)place);
+                if (_read.Count == 0 || index < _read[0].Index || index > _read[^1].Index)
+                {
+                    var location = locations.Items[locations.Find(index)];
+                    using var file = disk.Open(location.Segment.File.Path, create: false);
+                    _read = WalReader.Read(file, group, location);
+                }
+
+                return _read[(int)index.CountSince(_read[0].Index)];
+            }
+        }
+
+        public IEnumerator<LogEntry> GetEnumerator() => Enumerable.Range(0, Count).Select(i => this[i]).GetEnumerator();
+
+        IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+    }
+}
