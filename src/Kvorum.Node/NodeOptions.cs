@@ -187,6 +187,7 @@ public sealed record NodeOptions
         CacheBytesMax = Memory.LogCacheBytes,
         UncommittedBytesMax = Memory.UnappliedBytes,
         AppendEntriesMax = AppendEntriesMax,
+        AppendBytesMax = Math.Min(Memory.InflightBytes, 64 * 1024),
         InflightMessagesMax = InflightMessagesMax,
         InflightBytesMax = Memory.InflightBytes,
         SnapshotChunkBytesMax = SnapshotChunkBytesMax,

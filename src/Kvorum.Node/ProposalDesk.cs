@@ -14,14 +14,19 @@ internal sealed class ProposalDesk(
     ReplicaInbox inbox, PendingProposals pending, Completions completions, NodeMetrics metrics, int proposalsMax,
     long batchBytesMax, ulong lastRequestId)
 {
-    private readonly Queue<ProposalBatch> _held = new();
+    private readonly LinkedList<ProposalBatch> _held = new();
     private readonly List<ForwardedBatch> _forwarded = [];
     private ulong _lastRequestId = lastRequestId;
     private ProposalBatch? _current;
     private bool _hasGivenUp;
 
+    /// <summary>A large batch found no room in this turn: small ones, such as lease renewals, overtake it.</summary>
+    private bool _isLargeRefused;
+
+    /// <summary>Once per turn.</summary>
     public void Add(ProposalBatch? batch)
     {
+        _isLargeRefused = false;
         if (batch is null)
         {
             return;
@@ -31,16 +36,18 @@ internal sealed class ProposalDesk(
         var bytes = 0L;
         for (var i = 0; i < batch.Count; i++)
         {
-            if (i - first == proposalsMax || (i > first && bytes + batch.Commands[i].Length > batchBytesMax))
+            var size = batch.Commands[i].Length;
+            var changesKind = i > first && _held.Count > 0 && IsSmall(size, 1) != IsSmall(bytes, i - first);
+            if (i - first == proposalsMax || changesKind || (i > first && bytes + size > batchBytesMax))
             {
-                _held.Enqueue(Slice(batch, first, i - first));
+                _held.AddLast(Slice(batch, first, i - first));
                 (first, bytes) = (i, 0);
             }
 
-            bytes += batch.Commands[i].Length;
+            bytes += size;
         }
 
-        _held.Enqueue(first == 0 ? batch : Slice(batch, first, batch.Count - first));
+        _held.AddLast(first == 0 ? batch : Slice(batch, first, batch.Count - first));
     }
 
     /// <summary>A command of the node's own, for which nobody waits.</summary>
@@ -51,22 +58,29 @@ internal sealed class ProposalDesk(
         var batch = new ProposalBatch();
         batch.Add(bytes, new PendingProposal(long.MaxValue));
         inbox.Hold(bytes.Length);
-        _held.Enqueue(batch);
+        _held.AddLast(batch);
     }
 
     /// <summary>The next batch to propose; null when there is none, or no leader to take it.</summary>
     public Propose? Next(bool hasLeader)
     {
-        if (!hasLeader || !_held.TryPeek(out _current) || IsLinkFull)
+        if (!hasLeader || _held.First is not { } head)
+        {
+            return null;
+        }
+
+        // More would overflow the transport's queue, and the outcome of a dropped batch is unknown.
+        var forwardedBytes = _forwarded.Sum(static batch => batch.Bytes);
+        _current = _isLargeRefused || forwardedBytes > batchBytesMax
+            ? _held.FirstOrDefault(static batch => IsSmall(batch.Bytes, batch.Count))
+            : head.Value;
+        if (_current is null || forwardedBytes > 3 * batchBytesMax)
         {
             return null;
         }
 
         return new Propose(_current.Commands.AsMemory(0, _current.Count), ++_lastRequestId);
     }
-
-    /// <summary>More would overflow the transport's queue, and the outcome of a dropped batch is unknown.</summary>
-    private bool IsLinkFull => _forwarded.Count > 0 && _forwarded.Sum(static batch => batch.Bytes) > batchBytesMax;
 
     /// <summary>Something may still be on its way to the leader, also when its caller waits no more.</summary>
     public bool AwaitsLeader => _forwarded.Count > 0 || _hasGivenUp;
@@ -78,7 +92,8 @@ internal sealed class ProposalDesk(
     public void RefuseNext(KvorumException reason)
     {
         Invariant.Holds(_current is not null, "Only a batch that was asked for is refused.");
-        var batch = _held.Dequeue();
+        var batch = _current;
+        _held.Remove(batch);
         _current = null;
         inbox.Release(batch.Count, batch.Bytes);
         Fail(batch.Waiters.AsSpan(0, batch.Count), reason);
@@ -93,7 +108,7 @@ internal sealed class ProposalDesk(
         Register(first, _current.Waiters.AsSpan(0, _current.Count));
     }
 
-    /// <returns>False: stop proposing for now; the batch stays at the head of the queue.</returns>
+    /// <returns>False: stop proposing for now; a batch that was not taken keeps its place.</returns>
     public bool OnProposed(Propose propose, ProposeOutcome outcome)
     {
         Invariant.Holds(_current is not null, "Only a proposed batch has an outcome.");
@@ -111,11 +126,14 @@ internal sealed class ProposalDesk(
 #endif
                     );
                 break;
+            case ProposeResult.Refused when !IsSmall(_current.Bytes, _current.Count):
+                _isLargeRefused = true;
+                return true;
             default:
                 return false;
         }
 
-        _held.Dequeue();
+        _held.Remove(_current);
         _current = null;
         return true;
     }
@@ -162,7 +180,7 @@ internal sealed class ProposalDesk(
         {
             foreach (var batch in _forwarded)
             {
-                _held.Enqueue(batch.Again());
+                _held.AddLast(batch.Again());
             }
 
             _forwarded.Clear();
@@ -237,7 +255,8 @@ internal sealed class ProposalDesk(
     {
         for (var left = _held.Count; left > 0; left--)
         {
-            var batch = _held.Dequeue();
+            var batch = _held.First();
+            _held.RemoveFirst();
             var kept = 0;
             var bytes = batch.Bytes;
             for (var i = 0; i < batch.Count; i++)
@@ -259,10 +278,12 @@ internal sealed class ProposalDesk(
             batch.Count = kept;
             if (kept > 0)
             {
-                _held.Enqueue(batch);
+                _held.AddLast(batch);
             }
         }
     }
+
+    private static bool IsSmall(long bytes, int commands) => bytes <= commands * (long)Propose.SmallCommandBytes;
 
     private void Remove(int forwarded)
     {

@@ -16,7 +16,7 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax, long messageBy
     private const int ChunkBytes = 64 * 1024;
 
     /// <summary>Commands and messages up to this size still fit when large ones have filled the inbox.</summary>
-    private const int SmallBytes = 1024;
+    private const int SmallBytes = Propose.SmallCommandBytes;
 
     private readonly Lock _lock = new();
     private readonly List<PendingAdmin> _noAdmins = [];

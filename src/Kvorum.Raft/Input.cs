@@ -36,7 +36,11 @@ public sealed record Receive(Message Message) : Input
 /// <param name="RequestId">
 /// Names the batch in <see cref="Effects.Forwarded"/> when a follower forwards it; rises, never 0.
 /// </param>
-public sealed record Propose(ReadOnlyMemory<ReadOnlyMemory<byte>> Commands, ulong RequestId) : Input;
+public sealed record Propose(ReadOnlyMemory<ReadOnlyMemory<byte>> Commands, ulong RequestId) : Input
+{
+    /// <summary>Commands of this average size are still taken when larger ones are refused.</summary>
+    public const int SmallCommandBytes = 1024;
+}
 
 /// <summary>Clients of this node wish to read; answered by <see cref="Effects.Reads"/> now or later.</summary>
 /// <param name="RequestId">Names all reads that joined; rises, never 0, never reused by a retry.</param>

@@ -103,6 +103,9 @@ public static class RaftMutants
 
     /// <summary>63: promotes a learner in one step, without a joint membership.</summary>
     internal static bool PromotionInOneStep => Active == 63;
+
+    /// <summary>65: keeps its whole log in memory when it starts.</summary>
+    internal static bool RecoversIntoMemory => Active == 65;
 }
 #else
 internal static class RaftMutants
@@ -138,5 +141,6 @@ internal static class RaftMutants
     internal const bool TransferVoteWithoutLogCheck = false;
     internal const bool EndOfOlderTransferCounts = false;
     internal const bool PromotionInOneStep = false;
+    internal const bool RecoversIntoMemory = false;
 }
 #endif

@@ -43,9 +43,9 @@ public sealed partial class RaftNode
         }
 
         // A batch larger than the limit itself is taken when nothing else waits, or it could never be.
-        // The last sixteenth is reserved for small batches, so that large values cannot crowd out lease renewals.
-        var reserve = _options.UncommittedBytesMax / 16;
-        var bytesMax = _options.UncommittedBytesMax - (bytes > reserve / 16 ? reserve : 0);
+        // The last eighth is reserved for small commands, so that large values cannot crowd out lease renewals.
+        var isSmall = bytes <= commands.Length * (long)Propose.SmallCommandBytes;
+        var bytesMax = _options.UncommittedBytesMax - (isSmall ? 0 : _options.UncommittedBytesMax / 8);
         var isOver = lead.UnsettledBytes > 0 && lead.UnsettledBytes + bytes > bytesMax;
         if (isOver || commands.IsEmpty || commands.Length > _options.ProposalsMax || lead.Transferee is not null)
         {

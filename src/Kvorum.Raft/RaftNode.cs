@@ -318,7 +318,7 @@ public sealed partial class RaftNode
         foreach (var entry in recovered.Entries)
         {
             log.Append(entry);
-            log.Trim(entry.Index, _options.CacheBytesMax);
+            log.Trim(entry.Index, RaftMutants.RecoversIntoMemory ? long.MaxValue : _options.CacheBytesMax);
             if (entry.Kind is EntryKind.Membership && entry.Index > recovered.Applied)
             {
                 memberships.Append(entry.Index, Decode(entry));

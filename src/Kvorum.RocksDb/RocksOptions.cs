@@ -3,18 +3,18 @@ namespace Kvorum.RocksDb;
 /// <summary>How much memory and how many files a <see cref="RocksEngine"/> may take.</summary>
 /// <remarks>
 /// Memory is about the block cache, the write buffers and what the allocator adds. All of it can be changed from one
-/// start to the next.
+/// start to the next. Under a memory limit the default cache is at most 1/12 of it, the default write buffer 1/48.
 /// </remarks>
 public sealed record RocksOptions
 {
     /// <summary>Bytes of the cache for blocks of files, indexes and filters included. Default 256 MiB.</summary>
-    public long BlockCacheBytes { get; init; } = 256L << 20;
+    public long BlockCacheBytes { get; init; } = Math.Min(256L << 20, MemoryBytes / 12);
 
     /// <summary>Bytes of new rows gathered in memory before they become a file. Default 64 MiB.</summary>
     /// <remarks>
     /// It is also about what a node that was killed applies again from its log. Smaller: less to apply, more merging.
     /// </remarks>
-    public long WriteBufferBytes { get; init; } = 64L << 20;
+    public long WriteBufferBytes { get; init; } = Math.Min(64L << 20, MemoryBytes / 48);
 
     /// <summary>The most write buffers, those that are being written to files included. Default 3.</summary>
     public int WriteBuffersMax { get; init; } = 3;
@@ -33,6 +33,8 @@ public sealed record RocksOptions
 
     /// <summary>Whether blocks are compressed (LZ4). Default true.</summary>
     public bool IsCompressed { get; init; } = true;
+
+    private static long MemoryBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
     /// <exception cref="ArgumentOutOfRangeException">An option is out of range; the message names it.</exception>
     internal void Validate()

@@ -73,10 +73,10 @@ internal sealed record ServeSettings
     public EngineKind? Engine { get; init; }
 
     /// <summary>What an engine on disk keeps in memory of what it read.</summary>
-    public long EngineCacheBytes { get; init; } = 256L * 1024 * 1024;
+    public long EngineCacheBytes { get; init; } = new RocksOptions().BlockCacheBytes;
 
     /// <summary>What it gathers in memory before it writes a file.</summary>
-    public long EngineBufferBytes { get; init; } = 64L * 1024 * 1024;
+    public long EngineBufferBytes { get; init; } = new RocksOptions().WriteBufferBytes;
 
     /// <summary>Null: half of the memory, or any on disk; <see cref="long.MaxValue"/>: any.</summary>
     public long? QuotaBackendBytes { get; init; }

@@ -99,9 +99,11 @@ internal static class ServeSettingsTable
     [
         new("engine", "memory|rocksdb", "Where rows are kept: in memory, or in files.", "as the data has, or memory",
             (settings, text) => settings with { Engine = SettingText.OneOf<EngineKind>(text) }),
-        new("engine-cache-bytes", "BYTES", "Memory for what was read from files (rocksdb).", "256MiB",
+        new("engine-cache-bytes", "BYTES", "Memory for what was read from files (rocksdb).",
+            "256MiB, at most 1/12 of memory",
             (settings, text) => settings with { EngineCacheBytes = SettingText.Bytes(text, 1 << 20, 1L << 40) }),
-        new("engine-buffer-bytes", "BYTES", "New rows gathered before they become a file (rocksdb).", "64MiB",
+        new("engine-buffer-bytes", "BYTES", "New rows gathered before they become a file (rocksdb).",
+            "64MiB, at most 1/48 of memory",
             (settings, text) => settings with { EngineBufferBytes = SettingText.Bytes(text, 64 << 10, 1L << 34) }),
     ];
 

@@ -15,7 +15,10 @@ namespace Kvorum.Node;
 /// </remarks>
 public sealed class Recording
 {
-    /// <summary>What is kept, in bytes. A node with its usual rates fills it in more than half an hour.</summary>
+    /// <summary>
+    /// What is kept, in bytes, unless that is more than 1/48 of the memory limit. A node with its usual rates fills it
+    /// in more than half an hour.
+    /// </summary>
     public const int BytesMax = 16 * 1024 * 1024;
 
     /// <summary>The largest event, in bytes.</summary>
@@ -48,7 +51,9 @@ public sealed class Recording
     private TaskCompletionSource? _news;
 
     public Recording(string node, TimeProvider time)
-        : this(node, time, DateTimeOffset.UnixEpoch, BytesMax)
+        : this(
+            node, time, DateTimeOffset.UnixEpoch,
+            (int)Math.Min(BytesMax, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48))
     {
     }
 

@@ -30,6 +30,10 @@ internal sealed class QueueLimits(SimSettings settings)
         return null;
     }
 
+    public string? CheckMemory(int node, RaftNode raft) => raft.LogMemoryBytes > settings.MemoryBytesMax / 2
+        ? $"Node {node} holds {raft.LogMemoryBytes} bytes of its log in a memory of {settings.MemoryBytesMax}."
+        : null;
+
     public string? CheckSent(int node, Message message)
     {
         if (message is AppendEntries append && append.Entries.Length > settings.AppendEntriesMax)

@@ -29,6 +29,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
     {
         var record = RecordOf(node);
         record.Machine = machine;
+        Check("Q1", _limits.CheckMemory(node, raft));
         Started(node, ReplicaView.Of(raft), recovered);
     }
 
@@ -43,6 +44,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
         }
 
         Stepped(node, view, input, effects);
+        Check("Q1", _limits.CheckMemory(node, raft));
         for (var i = 0; i < effects.Events.Count; i++)
         {
             if (effects.Events[i] is MembershipCommitted committed && committed.Index > _members.Index)

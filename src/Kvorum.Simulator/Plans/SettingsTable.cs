@@ -56,6 +56,10 @@ internal static class SettingsTable
         new(
             "session-idle-us", s => s.SessionIdle,
             (s, v) => s with { SessionIdle = v }, Min: 1_000_000, Max: Setting.LongMax),
+        new(
+            "memory-bytes", s => s.MemoryBytesMax,
+            (s, v) => s with { MemoryBytesMax = v }, Min: 64 * 1024, Max: Setting.LongMax),
+        new("value-bytes", s => s.ValueBytes, (s, v) => s with { ValueBytes = (int)v }, Max: 64 * 1024),
         new("clients", s => s.Clients, (s, v) => s with { Clients = (int)v }, Min: 1, Max: 64),
         new("keys", s => s.Keys, (s, v) => s with { Keys = (int)v }),
         new(

@@ -37,6 +37,12 @@ public sealed record SimSettings
 
     public int TrailingEntries { get; init; } = 20;
 
+    /// <summary>The memory limit of each node; see <see cref="Node.NodeOptions.MemoryBytesMax"/>.</summary>
+    public long MemoryBytesMax { get; init; } = 16L * 1024 * 1024 * 1024;
+
+    /// <summary>Every second value drawn for a register is padded to this length.</summary>
+    public int ValueBytes { get; init; }
+
     /// <summary>Client sessions unused for this long are forgotten, at least a second.</summary>
     public long SessionIdle { get; init; } = 3_600_000_000;
 

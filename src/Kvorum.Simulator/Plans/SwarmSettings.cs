@@ -62,6 +62,7 @@ internal static class SwarmSettings
         };
         settings = Members(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 1), settings, isCalm);
         settings = Sessions(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 2), settings);
+        settings = Memory(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 20), settings);
         settings = Watchers(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 3), settings);
         return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
     }
@@ -73,6 +74,20 @@ internal static class SwarmSettings
             LeasesPerMinute = chance.Pick([0, 0, 0, 15, 60]),
             CompactionsPerMinute = chance.Pick([0, 0, 0, 10, 60]),
             LeaseCheckpoint = chance.Pick([300_000_000L, 500_000, 2_000_000]),
+        };
+
+    /// <summary>
+    /// A memory limit that a few values fill, so that most of the log is on disk only. Not on slow links or disks,
+    /// where the small windows that follow from it would not carry the load.
+    /// </summary>
+    private static SimSettings Memory(ChanceSource chance, SimSettings settings) =>
+        chance.Below(4) != 0 || settings.DelayMean > 2_000 || settings.SyncMean > 3_000 ? settings : settings with
+        {
+            MemoryBytesMax = chance.Pick([256L * 1024, 1024 * 1024]),
+            ValueBytes = chance.Pick([0, 1_500]),
+            ApplyDelayMean = Math.Min(20_000, settings.ApplyDelayMean),
+            SnapshotChunkBytesMax = Math.Max(16 * 1024, settings.SnapshotChunkBytesMax),
+            SnapshotLogBytes = Math.Max(32 * 1024, settings.SnapshotLogBytes),
         };
 
     private static SimSettings Watchers(ChanceSource chance, SimSettings settings) => settings.IsBeyondTolerance

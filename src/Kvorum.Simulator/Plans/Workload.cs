@@ -69,7 +69,7 @@ internal static class Workload
 
         IReadOnlyList<Step> steps = kind switch
         {
-            < 50 => [new Step(StepKind.Write, Register(settings, chance, turn), $"v{number}", null)],
+            < 50 => [new Step(StepKind.Write, Register(settings, chance, turn), Value(number, settings), null)],
             < 70 => [new Step(StepKind.Append, List(settings, chance, turn), $"a{number}", null)],
             < 75 => [new Step(StepKind.Delete, Register(settings, chance, turn), null, null)],
             < 85 => CompareAndSwap(number, settings, chance, turn),
@@ -83,11 +83,11 @@ internal static class Workload
     private static IReadOnlyList<Step> CompareAndSwap(int number, SimSettings settings, ChanceSource chance, int turn)
     {
         var key = Register(settings, chance, turn);
-        var expected = chance.Below(3) == 0 ? null : $"v{Math.Max(0, number - 1 - chance.Below(10))}";
+        var expected = chance.Below(3) == 0 ? null : Value(Math.Max(0, number - 1 - chance.Below(10)), settings);
         return
         [
             new Step(StepKind.CompareValue, key, expected, null),
-            new Step(StepKind.Write, key, $"v{number}", null),
+            new Step(StepKind.Write, key, Value(number, settings), null),
         ];
     }
 
@@ -108,6 +108,9 @@ internal static class Workload
 
         return steps;
     }
+
+    private static string Value(int number, SimSettings settings) =>
+        $"v{number}".PadRight(number % 2 == 0 ? settings.ValueBytes : 0, 'x');
 
     private static string AnyKey(SimSettings settings, ChanceSource chance, int turn) =>
         $"k{chance.Below(Math.Max(2, settings.Keys))}.{turn}";

@@ -43,6 +43,7 @@ internal sealed class Marks(SimSettings settings) : WorldObserver
             return;
         }
 
+        MarkIf(input is Fetched && effects.Apply.Count > 0, "apply.from.disk");
         MarkEffects(effects);
         for (var i = 0; i < effects.Events.Count; i++)
         {

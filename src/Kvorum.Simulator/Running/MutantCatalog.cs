@@ -85,6 +85,7 @@ public static class MutantCatalog
         new(62, "takes the end of an older snapshot transfer for a newer one's", ""),
         new(63, "promotes a learner in one step, without a joint membership", ""),
         new(64, "votes with what is left of a damaged log, without mending it", ""),
+        new(65, "keeps its whole log in memory when it starts", ""),
     ];
 
     /// <summary>Switches one seeded bug on in this process, or off with 0.</summary>

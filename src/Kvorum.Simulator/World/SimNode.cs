@@ -288,6 +288,7 @@ internal sealed class SimNode
             ElectionTicks = settings.ElectionTicks,
             SnapshotLogBytes = settings.SnapshotLogBytes,
             TrailingEntries = (ulong)settings.TrailingEntries,
+            MemoryBytesMax = settings.MemoryBytesMax,
             WalSegmentBytes = settings.WalSegmentBytes,
             AppendEntriesMax = settings.AppendEntriesMax,
             InflightMessagesMax = settings.InflightMessagesMax,

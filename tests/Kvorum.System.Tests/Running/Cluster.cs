@@ -35,11 +35,12 @@ public sealed class Cluster : IDisposable
     private string Members { get; }
 
     /// <summary>A fresh cluster whose nodes are all started, for several tests.</summary>
-    public static Cluster Start(int count)
+    public static Cluster Start(int count, Dictionary<string, string>? environment = null, params string[] flags)
     {
-        var cluster = new Cluster(count, dataDirOf: null, []);
+        var cluster = new Cluster(count, dataDirOf: null, flags);
         foreach (var node in cluster.Nodes)
         {
+            node.Environment = environment ?? [];
             node.Start();
         }
 

@@ -42,6 +42,9 @@ public sealed class ClusterNode : IDisposable
     /// <summary>The 'serve' command line of this node.</summary>
     public IReadOnlyList<string> Arguments => _arguments(this);
 
+    /// <summary>Variables for the next start.</summary>
+    internal Dictionary<string, string> Environment { get; set; } = [];
+
     public void Start()
     {
         if (IsRunning)
@@ -54,7 +57,7 @@ public sealed class ClusterNode : IDisposable
             _former.Add(_process);
         }
 
-        _process = KvorumProcess.Start([.. Arguments]);
+        _process = KvorumProcess.Start(KvorumProcess.Binary, [.. Arguments], Environment);
     }
 
     public void Kill() => Process.Kill();
