@@ -226,6 +226,11 @@ public sealed class DataDirectory : IDisposable
             return;
         }
 
+        // A process may have been killed between a move and its syncs.
+        _disk.SyncDirectory(DamagedWalPath);
+        _disk.SyncDirectory(WalPath);
+        _disk.SyncDirectory(MendedWalPath);
+
         // A mended segment leaves its place only when the damaged one of its number is away, lowest first: so a number
         // that is still to come belongs to the damaged log. Numbers above all mended ones do, too.
         var mended = _disk.List(MendedWalPath).Where(IsSegment).ToArray();

@@ -36,6 +36,11 @@ public sealed class SnapshotStore
         _writingPath = PathOf(prefix + ".writing.tmp");
         disk.CreateDirectory(directory);
         disk.Delete(_writingPath);
+        if (!StorageMutants.SnapshotNameNotSynced)
+        {
+            disk.SyncDirectory(directory); // A process may have been killed between a rename and its sync.
+        }
+
         FindNewest();
         _reception = new SnapshotReception(disk, PathOf(prefix + ".received"), group);
     }

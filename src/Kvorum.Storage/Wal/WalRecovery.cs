@@ -60,28 +60,40 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
     }
 
     /// <summary>Brings the files to a state that appends may build on.</summary>
+    /// <remarks>
+    /// A killed process leaves names and bytes that are visible but not durable. Each is synced before anything relies
+    /// on it: the newest segment's name before the seal that announces it, a checkpoint before the deletion it allows.
+    /// </remarks>
     public void Repair()
     {
         files.CleanUp();
-        if (_leftovers.Count > 0)
-        {
-            files.Delete(_leftovers);
-        }
-
         if (_scans.Count == 0)
         {
             return;
         }
 
-        var newest = _scans[^1];
-        RewriteTail(newest);
+#if MUTANTS
+        if (StorageMutants.SealBeforeDirectorySync && _scans is [.., { IsSealed: false } unsealed, _])
+        {
+            WriteSealed(unsealed);
+        }
+
+        if (StorageMutants.DeleteBeforeCheckpointSync && _leftovers.Count > 0)
+        {
+            files.Delete(_leftovers);
+        }
+#endif
+        disk.SyncDirectory(files.Directory);
+        RewriteTail(_scans[^1]);
         if (_scans.Count > 1 && !_scans[^2].IsSealed)
         {
             WriteSealed(_scans[^2]);
         }
 
-        // A process may have died between a rename and the sync of the directory.
-        disk.SyncDirectory(files.Directory);
+        if (_leftovers.Count > 0)
+        {
+            files.Delete(_leftovers);
+        }
     }
 
     /// <summary>Says durably that the segment after <paramref name="scan"/> exists.</summary>

@@ -73,6 +73,13 @@ internal sealed class CrashDisk : IDisk
         return copy;
     }
 
+    /// <summary>Only the process ended: what was not synced stays visible, and is still not durable.</summary>
+    public void RestartProcess()
+    {
+        _isDead = false;
+        _locks.Clear();
+    }
+
     /// <summary>The disk as the next start finds it.</summary>
     public CrashDisk AfterCrash(Survival survival, Random random)
     {
