@@ -1,10 +1,12 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text;
 
 namespace Kvorum.Tidy.Assemblies;
 
 /// <summary>
 /// The public surface of an assembly as text, one member per line, in an order that does not depend on the build.
+/// Types outside of System carry their namespace.
 /// </summary>
 internal static class ApiSurface
 {
@@ -25,7 +27,8 @@ internal static class ApiSurface
             text.Append(Declaration(type)).Append('\n');
             var members = type.IsEnum
                 ? Enum.GetNames(type).Select(name => $"{name} = {Convert.ToUInt64(Enum.Parse(type, name), null)}")
-                : type.GetMembers(Declared).Select(Member).OfType<string>().Order(StringComparer.Ordinal);
+                : type.GetMembers(Declared).Select(Member).OfType<string>().Concat(Bases(type))
+                    .Order(StringComparer.Ordinal);
             foreach (var member in members)
             {
                 text.Append("    ").Append(member).Append('\n');
@@ -39,7 +42,7 @@ internal static class ApiSurface
 
     private static string Declaration(Type type)
     {
-        var kind = type switch
+        return type switch
         {
             { IsEnum: true } => $"enum {NameOf(type)} : {NameOf(Enum.GetUnderlyingType(type))}",
             { IsInterface: true } => $"interface {NameOf(type)}",
@@ -48,13 +51,14 @@ internal static class ApiSurface
             _ when IsDelegate(type) => "delegate " + Signature(type.GetMethod("Invoke")!), // Every delegate has it.
             _ => $"{Modifier(type)}{(IsRecord(type) ? "record" : "class")} {NameOf(type)}",
         };
+    }
 
-        var bases = type.GetInterfaces().Where(i => i.IsVisible && !IsEquatableToSelf(i, type)).Select(NameOf).Order();
-        var parent = type.BaseType is { } b && b != typeof(object) && !type.IsValueType && !IsDelegate(type)
-            ? new[] { NameOf(b) }
-            : [];
-        var inherits = type.IsEnum || IsDelegate(type) ? [] : parent.Concat(bases).ToList();
-        return inherits.Count == 0 ? kind : $"{kind} : {string.Join(", ", inherits)}";
+    /// <summary>One line each, so that a new interface is an addition and not a change of the declaration.</summary>
+    private static IEnumerable<string> Bases(Type type)
+    {
+        var interfaces = type.GetInterfaces().Where(i => i.IsVisible && !IsEquatableToSelf(i, type));
+        Type[] parent = type.BaseType is { } b && b != typeof(object) && !type.IsValueType ? [b] : [];
+        return IsDelegate(type) ? [] : parent.Concat(interfaces).Select(inherited => $": {NameOf(inherited)}");
     }
 
     private static string Modifier(Type type) => type switch
@@ -82,6 +86,8 @@ internal static class ApiSurface
                     + (field.IsLiteral ? $" = {field.GetRawConstantValue()}" : ""),
             PropertyInfo property when Accessors(property) is { Length: > 0 } accessors =>
                 Static(property.GetAccessors(true)[0].IsStatic)
+                    + (property.GetAccessors(true)[0].IsAbstract ? "abstract " : "")
+                    + (property.IsDefined(typeof(RequiredMemberAttribute)) ? "required " : "")
                     + $"{NameOf(property.PropertyType)} {property.Name} {{ {accessors}}}",
             EventInfo { AddMethod: { } add } @event when IsVisible(add) =>
                 $"event {NameOf(@event.EventHandlerType!)} {@event.Name}", // An event has a type.
@@ -98,7 +104,8 @@ internal static class ApiSurface
         var name = method.Name == "Invoke" ? NameOf(method.DeclaringType!) : method.Name; // A delegate is its Invoke.
         var arguments = string.Join(", ", method.GetGenericArguments().Select(NameOf));
         var generics = method.IsGenericMethod ? $"<{arguments}>" : "";
-        return $"{NameOf(method.ReturnType)} {name}{generics}({Parameters(method)})";
+        var receiver = method.IsDefined(typeof(ExtensionAttribute)) ? "this " : "";
+        return $"{NameOf(method.ReturnType)} {name}{generics}({receiver}{Parameters(method)})";
     }
 
     private static string Parameters(MethodBase method) =>
@@ -151,7 +158,13 @@ internal static class ApiSurface
             return NameOf(type.GetElementType()!) + (type.IsArray ? "[]" : ""); // Both have one.
         }
 
-        var name = type.IsNested && !type.IsGenericParameter ? $"{NameOf(type.DeclaringType!)}.{type.Name}" : type.Name;
+        var name = type switch
+        {
+            { IsGenericParameter: true } => type.Name,
+            { DeclaringType: { } outer } => $"{NameOf(outer)}.{type.Name}",
+            _ when type.Namespace?.Split('.')[0] is null or "System" => type.Name,
+            _ => $"{type.Namespace}.{type.Name}",
+        };
         return type.IsGenericType
             ? $"{name.Split('`')[0]}<{string.Join(", ", type.GetGenericArguments().Select(NameOf))}>"
             : name;
