@@ -1,0 +1,129 @@
+using System.Text.Json;
+using Kvorum.Cli.Serve;
+using Kvorum.Kv;
+using Kvorum.Node;
+using Kvorum.RocksDb;
+using Kvorum.Server;
+using Kvorum.SystemTests.Running;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Kvorum.SystemTests.Released;
+
+/// <summary>Data of the released build opens with the same content. That build gave every expected value.</summary>
+public sealed class ReleasedDataTests : IAsyncDisposable
+{
+    private readonly TemporaryDirectory _directory = new();
+    private readonly List<(KvorumNode Node, InProcessTransport Transport)> _running = [];
+
+    public async ValueTask DisposeAsync()
+    {
+        await Task.WhenAll(_running.Select(running => running.Node.StopAsync(TimeSpan.Zero)));
+        _directory.Dispose();
+    }
+
+    [Theory]
+    [InlineData("memory", 846675516u, 0x0c61a0a86fa1b86c)]
+    [InlineData("rocksdb", 1534352291u, 0x3d80533f96d90fab)]
+    public async Task A_released_cluster_starts_with_its_keys_lease_and_history(string engine, uint hash, long lease)
+    {
+        Extract(engine);
+        KvorumNode[] nodes = [Open("n1", engine), Open("n2", engine), Open("n3", engine)];
+        for (var i = 0; i < nodes.Length; i++)
+        {
+            _running[i].Transport.Connect(_running[(i + 1) % nodes.Length].Transport);
+        }
+
+        foreach (var node in nodes)
+        {
+            await AssertContentAsync(node, hash, lease);
+            Assert.True(node.Status.MayVote, node.Status.NoVoteReason);
+        }
+
+        // On RocksDB, n1 and n2 hold the hash that the released build computed, and n3 replays 2,800 entries.
+        var put = await nodes[2].ProposeAsync(new Put("new"u8.ToArray(), default), Wait.Usual, default);
+        Assert.Equal(ReleasedData.Revision + 1, put.Revision);
+        await Wait.UntilAsync("equal state hashes", Wait.Usual, () =>
+            nodes.Select(node => node.Status).DistinctBy(s => (s.StateHashIndex, s.StateHash)).Count() == 1);
+    }
+
+    /// <summary>Without peers nothing is appended and nothing repaired: the hash is that of the files alone.</summary>
+    [Theory]
+    [InlineData("memory", "n1", 6304ul, 0x815fe4f7877896a9ul)]
+    [InlineData("memory", "n2", 6304ul, 0x815fe4f7877896a9ul)]
+    [InlineData("memory", "n3", 6304ul, 0x815fe4f7877896a9ul)]
+    [InlineData("rocksdb", "n1", 9017ul, 0xa68e7d568206335eul)]
+    [InlineData("rocksdb", "n2", 9017ul, 0xa68e7d568206335eul)]
+    [InlineData("rocksdb", "n3", 6198ul, 0x3be90479d872df8aul)]
+    public async Task A_released_node_alone_recovers_the_released_state_hash(
+        string engine, string name, ulong index, ulong hash)
+    {
+        Extract(engine);
+        var node = Open(name, engine);
+        await Wait.UntilAsync("recovery", Wait.Usual, () => node.Status.StateHashIndex >= index);
+        Assert.Equal((index, hash), (node.Status.StateHashIndex, node.Status.StateHash));
+        Assert.Null(node.Status.Damage);
+    }
+
+    [Theory]
+    [InlineData("memory", 846675516u, 0x0c61a0a86fa1b86c)]
+    [InlineData("rocksdb", 1534352291u, 0x3d80533f96d90fab)]
+    public async Task A_released_backup_restores_its_keys_lease_and_history(string engine, uint hash, long lease)
+    {
+        Extract(engine);
+        EtcdImport.Run(Options("restored", engine), _directory.At("snapshot.db"));
+        await AssertContentAsync(Open("restored", engine), hash, lease);
+    }
+
+    private void Extract(string engine)
+    {
+        Assert.SkipWhen(engine == "rocksdb" && RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");
+        ReleasedData.Extract(engine, _directory.Path);
+    }
+
+    private ServerOptions Options(string name, string engine) => new ServeSettings
+    {
+        Name = name,
+        DataDir = _directory.At(name),
+        Engine = SettingText.OneOf<EngineKind>(engine),
+        WalSegmentBytes = 1 << 20,
+    }.Complete([]).ToServerOptions();
+
+    private KvorumNode Open(string name, string engine)
+    {
+        var note = MemberNote.Load(_directory.At(name));
+        Assert.NotNull(note);
+        var transport = new InProcessTransport(note.Node);
+        var options = KvorumServer.NodeOptionsOf(Options(name, engine), note);
+        var node = KvorumNode.Open(options, transport, TimeProvider.System, NullLoggerFactory.Instance);
+        _running.Add((node, transport));
+        return node;
+    }
+
+    private async Task AssertContentAsync(KvorumNode node, uint hash, long lease)
+    {
+        await Wait.UntilAsync("a leader", Wait.Usual, () => node.Status.Leader is not null);
+        var everything = new RangeQuery(new byte[1], new byte[1]);
+        var found = await node.ReadAsync(everything, Consistency.Linearizable, Wait.Usual, default);
+        var listing = CommandFixture.Parse(await File.ReadAllTextAsync(_directory.At("all-keys.json")));
+        Assert.Equal(ReleasedData.KeyCount, found.Rows.Count);
+        Assert.Equal(listing.GetProperty("kvs").EnumerateArray().Select(TextOf), found.Rows.Select(TextOf));
+
+        var hashed = await node.HashAsync(new HashQuery(0), default);
+        Assert.Equal(
+            (hash, ReleasedData.Revision, ReleasedData.CompactedRevision),
+            (hashed.Hash, hashed.Revision, hashed.CompactedRevision));
+
+        Assert.Equal([lease], await node.LeasesAsync(Wait.Usual, default));
+        var held = await node.FindLeaseAsync(lease, withKeys: true, Wait.Usual, default);
+        Assert.Equal("leased"u8.ToArray(), Assert.Single(held?.Keys ?? []));
+    }
+
+    private static string TextOf(KeyValue row) =>
+        $"{Convert.ToBase64String(row.Key)} {Convert.ToBase64String(row.Value)} {row.CreateRevision} "
+        + $"{row.ModRevision} {row.Version} {row.Lease}";
+
+    private static string TextOf(JsonElement row) => string.Join(
+        ' ',
+        ((string[])["key", "value", "create_revision", "mod_revision", "version", "lease"])
+            .Select(name => row.TryGetProperty(name, out var field) ? field.ToString() : "0"));
+}
