@@ -6,7 +6,7 @@
 //
 //   dotnet run -c Release bench/engines.cs [keys, default 10,000,000] [rocksdb,memory,etcd]
 //
-// Needs 'etcd' and 'etcdctl' in the PATH, librocksdb, and about 25 GB of disk under the current directory for ten
+// Needs 'etcd' and 'etcdctl' in the PATH, and about 25 GB of disk under the current directory for ten
 // million keys. Each node gets every key once (16 bytes, with 256 random ones), is weighed, killed and started again,
 // read at random, and then sends everything to an empty second node. The table goes into docs/benchmarks.md, between
 // its two markers.

@@ -12,7 +12,7 @@ RUN case "$(uname -m)" in aarch64) runtime=linux-arm64 ;; *) runtime=linux-x64 ;
     && mkdir /data
 
 FROM ${BASE_IMAGE} AS node
-COPY --from=build /program/kvorum /usr/local/bin/kvorum
+COPY --from=build /program/ /usr/local/bin/
 # 1654 is the user that the official images of .NET bring along.
 COPY --from=build --chown=1654:1654 /data /var/lib/kvorum
 USER 1654:1654

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes the images of deploy/docker/Dockerfile without a registry, in a store of their own, and takes the program out.
-# Usage: image.sh FOLDER    leaves there: kvorum, containers.conf, storage.conf, and what podman keeps
+# Usage: image.sh FOLDER    leaves there: kvorum, its library, containers.conf, storage.conf, and what podman keeps
 #
 # The images to start from are made here. That for building is empty: programs, libraries and packages are this machine's,
 # mounted while it builds. That for running has what the program and the packet filter load, copied from this machine.
@@ -79,4 +79,5 @@ build node kvorum
 build lab kvorum-lab
 container=$(podman create --network none kvorum)
 podman cp "$container:/usr/local/bin/kvorum" "$folder/kvorum"
+podman cp "$container:/usr/local/bin/librocksdb.so" "$folder/librocksdb.so"
 podman rm "$container" > /dev/null

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Package.Tests;
@@ -32,7 +33,7 @@ public sealed class ProgramTests(PackageFeed feed)
         await Tool.DotnetAsync(
             Repository.Root, "publish", "src/Kvorum.Cli", "-p:PublishProfile=SingleFile", "-o", output, "-v", "quiet");
 
-        Assert.Equal([Path.Combine(output, "kvorum")], Directory.GetFiles(output));
+        Assert.Equal(["kvorum", "librocksdb.so"], Directory.GetFiles(output).Select(Path.GetFileName).Order());
         await WorksAsync(Path.Combine(output, "kvorum"), folder);
     }
 
@@ -45,10 +46,14 @@ public sealed class ProgramTests(PackageFeed feed)
         [
             "serve", "--exit-when-stdin-closes", "--data-dir", Path.Combine(folder, "data"),
             "--listen-client-urls", client, "--listen-peer-urls", peer, "--wal-segment-bytes", "4MiB",
+            "--engine", "rocksdb",
         ];
         using var node = KvorumProcess.Start(program, serve, new Dictionary<string, string>());
 
         await RunAsync("put", "greeting", "hello");
+        Assert.Matches( // The library that comes with the program, not the system's.
+            $"{Regex.Escape(Path.GetDirectoryName(program)!)}/.*librocksdb",
+            File.ReadAllText($"/proc/{node.Pid}/maps"));
         Assert.Equal("hello", await RunAsync("get", "greeting"));
         Assert.Contains("\"role\": \"leader\"", await RunAsync("status", "--output", "json"), StringComparison.Ordinal);
         Assert.Contains("greeting", await RunAsync("get", "", "--prefix"), StringComparison.Ordinal);

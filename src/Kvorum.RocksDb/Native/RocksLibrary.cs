@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Finds the system's RocksDB: distributions name the file by its version.</summary>
+/// <summary>Finds the RocksDB library: the one that comes with the program, else the system's.</summary>
 public static class RocksLibrary
 {
     /// <summary>What the imports of <see cref="Native"/> ask for.</summary>
@@ -17,8 +17,8 @@ public static class RocksLibrary
     /// <summary>Why the engine cannot be used on this machine, and what to install; null when it can.</summary>
     public static string? Missing => Handle.Value != 0
         ? null
-        : "The RocksDB library (librocksdb, version 7 or later) is not installed. On Debian 12: apt-get install "
-            + "librocksdb7.8; on other systems the package is called librocksdb, rocksdb-libs or rocksdb.";
+        : "The RocksDB library is missing. Put librocksdb.so, which is published with kvorum, beside the program, or "
+            + "install the system's, version 7 or later (Debian 12: apt-get install librocksdb7.8).";
 
     /// <exception cref="RocksMissingException">It is not installed.</exception>
     internal static void Demand()
@@ -33,7 +33,7 @@ public static class RocksLibrary
     {
         foreach (var name in Names())
         {
-            if (NativeLibrary.TryLoad(name, out var handle))
+            if (NativeLibrary.TryLoad(name, typeof(RocksLibrary).Assembly, searchPath: null, out var handle))
             {
                 NativeLibrary.SetDllImportResolver(
                     typeof(RocksLibrary).Assembly, (asked, _, _) => asked == Name ? handle : 0);
@@ -44,10 +44,12 @@ public static class RocksLibrary
         return 0;
     }
 
-    /// <summary>7.8 first, which is tested most; then newer ones.</summary>
+    /// <summary>The package's names first; distributions name the file by its version.</summary>
     private static IEnumerable<string> Names()
     {
-        yield return "librocksdb.so.7.8";
+        yield return RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal)
+            ? "rocksdb-musl"
+            : Name;
         for (var major = MajorMin; major <= MajorMax; major++)
         {
             yield return $"librocksdb.so.{major}";
@@ -56,9 +58,6 @@ public static class RocksLibrary
                 yield return $"librocksdb.so.{major}.{minor}";
             }
         }
-
-        yield return "librocksdb.so";
-        yield return "librocksdb.dylib";
     }
 }
 
