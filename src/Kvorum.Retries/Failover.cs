@@ -49,6 +49,9 @@ public sealed class Failover
     /// <summary>No attempt is shorter than this.</summary>
     public static readonly TimeSpan AttemptMin = TimeSpan.FromMilliseconds(250);
 
+    /// <summary>Five round trips of 300 ms: TCP, TLS, the request, forwarding to the leader, replication.</summary>
+    private static readonly TimeSpan DistantAttempt = TimeSpan.FromMilliseconds(1600);
+
     private readonly int _endpoints;
     private readonly TimeSpan _timeout;
     private readonly int _first;
@@ -96,6 +99,13 @@ public sealed class Failover
         var place = _asked++ % _endpoints;
         var waiting = _endpoints - place + (LeavesTime && _endpoints > 1 ? 1 : 0);
         var share = (_timeout - elapsed) / waiting;
+        if (LeavesTime && share < DistantAttempt)
+        {
+            // Equal shares among many endpoints would all be too short for a distant cluster.
+            share = TimeSpan.FromTicks(Math.Max(
+                share.Ticks, Math.Min(DistantAttempt.Ticks, (_timeout - elapsed).Ticks / 2)));
+        }
+
         return new FailoverStep(
             FailoverAction.Ask, (_first + place) % _endpoints, share > AttemptMin ? share : AttemptMin);
     }

@@ -32,4 +32,15 @@ public sealed class FailoverStepTests
         Assert.Equal((FailoverAction.Ask, 1), (next.Action, next.Endpoint));
         Assert.InRange(timeout - elapsed, TimeSpan.FromSeconds(1), timeout);
     }
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(7)]
+    public void The_attempt_after_a_hung_node_has_time_for_five_round_trips_of_300_ms(int endpoints)
+    {
+        var failover = new Failover(endpoints, TimeSpan.FromSeconds(5)) { LeavesTime = true };
+        var hung = failover.Next(TimeSpan.Zero).Limit;
+        Assert.InRange(hung.TotalMilliseconds, 1500, 2000);
+        Assert.InRange(failover.Next(hung).Limit.TotalMilliseconds, 1500, 2000);
+    }
 }
