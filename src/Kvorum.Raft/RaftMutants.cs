@@ -106,6 +106,12 @@ public static class RaftMutants
 
     /// <summary>65: keeps its whole log in memory when it starts.</summary>
     internal static bool RecoversIntoMemory => Active == 65;
+
+    /// <summary>70: gives up a follower's read after two heartbeats.</summary>
+    internal static bool ReadTimesOutEarly => Active == 70;
+
+    /// <summary>71: promotes only a learner that catches up within a heartbeat (thesis §4.2.1).</summary>
+    internal static bool CatchUpWithinHeartbeat => Active == 71;
 }
 #else
 internal static class RaftMutants
@@ -142,5 +148,7 @@ internal static class RaftMutants
     internal const bool EndOfOlderTransferCounts = false;
     internal const bool PromotionInOneStep = false;
     internal const bool RecoversIntoMemory = false;
+    internal const bool ReadTimesOutEarly = false;
+    internal const bool CatchUpWithinHeartbeat = false;
 }
 #endif

@@ -7,9 +7,6 @@ namespace Kvorum.Raft;
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>After this many hurried pre-votes that came to nothing, the ordinary timeout takes over.</summary>
-    internal const int HurriedAttemptsMax = 10;
-
     private int _electionElapsed;
     private int _electionTimeout;
 
@@ -20,13 +17,6 @@ public sealed partial class RaftNode
     private uint _refused;
     private bool _ownVoteCounts;
     private WriteId _ownVoteWrite;
-
-    /// <summary>
-    /// The leader whose connection broke and whom this replica hurries to replace; null when it does not hurry.
-    /// </summary>
-    private NodeId? _hurriedFrom;
-    private int _hurriedTicks;
-    private int _hurriedAttempts;
 
     private bool CanCampaign =>
         _mayVote && IsElectable && !_membership.IsLearnerNext(_options.Node) && !IsRemoved && _installing is null;
@@ -51,7 +41,7 @@ public sealed partial class RaftNode
         }
 
         _electionElapsed++;
-        GiveUpOldReads();
+        RetryFollowerReads();
         if (_role == Role.Candidate && !_ownVoteCounts)
         {
             return; // A disk slower than the timeout must not start campaign after campaign, none of which it can win.
@@ -146,6 +136,7 @@ public sealed partial class RaftNode
     /// <summary>Asks whether a campaign could be won, without disturbing anybody's term (thesis §9.6).</summary>
     private void PreCampaign(string reason)
     {
+        _preVoteStartedAt = _role == Role.PreCandidate ? _preVoteStartedAt : _now;
         SetRole(Role.PreCandidate, leader: null);
         BeginCount();
         _effects.AddEvent(new CampaignStarted(_term.Next, IsPreVote: true, reason));
@@ -158,6 +149,8 @@ public sealed partial class RaftNode
     /// <summary>Enters a new term and asks for votes (paper §5.2). The own vote counts once it is on disk.</summary>
     private void Campaign(string reason, bool isTransfer)
     {
+        // Votes take as long as the pre-votes did; an earlier retry would abandon a campaign that is being won.
+        var preVoteTicks = (int)Math.Min(_now - _preVoteStartedAt, (ulong)_options.ElectionTicks);
         _term = _term.Next;
         _votedFor = _options.Node;
         SetRole(Role.Candidate, leader: null);
@@ -165,7 +158,7 @@ public sealed partial class RaftNode
         BeginCount();
         _ownVoteWrite = _effects.Write;
         _effects.AddEvent(new CampaignStarted(_term, IsPreVote: false, reason));
-        HurryAgainIn(2 * _options.HurriedElectionTicksMax);
+        HurryAgainIn(2 * Math.Max(_options.HurriedElectionTicksMax, preVoteTicks));
 
         // The requests wait for the disk: they speak of a log end, and a candidate that lost part of that log in a
         // crash could campaign in the same term again and count votes that were given to the longer log.
@@ -180,24 +173,14 @@ public sealed partial class RaftNode
         ResetElectionTimer();
     }
 
-    /// <summary>A hurried campaign that gets no answer is repeated soon, a bounded number of times.</summary>
-    private void HurryAgainIn(int ticks)
-    {
-        if (_hurriedFrom is null)
-        {
-            return;
-        }
-
-        _hurriedTicks = 0;
-        if (++_hurriedAttempts < HurriedAttemptsMax)
-        {
-            _hurriedTicks = ticks + _chance.Between(1, _options.HurriedElectionTicksMax);
-        }
-    }
-
     private void RequestVotes(Term term, bool isPreVote, bool isTransfer)
     {
         var self = _memberships.Find(_options.Node);
+        if (self is not null && _options.PeerUrl is { } url)
+        {
+            self = self with { PeerUrl = url };
+        }
+
         foreach (var peer in _peers)
         {
             if (!peer.Counts && !RaftMutants.LearnerCounts)
@@ -538,58 +521,6 @@ public sealed partial class RaftNode
 
         RefuseFollowerReads();
         _effects.AddEvent(new LeaderChanged(leader, _term));
-    }
-
-    private void StopHurrying()
-    {
-        _hurriedFrom = null;
-        _hurriedTicks = 0;
-        _hurriedAttempts = 0;
-    }
-
-    private void OnConnectionLost(ConnectionLost lost)
-    {
-        if (FindPeer(lost.Peer) is not { } peer)
-        {
-            return;
-        }
-
-        peer.IsLinkLost = true;
-        peer.IsUnconnected = true;
-        if (_lead is { } lead)
-        {
-            PausePeer(lead, peer);
-        }
-        else if (_role == Role.Follower && _leader == lost.Peer)
-        {
-            RefuseFollowerReads(); // What was asked there is probably lost.
-            if (_hurriedFrom is null)
-            {
-                _hurriedFrom = lost.Peer;
-                _hurriedAttempts = 0;
-                _hurriedTicks = _chance.Between(1, _options.HurriedElectionTicksMax);
-            }
-        }
-    }
-
-    private void OnConnectionMade(ConnectionMade made)
-    {
-        if (FindPeer(made.Peer) is not { } peer)
-        {
-            return;
-        }
-
-        peer.IsLinkLost = false;
-        peer.IsUnconnected = false;
-        if (_hurriedFrom == made.Peer)
-        {
-            StopHurrying();
-        }
-
-        if (_lead is { } lead)
-        {
-            ResumePeer(lead, peer);
-        }
     }
 
     private bool HearsQuorum(LeaderState lead) =>

@@ -5,7 +5,7 @@ namespace Kvorum.Raft;
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>A learner is promoted by itself after it kept up for so many heartbeats in a row.</summary>
+    /// <summary>A learner is promoted by itself after it kept up for so many catch-up rounds in a row.</summary>
     internal const int PromotionRounds = 3;
 
     private readonly MembershipHistory _memberships;
@@ -132,7 +132,11 @@ public sealed partial class RaftNode
             return (AdminResult.Busy, EntryId.Start, why);
         }
 
-        var plan = change.Plan(_membership, Peers, _options.Node, _log.Last.Index);
+        // Entries in flight to a learner that keeps up are not lag, however many a round trip holds.
+        var last = FindProgress(lead, change.Node) is { KeptRounds: >= PromotionRounds } learner
+            ? learner.Match
+            : _log.Last.Index;
+        var plan = change.Plan(_membership, Peers, _options.Node, last);
         if (plan.Next is null)
         {
             return (plan.IsBusy ? AdminResult.Busy : AdminResult.Refused, EntryId.Start, plan.Refusal ?? "");
@@ -419,7 +423,10 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Counts the heartbeats in a row for which a learner had all that the one before asked for.</summary>
+    /// <summary>
+    /// A catch-up round replicates what the log held at its start. A learner keeps up while each round takes less than
+    /// an election timeout (thesis §4.2.1).
+    /// </summary>
     private void CountRound(PeerProgress peer)
     {
         if (!_membership.IsLearner(peer.Node))
@@ -427,9 +434,16 @@ public sealed partial class RaftNode
             return;
         }
 
+        if (peer.Match < peer.RoundTarget && _now - peer.RoundStartedAt < (ulong)_options.ElectionTicks
+            && !RaftMutants.CatchUpWithinHeartbeat)
+        {
+            return;
+        }
+
         var isKept = peer.Match >= peer.RoundTarget && peer.Match > LogIndex.Zero && IsActive(peer);
         peer.KeptRounds = isKept ? peer.KeptRounds + 1 : 0;
         peer.RoundTarget = _log.Last.Index;
+        peer.RoundStartedAt = _now;
     }
 
     private (AdminResult Result, string Reason) StartTransfer(LeaderState lead, NodeId? to)

@@ -12,6 +12,9 @@ public sealed partial class RaftNode
     /// <summary>What followers of this node's clients wait for at the leader, oldest first.</summary>
     private readonly List<(ulong RequestId, ulong AskedAt)> _followerReads = [];
 
+    /// <summary>The tick at which a read index request was last sent.</summary>
+    private ulong _readRequestedAt;
+
     /// <summary>Never reused while the process lives; a later process never leads in the same term again.</summary>
     private ulong _lastReadRound;
 
@@ -24,12 +27,19 @@ public sealed partial class RaftNode
         else if (ConnectedLeader is { } leader && _followerReads.Count < _options.ReadsMax)
         {
             _followerReads.Add((barrier.RequestId, _now));
-            _effects.AddSend(new ReadIndexRequest(_options.Group, _options.Node, leader, _term, barrier.RequestId));
+            RequestReadIndex(leader);
         }
         else
         {
             _effects.AddRead(new ReadOutcome(barrier.RequestId, false, LogIndex.Zero));
         }
+    }
+
+    private void RequestReadIndex(NodeId leader)
+    {
+        _readRequestedAt = _now;
+        _effects.AddSend(new ReadIndexRequest(
+            _options.Group, _options.Node, leader, _term, _followerReads[^1].RequestId));
     }
 
     private void OnReadIndexRequest(ReadIndexRequest request)
@@ -67,8 +77,15 @@ public sealed partial class RaftNode
             return;
         }
 
+        // Spread over the round trip: after a burst of rounds, the next reader would wait for all of it.
+        if (lead.Rounds.Count > 0 && _now - lead.RoundStartedAt < lead.RoundTicks / ReadRoundsMax)
+        {
+            return;
+        }
+
         _lastReadRound++;
-        lead.Rounds.Enqueue(new ReadRound(_lastReadRound, _commit, lead.Gathering));
+        lead.RoundStartedAt = _now;
+        lead.Rounds.Enqueue(new ReadRound(_lastReadRound, _commit, lead.Gathering, _now));
         lead.Gathering = [];
         foreach (var peer in lead.Peers)
         {
@@ -89,6 +106,7 @@ public sealed partial class RaftNode
         while (lead.Rounds.Count > 0 && lead.Rounds.Peek().Number <= confirmed)
         {
             var round = lead.Rounds.Dequeue();
+            lead.RoundTicks = _now - round.StartedAt;
             lead.ReadsWaiting -= round.Reads.Count;
             foreach (var read in round.Reads)
             {
@@ -134,14 +152,20 @@ public sealed partial class RaftNode
         }
     }
 
+    /// <summary>A read index also holds for every read that arrived before the one it was requested for.</summary>
     private void OnReadIndexReply(ReadIndexReply reply)
     {
         for (var i = 0; i < _followerReads.Count; i++)
         {
             if (_followerReads[i].RequestId == reply.RequestId)
             {
-                _followerReads.RemoveAt(i);
-                _effects.AddRead(new ReadOutcome(reply.RequestId, reply.Accepted, reply.Index));
+                var first = reply.Accepted ? 0 : i;
+                for (var done = first; done <= i; done++)
+                {
+                    _effects.AddRead(new ReadOutcome(_followerReads[done].RequestId, reply.Accepted, reply.Index));
+                }
+
+                _followerReads.RemoveRange(first, i - first + 1);
                 return;
             }
         }
@@ -158,16 +182,25 @@ public sealed partial class RaftNode
         _followerReads.Clear();
     }
 
-    /// <summary>A request or its answer was lost on the way.</summary>
-    private void GiveUpOldReads()
+    /// <summary>
+    /// A request or its response may be lost, so the newest is sent again. It keeps its id, because the response may
+    /// just be slow: it takes two round trips, each of which may last up to an election timeout.
+    /// </summary>
+    private void RetryFollowerReads()
     {
+        var resendTicks = 2UL * (ulong)_options.HeartbeatTicks;
+        var timeoutTicks = RaftMutants.ReadTimesOutEarly ? resendTicks : 2UL * (ulong)_options.ElectionTicks;
         var old = 0;
-        while (old < _followerReads.Count && _now - _followerReads[old].AskedAt >= 2UL * (ulong)_options.HeartbeatTicks)
+        while (old < _followerReads.Count && _now - _followerReads[old].AskedAt >= timeoutTicks)
         {
             _effects.AddRead(new ReadOutcome(_followerReads[old].RequestId, false, LogIndex.Zero));
             old++;
         }
 
         _followerReads.RemoveRange(0, old);
+        if (_followerReads.Count > 0 && _now - _readRequestedAt >= resendTicks && ConnectedLeader is { } leader)
+        {
+            RequestReadIndex(leader);
+        }
     }
 }

@@ -83,6 +83,7 @@ public sealed partial class RaftNode
         var commit = LogIndex.Min(peer.Match, _commit);
         peer.CommitSent = LogIndex.Max(peer.CommitSent, commit);
         var term = commit >= _log.Start.Index ? _log.TermOf(commit) : Term.Zero;
+        peer.Resend.OnHeartbeat(_lastReadRound, _now);
         _effects.AddSend(new Heartbeat(
             _options.Group, _options.Node, peer.Node, _term, new EntryId(term, commit), _lastReadRound));
     }
@@ -405,6 +406,7 @@ public sealed partial class RaftNode
             return;
         }
 
+        peer.Resend.OnHeartbeatReply(reply.ReadRound, _now);
         if (reply.ReadRound > peer.ReadRound || RaftMutants.StaleRoundConfirms)
         {
             Invariant.Holds(reply.ReadRound <= _lastReadRound, "Only rounds that began are confirmed.");
@@ -414,12 +416,12 @@ public sealed partial class RaftNode
 
         // The peer lives, but what was sent is not answered: lost, or its disk is slow. Sending again harms neither.
         var silence = _now - peer.MovedAt;
-        if (peer.IsPaused && silence >= (ulong)_options.HeartbeatTicks)
+        if (peer.IsPaused && silence >= peer.Resend.Ticks(heartbeatsMin: 1))
         {
             peer.IsPaused = false;
         }
         else if (peer.State == ProgressState.Replicate && peer.Inflight.Count > 0
-            && silence >= 2UL * (ulong)_options.HeartbeatTicks)
+            && silence >= peer.Resend.Ticks(heartbeatsMin: 2))
         {
             peer.BecomeProbe(peer.Match.Next);
         }

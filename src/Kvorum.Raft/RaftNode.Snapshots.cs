@@ -107,7 +107,7 @@ public sealed partial class RaftNode
 
     private void RepeatSnapshotQuestion(PeerProgress peer)
     {
-        if (peer.State == ProgressState.Snapshot && _now - peer.MovedAt >= 2UL * (ulong)_options.HeartbeatTicks)
+        if (peer.State == ProgressState.Snapshot && _now - peer.MovedAt >= peer.Resend.Ticks(heartbeatsMin: 2))
         {
             AskSnapshotPlace(peer);
         }

@@ -22,6 +22,9 @@ public sealed record RaftOptions
     /// <summary>This replica did not begin with the cluster: it joined one, and votes by a promotion only.</summary>
     public bool IsJoining { get; init; }
 
+    /// <summary>Where vote requests ask to be answered; null for the peer URL in the membership.</summary>
+    public string? PeerUrl { get; init; }
+
     /// <summary>A leader's heartbeats, in ticks. Default 10 (100 ms).</summary>
     public int HeartbeatTicks { get; init; } = 10;
 

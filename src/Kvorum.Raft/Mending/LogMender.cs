@@ -23,6 +23,8 @@ public sealed class LogMender
     private readonly LogIndex _covered;
     private readonly List<LogRun> _earlier;
     private readonly List<LogEntry> _pending = [];
+    private readonly HashSet<NodeId> _timedOut = [];
+    private int _backOffTicks;
     private EntryId? _beforePending;
     private LogRun _end;
     private NodeId[] _peers = [];
@@ -91,7 +93,9 @@ public sealed class LogMender
     private bool HasLeaderRefused => _leaderRefusedAt >= StuckSince || !_peers.Contains(_leader);
 
     /// <summary>Time enough to ask everybody twice.</summary>
-    private long GiveUpTicks => Math.Max(_options.GiveUpTicks, 2L * (_peers.Length + 1) * _options.RetryTicks);
+    private long GiveUpTicks => Math.Max(_options.GiveUpTicks, 2L * (_peers.Length + 1) * RetryTicks);
+
+    private int RetryTicks => Math.Max(_options.RetryTicks, _backOffTicks);
 
     /// <summary>The first index to ask for.</summary>
     private LogIndex Wanted
@@ -118,9 +122,14 @@ public sealed class LogMender
     public Message? OnTick()
     {
         _now++;
-        if (Mended is not null || _now - _askedAt < _options.RetryTicks)
+        if (Mended is not null || _now - _askedAt < RetryTicks)
         {
             return null;
+        }
+
+        if (Asked is { } silent && _refusals < _peers.Length)
+        {
+            _timedOut.Add(silent);
         }
 
         _refusals = 0;
@@ -183,6 +192,12 @@ public sealed class LogMender
 
     private MendRequest? OnReply(MendReply reply)
     {
+        if (_timedOut.Remove(reply.From) && reply.From != Asked)
+        {
+            // The round trip exceeds the timeout: without a longer one, every response would come too late.
+            _backOffTicks = Math.Min(2 * RetryTicks, 2 * _options.LeaderSilenceTicksMax);
+        }
+
         if (reply.Before != First.Id || reply.From != Asked)
         {
             return null; // Late: the end has grown since, or another peer was asked.

@@ -44,6 +44,12 @@ internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
     /// <summary>Rounds under way, oldest first; at most <see cref="RaftNode.ReadRoundsMax"/>.</summary>
     public Queue<ReadRound> Rounds { get; } = new();
 
+    /// <summary>The tick at which the newest read round started.</summary>
+    public ulong RoundStartedAt { get; set; }
+
+    /// <summary>How long the last completed read round took.</summary>
+    public ulong RoundTicks { get; set; }
+
     /// <summary>Reads in <see cref="Gathering"/> and <see cref="Rounds"/> together.</summary>
     public int ReadsWaiting { get; set; }
 
@@ -72,4 +78,4 @@ internal readonly record struct WaitingRead(NodeId? Follower, ulong RequestId);
 
 /// <summary>One confirmation of leadership for many reads (thesis §6.4).</summary>
 /// <param name="Index">The commit index when the round began: at or after the arrival of every read in it.</param>
-internal readonly record struct ReadRound(ulong Number, LogIndex Index, List<WaitingRead> Reads);
+internal readonly record struct ReadRound(ulong Number, LogIndex Index, List<WaitingRead> Reads, ulong StartedAt);

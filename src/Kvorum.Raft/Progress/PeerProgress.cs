@@ -30,6 +30,8 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
 
     public InflightWindow Inflight { get; } = new(options.InflightMessagesMax, options.InflightBytesMax);
 
+    public ResendTimeout Resend { get; } = new(options);
+
     /// <summary>Probing, and the one message allowed is unanswered.</summary>
     public bool IsPaused { get; set; }
 
@@ -45,10 +47,13 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     /// <summary>The tick at which it was last sent the membership because it was silent; 0 for never.</summary>
     public ulong NoticedAt { get; set; }
 
-    /// <summary>Learner: where it must be at the next heartbeat to keep up.</summary>
+    /// <summary>Learner: the index that completes its current catch-up round.</summary>
     public LogIndex RoundTarget { get; set; } = next;
 
-    /// <summary>Learner: for how many heartbeats in a row it kept up.</summary>
+    /// <summary>Learner: the tick at which that round started.</summary>
+    public ulong RoundStartedAt { get; set; } = now;
+
+    /// <summary>Learner: how many rounds in a row it completed within an election timeout.</summary>
     public int KeptRounds { get; set; }
 
     /// <summary>The tick at which something was last sent after silence, or acknowledged.</summary>

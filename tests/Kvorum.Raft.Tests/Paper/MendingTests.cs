@@ -49,6 +49,27 @@ public sealed class MendingTests
         AssertWhole(mender);
     }
 
+    [Theory]
+    [InlineData(21)]
+    [InlineData(30)]
+    [InlineData(70)]
+    public void A_log_is_repaired_from_peers_that_respond_after_the_first_timeout(int roundTripTicks)
+    {
+        var mender = Mender(Broken(Run(1, 4), Run(7, 10)));
+        var replies = new Queue<(int Due, MendReply Reply)>();
+        for (var tick = 0; tick < 300; tick++)
+        {
+            var isDue = replies.TryPeek(out var next) && next.Due <= tick;
+            Message?[] sent = [mender.OnTick(), isDue ? mender.OnMessage(replies.Dequeue().Reply) : null];
+            foreach (var request in sent.OfType<Message>())
+            {
+                replies.Enqueue((tick + roundTripTicks, AnswerOf(Peer(_whole), request)));
+            }
+        }
+
+        AssertWhole(mender);
+    }
+
     [Fact]
     public void What_a_snapshot_covers_is_not_asked_for()
     {

@@ -174,8 +174,26 @@ public sealed class ReadIndexTests
     {
         var node = Follower();
         node.Step(new ReadBarrier(1));
-        TickFor(node, 19);
+        for (var tick = 1; tick < 200; tick++)
+        {
+            node.Step(new Receive(new Heartbeat(Group, node.Leader!.Value, node.Node, node.Term, EntryId.Start, 0)));
+            Assert.Empty(node.Step(Tick.Instance).Reads);
+        }
+
         Assert.False(Assert.Single(node.Step(Tick.Instance).Reads).Accepted);
+    }
+
+    [Fact]
+    public void Follower_resends_its_newest_read_and_the_response_confirms_older_reads_but_no_later_one()
+    {
+        var node = Follower();
+        node.Step(new ReadBarrier(1));
+        node.Step(new ReadBarrier(2));
+        var resent = Assert.Single(TickFor(node, 20).OfType<ReadIndexRequest>());
+        node.Step(new ReadBarrier(3));
+        var index = new LogIndex(7);
+        var reply = new ReadIndexReply(Group, resent.To, node.Node, node.Term, resent.RequestId, true, index);
+        Assert.Equal([new(1, true, index), new ReadOutcome(2, true, index)], node.Step(new Receive(reply)).Reads);
     }
 
     [Fact]

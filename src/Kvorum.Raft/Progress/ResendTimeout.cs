@@ -1,0 +1,43 @@
+namespace Kvorum.Raft;
+
+/// <summary>How long a leader waits for a peer's response before it sends again, from the round-trip time.</summary>
+/// <remarks>
+/// Read rounds provide the samples, because a heartbeat response names its round. The smaller of the last two counts,
+/// so one stall changes nothing. Without a sample a distant peer receives duplicates, which only cost bandwidth.
+/// </remarks>
+internal sealed class ResendTimeout(RaftOptions options)
+{
+    private ulong _newestRound;
+    private (ulong Round, ulong SentAt)? _pending;
+    private ulong _lastSampleTicks = ulong.MaxValue;
+    private ulong _roundTripTicks;
+
+    /// <summary>Two round trips: at least so many heartbeats, at most an election timeout.</summary>
+    public ulong Ticks(int heartbeatsMin) => Math.Max(
+        (ulong)(heartbeatsMin * options.HeartbeatTicks), Math.Min(2 * _roundTripTicks, (ulong)options.ElectionTicks));
+
+    public void OnHeartbeat(ulong round, ulong now)
+    {
+        if (round > _newestRound)
+        {
+            _newestRound = round;
+            _pending ??= (round, now);
+        }
+    }
+
+    public void OnHeartbeatReply(ulong round, ulong now)
+    {
+        if (_pending is not { } pending || round < pending.Round)
+        {
+            return;
+        }
+
+        _pending = null;
+        var sample = now - pending.SentAt;
+        if (round == pending.Round && sample < (ulong)options.ElectionTicks) // Otherwise messages were lost.
+        {
+            _roundTripTicks = Math.Min(sample, _lastSampleTicks);
+            _lastSampleTicks = sample;
+        }
+    }
+}

@@ -1,0 +1,85 @@
+namespace Kvorum.Raft;
+
+/// <summary>Connections that break and return; losing the leader's starts an election before the timeout.</summary>
+public sealed partial class RaftNode
+{
+    /// <summary>After this many hurried pre-votes that came to nothing, the ordinary timeout takes over.</summary>
+    internal const int HurriedAttemptsMax = 10;
+
+    /// <summary>
+    /// The leader whose connection broke and whom this replica hurries to replace; null when it does not hurry.
+    /// </summary>
+    private NodeId? _hurriedFrom;
+    private int _hurriedTicks;
+    private int _hurriedAttempts;
+
+    /// <summary>The tick of the first pre-vote request since this replica last had another role.</summary>
+    private ulong _preVoteStartedAt;
+
+    /// <summary>A hurried campaign that gets no answer is repeated soon, a bounded number of times.</summary>
+    private void HurryAgainIn(int ticks)
+    {
+        if (_hurriedFrom is null)
+        {
+            return;
+        }
+
+        _hurriedTicks = 0;
+        if (++_hurriedAttempts < HurriedAttemptsMax)
+        {
+            _hurriedTicks = ticks + _chance.Between(1, _options.HurriedElectionTicksMax);
+        }
+    }
+
+    private void StopHurrying()
+    {
+        _hurriedFrom = null;
+        _hurriedTicks = 0;
+        _hurriedAttempts = 0;
+    }
+
+    private void OnConnectionLost(ConnectionLost lost)
+    {
+        if (FindPeer(lost.Peer) is not { } peer)
+        {
+            return;
+        }
+
+        peer.IsLinkLost = true;
+        peer.IsUnconnected = true;
+        if (_lead is { } lead)
+        {
+            PausePeer(lead, peer);
+        }
+        else if (_role == Role.Follower && _leader == lost.Peer)
+        {
+            RefuseFollowerReads(); // What was asked there is probably lost.
+            if (_hurriedFrom is null)
+            {
+                _hurriedFrom = lost.Peer;
+                _hurriedAttempts = 0;
+                _hurriedTicks = _chance.Between(1, _options.HurriedElectionTicksMax);
+            }
+        }
+    }
+
+    private void OnConnectionMade(ConnectionMade made)
+    {
+        if (FindPeer(made.Peer) is not { } peer)
+        {
+            return;
+        }
+
+        peer.IsLinkLost = false;
+        peer.IsUnconnected = false;
+        if (_hurriedFrom == made.Peer)
+        {
+            StopHurrying();
+        }
+
+        if (_lead is { } lead)
+        {
+            ResumePeer(lead, peer);
+        }
+    }
+}
