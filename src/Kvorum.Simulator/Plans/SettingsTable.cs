@@ -21,6 +21,9 @@ internal static class SettingsTable
     /// <summary>Far above it no leader comes to be.</summary>
     private const long DelayMax = 100_000;
 
+    /// <summary>One way. Above 150 ms a scenario must raise its timeouts, as an operator would.</summary>
+    private const long DistanceMax = 500_000;
+
     private static readonly Setting[] OfTheCluster =
     [
         new("voters", s => s.Voters, (s, v) => s with { Voters = (int)v }, Min: 1, Max: SimSettings.VotersMax),
@@ -98,7 +101,9 @@ internal static class SettingsTable
             "late-copy-ppm", s => s.LateDuplicatePerMillion,
             (s, v) => s with { LateDuplicatePerMillion = (int)v }, Max: MillionMax),
         new("reorder-ppm", s => s.ReorderPerMillion, (s, v) => s with { ReorderPerMillion = (int)v }, Max: MillionMax),
-        new("delay-min-us", s => s.DelayMin, (s, v) => s with { DelayMin = (int)v }, Max: DelayMax),
+        new("delay-min-us", s => s.DelayMin, (s, v) => s with { DelayMin = (int)v }, Max: DistanceMax),
+        new("site-delay-us", s => s.SiteDelay, (s, v) => s with { SiteDelay = (int)v }, Max: DistanceMax),
+        new("sites", s => s.Sites, (s, v) => s with { Sites = (int)v }, Min: 1, Max: SimSettings.PlacesMax),
         new("delay-mean-us", s => s.DelayMean, (s, v) => s with { DelayMean = (int)v }, Max: DelayMax),
         new(
             "heavy-tail-ppm", s => s.HeavyTailPerMillion,

@@ -84,6 +84,12 @@ public sealed record SimSettings
 
     public int DelayMean { get; init; } = 500;
 
+    /// <summary>Added to the delay between nodes at different sites, in each direction.</summary>
+    public int SiteDelay { get; init; }
+
+    /// <summary>Nodes are assigned to so many sites in turn; by default each has its own.</summary>
+    public int Sites { get; init; } = PlacesMax;
+
     /// <summary>Messages whose delay is 10 to 1,000 times the mean.</summary>
     public int HeavyTailPerMillion { get; init; }
 

@@ -63,6 +63,7 @@ internal static class SwarmSettings
         settings = Members(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 1), settings, isCalm);
         settings = Sessions(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 2), settings);
         settings = Memory(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 20), settings);
+        settings = Distance(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 30), settings);
         settings = Watchers(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 3), settings);
         return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
     }
@@ -88,6 +89,23 @@ internal static class SwarmSettings
             ApplyDelayMean = Math.Min(20_000, settings.ApplyDelayMean),
             SnapshotChunkBytesMax = Math.Max(16 * 1024, settings.SnapshotChunkBytesMax),
             SnapshotLogBytes = Math.Max(32 * 1024, settings.SnapshotLogBytes),
+        };
+
+    /// <summary>
+    /// Round trips of up to 300 ms between sites. That is promised for the default timeouts and windows, so shorter
+    /// timeouts and tiny windows are raised.
+    /// </summary>
+    private static SimSettings Distance(ChanceSource chance, SimSettings settings) =>
+        chance.Below(6) != 0 || settings.MemoryBytesMax != new SimSettings().MemoryBytesMax ? settings : settings with
+        {
+            SiteDelay = chance.Pick([20_000, 55_000, 75_000, 110_000, 150_000, 150_000]),
+            Sites = chance.Pick([2, 3, SimSettings.PlacesMax]),
+            ElectionTicks = Math.Max(settings.ElectionTicks, 1_000_000 / settings.TickMicroseconds),
+            RequestTimeout = 5_000_000,
+            AppendEntriesMax = Math.Max(64, settings.AppendEntriesMax),
+            InflightMessagesMax = Math.Max(64, settings.InflightMessagesMax),
+            SnapshotChunkBytesMax = Math.Max(4 * 1024, settings.SnapshotChunkBytesMax),
+            SnapshotChunksInflightMax = Math.Max(8, settings.SnapshotChunksInflightMax),
         };
 
     private static SimSettings Watchers(ChanceSource chance, SimSettings settings) => settings.IsBeyondTolerance

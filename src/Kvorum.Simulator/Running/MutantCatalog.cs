@@ -86,6 +86,8 @@ public static class MutantCatalog
         new(63, "promotes a learner in one step, without a joint membership", ""),
         new(64, "votes with what is left of a damaged log, without mending it", ""),
         new(65, "keeps its whole log in memory when it starts", ""),
+        new(70, "gives up a follower's read after two heartbeats", ""),
+        new(71, "promotes only a learner that catches up within a heartbeat", "thesis §4.2.1"),
     ];
 
     /// <summary>Switches one seeded bug on in this process, or off with 0.</summary>

@@ -78,7 +78,7 @@ internal sealed class SimClient
         }
     }
 
-    private void Arrive(PlannedOperation operation)
+    public void Arrive(PlannedOperation operation)
     {
         if (_isStopped || _queue.Count >= QueueMax)
         {
@@ -105,7 +105,10 @@ internal sealed class SimClient
         _mustSucceed = MustSucceed;
         _place = _history.Begin();
         _failover = new Failover(
-            _asked.Count, TimeSpan.FromMicroseconds(Patience), _chance.Below(_asked.Count));
+            _asked.Count, TimeSpan.FromMicroseconds(Patience), _chance.Below(_asked.Count))
+        {
+            LeavesTime = _settings.SiteDelay > 0,
+        };
         _stamp = Stamp(_current);
         _history.Ledger.Sent(_place, _current.Steps, _stamp);
         _command = ClientCommands.IsQuery(_current) ? null : ClientCommands.CommandOf(_current, _stamp);

@@ -41,7 +41,11 @@ internal sealed class SimRun
         _leases = new LeaseLedger(plan, _marks);
         var changes = new ChangeLedger(_leases, _marks);
         var asksMore = Asks(plan, kind => kind > StepKind.CompareValue);
-        _observers = [_marks, new Rules(_settings), _roster, atlas, _ledger, .. observers];
+        _observers =
+        [
+            _marks, new Rules(_settings), _roster, atlas, _ledger, new LearnerPromotion(_settings),
+            .. observers,
+        ];
         if (_settings.Watchers > 0 || asksMore)
         {
             _observers.Add(changes);
@@ -284,6 +288,30 @@ internal sealed class SimRun
         ReadEverything();
         RunUntil(_world.Now + _settings.LivenessPhase, AreClientsIdle);
         CheckAnswers("after all nodes lost power");
+        ReadOnEveryMember();
+    }
+
+    /// <summary>V4. Clients fail over, so they would not notice that only the leader serves reads.</summary>
+    private void ReadOnEveryMember()
+    {
+        var client = _clients[0];
+        client.MustSucceed = true;
+        foreach (var node in _nodes.Where(node => node.IsRunning && _roster.IsMember(node)))
+        {
+            if (_violation is not null || _isCut)
+            {
+                return;
+            }
+
+            client.Use([node.Place]);
+            client.Arrive(new PlannedOperation(
+                -900 - node.Place, 1, _world.Now, [new Step(StepKind.Read, "probe1", null, null)], false, false));
+            RunUntil(_world.Now + _settings.LivenessPhase, AreClientsIdle);
+            if (client.Failed is not null || !client.IsIdle)
+            {
+                Violate("V4", $"Node {node.Place} serves no linearizable read in a healthy cluster: {States()}.");
+            }
+        }
     }
 
     /// <summary>Nobody keeps a lease alive any more: each ends, with its keys.</summary>

@@ -45,7 +45,10 @@ internal sealed class SimNetwork
             for (var to = 1; to <= nodes; to++)
             {
                 var entity = ((ulong)from << 32) | (uint)to;
-                _links[from, to] = new Link(new ChanceSource(world.Chance, ChanceStream.Network, entity));
+                _links[from, to] = new Link(new ChanceSource(world.Chance, ChanceStream.Network, entity))
+                {
+                    Distance = from % settings.Sites == to % settings.Sites ? 0 : settings.SiteDelay,
+                };
             }
         }
 
@@ -177,7 +180,7 @@ internal sealed class SimNetwork
 
                 Cut(connection, link);
                 var after = isHeard ? 50 + link.Chance.Below(1_000) : link.Chance.Between(SilenceMin, SilenceMax);
-                _world.At(_world.Now + after, () => Break(from, to, connection));
+                _world.At(_world.Now + link.Distance + after, () => Break(from, to, connection));
             }
         }
     }
@@ -277,10 +280,10 @@ internal sealed class SimNetwork
                 _world.Injected.Add("net.reordered");
             }
 
-            Duplicate(connection, chance, frame, delay);
+            Duplicate(connection, chance, frame, link.Distance + delay);
         }
 
-        var at = _world.Now + delay;
+        var at = _world.Now + link.Distance + delay;
         if (!isReordered)
         {
             link.LastArrival = at = Math.Max(at, link.LastArrival);
@@ -311,7 +314,7 @@ internal sealed class SimNetwork
     private void Damage(Link link, Connection connection, byte[] frame)
     {
         _world.Injected.Add("net.corrupted");
-        var at = _world.Now + _settings.DelayMin;
+        var at = _world.Now + link.Distance + _settings.DelayMin;
         if (link.Chance.Below(2) == 0)
         {
             var cut = frame.AsSpan(0, link.Chance.Below(frame.Length)).ToArray();
@@ -380,6 +383,7 @@ internal sealed class SimNetwork
     {
         public ChanceSource Chance => chance;
 
+        public int Distance;
         public int Blocks;
         public long LastArrival;
         public long SlowUntil;
