@@ -82,6 +82,13 @@ internal static partial class Log
     [LoggerMessage(2034, LogLevel.Warning, "Refused a {Who} at {From}: {Reason}.")]
     public static partial void TlsRefused(this ILogger logger, string who, string from, string reason);
 
+    [LoggerMessage(2120, LogLevel.Warning, "Refused a request from {From}: {Reason}.")]
+    public static partial void RequestRefused(this ILogger logger, string from, string reason);
+
+    [LoggerMessage(2121, LogLevel.Warning,
+        "Mirror {Target}: cannot record its location in the data directory: {Reason}")]
+    public static partial void MirrorClaimNotSaved(this ILogger logger, string target, string reason);
+
     [LoggerMessage(2035, LogLevel.Warning,
         "--{Option}: {Url} is clear text, as --allow-insecure allows: who is on that network can read and write.")]
     public static partial void ClearText(this ILogger logger, string option, Uri url);

@@ -25,6 +25,7 @@ internal static class Listeners
     {
         var builder = EmptyBuilder(loggers);
         builder.Services.AddRoutingCore();
+        var refusals = new RefusalLog(loggers.CreateLogger<RefusalLog>(), TimeProvider.System);
         var places = AddPlaces(builder);
         var tls = new TlsListener(
             TlsPort.Clients, credentials, loggers.CreateLogger<TlsListener>(), TimeProvider.System);
@@ -32,6 +33,8 @@ internal static class Listeners
         {
             kestrel.AddServerHeader = false;
             kestrel.AllowAlternateSchemes = true; // HTTP/2 requests say "http" on what Kestrel takes for TLS.
+            kestrel.AllowHostHeaderOverride = true; // A target in absolute form wins over Host (RFC 9112 §3.2.2).
+            kestrel.RequestHeaderEncodingSelector = HeaderDecoding.For;
             var limits = kestrel.Limits;
             limits.MaxConcurrentConnections = ServerLimits.ClientConnectionsMax;
             limits.MaxConcurrentUpgradedConnections = ServerLimits.WebSocketsMax;
@@ -40,8 +43,10 @@ internal static class Listeners
             limits.MaxRequestHeadersTotalSize = ServerLimits.RequestHeadersBytesMax;
             limits.MaxRequestLineSize = Rest.RestLimits.RequestLineBytesMax;
             limits.RequestHeadersTimeout = ServerLimits.RequestHeadersTimeout;
-            limits.KeepAliveTimeout = ServerLimits.IdleConnectionTimeout;
-            limits.MinRequestBodyDataRate = new MinDataRate(bytesPerSecond: 240, TimeSpan.FromSeconds(5));
+            limits.KeepAliveTimeout = Timeout.InfiniteTimeSpan;
+            limits.Http2.KeepAlivePingDelay = ConnectionLimits.PingDelay;
+            limits.Http2.KeepAlivePingTimeout = ConnectionLimits.PingTimeout;
+            limits.MinRequestBodyDataRate = new MinDataRate(bytesPerSecond: 240, ConnectionLimits.RequestBodyGrace);
             limits.MinResponseDataRate = null; // Set per request: in HTTP/2 one slow stream would end the others.
             limits.Http2.MaxStreamsPerConnection = GrpcLimits.StreamsPerConnectionMax;
             places.Listen(kestrel, urls, (listen, isSecure) =>
@@ -49,10 +54,13 @@ internal static class Listeners
                 listen.Protocols = HttpProtocols.Http1AndHttp2;
                 listen.Use(isSecure
                     ? tls.Use
-                    : next => PrefaceSniffer.Use(next, ServerLimits.RequestHeadersTimeout));
+                    : next => PrefaceSniffer.Use(next, ServerLimits.RequestHeadersTimeout, refusals));
+                listen.Use(ClientConnection.Use);
             });
         });
-        return builder.Build();
+        var app = builder.Build();
+        app.Use(ClientConnection.CancelOnClose);
+        return app;
     }
 
     public static WebApplication BuildPeers(IReadOnlyList<Uri> urls, PeerTransport transport, ILoggerFactory loggers)

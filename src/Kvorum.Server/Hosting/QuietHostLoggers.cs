@@ -1,3 +1,4 @@
+using Kvorum.Server.OnePort;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -5,7 +6,7 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// The caller's loggers, but the web host under us says warnings and worse only: two lines per request would cost more
-/// than the request.
+/// than the request. What it refuses goes to a <see cref="RefusalLog"/>.
 /// </summary>
 /// <remarks>
 /// One of its loggers says nothing at all: it has only those two lines to say, and while it is enabled, for whatever
@@ -22,6 +23,8 @@ internal sealed class QuietHostLoggers(ILoggerFactory inner) : ILoggerFactory
 
     private const string RequestLines = "Microsoft.AspNetCore.Hosting.Diagnostics";
 
+    private readonly RefusalLog _refusals = new(inner.CreateLogger<RefusalLog>(), TimeProvider.System);
+
     public ILogger CreateLogger(string categoryName)
     {
         if (categoryName == RequestLines)
@@ -31,7 +34,7 @@ internal sealed class QuietHostLoggers(ILoggerFactory inner) : ILoggerFactory
 
         var logger = inner.CreateLogger(categoryName);
         return categoryName.StartsWith("Microsoft.", StringComparison.Ordinal)
-            ? new WarningsOnly(logger, isKestrel: categoryName == KestrelCategory)
+            ? new WarningsOnly(logger, categoryName, _refusals)
             : logger;
     }
 
@@ -42,18 +45,21 @@ internal sealed class QuietHostLoggers(ILoggerFactory inner) : ILoggerFactory
         // The caller owns the factory.
     }
 
-    private sealed class WarningsOnly(ILogger inner, bool isKestrel) : ILogger
+    private sealed class WarningsOnly(ILogger inner, string category, RefusalLog refusals) : ILogger
     {
+        private readonly LogLevel _levelMin = RefusalLog.NeedsDebug(category) ? LogLevel.Debug : LogLevel.Warning;
+
         public IDisposable? BeginScope<TState>(TState state)
             where TState : notnull => null;
 
-        public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning && inner.IsEnabled(logLevel);
+        public bool IsEnabled(LogLevel logLevel) => logLevel >= _levelMin;
 
         public void Log<TState>(
             LogLevel logLevel, EventId eventId, TState state, Exception? exception,
             Func<TState, Exception?, string> formatter)
         {
-            if (IsEnabled(logLevel) && !(isKestrel && eventId.Id == Http2IsNotEnabled))
+            if (!refusals.TryTake(eventId, state, exception) && logLevel >= LogLevel.Warning
+                && inner.IsEnabled(logLevel) && !(category == KestrelCategory && eventId.Id == Http2IsNotEnabled))
             {
                 inner.Log(logLevel, eventId, state, exception, formatter);
             }

@@ -18,13 +18,11 @@ internal static class ServerLimits
     /// <summary>How often such a caller is asked whether it is there, and how long it may take to answer.</summary>
     public static readonly TimeSpan WebSocketPingInterval = TimeSpan.FromSeconds(30);
 
-    public const int RequestHeadersMax = 64;
+    public const int RequestHeadersMax = 256;
 
     public const int RequestHeadersBytesMax = 32 * 1024;
 
     public static readonly TimeSpan RequestHeadersTimeout = TimeSpan.FromSeconds(10);
-
-    public static readonly TimeSpan IdleConnectionTimeout = TimeSpan.FromMinutes(2);
 
     /// <summary>
     /// Answers of fewer bytes are not counted while their callers read them: so much the web server buffers of each.

@@ -24,12 +24,13 @@ internal static class PrefaceSniffer
     /// <summary>Runs before Kestrel's own handling of a connection.</summary>
     /// <param name="next">Kestrel.</param>
     /// <param name="firstBytesTimeout">How long a connection may say nothing before it is closed.</param>
-    public static ConnectionDelegate Use(ConnectionDelegate next, TimeSpan firstBytesTimeout) =>
-        connection => SniffAsync(connection, next, firstBytesTimeout);
+    public static ConnectionDelegate Use(ConnectionDelegate next, TimeSpan firstBytesTimeout, RefusalLog refusals) =>
+        connection => SniffAsync(connection, next, firstBytesTimeout, refusals);
 
-    private static async Task SniffAsync(ConnectionContext connection, ConnectionDelegate next, TimeSpan timeout)
+    private static async Task SniffAsync(
+        ConnectionContext connection, ConnectionDelegate next, TimeSpan timeout, RefusalLog refusals)
     {
-        if (await BeginsWithPrefaceAsync(connection.Transport.Input, timeout).ConfigureAwait(false) is not { } isHttp2)
+        if (await BeginsWithPrefaceAsync(connection, timeout, refusals).ConfigureAwait(false) is not { } isHttp2)
         {
             return; // It closed, or said nothing in time: there is nobody to answer.
         }
@@ -38,15 +39,16 @@ internal static class PrefaceSniffer
         {
             connection.Features.Set<ITlsConnectionFeature>(NoTls.Instance);
             connection.Features.Set<ITlsApplicationProtocolFeature>(NegotiatedHttp2.Instance);
-            connection.Transport = new FilteredTransport(connection.Transport);
         }
 
         await next(connection).ConfigureAwait(false);
     }
 
     /// <returns>Null when there will be no first bytes.</returns>
-    private static async ValueTask<bool?> BeginsWithPrefaceAsync(PipeReader input, TimeSpan timeout)
+    private static async ValueTask<bool?> BeginsWithPrefaceAsync(
+        ConnectionContext connection, TimeSpan timeout, RefusalLog refusals)
     {
+        var input = connection.Transport.Input;
         using var patience = new CancellationTokenSource();
         while (true)
         {
@@ -63,6 +65,12 @@ internal static class PrefaceSniffer
             }
             catch (OperationCanceledException)
             {
+                if (patience.IsCancellationRequested)
+                {
+                    refusals.Write(
+                        connection.RemoteEndPoint?.ToString(), $"nothing arrived within {timeout.TotalSeconds} s");
+                }
+
                 return null;
             }
             catch (ConnectionResetException)

@@ -1,0 +1,109 @@
+using System.IO.Pipelines;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace Kvorum.Server.OnePort;
+
+/// <summary>A client's connection as Kestrel sees it: it ends the way a connection to etcd does.</summary>
+/// <remarks>
+/// Kestrel treats a client's FIN as a failure: it drops the response and often resets the connection. Here a client
+/// that half-closes still gets the response to a GET and the end of its watch; any other request is canceled at once,
+/// and the connection ends with a FIN.
+/// </remarks>
+internal sealed class ClientConnection : ConnectionContext
+{
+    private readonly ConnectionContext _inner;
+    private readonly Socket _socket;
+
+    private ClientConnection(ConnectionContext inner, CancellationToken closed)
+    {
+        _inner = inner;
+        _socket = inner.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket;
+        (Transport, LocalEndPoint, RemoteEndPoint) = (inner.Transport, inner.LocalEndPoint, inner.RemoteEndPoint);
+        ConnectionId = $"{inner.RemoteEndPoint} {inner.ConnectionId}";
+        ConnectionClosed = closed;
+    }
+
+    /// <summary>Begins with the client's address, because Kestrel's log events carry nothing else about it.</summary>
+    public override string ConnectionId { get; set; }
+
+    public override IDuplexPipe Transport { get; set; }
+
+    public override IFeatureCollection Features => _inner.Features;
+
+    public override IDictionary<object, object?> Items
+    {
+        get => _inner.Items;
+        set => _inner.Items = value;
+    }
+
+    /// <summary>The last connection middleware before Kestrel's HTTP handling.</summary>
+    public static ConnectionDelegate Use(ConnectionDelegate next) => async inner =>
+    {
+        using var closed = new CancellationTokenSource();
+        using var delay = inner.ConnectionClosed.Register(() => closed.CancelAfter(ConnectionLimits.HalfCloseGrace));
+        var connection = new ClientConnection(inner, closed.Token);
+        inner.Features.Set(connection);
+        connection.EnableKeepAlive();
+        await next(connection).ConfigureAwait(false);
+    };
+
+    /// <summary>The first request middleware. HTTP/2 reads all the time, and so notices a FIN by itself.</summary>
+    public static RequestDelegate CancelOnClose(RequestDelegate next) => http =>
+        HttpProtocol.IsHttp2(http.Request.Protocol) || HttpMethods.IsGet(http.Request.Method)
+        || HttpMethods.IsHead(http.Request.Method)
+            ? next(http)
+            : RunUntilClosedAsync(http, next);
+
+    public override void Abort(ConnectionAbortedException abortReason) =>
+        _inner.Abort(HasClientClosed() ? null! : abortReason); // Null is how Kestrel asks its transport for a FIN.
+
+    private static async Task RunUntilClosedAsync(HttpContext http, RequestDelegate next)
+    {
+        var closed = http.Features.GetRequiredFeature<ClientConnection>()._inner.ConnectionClosed;
+        if (http.Request.Path.Value is not ("/v3/watch" or "/v3beta/watch" or "/v3alpha/watch"))
+        {
+            // Aborted, so that an empty or partial response cannot pass for a complete one.
+            using var abort = closed.Register(http.Abort);
+            await next(http).ConfigureAwait(false);
+            return;
+        }
+
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, closed);
+        http.RequestAborted = end.Token;
+        await next(http).ConfigureAwait(false);
+    }
+
+    private void EnableKeepAlive()
+    {
+        const SocketOptionLevel Tcp = SocketOptionLevel.Tcp;
+        try
+        {
+            _socket.SetSocketOption(Tcp, SocketOptionName.TcpKeepAliveTime, ConnectionLimits.KeepAliveIdleSeconds);
+            _socket.SetSocketOption(
+                Tcp, SocketOptionName.TcpKeepAliveInterval, ConnectionLimits.KeepAliveIntervalSeconds);
+            _socket.SetSocketOption(Tcp, SocketOptionName.TcpKeepAliveRetryCount, ConnectionLimits.KeepAliveProbesMax);
+            _socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
+        }
+        catch (Exception error) when (error is SocketException or ObjectDisposedException)
+        {
+            // The connection is gone already; the first read reports that.
+        }
+    }
+
+    /// <summary>Asks the socket, since a reader can see the end of input before the token is canceled.</summary>
+    private bool HasClientClosed()
+    {
+        try
+        {
+            return _socket.Poll(0, SelectMode.SelectRead) && _socket.Available == 0;
+        }
+        catch (Exception error) when (error is SocketException or ObjectDisposedException)
+        {
+            return false;
+        }
+    }
+}

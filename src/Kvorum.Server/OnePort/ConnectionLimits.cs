@@ -1,0 +1,26 @@
+namespace Kvorum.Server.OnePort;
+
+/// <summary>When a client's connection is given up. As with etcd, being idle is no reason.</summary>
+internal static class ConnectionLimits
+{
+    /// <summary>Silence before the first TCP keep-alive probe. With the probes, a lost host takes a minute.</summary>
+    public const int KeepAliveIdleSeconds = 30;
+
+    public const int KeepAliveIntervalSeconds = 5;
+
+    public const int KeepAliveProbesMax = 6;
+
+    /// <summary>
+    /// Silence before an HTTP/2 ping, which finds a client that vanished behind a proxy. It is long because the
+    /// client's process must respond, and may only be paused.
+    /// </summary>
+    public static readonly TimeSpan PingDelay = TimeSpan.FromMinutes(4);
+
+    public static readonly TimeSpan PingTimeout = TimeSpan.FromMinutes(1);
+
+    /// <summary>How long a request body may stall, as it does while TCP retransmits on a lossy link.</summary>
+    public static readonly TimeSpan RequestBodyGrace = TimeSpan.FromSeconds(30);
+
+    /// <summary>How long a response may take after the client has shut down its sending side.</summary>
+    public static readonly TimeSpan HalfCloseGrace = TimeSpan.FromSeconds(5);
+}

@@ -1,0 +1,61 @@
+using System.Text;
+using System.Text.RegularExpressions;
+
+namespace Kvorum.Server.OnePort;
+
+/// <summary>Decodes request headers so that Kestrel accepts the values that etcd accepts.</summary>
+/// <remarks>
+/// gRPC clients send their dial target as the authority: "#initially=[http://a:2379]", "a:2379,b:2379", "unix:/run/x".
+/// etcd ignores it. Kestrel's validation cannot be turned off, but it runs on the decoded text, so the decoder
+/// substitutes a valid value. HPACK's table holds the bytes and is not affected.
+/// </remarks>
+internal static partial class HeaderDecoding
+{
+    /// <summary>The substitute is a reserved name (RFC 6761 §6.4), so <see cref="Origins"/> never trusts it.</summary>
+    private static readonly Substituting Authority = new(ValidAuthority, "authority.invalid");
+
+    private static readonly Substituting Scheme = new(ValidScheme, Uri.UriSchemeHttp);
+
+    [GeneratedRegex(@"\A(([A-Za-z0-9!$&'()._~-]+|\[[0-9A-Fa-f:.]{3,}\])(:[0-9]+)?)?\z")]
+    private static partial Regex ValidAuthority { get; }
+
+    [GeneratedRegex(@"\A[A-Za-z][A-Za-z0-9+.-]*\z")]
+    private static partial Regex ValidScheme { get; }
+
+    /// <summary>The encoding of a header's value; null for Kestrel's strict UTF-8.</summary>
+    public static Encoding? For(string name) => name switch
+    {
+        ":authority" or "Host" => Authority,
+        ":scheme" => Scheme,
+        ":path" or ":method" or "Content-Length" or "Transfer-Encoding" => null,
+        _ => Encoding.UTF8, // Replaces invalid bytes: a cookie in Latin-1 is no reason to refuse a request.
+    };
+
+    private sealed class Substituting(Regex valid, string substitute) : Encoding
+    {
+        public override int GetCharCount(byte[] bytes, int index, int count) => Decode(bytes, index, count).Length;
+
+        public override int GetChars(byte[] bytes, int byteIndex, int byteCount, char[] chars, int charIndex)
+        {
+            var text = Decode(bytes, byteIndex, byteCount);
+            text.CopyTo(chars.AsSpan(charIndex));
+            return text.Length;
+        }
+
+        public override int GetMaxCharCount(int byteCount) => Math.Max(byteCount, substitute.Length);
+
+        public override int GetByteCount(char[] chars, int index, int count) => count;
+
+        public override int GetBytes(char[] chars, int charIndex, int charCount, byte[] bytes, int byteIndex) =>
+            Latin1.GetBytes(chars, charIndex, charCount, bytes, byteIndex);
+
+        public override int GetMaxByteCount(int charCount) => charCount;
+
+        private string Decode(byte[] bytes, int index, int count)
+        {
+            // Line breaks and NUL are left for Kestrel to refuse (RFC 9113 §8.2.1).
+            var text = Latin1.GetString(bytes, index, count);
+            return valid.IsMatch(text) || text.AsSpan().ContainsAny('\r', '\n', '\0') ? text : substitute;
+        }
+    }
+}

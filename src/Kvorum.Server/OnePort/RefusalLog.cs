@@ -1,0 +1,57 @@
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server.OnePort;
+
+/// <summary>
+/// Logs what the web server refuses before any route sees it, as rate-limited warnings. Kestrel itself reports most of
+/// it at debug level only.
+/// </summary>
+internal sealed class RefusalLog(ILogger logger, TimeProvider time)
+{
+    private const int ReasonCharactersMax = 300;
+
+    private readonly RepeatedReason _reasons = new(time);
+
+    /// <summary>Whether a category reports refusals at debug level. Neither logs anything per good request.</summary>
+    public static bool NeedsDebug(string category) =>
+        category is "Microsoft.AspNetCore.Server.Kestrel.BadRequests" or "Microsoft.AspNetCore.Server.Kestrel.Http2";
+
+    /// <summary>Takes one of Kestrel's events; false if it is not a refusal.</summary>
+    public bool TryTake<TState>(EventId id, TState state, Exception? error)
+    {
+        var reason = id.Name switch
+        {
+            // The client left in the middle of a streamed request, which is how watches end.
+            "ConnectionBadRequest" when error?.Message == "Unexpected end of request content." => null,
+            "Http2StreamResetAbort" when Argument(state, 1) is "INTERNAL_ERROR" or "NO_ERROR" or "CANCEL" => null,
+            "ConnectionBadRequest" or "Http2ConnectionError" or "Http2StreamError" or "Http2StreamResetAbort"
+                or "HPackDecodingError" => error?.Message,
+            "RequestBodyMinimumDataRateNotSatisfied" => "it sends its request body too slowly",
+            "ResponseMinimumDataRateNotSatisfied" => "it reads its response too slowly",
+            "Http2TooManyEnhanceYourCalms" or "Http2FlowControlQueueOperationsExceeded" =>
+                "it opens and resets streams too quickly",
+            "ConnectionRejected" => "the port has reached its limit of connections",
+            _ => null,
+        };
+        if (reason is not null)
+        {
+            Write(Argument(state, 0)?.Split(' ') is [var address, _] ? address : null, reason);
+        }
+
+        return reason is not null;
+    }
+
+    public void Write(string? address, string reason)
+    {
+        var line = string.Concat(reason.Take(ReasonCharactersMax).Select(one => char.IsControl(one) ? '?' : one));
+
+        // Stream ids and lengths do not make a reason new.
+        if (_reasons.IsWorthLogging(string.Concat(line.Where(one => !char.IsAsciiDigit(one)))))
+        {
+            logger.RequestRefused(address ?? "an unknown address", line.TrimEnd('.'));
+        }
+    }
+
+    private static string? Argument<TState>(TState state, int index) =>
+        (state as IEnumerable<KeyValuePair<string, object?>>)?.ElementAtOrDefault(index).Value?.ToString();
+}
