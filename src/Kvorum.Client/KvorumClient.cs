@@ -39,6 +39,7 @@ public sealed partial class KvorumClient : IDisposable
     public KvorumClient(KvorumClientOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
+        options = options.WithSchemes();
         options.Validate();
         _options = options;
         _caller = new Caller(options);

@@ -10,6 +10,7 @@ public sealed record KvorumClientOptions
     /// <summary>
     /// Client URLs of nodes, at least one: <c>http://host:2379</c> or <c>https://host:2379</c>. With <c>dns+</c> in
     /// front every address of the host's name is an endpoint; the name is looked up again when none of them answers.
+    /// <c>host:2379</c> means https if <see cref="Tls"/> is set, else http.
     /// </summary>
     public required IReadOnlyList<Uri> Endpoints { get; init; }
 
@@ -44,9 +45,19 @@ public sealed record KvorumClientOptions
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         return [.. endpoints
-            .Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
-            .Select(Parse)];
+            .Split(',', StringSplitOptions.TrimEntries)
+            .Select(text => text.Trim('"', '\'', ' ', '\uFEFF'))
+            .Where(text => text.Length > 0)
+            .Select(text => Parse(text, Uri.UriSchemeHttp))];
     }
+
+    /// <summary>As a <see cref="Uri"/>, HOST:PORT is relative, or has its host as the scheme.</summary>
+    internal KvorumClientOptions WithSchemes() => this with
+    {
+        Endpoints = [.. Endpoints.Select(url => url.OriginalString.Contains('/', StringComparison.Ordinal)
+            ? url
+            : Parse(url.OriginalString.Trim(), Tls is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps))],
+    };
 
     internal void Validate()
     {
@@ -68,9 +79,10 @@ public sealed record KvorumClientOptions
         ArgumentOutOfRangeException.ThrowIfLessThan(PingInterval, TimeSpan.FromSeconds(1));
     }
 
-    private static Uri Parse(string text)
+    private static Uri Parse(string text, string scheme)
     {
-        var whole = text.Contains("://", StringComparison.Ordinal) ? text : $"http://{text}";
+        var host = text.StartsWith(':') ? "127.0.0.1" : "";
+        var whole = text.Contains("://", StringComparison.Ordinal) ? text : $"{scheme}://{host}{text}";
         return Uri.TryCreate(whole, UriKind.Absolute, out var url) && url.AbsolutePath.Length <= 1
             ? url
             : throw new ArgumentException($"Endpoints: expected a URL like http://host:2379, found '{text}'.");
