@@ -13,6 +13,14 @@ namespace Kvorum.Server.Rest;
 /// </summary>
 internal sealed class ShortFormRoutes(ServerContext context)
 {
+    /// <summary>Usual paths of health probes, in lower case and without '-' and '_'.</summary>
+    private static readonly string[] ProbeNames =
+    [
+        "health", "healthz", "healthy", "healthcheck", "healthchecks", "heartbeat", "ready", "readyz", "readiness",
+        "readinessz", "live", "livez", "liveness", "livenessz", "alive", "isalive", "startup", "startupz", "ping",
+        "probe", "status", "statusz", "up",
+    ];
+
     private readonly IKvorum _kvorum = context.Kvorum;
     private readonly TimeSpan _timeout = context.Options.RequestTimeout;
 
@@ -20,12 +28,26 @@ internal sealed class ShortFormRoutes(ServerContext context)
 
     public Task PostAsync(HttpContext http, RequestTarget target) => GuardAsync(http, target, WriteAsync);
 
-    private async Task ReadAsync(HttpContext http, string key)
+    private static bool IsProbeName(string key) =>
+        ProbeNames.Contains(string.Concat(key.Split('-', '_')), StringComparer.OrdinalIgnoreCase);
+
+    private async Task ReadAsync(HttpContext http, string key) =>
+        await AnswerAsync(http, key, await FindAsync(http, key).ConfigureAwait(false)).ConfigureAwait(false);
+
+    /// <exception cref="ProblemException">A probe at a mistyped path would take the missing key for health.</exception>
+    private async Task<byte[]?> FindAsync(HttpContext http, string key)
     {
         var query = new RangeQuery(Encoding.UTF8.GetBytes(key), default);
         var found = await _kvorum.ReadAsync(query, Consistency.Linearizable, _timeout, http.RequestAborted)
             .ConfigureAwait(false);
-        await AnswerAsync(http, key, found.Rows.Count > 0 ? found.Rows[0].Value : null).ConfigureAwait(false);
+        if (found.Rows.Count == 0 && IsProbeName(key))
+        {
+            throw new ProblemException(
+                Problem.RouteNotFound,
+                $"Path: there is no key {Problem.Quote(key)}. Probes use /readyz for readiness, /livez for liveness.");
+        }
+
+        return found.Rows.Count > 0 ? found.Rows[0].Value : null;
     }
 
     private async Task WriteAsync(HttpContext http, string key)
@@ -69,6 +91,12 @@ internal sealed class ShortFormRoutes(ServerContext context)
             var status = _kvorum.Status;
             if (status.Role is not NodeRole.Leader && !context.Options.IsEmbedded)
             {
+                // Probes count a redirect as success, so a follower looks for such a key itself.
+                if (status.Leader is not null && !HttpMethods.IsPost(http.Request.Method) && IsProbeName(key))
+                {
+                    await FindAsync(http, key).ConfigureAwait(false);
+                }
+
                 await RedirectAsync(http, target, status).ConfigureAwait(false);
                 return;
             }
