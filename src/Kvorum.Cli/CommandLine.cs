@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
 using Kvorum.Client;
+using Kvorum.Server;
 
 namespace Kvorum.Cli;
 
@@ -26,23 +27,23 @@ internal static class CommandLine
         }
         catch (UsageException e)
         {
-            await Console.Error.WriteLineAsync(e.Message).ConfigureAwait(false);
+            Report(e.Message);
             return ExitCode.Usage;
         }
         catch (CommandFailedException e)
         {
-            await Console.Error.WriteLineAsync(e.Message).ConfigureAwait(false);
+            Report(e.Message);
             return e.Code;
         }
         catch (KvorumClientException e)
         {
             var unavailable = e is KvorumUnavailableException ? "Unavailable. " : "";
-            await Console.Error.WriteLineAsync(unavailable + e.Message).ConfigureAwait(false);
+            Report(unavailable + e.Message);
             return CodeOf(e);
         }
-        catch (IOException e)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            await Console.Error.WriteLineAsync($"Reading or writing failed: {e.Message}").ConfigureAwait(false);
+            Report($"Reading or writing failed: {e.Message}");
             return ExitCode.Failed;
         }
 #pragma warning disable CA1031 // The outermost edge: whatever comes here is a bug, and has a code of its own.
@@ -63,11 +64,20 @@ internal static class CommandLine
         _ => ExitCode.Failed,
     };
 
+    /// <summary>Messages repeat what was typed, where an invisible character is often the cause.</summary>
+    private static void Report(string message)
+    {
+        foreach (var line in message.Split(Environment.NewLine))
+        {
+            Console.Error.WriteLine(TypedText.Escape(line));
+        }
+    }
+
     private static int ReportUsage(ParseResult parsed)
     {
         foreach (var message in parsed.Errors.Select(error => error.Message).Distinct())
         {
-            Console.Error.WriteLine(message);
+            Report(message);
         }
 
         var command = parsed.CommandResult.Command;

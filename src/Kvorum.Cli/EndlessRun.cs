@@ -34,15 +34,17 @@ internal static partial class EndlessRun
         return ExitCode.Done;
     });
 
+    /// <summary>Whether stdout is a pipe that its reader has closed.</summary>
+    public static bool IsOutputClosed()
+    {
+        var output = new PollState { File = StandardOutput };
+        return !OperatingSystem.IsWindows()
+            && Poll(ref output, 1, timeoutMilliseconds: 0) > 0 && (output.Found & Broken) != 0;
+    }
+
     private static void EndWhenNobodyReads(CancellationTokenSource end)
     {
-        if (OperatingSystem.IsWindows())
-        {
-            return;
-        }
-
-        var output = new PollState { File = StandardOutput };
-        if (Poll(ref output, 1, timeoutMilliseconds: 0) > 0 && (output.Found & Broken) != 0)
+        if (IsOutputClosed())
         {
             try
             {

@@ -22,6 +22,10 @@ public sealed class InitialDirectory : IDisposable
         _directory = directory;
     }
 
+    /// <summary>Creates an empty directory and its missing parents so that they survive a power loss.</summary>
+    /// <exception cref="IOException">It could not be created.</exception>
+    public static void CreateDurably(string path) => new FileDisk().CreateDirectory(path);
+
     /// <summary>Makes the directory, which must not be a node's yet, and keeps others out.</summary>
     /// <exception cref="ArgumentException">An option is out of range; the message names it.</exception>
     /// <exception cref="IOException">

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Kvorum.Cli.Members;
 using Kvorum.Cli.Serve;
+using Kvorum.Cli.Sim;
 using Kvorum.Server;
 
 namespace Kvorum.Cli.Backup;
@@ -25,10 +26,7 @@ internal sealed class RestoreRun
     /// </summary>
     private const long RevisionsSkipped = 1_000_000_000;
 
-    private readonly Argument<string> _file = new("FILE")
-    {
-        Description = "As 'kvorum snapshot save' or 'etcdctl snapshot save' writes it.",
-    };
+    private readonly Argument<string> _file = SnapshotArgument.Create();
 
     private readonly Option<bool> _mayLackHash = new("--skip-hash-check")
     {
@@ -69,7 +67,7 @@ internal sealed class RestoreRun
         }
 
         _settings = new SettingOptions(command, setting => Shown.Contains(setting.Name));
-        command.SetAction(Run);
+        command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(stop => Task.FromResult(Run(parsed, stop))));
     }
 
     /// <summary>Of a cluster that had clients: revisions never go back, unless asked.</summary>
@@ -89,7 +87,7 @@ internal sealed class RestoreRun
         return command;
     }
 
-    private int Run(ParseResult parsed)
+    private int Run(ParseResult parsed, CancellationToken stop)
     {
         var warnings = new List<string>();
         var settings = _settings.Read(parsed, warnings);
@@ -109,9 +107,18 @@ internal sealed class RestoreRun
             RevisionIncrease = bump,
             IsCompacted = bump > 0 || parsed.GetValue(_markCompacted),
             Progress = progress,
+            Cancel = stop,
         };
-        var result = Import(settings, parsed.GetRequiredValue(_file), import, progress);
+        var file = SnapshotArgument.Read(parsed, _file);
+        var result = Import(settings, file, import, progress);
         Print(parsed.GetRequiredValue(_output), settings.DataDir!, result); // Set whenever settings are read.
+        if (import.MayLackHash || Directory.Exists(file))
+        {
+            Console.Error.WriteLine(
+                "A database from etcd's data directory may lack the last writes unless etcd stopped cleanly. Give "
+                + "every node the same copy: each member's file differs.");
+        }
+
         if (bump > 0)
         {
             Console.Error.WriteLine(
@@ -137,6 +144,15 @@ internal sealed class RestoreRun
             {
                 return EtcdImport.Run(settings.ToServerOptions(), file, import);
             }
+        }
+        catch (OperationCanceledException)
+        {
+            throw new CommandFailedException(ExitCode.Failed, "Interrupted: nothing was restored.");
+        }
+        catch (OutOfMemoryException)
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed, $"{_name}: the snapshot does not fit into memory; nothing was restored.");
         }
         catch (ArgumentException e)
         {

@@ -3,121 +3,89 @@ using Kvorum.Storage;
 namespace Kvorum.Cli.Backup;
 
 /// <summary>
-/// A file that appears under its name when it is whole and on the disk, or not at all. Until then it has another name
-/// in the same folder, and an older file of that name stays as it is.
+/// A file that appears under its name when it is whole and on the disk, or not at all. Until then it is a locked
+/// temporary file in the same folder, and an older file of that name stays as it is.
 /// </summary>
-internal sealed class SavedFile : Stream
+internal sealed class SavedFile : IDisposable
 {
+    private const string TemporaryPrefix = ".kvorum-save-";
+
     private readonly FileDisk _disk = new();
     private readonly string _path;
+    private readonly string _directory;
     private readonly string _temporaryPath;
-    private readonly IDiskFile _file;
-    private long _length;
-    private bool _isPublished;
 
-    /// <exception cref="CommandFailedException">The folder does not exist or cannot be written.</exception>
+    /// <summary>For the sync alone, whose failure <see cref="FileStream"/> can hide.</summary>
+    private readonly IDiskFile _file;
+
+    /// <exception cref="IOException">The folder does not exist or cannot be written.</exception>
     public SavedFile(string path)
     {
         _path = Path.GetFullPath(path);
-        if (_path.StartsWith("/dev/", StringComparison.Ordinal) || _path.StartsWith("/proc/", StringComparison.Ordinal))
+        _directory = Path.GetDirectoryName(_path) ?? "/";
+        if (_path.Split('/') is ["", "proc", ..] or ["", "dev", not "shm", ..])
         {
             throw new UsageException($"FILE: expected a place for a file, found {_path}; '-' writes to stdout.");
         }
 
-        _temporaryPath = $"{_path}.{Environment.ProcessId}.tmp";
-        _file = Attempt(() => _disk.Open(_temporaryPath, create: true));
-        Attempt(() => _file.SetLength(0));
+        if (Directory.Exists(_path) || !Directory.Exists(_directory))
+        {
+            throw new IOException(Directory.Exists(_path)
+                ? $"{_path} is a directory; name a file in it."
+                : $"the directory {_directory} does not exist.");
+        }
+
+        RemoveAbandoned(_directory);
+        _temporaryPath = Path.Combine(_directory, $"{TemporaryPrefix}{Guid.NewGuid():N}.tmp");
+        _file = _disk.Open(_temporaryPath, create: true);
+        try
+        {
+            var share = OperatingSystem.IsWindows() ? FileShare.ReadWrite | FileShare.Delete : FileShare.None;
+            Content = new FileStream(_temporaryPath, FileMode.Open, FileAccess.Write, share, bufferSize: 0);
+            Content.SetLength(1); // Tells other saves that the lock was taken.
+        }
+        catch
+        {
+            Dispose();
+            throw;
+        }
     }
 
-    public override bool CanRead => false;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => true;
-
-    public override long Length => _length;
-
-    public override long Position
-    {
-        get => _length;
-        set => throw new NotSupportedException();
-    }
+    public Stream Content { get; } = Stream.Null;
 
     /// <summary>Makes the file durable and gives it its name.</summary>
-    public void Publish() => Attempt(() =>
+    public void Publish()
     {
         _file.Sync();
         _disk.Rename(_temporaryPath, _path);
-        _isPublished = true;
-        _disk.SyncDirectory(Path.GetDirectoryName(_path) ?? "/");
-    });
-
-    public override void Write(ReadOnlySpan<byte> buffer)
-    {
-        try
-        {
-            _file.Write(buffer, _length);
-        }
-        catch (IOException e)
-        {
-            throw Failed(e); // Not an IOException: the client library would blame the node for it.
-        }
-
-        _length += buffer.Length;
+        _disk.SyncDirectory(_directory);
     }
 
-    public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
-
-    public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+    public void Dispose()
     {
-        cancellationToken.ThrowIfCancellationRequested();
-        Write(buffer.Span);
-        return ValueTask.CompletedTask;
+        Content.Dispose();
+        _file.Dispose();
+        File.Delete(_temporaryPath);
     }
 
-    public override void Flush()
+    /// <summary>Removes the files of saves that were killed, whatever their targets: those often hold a date.</summary>
+    private static void RemoveAbandoned(string directory)
     {
-        // Nothing is held back; Publish makes it durable.
-    }
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    protected override void Dispose(bool disposing)
-    {
-        if (disposing)
+        var options = new EnumerationOptions { AttributesToSkip = FileAttributes.ReparsePoint };
+        foreach (var file in new DirectoryInfo(directory).EnumerateFiles($"{TemporaryPrefix}*.tmp", options))
         {
-            _file.Dispose();
-            if (!_isPublished)
+            try
             {
-                _disk.Delete(_temporaryPath);
+                if (file.Length > 0)
+                {
+                    file.Open(FileMode.Open, FileAccess.Write, FileShare.None).Dispose();
+                    file.Delete();
+                }
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                // Its save still runs, or it is another user's.
             }
         }
-
-        base.Dispose(disposing);
     }
-
-    private static void Attempt(Action action) => Attempt(() =>
-    {
-        action();
-        return true;
-    });
-
-    private static T Attempt<T>(Func<T> action)
-    {
-        try
-        {
-            return action();
-        }
-        catch (IOException e)
-        {
-            throw Failed(e);
-        }
-    }
-
-    private static CommandFailedException Failed(IOException e) =>
-        new(ExitCode.Failed, $"Nothing was saved: {e.Message}");
 }

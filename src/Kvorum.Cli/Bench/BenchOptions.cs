@@ -136,7 +136,7 @@ internal sealed class BenchOptions
     /// <summary>The cluster is to be loaded over HTTP/1.1 instead of gRPC.</summary>
     public bool IsRest(ParseResult parsed) => parsed.GetRequiredValue(_protocol) == RestProtocol;
 
-    public string Directory(ParseResult parsed) => parsed.GetRequiredValue(_directory);
+    public string Directory(ParseResult parsed) => PathArgument.Read("--data-dir", parsed.GetRequiredValue(_directory));
 
     public SslClientAuthenticationOptions Tls(ParseResult parsed) => _tls.Read(parsed);
 
@@ -150,7 +150,7 @@ internal sealed class BenchOptions
 
         try
         {
-            return SettingText.Urls(text);
+            return SettingText.Endpoints(text, _tls.IsGiven(parsed));
         }
         catch (FormatException e)
         {

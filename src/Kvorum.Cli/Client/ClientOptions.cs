@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Kvorum.Cli.Serve;
 using Kvorum.Client;
+using Kvorum.Server;
 
 namespace Kvorum.Cli.Client;
 
@@ -15,7 +16,7 @@ internal sealed class ClientOptions
 
     private readonly Option<string?> _endpoints = new("--endpoints")
     {
-        Description = "Client URLs of the cluster, separated by commas; tried in this order. "
+        Description = "Client URLs or HOST:PORT of the nodes, separated by commas; tried in this order. "
             + $"[environment: {EndpointsVariable}] [default: {EndpointUsual}]",
         HelpName = "URLS",
     };
@@ -38,14 +39,14 @@ internal sealed class ClientOptions
     /// <param name="usual">Where nobody says anything else.</param>
     public IReadOnlyList<Uri> Endpoints(ParseResult parsed, string usual = EndpointUsual)
     {
-        var variable = Environment.GetEnvironmentVariable(EndpointsVariable);
+        var variable = TypedText.Clean(Environment.GetEnvironmentVariable(EndpointsVariable) ?? "");
         var (text, source) = (parsed.GetValue(_endpoints), variable) switch
         {
             ({ } flag, _) => (flag, "from the command line"),
             (null, { Length: > 0 }) => (variable, $"from environment {EndpointsVariable}"),
             _ => (usual, "default"),
         };
-        return Read("--endpoints", text, source, SettingText.Urls);
+        return Read("--endpoints", text, source, list => SettingText.Endpoints(list, _tls.IsGiven(parsed)));
     }
 
     public TimeSpan Timeout(ParseResult parsed) =>
@@ -97,11 +98,11 @@ internal sealed class ClientOptions
     {
         try
         {
-            return read(text);
+            return read(TypedText.Clean(text));
         }
         catch (FormatException e)
         {
-            throw new UsageException($"{flag}: expected {e.Message}, found '{text}' ({source})");
+            throw new UsageException($"{flag}: expected {e.Message}, found {SettingText.Shown(text)} ({source})");
         }
     }
 }

@@ -38,10 +38,15 @@ internal sealed class TlsOptions
         }
     }
 
-    private static string? TextOf(ParseResult parsed, Option<string?> option) =>
-        parsed.GetValue(option) ?? (Environment.GetEnvironmentVariable(VariableOf(option.Name)) is { Length: > 0 } text
-            ? text
-            : null);
+    /// <summary>Whether any file is named: an endpoint without a scheme then means https, as for etcdctl.</summary>
+    public bool IsGiven(ParseResult parsed) => (TextOf(parsed, _trustedCa) ?? TextOf(parsed, _certificate)) is not null;
+
+    private static string? TextOf(ParseResult parsed, Option<string?> option)
+    {
+        var variable = Environment.GetEnvironmentVariable(VariableOf(option.Name)) ?? "";
+        return PathArgument.Read(
+            option.Name, parsed.GetValue(option) ?? (TypedText.Clean(variable).Length > 0 ? variable : null));
+    }
 
     private static string VariableOf(string flag) => $"KVORUM_{flag.TrimStart('-').ToUpperInvariant()}";
 

@@ -38,7 +38,8 @@ internal static class EngineCommand
         convert.SetAction(parsed =>
         {
             var result = Convert(
-                Path.GetFullPath(parsed.GetRequiredValue(dataDir)),
+                Path.GetFullPath(
+                    PathArgument.Read("--data-dir", parsed.GetRequiredValue(dataDir), DataPathCheck.HoldsNode)),
                 SettingText.OneOf<EngineKind>(parsed.GetRequiredValue(to)));
             KeyCalls.PrintDone(
                 parsed.GetRequiredValue(output),

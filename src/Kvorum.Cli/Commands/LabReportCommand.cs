@@ -38,7 +38,8 @@ internal static class LabReportCommand
                 parsed.GetValue(partition), parsed.GetValue(reconnect), parsed.GetValue(stop), parsed.GetValue(start));
             RequirePairs(scripts);
             var chosen = Chosen(parsed.GetValue(only));
-            var settings = new ReportSettings(parsed.GetRequiredValue(directory), chosen, scripts);
+            var settings = new ReportSettings(
+                PathArgument.Read("DIR", parsed.GetRequiredValue(directory)), chosen, scripts);
             var endpoints = common.Client.Endpoints(parsed, LabOptions.EndpointsUsual);
             var timeout = common.Client.Timeout(parsed);
             var run = new ReportRun(settings, urls => common.Client.Connect(parsed, urls, timeout));

@@ -24,7 +24,8 @@ internal static class ShellCommand
             var run = new ShellRun(cluster);
             if (!ShellRun.HasTerminal)
             {
-                return await run.RunAllAsync(Console.In, cancel).ConfigureAwait(false);
+                using var script = new ScriptReader(Console.OpenStandardInput(), Console.InputEncoding);
+                return await run.RunAllAsync(script, cancel).ConfigureAwait(false);
             }
 
             var history = History.Open(parsed.GetValue(noHistory) ? null : History.UsualPath());

@@ -34,27 +34,16 @@ internal static class SnapshotCommand
             file, output,
         };
         client.AddTo(command);
-        command.SetAction((parsed, _) => Interruption.RunAsync(async stop =>
+        command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(async stop =>
         {
-            var path = KeyCalls.Required(parsed.GetRequiredValue(file), "FILE");
-            if (path == "-" && !Console.IsOutputRedirected)
-            {
-                throw new UsageException("FILE: expected stdout to be a file or a pipe for '-', found a terminal.");
-            }
-
+            var path = PathArgument.Read("FILE", parsed.GetRequiredValue(file));
             using var cluster = client.Open(parsed);
             try
             {
-                if (path == "-")
-                {
-                    await SaveAsync(cluster, Console.OpenStandardOutput(), stop).ConfigureAwait(false);
-                    return ExitCode.Done;
-                }
-
-                using var saved = new SavedFile(path);
-                var revision = await SaveAsync(cluster, saved, stop).ConfigureAwait(false);
-                saved.Publish();
-                Print(parsed.GetRequiredValue(output), path, revision, saved.Length);
+                var saving = path is "-" or "/dev/stdout"
+                    ? SaveToStandardOutputAsync(cluster, stop)
+                    : SaveToPathAsync(cluster, path, parsed.GetRequiredValue(output), stop);
+                await saving.ConfigureAwait(false);
                 return ExitCode.Done;
             }
             catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -69,8 +58,55 @@ internal static class SnapshotCommand
         return command;
     }
 
-    private static async Task<long> SaveAsync(KvorumClient cluster, Stream output, CancellationToken stop)
+    private static async Task SaveToStandardOutputAsync(KvorumClient cluster, CancellationToken stop)
     {
+        if (!Console.IsOutputRedirected)
+        {
+            throw new UsageException("FILE: expected stdout to be a file or a pipe for '-', found a terminal.");
+        }
+
+        await SaveAsync(cluster, Console.OpenStandardOutput(), stop).ConfigureAwait(false);
+        if (EndlessRun.IsOutputClosed())
+        {
+            throw BackupOutput.Failed("the reader of stdout closed the pipe before the end.");
+        }
+    }
+
+    private static async Task SaveToPathAsync(KvorumClient cluster, string path, string format, CancellationToken stop)
+    {
+        using var pipe = await Task.Run(() => BackupOutput.OpenPipe(path), stop).WaitAsync(stop).ConfigureAwait(false);
+        if (pipe is not null)
+        {
+            await SaveAsync(cluster, pipe, stop).ConfigureAwait(false);
+            return;
+        }
+
+        long revision, bytes;
+        var link = new FileInfo(path).LinkTarget;
+        try
+        {
+            using var saved = new SavedFile(path);
+            revision = await SaveAsync(cluster, saved.Content, stop).ConfigureAwait(false);
+            bytes = saved.Content.Length;
+            saved.Publish();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw BackupOutput.Failed(e.Message);
+        }
+
+        Print(format, path, revision, bytes);
+        if (link is not null)
+        {
+            await Console.Error.WriteLineAsync(
+                $"The snapshot replaced a symbolic link; its target {TypedText.Quote(link)} is unchanged.")
+                .ConfigureAwait(false);
+        }
+    }
+
+    private static async Task<long> SaveAsync(KvorumClient cluster, Stream target, CancellationToken stop)
+    {
+        using var output = new BackupOutput(target);
         var progress = new SaveProgress();
         using (ProgressLine.Bar("saving", progress.Part, progress.Text))
         {
@@ -99,7 +135,7 @@ internal static class SnapshotCommand
 
     private static Command Inspect()
     {
-        var file = new Argument<string>("FILE") { Description = "A snapshot, of Kvorum or of etcd." };
+        var file = SnapshotArgument.Create();
         var mayLackHash = new Option<bool>("--skip-hash-check")
         {
             Description = "Take a file that was copied from etcd's data directory (member/snap/db), too.",
@@ -112,7 +148,7 @@ internal static class SnapshotCommand
         };
         command.SetAction(parsed =>
         {
-            var path = KeyCalls.Required(parsed.GetRequiredValue(file), "FILE");
+            var path = SnapshotArgument.Read(parsed, file);
             var progress = new ReadProgress();
             EtcdSnapshot snapshot;
             try

@@ -5,6 +5,7 @@ using Kvorum.Cli.Client;
 using Kvorum.Cli.Keys;
 using Kvorum.Cli.Transactions;
 using Kvorum.Client;
+using Kvorum.Server;
 using Spectre.Console;
 
 namespace Kvorum.Cli.Commands;
@@ -12,9 +13,6 @@ namespace Kvorum.Cli.Commands;
 /// <summary>'kvorum txn': reads a transaction from stdin and runs it.</summary>
 internal static class TxnCommand
 {
-    private static readonly UTF8Encoding StrictText =
-        new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
-
     public static Command Create()
     {
         var output = OutputFormat.Option();
@@ -50,14 +48,14 @@ internal static class TxnCommand
         string text;
         try
         {
-            text = StrictText.GetString(input);
+            text = SavedText.Decode(input);
         }
-        catch (DecoderFallbackException)
+        catch (FormatException e)
         {
-            throw new UsageException(@"stdin: expected text in UTF-8, found other bytes; write them as ""\xff"".");
+            throw new UsageException($@"stdin: {e.Message}; save it as UTF-8, and write other bytes as ""\xff"".");
         }
 
-        var plan = text.TrimStart().StartsWith('{') ? TxnJson.Read(input) : TxnText.Read(text);
+        var plan = text.TrimStart().StartsWith('{') ? TxnJson.Read(Encoding.UTF8.GetBytes(text)) : TxnText.Read(text);
         return plan.Then.Count + plan.Else.Count > 0
             ? plan
             : throw new UsageException(

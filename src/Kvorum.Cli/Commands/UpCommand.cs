@@ -8,15 +8,10 @@ namespace Kvorum.Cli.Commands;
 /// <summary>'kvorum up': a cluster of real processes on this machine in one command.</summary>
 internal static class UpCommand
 {
-    private const int NodesMax = 9;
-
-    /// <summary>Each node takes two ports in steps of ten.</summary>
-    private const int PortMax = 65_535 - ((NodesMax - 1) * 10) - 1;
-
     public static Command Create()
     {
-        var nodes = Numbers.Option("--nodes", 1, NodesMax);
-        nodes.Description = $"How many nodes, 1 to {NodesMax}. [default: as the directory has, or 3]";
+        var nodes = Numbers.Option("--nodes", 1, ClusterFile.NodesMax);
+        nodes.Description = $"How many nodes, 1 to {ClusterFile.NodesMax}. [default: as the directory has, or 3]";
         nodes.HelpName = "N";
         var dataDir = new Option<string>("--data-dir")
         {
@@ -24,7 +19,7 @@ internal static class UpCommand
             HelpName = "DIR",
             DefaultValueFactory = _ => "kvorum-data",
         };
-        var port = Numbers.Option("--port", 1, PortMax);
+        var port = Numbers.Option("--port", 1, ClusterFile.PortMax);
         port.Description = "Client port of the first node; node i has PORT+10*(i-1), its peer port is one above. "
             + "[default: as the directory has, or 2379]";
         port.HelpName = "PORT";
@@ -54,7 +49,7 @@ internal static class UpCommand
             EngineKind? kind = parsed.GetValue(engine) is { } name ? SettingText.OneOf<EngineKind>(name) : null;
             EngineChoice.DemandInstalled(kind);
             return UpRun.RunAsync(new UpSettings(
-                parsed.GetRequiredValue(dataDir),
+                DataDirectoryOf(parsed.GetRequiredValue(dataDir)),
                 (int?)parsed.GetValue(nodes),
                 (int?)parsed.GetValue(port),
                 parsed.GetValue(lab),
@@ -65,5 +60,27 @@ internal static class UpCommand
             });
         });
         return command;
+    }
+
+    private static string DataDirectoryOf(string text)
+    {
+        var path = PathArgument.Read("--data-dir", text, HoldsCluster);
+        var shown = TypedText.Quote(Path.GetFullPath(path));
+        if (!HoldsCluster(path) && DataPathCheck.EtcdDatabaseIn(path) is not null)
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed,
+                $"kvorum up: {shown} is a data directory of etcd. Use another --data-dir; or, to serve its data, run "
+                + $"kvorum import {TypedText.ShellWord(path)} && kvorum serve");
+        }
+
+        if (TypedPath.MistakeIn(path) is { } mistake)
+        {
+            Console.Error.WriteLine($"kvorum up: warning: the data directory {shown} has {mistake} in its path.");
+        }
+
+        return path;
+
+        static bool HoldsCluster(string directory) => File.Exists(Path.Combine(directory, ClusterFile.Name));
     }
 }

@@ -140,8 +140,8 @@ internal static class VerifyCommand
         {
             var time = TimeSpan.FromSeconds(SimOptions.Number(parsed, seconds, 86_400) ?? 60);
             var run = new ShrinkRun(
-                options.Seed(parsed), options.Workers(parsed), time, parsed.GetValue(scenarios),
-                parsed.GetValue(forMuseum));
+                options.Seed(parsed), options.Workers(parsed), time,
+                PathArgument.Read("--scenarios", parsed.GetValue(scenarios)), parsed.GetValue(forMuseum));
             return Task.Run(() => run.Run(parsed.GetValue(only), stop), CancellationToken.None);
         }));
         return command;

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Kvorum.Server;
 
 namespace Kvorum.Cli.Serve;
 
@@ -12,9 +13,6 @@ internal sealed record GivenSetting(string Text, string Source);
 /// </summary>
 internal static class ServeSettingsReader
 {
-    /// <summary>A settings file larger than this is not one.</summary>
-    public const long FileBytesMax = 1 << 20;
-
     /// <summary>Variables of the same family that other commands read.</summary>
     private static readonly string[] OtherVariables =
     [
@@ -47,6 +45,13 @@ internal static class ServeSettingsReader
             settings = given.TryGetValue(setting.Name, out var value) ? Apply(settings, setting, value, errors) : settings;
         }
 
+        if (settings.InitialClusterToken != TypedText.Clean(settings.InitialClusterToken))
+        {
+            warnings.Add(
+                $"--initial-cluster-token {TypedText.Quote(settings.InitialClusterToken)} includes quotes or white "
+                + "space; nodes that have the token without them belong to another cluster");
+        }
+
         if (errors.Count == 0)
         {
             settings = settings.Complete(errors);
@@ -60,20 +65,13 @@ internal static class ServeSettingsReader
     {
         try
         {
-            return setting.Read(settings, value.Text);
+            return setting.Read(settings, setting.Clean(value.Text));
         }
         catch (FormatException e)
         {
-            errors.Add($"{setting.Flag}: expected {e.Message}, found '{WithoutPassword(value.Text)}' ({value.Source})");
+            errors.Add($"{setting.Flag}: expected {e.Message}, found {SettingText.Shown(value.Text)} ({value.Source})");
             return settings;
         }
-    }
-
-    /// <summary>What a URL has before its host, up to the last @: it may be wrong because of it.</summary>
-    private static string WithoutPassword(string text)
-    {
-        var (begin, end) = (text.IndexOf("://", StringComparison.Ordinal), text.LastIndexOf('@'));
-        return begin >= 0 && end > begin ? $"{text[..(begin + 3)]}…{text[end..]}" : text;
     }
 
     private static void ReadEnvironment(
@@ -84,20 +82,21 @@ internal static class ServeSettingsReader
         foreach (var setting in ServeSettingsTable.All)
         {
             // An empty variable is how shells and compose files say "not set".
-            if (environment.TryGetValue(setting.Variable, out var text) && text.Length > 0)
+            if (environment.TryGetValue(setting.Variable, out var text) && setting.Clean(text).Length > 0)
             {
                 given[setting.Name] = new GivenSetting(text, $"from environment {setting.Variable}");
             }
         }
 
         var unknown = environment.Keys
-            .Where(name => name.StartsWith("KVORUM_", StringComparison.Ordinal))
+            .Where(name => TypedText.Clean(name).Split(' ')[^1] // Also "export KVORUM_NAME".
+                .StartsWith("KVORUM_", StringComparison.OrdinalIgnoreCase))
             .Except(ServeSettingsTable.All.Select(setting => setting.Variable))
             .Except(OtherVariables)
             .Order(StringComparer.Ordinal);
         foreach (var name in unknown)
         {
-            warnings.Add($"environment {name} is no setting of serve and was ignored");
+            warnings.Add($"environment {TypedText.Quote(name)} is no setting of serve and was ignored");
         }
     }
 
@@ -108,25 +107,20 @@ internal static class ServeSettingsReader
         List<string> errors)
     {
         if (!flags.TryGetValue(ServeSettingsTable.ConfigFile, out var path)
-            && !(environment.TryGetValue("KVORUM_CONFIG_FILE", out path) && path.Length > 0))
+            && !(environment.TryGetValue("KVORUM_CONFIG_FILE", out path) && TypedText.Clean(path).Length > 0))
         {
             return;
         }
 
+        path = PathArgument.Read("--config-file", path);
         try
         {
-            if (new FileInfo(path) is { Length: > FileBytesMax })
-            {
-                errors.Add($"--config-file: expected at most {FileBytesMax} bytes, found more in '{path}'");
-                return;
-            }
-
-            using var document = JsonDocument.Parse(File.ReadAllBytes(path));
+            using var document = SavedText.ParseJson(SavedText.ReadBytes(path, SavedText.JsonBytesMax));
             ReadObject(path, document.RootElement, given, errors);
         }
-        catch (JsonException e)
+        catch (Exception e) when (e is FormatException or InvalidOperationException) // Half a surrogate pair.
         {
-            errors.Add($"--config-file: expected a JSON object, found in '{path}': {e.Message}");
+            errors.Add($"--config-file: {e.Message} (file {TypedText.Quote(path)})");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {

@@ -1,3 +1,5 @@
+using Kvorum.Server;
+
 namespace Kvorum.Cli.Serve;
 
 /// <summary>One setting: flag --<paramref name="Name"/>, environment KVORUM_NAME, key in the settings file.</summary>
@@ -16,9 +18,14 @@ internal sealed record Setting(
     /// <summary>A flag may stand without a value: then it is true.</summary>
     public bool IsSwitch { get; init; }
 
+    /// <summary>The text is read with the quotes and white space around it: stored data may depend on them.</summary>
+    public bool IsVerbatim { get; init; }
+
     public string Flag => $"--{Name}";
 
     public string Variable => $"KVORUM_{Name.Replace('-', '_').ToUpperInvariant()}";
+
+    public string Clean(string text) => IsVerbatim ? text : TypedText.Clean(text);
 }
 
 /// <summary>All settings of 'serve', in the order of --help.</summary>
@@ -31,7 +38,8 @@ internal static class ServeSettingsTable
         new("name", "NAME", "This node's name in the cluster.", "default",
             (settings, text) => settings with { Name = SettingText.Name(text) }),
         new("data-dir", "DIR", "Where this node keeps its data; made when missing.", "NAME.kvorum",
-            (settings, text) => settings with { DataDir = SettingText.NotEmpty(text, "a directory") }),
+            (settings, text) => settings with { DataDir = SettingText.DataDirectory(text) })
+        { IsVerbatim = true },
         new("listen-client-urls", "URLS", "Where clients connect.", "http://127.0.0.1:2379",
             (settings, text) => settings with { ListenClientUrls = SettingText.Urls(text) }),
         new("advertise-client-urls", "URLS", "What clients are told to connect to.", "the listening ones",
@@ -43,11 +51,15 @@ internal static class ServeSettingsTable
         new("initial-cluster", "N1=URL,N2=URL", "All nodes of a new cluster and their peer URLs.", "this node alone",
             (settings, text) => settings with { InitialCluster = SettingText.Members(text) }),
         new("join", "URLS", "Client URLs of members to ask to be added by, once; not needed again.", "none",
-            (settings, text) => settings with { Join = SettingText.Urls(text) }),
+            (settings, text) => settings with
+            {
+                Join = SettingText.Endpoints(text, settings.ListenClientUrls[0].Scheme == Uri.UriSchemeHttps),
+            }),
         new("initial-cluster-state", "new|existing", "'existing': this node was added to a cluster that runs.", "new",
             (settings, text) => settings with { InitialClusterState = SettingText.OneOf<ClusterState>(text) }),
         new("initial-cluster-token", "TOKEN", "Keeps clusters apart that would look alike.", "kvorum-cluster",
-            (settings, text) => settings with { InitialClusterToken = SettingText.NotEmpty(text, "a token") }),
+            (settings, text) => settings with { InitialClusterToken = SettingText.NotEmpty(text, "a token") })
+        { IsVerbatim = true },
         new("heartbeat-interval", "MS", "Time between a leader's heartbeats.", "100",
             (settings, text) => settings with { HeartbeatInterval = SettingText.Duration(text, 10, 10_000) }),
         new("election-timeout", "MS", "Silence of the leader after which nodes elect another.", "1000",

@@ -21,7 +21,10 @@ internal static class SettingText
     public static string NotEmpty(string text, string what) =>
         string.IsNullOrWhiteSpace(text) ? throw new FormatException($"{what}, not empty") : text;
 
-    public static string File(string text) => Path.GetFullPath(NotEmpty(text, "a file"));
+    public static string File(string text) => Path.GetFullPath(TypedPath.Resolve(NotEmpty(text, "a file")));
+
+    public static string DataDirectory(string text) =>
+        TypedPath.Resolve(NotEmpty(text, "a directory"), DataPathCheck.HoldsNode);
 
     /// <summary>Names stand in lists of members and in log lines: no separators, no spaces.</summary>
     public static string Name(string text) =>
@@ -34,6 +37,20 @@ internal static class SettingText
     {
         var parts = Split(text, "a comma-separated list of URLs such as http://127.0.0.1:2379");
         return [.. parts.Select(Url)];
+    }
+
+    /// <summary>URLs to connect to; HOST:PORT means https if <paramref name="usesTls"/>, else http.</summary>
+    public static IReadOnlyList<Uri> Endpoints(string text, bool usesTls)
+    {
+        var parts = Split(text, "a comma-separated list of endpoints such as 127.0.0.1:2379");
+        return [.. parts.Select(part => Url(TypedText.WithScheme(part, usesTls)))];
+    }
+
+    /// <summary>A value for a message, without what a URL has before its host: that may be a password.</summary>
+    public static string Shown(string text)
+    {
+        var (begin, end) = (text.IndexOf("://", StringComparison.Ordinal), text.LastIndexOf('@'));
+        return TypedText.Quote(begin >= 0 && end > begin ? $"{text[..(begin + 3)]}…{text[end..]}" : text);
     }
 
     /// <summary>As given: the server reads it.</summary>
@@ -53,10 +70,11 @@ internal static class SettingText
             var equals = part.IndexOf('=', StringComparison.Ordinal);
             if (equals <= 0)
             {
-                throw new FormatException($"{Expected} ('{part}' has no name)");
+                throw new FormatException($"{Expected} ({Shown(part)} has no name)");
             }
 
-            var member = new ClusterMember(Name(part[..equals]), Url(part[(equals + 1)..]));
+            var member = new ClusterMember(
+                Name(TypedText.Clean(part[..equals])), Url(TypedText.Clean(part[(equals + 1)..])));
             if (members.Any(other => other.Name == member.Name))
             {
                 throw new FormatException($"each name once ('{member.Name}' comes twice)");
@@ -148,10 +166,10 @@ internal static class SettingText
     public static long Count(string text, long min, long max) =>
         Scaled(text, 1, min, max, $"a whole number from {min} to {max}");
 
-    public static bool Boolean(string text) => text switch
+    public static bool Boolean(string text) => text.ToLowerInvariant() switch
     {
-        "true" => true,
-        "false" => false,
+        "true" or "1" => true,
+        "false" or "0" => false,
         _ => throw new FormatException("true or false"),
     };
 
@@ -170,12 +188,12 @@ internal static class SettingText
         throw new FormatException(string.Join(" or ", names));
     }
 
-    public static LogLevel Level(string text) => text switch
+    public static LogLevel Level(string text) => text.ToLowerInvariant() switch
     {
         "trace" => LogLevel.Trace,
         "debug" => LogLevel.Debug,
         "info" => LogLevel.Information,
-        "warn" => LogLevel.Warning,
+        "warn" or "warning" => LogLevel.Warning,
         "error" => LogLevel.Error,
         "none" => LogLevel.None,
         _ => throw new FormatException("trace, debug, info, warn, error or none"),
@@ -183,7 +201,7 @@ internal static class SettingText
 
     private static string[] Split(string text, string expected)
     {
-        var parts = text.Split(',', StringSplitOptions.TrimEntries);
+        var parts = TypedText.Clean(text).TrimEnd(',').Split(',').Select(TypedText.Clean).ToArray();
         if (parts.Length > ListMax)
         {
             throw new FormatException($"at most {ListMax} items");
@@ -197,26 +215,26 @@ internal static class SettingText
         const string Expected = "http://HOST:PORT or https://HOST:PORT";
         if (!Uri.TryCreate(text, UriKind.Absolute, out var url))
         {
-            throw new FormatException($"{Expected} ('{text}' is no URL)");
+            throw new FormatException($"{Expected} ({Shown(text)} is no URL)");
         }
 
         if (url.Scheme != Uri.UriSchemeHttp && url.Scheme != Uri.UriSchemeHttps)
         {
-            throw new FormatException($"{Expected} ('{text}' begins with neither)");
+            throw new FormatException($"{Expected} ({Shown(text)} begins with neither)");
         }
 
         if (url.PathAndQuery != "/" || url.Fragment.Length > 0 || url.UserInfo.Length > 0)
         {
-            throw new FormatException($"{Expected} and nothing more ('{text}' has a path, query or user)");
+            throw new FormatException($"{Expected} and nothing more ({Shown(text)} has a path, query or user)");
         }
 
         // Uri fills in port 80 or 443 silently; a forgotten port is nearly always a mistake.
         var hasPort = text.TrimEnd('/').EndsWith($":{url.Port}", StringComparison.Ordinal);
-        return hasPort && url.Port > 0 ? url : throw new FormatException($"{Expected} ('{text}' has no port)");
+        return hasPort && url.Port > 0 ? url : throw new FormatException($"{Expected} ({Shown(text)} has no port)");
     }
 
     private static long Scaled(string digits, long factor, long min, long max, string expected) =>
-        long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+        long.TryParse(digits, NumberStyles.AllowTrailingWhite, CultureInfo.InvariantCulture, out var number)
         && number <= max / factor
         && number * factor >= min
             ? number * factor

@@ -6,9 +6,6 @@ namespace Kvorum.Cli.Shell;
 /// <summary>The shell from its first line to its last: at a terminal, or with lines from a pipe or file.</summary>
 internal sealed class ShellRun(ShellCluster cluster)
 {
-    /// <summary>The largest value a node takes, written in escapes, with its key.</summary>
-    private const int PipedLineMax = 8 * 1024 * 1024;
-
     private const int CandidatesMax = 100;
 
     private static readonly TimeSpan CompletionMax = TimeSpan.FromSeconds(1);
@@ -48,11 +45,11 @@ internal sealed class ShellRun(ShellCluster cluster)
 
     /// <summary>Runs all lines, without a prompt.</summary>
     /// <returns>The code of the first line that failed.</returns>
-    public async Task<int> RunAllAsync(TextReader lines, CancellationToken cancel)
+    public async Task<int> RunAllAsync(ScriptReader script, CancellationToken cancel)
     {
         var code = ExitCode.Done;
         await cluster.FindAsync(cancel).ConfigureAwait(false); // So that it does not matter which node dies.
-        while (!_session.IsOver && ReadLine(lines) is { } line)
+        while (!_session.IsOver && script.ReadLine() is { } line)
         {
             var result = await _session.RunAsync(line, cancel).ConfigureAwait(false);
             code = code == ExitCode.Done ? result : code;
@@ -124,28 +121,5 @@ internal sealed class ShellRun(ShellCluster cluster)
         {
             return [];
         }
-    }
-
-    /// <summary>A line without its end; null after the last.</summary>
-    /// <exception cref="UsageException">It is longer than any command can be.</exception>
-    private static string? ReadLine(TextReader lines)
-    {
-        var line = new System.Text.StringBuilder();
-        while (lines.Read() is var letter and not '\n')
-        {
-            if (letter < 0)
-            {
-                return line.Length > 0 ? line.ToString() : null;
-            }
-
-            line.Append((char)letter);
-            if (line.Length > PipedLineMax)
-            {
-                throw new UsageException(
-                    $"stdin: expected lines of at most {PipedLineMax} characters, found a longer one.");
-            }
-        }
-
-        return line.ToString().TrimEnd('\r');
     }
 }

@@ -16,10 +16,20 @@ internal static class Interruption
         return await work(asked.Token).ConfigureAwait(false);
     }
 
+    /// <summary>For work that has files to remove: a closed terminal and Ctrl-\ ask for the end, too.</summary>
+    public static Task<int> RunWithCleanupAsync(Func<CancellationToken, Task<int>> work) => RunAsync(async stop =>
+    {
+        using var asked = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        using var quit = OnSignal(PosixSignal.SIGQUIT, asked);
+        using var hangUp = OnSignal(PosixSignal.SIGHUP, asked);
+        return await work(asked.Token).ConfigureAwait(false);
+    });
+
     private static PosixSignalRegistration OnSignal(PosixSignal signal, CancellationTokenSource asked) =>
         PosixSignalRegistration.Create(signal, context =>
         {
-            context.Cancel = !asked.IsCancellationRequested;
+            // A closed terminal sends SIGHUP twice: from the shell and from the kernel.
+            context.Cancel = signal is PosixSignal.SIGHUP || !asked.IsCancellationRequested;
             asked.Cancel();
         });
 }

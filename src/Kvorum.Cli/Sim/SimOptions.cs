@@ -50,7 +50,8 @@ internal sealed class SimOptions
 
     public string Format(ParseResult parsed) => parsed.GetRequiredValue(_output);
 
-    public string Directory(ParseResult parsed) => Path.GetFullPath(parsed.GetRequiredValue(_directory));
+    public string Directory(ParseResult parsed) =>
+        Path.GetFullPath(PathArgument.Read("--out", parsed.GetRequiredValue(_directory)));
 
     /// <summary>The seed given, or one drawn now.</summary>
     public ulong Seed(ParseResult parsed)

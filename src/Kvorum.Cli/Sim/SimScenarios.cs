@@ -1,3 +1,5 @@
+using System.Text;
+using Kvorum.Server;
 using Kvorum.Simulator;
 
 namespace Kvorum.Cli.Sim;
@@ -5,6 +7,8 @@ namespace Kvorum.Cli.Sim;
 /// <summary>Scenarios: the museum's by name, others by file.</summary>
 internal static class SimScenarios
 {
+    private const int FileBytesMax = 64 << 20;
+
     /// <summary>Prints the museum: a name and a title per line.</summary>
     public static void Print()
     {
@@ -18,6 +22,7 @@ internal static class SimScenarios
     /// <summary>Reads the plan of a scenario, its seeded bug switched on; a file goes before a name.</summary>
     public static SimPlan Read(string nameOrFile)
     {
+        nameOrFile = PathArgument.Read("--scenario", nameOrFile);
         if (!File.Exists(nameOrFile))
         {
             return Museum.Names.Contains(nameOrFile)
@@ -28,7 +33,9 @@ internal static class SimScenarios
 
         try
         {
-            var plan = ScenarioText.Parse(File.ReadAllText(nameOrFile)).Plan;
+            // Only titles and comments hold more than ASCII, so a legacy code page does no harm.
+            var bytes = SavedText.ToUtf8(SavedText.ReadBytes(nameOrFile, FileBytesMax));
+            var plan = ScenarioText.Parse(Encoding.UTF8.GetString(bytes.Span).ReplaceLineEndings("\n")).Plan;
             MutantCatalog.SwitchOn(plan.Settings.Mutant);
             return plan;
         }

@@ -19,6 +19,7 @@ internal sealed class TraceFile(FileStream file, bool isText, string? scenario) 
             throw new UsageException("--trace: expected one seed (--seed N) or one scenario, found several");
         }
 
+        path = PathArgument.Read("--trace", path);
         try
         {
             var isText = Path.GetExtension(path).Equals(".txt", StringComparison.OrdinalIgnoreCase);

@@ -16,7 +16,8 @@ internal sealed record JsonValue(
     /// <exception cref="UsageException">It is no JSON.</exception>
     public static JsonValue Parse(byte[] json)
     {
-        var reader = new Utf8JsonReader(json);
+        var reader = new Utf8JsonReader(
+            json, new JsonReaderOptions { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true });
         try
         {
             reader.Read();

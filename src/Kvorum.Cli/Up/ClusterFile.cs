@@ -1,5 +1,7 @@
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Text.Json;
+using Kvorum.Server;
 
 namespace Kvorum.Cli.Up;
 
@@ -12,6 +14,11 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
     public const string Name = "cluster.json";
 
     public const int PortDefault = 2379;
+
+    public const int NodesMax = 9;
+
+    /// <summary>Each node takes two ports in steps of ten.</summary>
+    public const int PortMax = 65_535 - ((NodesMax - 1) * 10) - 1;
 
     private const int NodesDefault = 3;
     private const int TokenBytes = 8;
@@ -48,22 +55,33 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
     {
         try
         {
-            using var document = JsonDocument.Parse(File.ReadAllBytes(path));
+            using var document = SavedText.ParseJson(SavedText.ReadBytes(path, SavedText.JsonBytesMax));
             var root = document.RootElement;
-            var format = root.GetProperty("format").GetInt32();
+            var format = Number(root, "format", int.MaxValue);
             return format == FormatVersion
                 ? new ClusterFile(
-                    root.GetProperty("nodes").GetInt32(),
-                    root.GetProperty("port").GetInt32(),
-                    root.GetProperty("token").GetString() ?? throw new FormatException("token is null"))
+                    Number(root, "nodes", NodesMax),
+                    Number(root, "port", PortMax),
+                    Text(root, "token"))
                 : throw new FormatException($"expected format {FormatVersion}, found {format}");
         }
-        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
+        catch (Exception e) when (e is InvalidOperationException or FormatException)
         {
             throw new CommandFailedException(
                 ExitCode.Failed, $"kvorum up: cannot read '{path}': {e.Message}. Restore it, or take another --data-dir.");
         }
     }
+
+    private static string Text(JsonElement root, string name) =>
+        root.TryGetProperty(name, out var value) && value.ToString() is { Length: > 0 } text
+            ? text
+            : throw new FormatException($"expected a value for \"{name}\", found none");
+
+    private static int Number(JsonElement root, string name, int max) =>
+        int.TryParse(Text(root, name), CultureInfo.InvariantCulture, out var number) && number >= 1 && number <= max
+            ? number
+            : throw new FormatException(
+                $"expected \"{name}\" from 1 to {max}, found {TypedText.Quote(Text(root, name))}");
 
     /// <summary>Makes the shape final; called when nothing stands in the way of a start any more.</summary>
     public void SaveIfNew(string directory)

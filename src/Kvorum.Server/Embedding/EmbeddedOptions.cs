@@ -42,7 +42,9 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
         {
             IsEmbedded = true,
             Name = name,
-            DataPath = Path.Combine(root, options.DataPath ?? Path.Combine("kvorum-data", name)),
+            DataPath = options.DataPath is { Length: > 0 } typed
+                ? DataPathCheck.Resolve(typed, root)
+                : Path.Combine(root, options.DataPath ?? Path.Combine("kvorum-data", name)),
             ListenClientUrls = [.. options.ClientUrls],
             AdvertiseClientUrls =
                 [.. options.AdvertiseClientUrls.Count > 0 ? options.AdvertiseClientUrls : options.ClientUrls],
@@ -54,7 +56,7 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
                     .Select(member => new ClusterMember(member.Key, member.Value)),
             ],
             InitialClusterToken = options.ClusterToken,
-            JoinUrls = [.. options.JoinUrls],
+            JoinUrls = [.. options.JoinUrls.Select(url => WithScheme(url, options))],
             HeartbeatInterval = options.HeartbeatInterval,
             ElectionTimeout = options.ElectionTimeout,
             RequestTimeout = options.RequestTimeout,
@@ -68,6 +70,14 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
             PeerTls = options.PeerTls,
             AllowInsecure = options.AllowInsecure,
         };
+    }
+
+    /// <summary>Configuration binds HOST:PORT to a relative URI, or to one whose scheme is the host.</summary>
+    private static Uri WithScheme(Uri url, KvorumOptions options)
+    {
+        var usesTls = options.ClientTls.CertificatePath is not null;
+        var text = TypedText.WithScheme(TypedText.Clean(url.OriginalString), usesTls);
+        return Uri.TryCreate(text, UriKind.Absolute, out var whole) ? whole : url;
     }
 
     private static Uri PeerUrlOf(KvorumOptions options, string name)

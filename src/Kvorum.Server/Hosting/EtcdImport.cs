@@ -36,6 +36,9 @@ public sealed record EtcdImportOptions
     /// <summary>Is told on the caller's thread, often, until the snapshot is read.</summary>
     public IProgress<EtcdSnapshotProgress>? Progress { get; init; }
 
+    /// <summary>Ends the import with an <see cref="OperationCanceledException"/>; nothing is left behind.</summary>
+    public CancellationToken Cancel { get; init; }
+
     internal void Validate()
     {
         if (RevisionIncrease is < 0 or > RevisionIncreaseMax || (RevisionIncrease > 0 && !IsCompacted))
@@ -59,6 +62,9 @@ public static class EtcdImport
     /// member of <see cref="ServerOptions.InitialCluster"/>, before the first is started: nodes that began with other
     /// files are of other clusters.
     /// </summary>
+    /// <param name="snapshotPath">
+    /// A snapshot (plain, gzip, zip or tar), a pipe, "-" for standard input, or the data directory of a stopped etcd.
+    /// </param>
     /// <exception cref="ArgumentException">An option is wrong; the message names it and what was expected.</exception>
     /// <exception cref="IOException">
     /// The directory is not empty, in use or cannot be written, or the snapshot cannot be read. Nothing was made then.
@@ -68,36 +74,18 @@ public static class EtcdImport
     {
         import ??= new EtcdImportOptions();
         import.Validate();
-        OptionCheck.Validate(options);
-        if (Directory.Exists(options.DataPath) && Directory.EnumerateFileSystemEntries(options.DataPath).Any())
-        {
-            throw new IOException(
-                $"{options.DataPath}: expected a new or empty directory, found files. A node that has data keeps it: "
-                + "use another --data-dir, or remove this one.");
-        }
-
-        using var content = new SnapshotContent(snapshotPath, import.MayLackHash, import.Progress);
+        options = OptionCheck.Resolve(options);
+        using var target = new RestoreTarget(options.DataPath, snapshotPath);
+        using var content = new SnapshotContent(
+            snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
         var note = MemberNote.Initial(options, import.NameOf(content.Hash));
-
-        // Reading the rows may take minutes. Who starts a node there meanwhile is told that the directory is in use;
-        // one that is somebody else's by now is not removed below.
         using var directory = InitialDirectory.Open(KvorumServer.NodeOptionsOf(options, note));
-        try
-        {
-            using var loaded = content.Load(import.RevisionIncrease, import.IsCompacted);
-            directory.Write(loaded.State);
-
-            // The note comes last: without it the directory is refused, because it belongs to no cluster that a node
-            // would think of by itself.
-            note.Save(options.DataPath);
-            return new EtcdImportResult(
-                loaded.State.Revision, loaded.KeyCount, loaded.State.Leases.Count, loaded.DetachedKeys,
-                content.UserCount);
-        }
-        catch
-        {
-            Directory.Delete(options.DataPath, recursive: true);
-            throw;
-        }
+        using var loaded = content.Load(import.RevisionIncrease, import.IsCompacted);
+        var result = new EtcdImportResult(
+            loaded.State.Revision, loaded.KeyCount, loaded.State.Leases.Count, loaded.DetachedKeys, content.UserCount);
+        directory.Write(loaded.State);
+        import.Cancel.ThrowIfCancellationRequested();
+        target.Complete(note);
+        return result;
     }
 }

@@ -77,7 +77,8 @@ public sealed class KvorumServer : IAsyncDisposable
     internal static async Task<KvorumServer> StartAsync(
         ServerOptions options, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
-        OptionCheck.Validate(options);
+        options = OptionCheck.Resolve(options);
+        DataPathCheck.BeforeStart(options, loggers.CreateLogger<KvorumServer>());
         Listeners.RequireFree("listen-client-urls", options.ListenClientUrls);
         Listeners.RequireFree("listen-peer-urls", options.ListenPeerUrls);
 

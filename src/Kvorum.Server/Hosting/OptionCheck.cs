@@ -7,6 +7,20 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class OptionCheck
 {
+    /// <summary>The validated options, with each path replaced by the one that was meant.</summary>
+    /// <exception cref="ArgumentException">An option is wrong.</exception>
+    public static ServerOptions Resolve(ServerOptions options)
+    {
+        var resolved = options with
+        {
+            DataPath = options.DataPath.Length > 0 ? DataPathCheck.Resolve(options.DataPath) : "",
+            ClientTls = Resolve(options.ClientTls, TlsFlags.Clients),
+            PeerTls = Resolve(options.PeerTls, TlsFlags.Peers),
+        };
+        Validate(resolved);
+        return resolved;
+    }
+
     /// <exception cref="ArgumentException">An option is wrong.</exception>
     public static void Validate(ServerOptions options)
     {
@@ -70,6 +84,19 @@ internal static class OptionCheck
         // Without it nobody is asked for a certificate, and the name would be checked on the dialling end alone.
         Require(files.TrustedCaPath is not null || files.AllowedCommonName is null, flags.AllowedCommonName,
             $"--{flags.TrustedCa} beside it, which says who vouches for certificates", "none");
+    }
+
+    private static TlsFiles Resolve(TlsFiles files, TlsFlags flags)
+    {
+        return files with
+        {
+            CertificatePath = PathOf(flags.Certificate, files.CertificatePath),
+            KeyPath = PathOf(flags.Key, files.KeyPath),
+            TrustedCaPath = PathOf(flags.TrustedCa, files.TrustedCaPath),
+        };
+
+        static string? PathOf(string flag, string? text) =>
+            text is null ? null : TypedPath.ResolveOption($"--{flag}", text);
     }
 
     private static void RequireCertificate(string option, IReadOnlyList<Uri> urls, TlsFiles files, TlsFlags flags)
@@ -218,7 +245,7 @@ internal static class OptionCheck
     {
         if (!holds)
         {
-            throw new ArgumentException($"--{option}: expected {expected}, found {found}.");
+            throw new ArgumentException($"--{option}: expected {expected}, found {TypedText.Escape(found)}.");
         }
     }
 }

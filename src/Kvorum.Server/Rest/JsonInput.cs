@@ -45,7 +45,7 @@ internal static class JsonInput
     {
         try
         {
-            return JsonDocument.Parse(body, Options);
+            return JsonDocument.Parse(SavedText.ToUtf8(body), Options);
         }
         catch (InvalidOperationException e)
         {

@@ -7,7 +7,7 @@ namespace Kvorum.Server.Etcd.Snapshots;
 /// <summary>
 /// Reads a database file of bbolt, whoever wrote it. Every number in it is checked before it is used.
 /// </summary>
-internal sealed class BoltReader : IDisposable
+internal sealed class BoltReader
 {
     private const int PageBytesMin = 1 << 10;
     private const int PageBytesMax = 1 << 16;
@@ -25,19 +25,13 @@ internal sealed class BoltReader : IDisposable
 
     /// <exception cref="IOException">The file cannot be read.</exception>
     /// <exception cref="InvalidDataException">It is no such database.</exception>
-    public BoltReader(string path)
+    public BoltReader(FileStream file, string path)
     {
         _path = path;
-        _file = File.OpenHandle(path);
-        try
-        {
-            (_pageBytes, _extent) = ReadMeta();
-        }
-        catch
-        {
-            _file.Dispose();
-            throw;
-        }
+        _file = file.SafeFileHandle;
+        (_pageBytes, _extent) = ReadMeta() ?? throw new InvalidDataException(
+            $"{path}: expected a snapshot of etcd, found "
+            + $"{SnapshotFormat.Describe(SnapshotFormat.HeadOf(file), path)}.");
     }
 
     /// <summary>Where the database ends, as it says itself; the file may be longer, or cut off.</summary>
@@ -73,10 +67,8 @@ internal sealed class BoltReader : IDisposable
         return root == 0 ? RowsOf(Check(value[BoltFormat.BucketBytes..], 0)) : Walk(root);
     }
 
-    public void Dispose() => _file.Dispose();
-
     /// <summary>The newer of the two first pages that is whole. The second one stands where the first says.</summary>
-    private (int PageBytes, BoltExtent Extent) ReadMeta()
+    private (int PageBytes, BoltExtent Extent)? ReadMeta()
     {
         (int PageBytes, BoltExtent Extent, ulong Transaction)? newest = null;
         for (var pageBytes = PageBytesMin; pageBytes <= PageBytesMax; pageBytes *= 2)
@@ -93,10 +85,7 @@ internal sealed class BoltReader : IDisposable
             }
         }
 
-        return newest is { } found
-            ? (found.PageBytes, found.Extent)
-            : throw new InvalidDataException(
-                $"{_path}: expected a snapshot of etcd, found something else at offset 0.");
+        return newest is { } found ? (found.PageBytes, found.Extent) : null;
     }
 
     private IEnumerable<BucketRow> Walk(ulong root)

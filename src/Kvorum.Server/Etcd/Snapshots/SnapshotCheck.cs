@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>Whether a file is what was saved; when not, where it is damaged, as far as that can be told.</summary>
-internal sealed class SnapshotCheck(string path, BoltReader database)
+internal sealed class SnapshotCheck(FileStream file, string path, BoltReader database)
 {
     /// <summary>A file of whole sectors has no hash behind it: then it was copied, not saved.</summary>
     private const int SectorBytes = 512;
@@ -19,7 +19,6 @@ internal sealed class SnapshotCheck(string path, BoltReader database)
     /// <exception cref="InvalidDataException">It is not what was saved.</exception>
     public (string Hash, bool IsInFile) Run(bool mayLackHash, Action<long> onProgress)
     {
-        using var file = File.OpenRead(path);
         if (file.Length < database.End)
         {
             throw new InvalidDataException(
@@ -38,7 +37,7 @@ internal sealed class SnapshotCheck(string path, BoltReader database)
         }
 
         var sums = new BlockSums();
-        var found = HashOf(file, file.Length - (hasHash ? HashBytes : 0), sums, onProgress);
+        var found = HashOf(file.Length - (hasHash ? HashBytes : 0), sums, onProgress);
         if (hasHash)
         {
             var expected = new byte[HashBytes];
@@ -46,7 +45,7 @@ internal sealed class SnapshotCheck(string path, BoltReader database)
             if (!expected.AsSpan().SequenceEqual(found))
             {
                 throw new InvalidDataException(
-                    $"{path} is damaged{PlaceOf(file, sums)}: expected SHA-256 {Convert.ToHexStringLower(expected)}, "
+                    $"{path} is damaged{PlaceOf(sums)}: expected SHA-256 {Convert.ToHexStringLower(expected)}, "
                     + $"found {Convert.ToHexStringLower(found)}.");
             }
         }
@@ -54,7 +53,7 @@ internal sealed class SnapshotCheck(string path, BoltReader database)
         return (Convert.ToHexStringLower(found), hasHash);
     }
 
-    private byte[] HashOf(FileStream file, long length, BlockSums sums, Action<long> onProgress)
+    private byte[] HashOf(long length, BlockSums sums, Action<long> onProgress)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var buffer = new byte[1 << 20];
@@ -73,7 +72,7 @@ internal sealed class SnapshotCheck(string path, BoltReader database)
     }
 
     /// <summary>" between offset 8192 and 12288", or nothing when only the hash knows.</summary>
-    private string PlaceOf(FileStream file, BlockSums sums)
+    private string PlaceOf(BlockSums sums)
     {
         var table = new byte[BoltFormat.PageBytes - BoltFormat.PageHeaderBytes];
         file.Position = BlockSums.Offset;

@@ -9,30 +9,39 @@ namespace Kvorum.Server.Etcd.Snapshots;
 internal sealed class SnapshotContent : IDisposable
 {
     private readonly string _path;
+    private readonly FileStream _source;
     private readonly BoltReader _file;
+    private readonly CancellationToken _cancel;
     private readonly IProgress<EtcdSnapshotProgress>? _progress;
 
     /// <summary>Of checking and reading together.</summary>
     private readonly long _bytesTotal;
 
     /// <param name="mayLackHash">Take a file that was copied from a data directory, too.</param>
+    /// <param name="scratchPath">Where pipes and archives are unpacked; by default the temporary directory.</param>
     /// <exception cref="IOException">The file cannot be read.</exception>
     /// <exception cref="InvalidDataException">It is no snapshot, or not what was saved.</exception>
-    public SnapshotContent(string path, bool mayLackHash, IProgress<EtcdSnapshotProgress>? progress = null)
+    public SnapshotContent(
+        string path, bool mayLackHash, IProgress<EtcdSnapshotProgress>? progress = null, string? scratchPath = null,
+        CancellationToken cancel = default)
     {
-        _path = path;
+        _path = path == SnapshotSource.StandardInput ? "stdin" : path;
         _progress = progress;
-        _file = new BoltReader(path);
+        _cancel = cancel;
+        _source = new SnapshotSource(path, scratchPath ?? Path.GetTempPath(), cancel).Open();
         try
         {
-            FileBytes = new FileInfo(path).Length;
+            _file = new BoltReader(_source, _path);
+            FileBytes = _source.Length;
             _bytesTotal = FileBytes + _file.End;
-            var check = new SnapshotCheck(path, _file);
-            (Hash, HasHash) = check.Run(mayLackHash, done => progress?.Report(new(done, _bytesTotal)));
+
+            // The database in a data directory never has a hash.
+            var check = new SnapshotCheck(_source, _path, _file);
+            (Hash, HasHash) = check.Run(mayLackHash || Directory.Exists(path), Report);
         }
         catch
         {
-            _file.Dispose();
+            _source.Dispose();
             throw;
         }
     }
@@ -92,7 +101,7 @@ internal sealed class SnapshotContent : IDisposable
         return new LoadedSnapshot(second.Capture(revision, compacted), live.Count, live.Strays.Count);
     }
 
-    public void Dispose() => _file.Dispose();
+    public void Dispose() => _source.Dispose();
 
     /// <param name="detached">Rows that are put on no lease, whatever they say.</param>
     private (long Revision, long Compacted) Fill(InitialState state, HashSet<Revision> detached)
@@ -113,7 +122,7 @@ internal sealed class SnapshotContent : IDisposable
             Require(at.Main >= 2 && at.CompareTo(last) > 0, $"a revision above {last.Main}", $"{at.Main}");
             Add(state, row, at, detached.Contains(at));
             (last, revision) = (at, at.Main);
-            _progress?.Report(new(Math.Min(FileBytes + _file.BytesRead, _bytesTotal), _bytesTotal));
+            Report(Math.Min(FileBytes + _file.BytesRead, _bytesTotal));
         }
 
         // A compaction that etcd had begun is done here.
@@ -122,6 +131,12 @@ internal sealed class SnapshotContent : IDisposable
                 || row.Key.Span.SequenceEqual("finishedCompactRev"u8))
             .Select(row => RevisionOf(row.Value.Span).Main).DefaultIfEmpty().Max();
         return (Math.Max(revision, compacted), compacted);
+    }
+
+    private void Report(long bytesDone)
+    {
+        _cancel.ThrowIfCancellationRequested();
+        _progress?.Report(new(bytesDone, _bytesTotal));
     }
 
     private void Add(InitialState state, in BucketRow row, Revision at, bool isDetached)

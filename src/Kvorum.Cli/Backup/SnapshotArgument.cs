@@ -1,0 +1,21 @@
+using System.CommandLine;
+
+namespace Kvorum.Cli.Backup;
+
+/// <summary>The snapshot that inspect, restore and import read.</summary>
+internal static class SnapshotArgument
+{
+    public static Argument<string> Create() => new("FILE")
+    {
+        Description = "A snapshot of Kvorum or etcd, also in gzip, zip or tar; '-' for stdin; or the data directory "
+            + "of a stopped etcd.",
+    };
+
+    public static string Read(ParseResult parsed, Argument<string> file)
+    {
+        var path = PathArgument.Read(file.Name, parsed.GetRequiredValue(file), Path.Exists);
+        return path != "-" || Console.IsInputRedirected
+            ? path
+            : throw new UsageException("FILE: expected stdin to be a file or a pipe for '-', found a terminal.");
+    }
+}

@@ -1,0 +1,195 @@
+using System.Formats.Tar;
+using System.IO.Compression;
+
+namespace Kvorum.Server.Etcd.Snapshots;
+
+/// <summary>
+/// Turns a backup as operators keep it into a seekable database file. Pipes and archives are copied to unlinked files
+/// in <paramref name="scratchPath"/>, which vanish however the process ends. The source is only read.
+/// </summary>
+internal sealed class SnapshotSource(string path, string scratchPath, CancellationToken cancel)
+{
+    public const string StandardInput = "-";
+
+    /// <summary>Eight times the largest database that etcd recommends.</summary>
+    private const long UnpackedBytesMax = 64L << 30;
+
+    /// <summary>Archives within each other; a .tar.gz has two.</summary>
+    private const int LayersMax = 3;
+
+    /// <summary>EWOULDBLOCK on Linux: the file is locked.</summary>
+    private const int Locked = 11;
+
+    /// <exception cref="IOException">The source cannot be read, or there is no room to unpack it.</exception>
+    /// <exception cref="InvalidDataException">It is damaged, or does not hold exactly one snapshot.</exception>
+    public FileStream Open()
+    {
+        // Opening a named pipe blocks until it has a writer.
+        var input = Wait(Task.Run(OpenInput, cancel));
+        if (input is not FileStream { CanSeek: true } file)
+        {
+            using (input)
+            {
+                file = Spool([], input);
+            }
+        }
+
+        try
+        {
+            for (var layer = 0; layer < LayersMax && Unpack(file) is { } inner; layer++)
+            {
+                file.Dispose();
+                file = inner;
+            }
+
+            return file;
+        }
+        catch
+        {
+            file.Dispose();
+            throw;
+        }
+    }
+
+    private static IEnumerable<(string Name, Stream Content)> ZipEntries(Stream file)
+    {
+        using var archive = new ZipArchive(file, ZipArchiveMode.Read, leaveOpen: true);
+        foreach (var entry in archive.Entries)
+        {
+            using var content = entry.Open();
+            yield return (entry.FullName, content);
+        }
+    }
+
+    private static IEnumerable<(string Name, Stream Content)> TarEntries(Stream file)
+    {
+        using var archive = new TarReader(file, leaveOpen: true);
+        while (archive.GetNextEntry() is { } entry)
+        {
+            yield return (entry.Name, entry.DataStream ?? Stream.Null);
+        }
+    }
+
+    private Stream OpenInput()
+    {
+        if (path == StandardInput)
+        {
+            return Console.OpenStandardInput();
+        }
+
+        var database = Directory.Exists(path) ? DataPathCheck.EtcdDatabaseIn(path) : path;
+        if (database is null)
+        {
+            throw new InvalidDataException(
+                $"{path}: expected a snapshot or a data directory of etcd, found " + (DataPathCheck.HoldsNode(path)
+                    ? "a data directory of Kvorum. Start it with 'kvorum serve'; 'kvorum snapshot save' backs it up."
+                    : "a directory without member/snap/db."));
+        }
+
+        try
+        {
+            return new FileStream(database, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 0);
+        }
+        catch (IOException e) when (e.HResult == Locked)
+        {
+            throw new IOException(
+                $"{database} is locked, probably by a running etcd. Stop it, or use 'etcdctl snapshot save'.", e);
+        }
+    }
+
+    /// <returns>Null if the file is no archive.</returns>
+    private FileStream? Unpack(FileStream file)
+    {
+        var head = SnapshotFormat.HeadOf(file);
+        try
+        {
+            if (SnapshotFormat.IsGzip(head))
+            {
+                using var content = new GZipStream(file, CompressionMode.Decompress, leaveOpen: true);
+                return Spool([], content);
+            }
+
+            return SnapshotFormat.IsZip(head) ? OnlyDatabase(ZipEntries(file))
+                : SnapshotFormat.IsTar(head) ? OnlyDatabase(TarEntries(file))
+                : null;
+        }
+        catch (Exception e) when (e is InvalidDataException or EndOfStreamException or NotSupportedException
+            or FormatException or OverflowException or ArgumentException or InvalidOperationException)
+        {
+            // The framework reports every gzip error as an unsupported compression method.
+            var reason = SnapshotFormat.IsGzip(head) ? "its gzip data is damaged." : e.Message;
+            throw new InvalidDataException($"{path} cannot be unpacked: {reason}", e);
+        }
+    }
+
+    private FileStream OnlyDatabase(IEnumerable<(string Name, Stream Content)> entries)
+    {
+        (string Name, FileStream File)? found = null;
+        try
+        {
+            var head = new byte[SnapshotFormat.HeadBytes];
+            foreach (var (name, content) in entries)
+            {
+                var count = content.ReadAtLeast(head, head.Length, throwOnEndOfStream: false);
+                if (SnapshotFormat.IsDatabase(head.AsSpan(0, count)))
+                {
+                    found = found is { } first
+                        ? throw new InvalidDataException(
+                            $"expected one snapshot in the archive, found {TypedText.Quote(first.Name)} and "
+                            + $"{TypedText.Quote(name)}. Extract the one to restore.")
+                        : (name, Spool(head.AsSpan(0, count), content));
+                }
+            }
+
+            return found?.File ?? throw new InvalidDataException("expected a snapshot in the archive, found none.");
+        }
+        catch
+        {
+            found?.File.Dispose();
+            throw;
+        }
+    }
+
+    private FileStream Spool(ReadOnlySpan<byte> head, Stream rest)
+    {
+        var options = new FileStreamOptions
+        {
+            Mode = FileMode.CreateNew,
+            Access = FileAccess.ReadWrite,
+            Share = FileShare.Delete,
+            BufferSize = 0,
+        };
+        if (!OperatingSystem.IsWindows())
+        {
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        }
+
+        var file = new FileStream(Path.Combine(scratchPath, $".kvorum-unpack-{Guid.NewGuid():N}"), options);
+        try
+        {
+            File.Delete(file.Name);
+            file.Write(head);
+            var buffer = new byte[1 << 20];
+            while (Wait(rest.ReadAsync(buffer, 0, buffer.Length, cancel)) is > 0 and var count)
+            {
+                file.Write(buffer, 0, count);
+                if (file.Position > UnpackedBytesMax)
+                {
+                    throw new IOException(
+                        $"{path}: expected at most {UnpackedBytesMax} bytes from a pipe or an archive, found more.");
+                }
+            }
+
+            file.Position = 0;
+            return file;
+        }
+        catch
+        {
+            file.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>A system call that blocks on a pipe cannot be cancelled, only abandoned.</summary>
+    private T Wait<T>(Task<T> call) => call.WaitAsync(cancel).GetAwaiter().GetResult();
+}

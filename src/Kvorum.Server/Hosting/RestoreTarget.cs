@@ -1,0 +1,171 @@
+using Kvorum.Node;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// The directory that a restore fills; disposing it before <see cref="Complete"/> removes what the restore created. It
+/// is filled in place, because a mount point cannot be renamed and its parent may be read-only.
+/// </summary>
+/// <remarks>
+/// A locked marker file is written first and member.json last. The marker without member.json is a restore that runs
+/// or was killed: no node starts there, and the next restore removes its files.
+/// </remarks>
+internal sealed class RestoreTarget : IDisposable
+{
+    public const string MarkerName = "restore.incomplete";
+
+    /// <summary>Each may exist already, as a mount point or a symbolic link.</summary>
+    private static readonly string[] Subdirectories = ["wal", "snap", "engine"];
+
+    private static readonly string[] OwnFiles = ["lock", "identity", "identity.tmp", MemberNote.FileName + ".tmp"];
+
+    private readonly string _path;
+
+    /// <summary>Directories that did not exist, innermost first.</summary>
+    private readonly List<string> _created = [];
+    private readonly FileStream? _marker;
+    private bool _isComplete;
+
+    /// <param name="path">A full path.</param>
+    /// <param name="source">The snapshot, which may be in the directory.</param>
+    /// <exception cref="IOException">The directory holds other files, is in use, or cannot be written.</exception>
+    public RestoreTarget(string path, string source)
+    {
+        _path = Path.TrimEndingDirectorySeparator(path);
+        RequireVacant(Path.GetFullPath(source));
+        _created.AddRange(Subdirectories.Select(At).Where(directory => !Path.Exists(directory)));
+        for (var missing = _path; missing is not null && !Path.Exists(missing);)
+        {
+            _created.Add(missing);
+            missing = Path.GetDirectoryName(missing);
+        }
+
+        try
+        {
+            if (!Directory.Exists(_path))
+            {
+                InitialDirectory.CreateDurably(_path);
+            }
+
+            _marker = new FileStream(At(MarkerName), FileMode.OpenOrCreate, FileAccess.Write, FileShare.None);
+            if (!IsIncomplete(_path))
+            {
+                throw new IOException($"{_path} is in use by another process. Use another --data-dir.");
+            }
+
+            RemoveOwnFiles();
+        }
+        catch
+        {
+            Dispose();
+            throw;
+        }
+    }
+
+    /// <exception cref="IOException">A restore into the directory runs, or was killed.</exception>
+    public static void RefuseIncomplete(string path)
+    {
+        if (IsIncomplete(path))
+        {
+            throw new IOException(
+                $"{TypedText.Quote(path)} holds an incomplete restore or import. Wait for it to finish; if it was "
+                + "killed, run it again, which removes its files first.");
+        }
+
+        var marker = Path.Combine(path, MarkerName);
+        if (File.Exists(marker))
+        {
+            File.Delete(marker); // The restore was killed after its last write.
+        }
+    }
+
+    /// <summary>Makes the directory a node's. Call it with the directory locked and all else durable.</summary>
+    public void Complete(MemberNote note)
+    {
+        try
+        {
+            note.Save(_path);
+            _isComplete = true;
+        }
+        catch (IOException)
+        {
+            File.Delete(At(MemberNote.FileName));
+            throw;
+        }
+    }
+
+    public void Dispose()
+    {
+        using var marker = _marker;
+        try
+        {
+            // With member.json the files are a node's, also if that node started at the same moment as this restore.
+            var isOurs = marker is not null && IsIncomplete(_path);
+            if (isOurs)
+            {
+                RemoveOwnFiles();
+            }
+
+            if (marker is not null)
+            {
+                ReleaseMarker(marker);
+            }
+
+            var unused = _created.Where(directory => isOurs || Path.GetDirectoryName(directory) != _path);
+            foreach (var directory in _isComplete ? [] : unused.Where(Directory.Exists))
+            {
+                Directory.Delete(directory);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The caller reports the first error. The marker outlives every file that could not be removed.
+        }
+    }
+
+    private static bool IsIncomplete(string path) =>
+        File.Exists(Path.Combine(path, MarkerName)) && !File.Exists(Path.Combine(path, MemberNote.FileName));
+
+    /// <summary>Without what file systems and their tools put into a new volume, such as .snapshot.</summary>
+    private static IEnumerable<string> EntriesOf(string directory) => Directory.Exists(directory)
+        ? Directory.EnumerateFileSystemEntries(directory)
+            .Where(entry => Path.GetFileName(entry) is not ("lost+found" or ['.', ..]))
+        : [];
+
+    private string At(string name) => Path.Combine(_path, name);
+
+    private string[] OwnPaths() =>
+    [
+        .. OwnFiles.Select(At),
+        .. EntriesOf(At("snap")).Where(file => Path.GetExtension(file) is ".snap" or ".tmp"),
+    ];
+
+    private void RequireVacant(string source)
+    {
+        string[] directories = [.. Subdirectories.Select(At).Where(Directory.Exists)];
+        string[] allowed = [source, At(MarkerName), .. directories, .. IsIncomplete(_path) ? OwnPaths() : []];
+        if (directories.Prepend(_path).SelectMany(EntriesOf).Except(allowed).FirstOrDefault() is { } entry)
+        {
+            var found = DataPathCheck.HoldsNode(_path) ? "the data of a node"
+                : DataPathCheck.EtcdDatabaseIn(_path) is not null ? "the data of etcd"
+                : TypedText.Quote(Path.GetRelativePath(_path, entry));
+            throw new IOException(
+                $"{_path}: expected a new or empty directory, found {found} in it. Nothing was changed: use another "
+                + "--data-dir, or move the files away.");
+        }
+    }
+
+    private void RemoveOwnFiles() => Array.ForEach(OwnPaths(), File.Delete);
+
+    /// <summary>The name goes before the lock, except on Windows, which does not delete an open file.</summary>
+    private static void ReleaseMarker(FileStream marker)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            marker.Dispose();
+        }
+
+        File.Delete(marker.Name);
+        marker.Dispose();
+    }
+}

@@ -1,0 +1,96 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Unicode;
+
+namespace Kvorum.Server;
+
+/// <summary>Text as editors and PowerShell save it: UTF-8, or the encoding that a byte order mark names.</summary>
+internal static class SavedText
+{
+    /// <summary>The largest JSON file of settings.</summary>
+    public const int JsonBytesMax = 1 << 20;
+
+    /// <summary>UTF-32 comes first: its little-endian mark begins with that of UTF-16.</summary>
+    private static readonly Encoding[] WideEncodings =
+    [
+        new UTF32Encoding(bigEndian: false, byteOrderMark: true, throwOnInvalidCharacters: true),
+        new UTF32Encoding(bigEndian: true, byteOrderMark: true, throwOnInvalidCharacters: true),
+        new UnicodeEncoding(bigEndian: false, byteOrderMark: true, throwOnInvalidBytes: true),
+        new UnicodeEncoding(bigEndian: true, byteOrderMark: true, throwOnInvalidBytes: true),
+    ];
+
+    /// <summary>UTF-8 without a byte order mark. Invalid input is returned as it is, for its parser to refuse.</summary>
+    public static ReadOnlyMemory<byte> ToUtf8(ReadOnlyMemory<byte> bytes)
+    {
+        try
+        {
+            foreach (var encoding in WideEncodings)
+            {
+                if (bytes.Span.StartsWith(encoding.Preamble))
+                {
+                    return Encoding.UTF8.GetBytes(encoding.GetString(bytes.Span[encoding.Preamble.Length..]));
+                }
+            }
+        }
+        catch (DecoderFallbackException)
+        {
+            return bytes;
+        }
+
+        return bytes.Span.StartsWith(Encoding.UTF8.Preamble) ? bytes[Encoding.UTF8.Preamble.Length..] : bytes;
+    }
+
+    /// <exception cref="FormatException">The encoding is unknown; the message names the line and the byte.</exception>
+    public static string Decode(ReadOnlyMemory<byte> bytes)
+    {
+        var utf8 = ToUtf8(bytes).Span;
+        if (utf8 is [0, not 0, ..] or [not 0, 0, ..])
+        {
+            throw new FormatException("expected text in UTF-8, found UTF-16 without a byte order mark");
+        }
+
+        var text = new char[utf8.Length];
+        _ = Utf8.ToUtf16(utf8, text, out var read, out var written, replaceInvalidSequences: false);
+        return read == utf8.Length
+            ? new string(text, 0, written)
+            : throw new FormatException(
+                $"expected text in UTF-8, found the byte 0x{utf8[read]:x2} in line "
+                + $"{utf8[..read].Count((byte)'\n') + 1}");
+    }
+
+    /// <summary>Reads a file or a pipe to its end.</summary>
+    /// <exception cref="FormatException">It is a directory, or too large.</exception>
+    public static byte[] ReadBytes(string path, int bytesMax)
+    {
+        using var file = Directory.Exists(path)
+            ? throw new FormatException("expected a file, found a directory")
+            : File.OpenRead(path);
+        var bytes = GC.AllocateUninitializedArray<byte>(bytesMax + 1);
+        var count = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
+        return count <= bytesMax
+            ? bytes[..count]
+            : throw new FormatException($"expected at most {bytesMax} bytes, found more");
+    }
+
+    /// <summary>Parses JSON that people edit: comments and trailing commas are allowed.</summary>
+    /// <exception cref="FormatException">It is not JSON; the message names the line and the character.</exception>
+    public static JsonDocument ParseJson(ReadOnlyMemory<byte> bytes)
+    {
+        var text = Decode(bytes);
+        try
+        {
+            return JsonDocument.Parse(
+                text, new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true });
+        }
+        catch (JsonException e)
+        {
+            // The parser counts from 0 and in bytes. One character is shown: the line may hold a password.
+            var number = (int)(e.LineNumber ?? 0);
+            var line = Encoding.UTF8.GetBytes(text.Split('\n').ElementAtOrDefault(number) ?? "");
+            var rest = Encoding.UTF8.GetString(line.AsSpan((int)Math.Min(e.BytePositionInLine ?? 0, line.Length)));
+            var found = rest.Length > 0 ? TypedText.Quote(Rune.GetRuneAt(rest, 0).ToString()) : "nothing more";
+            throw new FormatException(
+                $"expected a JSON object, found {found} in line {number + 1} ({e.Message.Split(". ")[0]})", e);
+        }
+    }
+}
