@@ -24,7 +24,7 @@ public class DistanceTests
         MutantCatalog.SwitchOn(mutant);
         try
         {
-            var plan = Join(75_000);
+            var plan = Join(150_000);
             var patient = plan.Settings with { RequestTimeout = 20_000_000, LivenessPhase = 600_000_000 };
             Assert.Equal(rule, Simulation.Run(plan with { Settings = patient }).Violation?.Rule);
         }

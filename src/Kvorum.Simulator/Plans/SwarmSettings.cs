@@ -63,7 +63,7 @@ internal static class SwarmSettings
         settings = Members(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 1), settings, isCalm);
         settings = Sessions(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 2), settings);
         settings = Memory(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 20), settings);
-        settings = Distance(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 30), settings);
+        settings = Distance(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 36), settings);
         settings = Watchers(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 3), settings);
         return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
     }

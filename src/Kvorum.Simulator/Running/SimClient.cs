@@ -11,6 +11,9 @@ internal sealed class SimClient
 {
     private const long PatienceMin = 2_000_000;
 
+    /// <summary>From this one-way delay on, equal shares of the timeout may be too short for an attempt.</summary>
+    private const int DistantDelayMin = 20_000;
+
     /// <summary>Operations that wait for the one under way; more are given up unasked.</summary>
     private const int QueueMax = 16;
 
@@ -107,7 +110,7 @@ internal sealed class SimClient
         _failover = new Failover(
             _asked.Count, TimeSpan.FromMicroseconds(Patience), _chance.Below(_asked.Count))
         {
-            LeavesTime = _settings.SiteDelay > 0,
+            LeavesTime = _settings.SiteDelay + _settings.DelayMin >= DistantDelayMin,
         };
         _stamp = Stamp(_current);
         _history.Ledger.Sent(_place, _current.Steps, _stamp);
