@@ -40,11 +40,6 @@ public static class DirectoryNote
         ArgumentOutOfRangeException.ThrowIfGreaterThan(bytes.Length, BytesMax);
         var disk = new FileDisk();
         disk.CreateDirectory(dataPath);
-        if (Path.GetDirectoryName(dataPath) is { Length: > 0 } parent)
-        {
-            disk.SyncDirectory(parent);
-        }
-
         var path = Path.Combine(dataPath, name);
         using (var file = disk.Open($"{path}.tmp", create: true))
         {

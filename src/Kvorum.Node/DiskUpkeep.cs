@@ -39,7 +39,7 @@ internal sealed class DiskUpkeep(ReplicaParts parts, Action requestSnapshot)
             parts.SnapshotsWorker.Wake();
         }
 
-        if (parts.Writer.IsHolding)
+        if (parts.Room.IsBlocked)
         {
             parts.WriterWorker.Wake();
         }

@@ -208,6 +208,9 @@ public sealed record NodeStatus
     /// <summary>Bytes of log segments on disk.</summary>
     public required long WalBytes { get; init; }
 
+    /// <summary>The node refuses log entries for lack of disk space. Clears by itself when space is freed.</summary>
+    public bool IsDiskFull { get; init; }
+
     public required int SessionCount { get; init; }
 
     /// <summary>

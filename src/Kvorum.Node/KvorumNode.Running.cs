@@ -40,6 +40,7 @@ public sealed partial class KvorumNode
                 NodeRecovery.Group, recovery.Wal, node._room, node._syncs, new Outbox(node._transport), time,
                 node.Metrics, node.Post, node.PrepareSegment)
             {
+                Logger = node._logger,
                 Observer = options.Observer,
             };
             Applier = new Applier(

@@ -89,7 +89,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         };
         _refusals = new RefusalLog(time, logger);
         _admin = new AdminDesk(executor, seed >> 1);
-        _board = new StatusBoard(options, _ledger, recovery);
+        _board = new StatusBoard(options, _ledger, recovery, _room);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
         // Each worker's turn is guarded: what it throws ends the node, never just the turn.

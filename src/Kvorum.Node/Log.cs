@@ -134,6 +134,13 @@ internal static partial class Log
         + "are in {Aside}.")]
     public static partial void LogMended(ILogger logger, ulong last, ulong term, string aside);
 
+    [LoggerMessage(1100, LogLevel.Error,
+        "The disk is full: the log cannot be written. The node is not ready until space is freed. {Reason}")]
+    public static partial void LogWriteBlocked(ILogger logger, string reason);
+
+    [LoggerMessage(1101, LogLevel.Information, "The disk has space again: log writes resume.")]
+    public static partial void LogWriteResumed(ILogger logger);
+
     [LoggerMessage(1036, LogLevel.Warning, "The mended log finds no room on the disk; tried again later. {Reason}")]
     public static partial void MendedLogNotWritten(ILogger logger, string reason);
 }

@@ -70,7 +70,8 @@ internal sealed class LogRepair(
         {
             if (Mender(broken).Mended is { } mended)
             {
-                return Adopt(mended, out log); // What is damaged was needed for nothing any more.
+                WriteMended(mended);
+                return Adopt(out log); // What is damaged was needed for nothing any more.
             }
 
             RefuseWhenAlone(intact.Concat(broken.Runs[^1].Entries));
@@ -100,13 +101,15 @@ internal sealed class LogRepair(
         },
         broken, Covered);
 
+    /// <summary>Writes the mended log beside the damaged one.</summary>
+    public void WriteMended(MendedLog mended) =>
+        Wal.WriteMended(disk, directory.MendedWalPath, WalOptions, NodeRecovery.Group, mended);
+
     /// <summary>The mended log takes the damaged one's place: this node forgot nothing.</summary>
-    public Wal Adopt(MendedLog mended, out RecoveredLog log)
+    public Wal Adopt(out RecoveredLog log)
     {
-        var walOptions = WalOptions with { RefusesTornTail = false };
-        Wal.WriteMended(disk, directory.MendedWalPath, walOptions, NodeRecovery.Group, mended);
         directory.AdoptMendedLog();
-        var wal = Wal.Open(disk, directory.WalPath, walOptions);
+        var wal = Wal.Open(disk, directory.WalPath, WalOptions);
         (_kept, Broken) = (SalvagedLog.Nothing, null);
         log = wal.TakeRecovered(NodeRecovery.Group);
         var last = log.LogStart.Index.Plus((ulong)log.Entries.Count);

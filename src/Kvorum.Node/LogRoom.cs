@@ -11,26 +11,40 @@ internal sealed class LogRoom(long reserveBytes)
     private long _available = long.MaxValue;
     private long _queued;
     private volatile bool _isFull;
+    private volatile bool _isBlocked;
+    private volatile bool _hasRefused;
 
     /// <summary>The most that is kept in reserve, in bytes.</summary>
     public const long ReserveBytesMax = 1024 * 1024;
 
-    /// <summary>The last attempt to prepare a segment found the disk full.</summary>
-    public bool IsFull => _isFull;
+    /// <summary>The last attempt to prepare a segment, or to write the log, found the disk full.</summary>
+    public bool IsFull => _isFull || _isBlocked;
+
+    /// <summary>A write to the log waits for space. Only the writer can tell: a ready segment proves nothing.</summary>
+    public bool IsBlocked
+    {
+        get => _isBlocked;
+        set => _isBlocked = value;
+    }
+
+    /// <summary>Entries are refused for lack of space, at least those as large as one that was.</summary>
+    public bool IsRefusing => (_isFull && _hasRefused) || !Admits(0);
 
     public static LogRoom Of(NodeOptions options) => new(Math.Min(options.WalSegmentBytes / 4, ReserveBytesMax));
 
     /// <summary>Whether entries of this size may be taken on.</summary>
     public bool Admits(long bytes)
     {
-        if (!_isFull)
+        if (!IsFull)
         {
             return true;
         }
 
         lock (_lock)
         {
-            return _available - _queued - bytes >= reserveBytes;
+            var fits = _available - _queued - bytes >= reserveBytes;
+            _hasRefused |= !fits;
+            return !_isBlocked && fits;
         }
     }
 
@@ -49,6 +63,7 @@ internal sealed class LogRoom(long reserveBytes)
         lock (_lock)
         {
             _queued -= bytes;
+            _hasRefused &= available <= _available;
             _available = available;
         }
     }
@@ -56,5 +71,5 @@ internal sealed class LogRoom(long reserveBytes)
     public void OnFull() => _isFull = true;
 
     /// <summary>A segment is ready.</summary>
-    public void OnRoom() => _isFull = false;
+    public void OnRoom() => (_isFull, _hasRefused) = (false, false);
 }

@@ -1,5 +1,6 @@
 using Kvorum.Raft;
 using Kvorum.Storage;
+using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Node;
 
@@ -10,6 +11,9 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class LogWriter
 {
+    /// <summary>Responses, of a few dozen bytes each, that may wait for a full disk; more are dropped.</summary>
+    private const int BlockedMessagesMax = 4096;
+
     private readonly Lock _lock = new();
     private readonly GroupId _group;
     /// <summary>How long to wait before asking a full disk for room again.</summary>
@@ -27,7 +31,6 @@ internal sealed class LogWriter
     private Work _current = new();
     private Stage _stage;
     private long _heldAt;
-    private volatile bool _isHolding;
 
     public LogWriter(
         GroupId group, Wal wal, LogRoom room, SyncClock syncs, Outbox outbox, TimeProvider time, NodeMetrics metrics,
@@ -47,8 +50,7 @@ internal sealed class LogWriter
     /// <summary>Null in a live node.</summary>
     public ReplicaObserver? Observer { get; init; }
 
-    /// <summary>Something waits for room on the disk: a turn from time to time tries again.</summary>
-    public bool IsHolding => _isHolding;
+    public required ILogger Logger { get; init; }
 
     /// <summary>Copies what a step wants written and sent afterwards. Replica thread.</summary>
     public void Add(Effects effects)
@@ -75,7 +77,11 @@ internal sealed class LogWriter
                 _room.OnQueued(bytes);
             }
 
-            work.Messages.AddRange(effects.SendAfterSync);
+            if (!_room.IsBlocked || work.Messages.Count < BlockedMessagesMax)
+            {
+                work.Messages.AddRange(effects.SendAfterSync);
+            }
+
             if (effects.Write > work.Last)
             {
                 work.Last = effects.Write;
@@ -97,7 +103,7 @@ internal sealed class LogWriter
     {
         while (true)
         {
-            if (!_isHolding)
+            if (!_room.IsBlocked)
             {
                 lock (_lock)
                 {
@@ -126,7 +132,7 @@ internal sealed class LogWriter
     }
 
     /// <summary>
-    /// Does what is left to do. False: the disk is full. Nothing of this stage happened then, and the work is held:
+    /// Does what is left to do. False: the disk is full. The stage can be repeated then, and the work is held:
     /// nobody hears that it is durable, and what comes later waits behind it.
     /// </summary>
     private bool TryFinish(Work work)
@@ -150,13 +156,21 @@ internal sealed class LogWriter
                 _wal.CutBefore(_group, kept);
             }
 
-            _isHolding = false;
+            if (_room.IsBlocked)
+            {
+                Log.LogWriteResumed(Logger);
+                _room.IsBlocked = false;
+            }
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            _room.OnFull();
+            if (!_room.IsBlocked)
+            {
+                Log.LogWriteBlocked(Logger, e.Message);
+            }
+
             _heldAt = _time.GetTimestamp();
-            _isHolding = true;
+            _room.IsBlocked = true;
         }
 
         if (_wal.NeedsNextSegment)
@@ -164,7 +178,7 @@ internal sealed class LogWriter
             _prepareSegment();
         }
 
-        return !_isHolding;
+        return !_room.IsBlocked;
     }
 
     private void Append(Work work)

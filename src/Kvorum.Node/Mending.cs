@@ -182,8 +182,7 @@ internal sealed class Mending
     {
         try
         {
-            _recovery.Adopt(mended);
-            return true;
+            _recovery.WriteMended(mended);
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
@@ -191,6 +190,9 @@ internal sealed class Mending
             _adoptAt = _now + RoomRetryTicks;
             return false;
         }
+
+        _recovery.Adopt();
+        return true;
     }
 
     /// <summary>Everybody of whom the directory or the options know: of each what was said last.</summary>

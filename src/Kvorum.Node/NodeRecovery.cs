@@ -97,6 +97,11 @@ internal sealed class NodeRecovery : IDisposable
             var repair = new LogRepair(options, disk, directory, snapshots, newIncarnation, logger);
             wal = repair.Open(out var log);
             engine = options.OpenEngine();
+            if (engine.KeepsRecords)
+            {
+                disk.SyncDirectory(directory.Path); // An engine syncs its files, but not the name of its directory.
+            }
+
             var machine = new KvMachine(engine, new KvOptions());
             var recovery = new NodeRecovery(options, disk, directory, repair, snapshots, machine) { _wal = wal };
             EngineSnapshots.Restore(machine, snapshots);
@@ -125,10 +130,13 @@ internal sealed class NodeRecovery : IDisposable
     public LogMender Mend() =>
         _repair.Mender(Broken ?? throw new InvalidOperationException("The log is not broken."));
 
-    /// <summary>The mended log takes the damaged one's place. May be tried again when the disk was full.</summary>
-    public void Adopt(MendedLog mended)
+    /// <summary>Writes the mended log beside the damaged one. May be tried again when the disk was full.</summary>
+    public void WriteMended(MendedLog mended) => _repair.WriteMended(mended);
+
+    /// <summary>The mended log takes the damaged one's place. After a failure only the next start can go on.</summary>
+    public void Adopt()
     {
-        _wal = _repair.Adopt(mended, out var log);
+        _wal = _repair.Adopt(out var log);
         Recover(_repair.Identity, _wal, log);
     }
 

@@ -11,6 +11,7 @@ internal sealed class StatusBoard
     private readonly NodeOptions _options;
     private readonly PeerLedger _ledger;
     private readonly NodeRecovery _recovery;
+    private readonly LogRoom _room;
     private ulong[] _connected = []; // Replaced, never changed: whoever has it may read on.
     private readonly List<(Func<NodeStatus, bool> Condition, TaskCompletionSource Done)> _waiters = [];
     private Membership? _membership;
@@ -18,11 +19,12 @@ internal sealed class StatusBoard
     private NodeStatus _current;
     private long _lastQuorumTick;
 
-    public StatusBoard(NodeOptions options, PeerLedger ledger, NodeRecovery recovery)
+    public StatusBoard(NodeOptions options, PeerLedger ledger, NodeRecovery recovery, LogRoom room)
     {
         _options = options;
         _ledger = ledger;
         _recovery = recovery;
+        _room = room;
         _current = Empty();
     }
 
@@ -61,6 +63,7 @@ internal sealed class StatusBoard
             EngineBytes = engine.BytesUsed,
             Alarms = _recovery.Machine.Alarms,
             WalBytes = _recovery.Wal.BytesOnDisk,
+            IsDiskFull = _room.IsRefusing,
             SessionCount = state.Sessions,
             StateHash = state.Hash,
             StateHashIndex = state.Index.Value,

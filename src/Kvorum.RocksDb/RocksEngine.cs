@@ -85,6 +85,7 @@ public sealed partial class RocksEngine : IEngine
             {
                 _bytesUsed = _database.Property("rocksdb.live-sst-files-size")
                     + _database.Property("rocksdb.cur-size-all-mem-tables");
+                _database.ReportBackgroundError(); // A node asks for the size regularly, also while it is idle.
                 newest.LetGo();
                 Volatile.Write(ref _measuredAt, now);
             }
@@ -109,7 +110,10 @@ public sealed partial class RocksEngine : IEngine
         ArgumentNullException.ThrowIfNull(options);
         options.Validate();
         RocksLibrary.Demand();
-        Directory.CreateDirectory(path);
+
+        // RocksDB's files are readable by everybody, and so may be the volume around them.
+        const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+        _ = OperatingSystem.IsWindows() ? Directory.CreateDirectory(path) : Directory.CreateDirectory(path, OwnerOnly);
         DamageNote.Refuse(path);
         var database = new Database(path, options);
         RocksEngine? engine = null;

@@ -100,14 +100,10 @@ public sealed class DataDirectory : IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfZero(newIncarnation);
         disk.CreateDirectory(path);
-        if (System.IO.Path.GetDirectoryName(path) is { Length: > 0 } parent)
-        {
-            disk.SyncDirectory(parent);
-        }
-
-        var directory = new DataDirectory(disk, path, TakeLock(disk, path, ownerNote));
+        var directory = new DataDirectory(disk, path, TakeLock(disk, path));
         try
         {
+            directory.WriteOwnerNote(ownerNote);
             directory.ReadOrCreateIdentity(clusterId, node, newIncarnation);
             disk.CreateDirectory(directory.WalPath);
             disk.CreateDirectory(directory.SnapshotPath);
@@ -238,7 +234,7 @@ public sealed class DataDirectory : IDisposable
         {
             if (mended.Length > 0 && string.CompareOrdinal(name, mended[^1]) > 0)
             {
-                Move(name, WalPath, DamagedWalPath);
+                SetAside(name);
             }
         }
 
@@ -246,10 +242,12 @@ public sealed class DataDirectory : IDisposable
         {
             if (_disk.Exists(System.IO.Path.Combine(WalPath, name)))
             {
-                Move(name, WalPath, DamagedWalPath);
+                SetAside(name);
             }
 
-            Move(name, MendedWalPath, WalPath);
+            _disk.Rename(System.IO.Path.Combine(MendedWalPath, name), System.IO.Path.Combine(WalPath, name));
+            _disk.SyncDirectory(WalPath);
+            _disk.SyncDirectory(MendedWalPath);
         }
 
         Mark(_marks with { IsMended = false, IsDamaged = false, HasLog = true });
@@ -266,24 +264,35 @@ public sealed class DataDirectory : IDisposable
 
     public void Dispose() => _lock.Dispose();
 
-    private static IDisposable TakeLock(IDisk disk, string path, string ownerNote)
+    private static IDisposable TakeLock(IDisk disk, string path)
     {
         var lockPath = System.IO.Path.Combine(path, LockName);
-        var held = disk.TryLock(lockPath);
-        using var file = disk.Open(lockPath, create: true);
-        if (held is null)
+        if (disk.TryLock(lockPath) is { } held)
         {
-            var note = new byte[OwnerNoteBytesMax];
-            var owner = Encoding.UTF8.GetString(note, 0, file.Read(note, 0)).Trim();
-            throw new DataDirectoryException(
-                $"{path} is in use by another process ({(owner.Length > 0 ? owner : "unknown")}). "
-                + "Stop it, or use another data directory.");
+            return held;
         }
 
-        var bytes = Encoding.UTF8.GetBytes(ownerNote.ReplaceLineEndings(" ") + "\n");
-        file.SetLength(0);
-        file.Write(bytes.AsSpan(0, Math.Min(bytes.Length, OwnerNoteBytesMax)), 0);
-        return held;
+        using var file = disk.Open(lockPath, create: true);
+        var note = new byte[OwnerNoteBytesMax];
+        var owner = Encoding.UTF8.GetString(note, 0, file.Read(note, 0)).Trim();
+        throw new DataDirectoryException(
+            $"{path} is in use by another process ({(owner.Length > 0 ? owner : "unknown")}). "
+            + "Stop it, or use another data directory.");
+    }
+
+    private void WriteOwnerNote(string ownerNote)
+    {
+        try
+        {
+            using var file = _disk.Open(Combine(LockName), create: true);
+            var bytes = Encoding.UTF8.GetBytes(ownerNote.ReplaceLineEndings(" ") + "\n");
+            file.SetLength(0);
+            file.Write(bytes.AsSpan(0, Math.Min(bytes.Length, OwnerNoteBytesMax)), 0);
+        }
+        catch (IOException e) when (DiskErrors.IsFull(e))
+        {
+            // The lock holds without the note, and a node on a full disk can still vote and serve reads.
+        }
     }
 
     private void ReadOrCreateIdentity(ulong clusterId, NodeId node, ulong newIncarnation)
@@ -305,6 +314,7 @@ public sealed class DataDirectory : IDisposable
                 + "the node to the cluster again as a new one.");
         }
 
+        _disk.SyncDirectory(Path); // The identity relies on notes that a killed process may have left unsynced.
         var identity = new NodeIdentity(clusterId, node, newIncarnation, MayVote: true, Peers: []);
         WriteIdentity(identity, default);
         Identity = identity;
@@ -338,11 +348,11 @@ public sealed class DataDirectory : IDisposable
 
     private static bool IsSegment(string name) => WalSegment.TryParseName(name, out _);
 
-    private void Move(string name, string from, string to)
+    private void SetAside(string name)
     {
-        _disk.Rename(System.IO.Path.Combine(from, name), System.IO.Path.Combine(to, name));
-        _disk.SyncDirectory(to);
-        _disk.SyncDirectory(from);
+        FileMoves.SetAside(_disk, System.IO.Path.Combine(WalPath, name), System.IO.Path.Combine(DamagedWalPath, name));
+        _disk.SyncDirectory(DamagedWalPath);
+        _disk.SyncDirectory(WalPath);
     }
 
     private void Mark(LogMarks marks)

@@ -26,14 +26,17 @@ internal static class StorageMutants
     /// <summary>37: writes a new segment over an old file without clearing it.</summary>
     internal static bool SegmentReusedUncleared => Raft.RaftMutants.Active == 37;
 
-    /// <summary>65: recovery seals a segment before the name of the next one is durable.</summary>
-    internal static bool SealBeforeDirectorySync => Raft.RaftMutants.Active == 65;
-
     /// <summary>66: recovery deletes segments before the checkpoint that allows it is durable.</summary>
     internal static bool DeleteBeforeCheckpointSync => Raft.RaftMutants.Active == 66;
 
     /// <summary>67: recovery relies on a snapshot whose name is not durable.</summary>
     internal static bool SnapshotNameNotSynced => Raft.RaftMutants.Active == 67;
+
+    /// <summary>68: recovery seals a segment before the name of the next one is durable.</summary>
+    internal static bool SealBeforeDirectorySync => Raft.RaftMutants.Active == 68;
+
+    /// <summary>69: ENOSPC from a write leaves the log unusable, while its owner keeps retrying.</summary>
+    internal static bool NoSpaceIsPermanent => Raft.RaftMutants.Active == 69;
 
     /// <summary>
     /// 34 and 37: nothing in a record says to which segment it belongs. Without this, old records in a reused file are
@@ -51,6 +54,7 @@ internal static class StorageMutants
     internal const bool ChecksumWithoutPlace = false;
     internal const bool SegmentReusedUncleared = false;
     internal const bool SnapshotNameNotSynced = false;
+    internal const bool NoSpaceIsPermanent = false;
     internal const bool RecordsAreNotTied = false;
 }
 #endif

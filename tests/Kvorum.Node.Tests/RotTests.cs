@@ -152,7 +152,8 @@ public sealed class RotTests
         }
 
         Assert.True(mender.Mended is not null, $"{what}: {mender.MissingFirst} to {mender.MissingLast} are missing.");
-        recovery.Adopt(mender.Mended);
+        recovery.WriteMended(mender.Mended);
+        recovery.Adopt();
     }
 
     private static NodeOptions OptionsOf(int voters) => new()

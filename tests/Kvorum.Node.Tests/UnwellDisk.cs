@@ -13,6 +13,9 @@ internal sealed class UnwellDisk : IDisk
     /// <summary>Files whose path contains this may not grow; null: all may.</summary>
     public string? Full { get; set; }
 
+    /// <summary>Overwriting needs space, too.</summary>
+    public bool IsCopyOnWrite { get; init; }
+
     /// <summary>How many syncs hang at the moment.</summary>
     public int Waiting => Volatile.Read(ref _waiting);
 
@@ -78,7 +81,7 @@ internal sealed class UnwellDisk : IDisk
         public void Write(ReadOnlySpan<byte> bytes, long offset)
         {
             if (owner.Full is { } full && Path.Contains(full, StringComparison.Ordinal)
-                && offset + bytes.Length > file.Length)
+                && (owner.IsCopyOnWrite || offset + bytes.Length > file.Length))
             {
                 throw new IOException($"pwrite {Path}: No space left on device (error 28).", DiskErrors.NoSpace);
             }

@@ -37,6 +37,27 @@ public sealed class UnwellDiskTests
     }
 
     [Fact]
+    public async Task A_write_that_finds_a_copy_on_write_disk_full_completes_when_there_is_space()
+    {
+        await using var cluster = new TestCluster(1);
+        var disk = new UnwellDisk { IsCopyOnWrite = true };
+        cluster.Disks[1] = disk;
+        cluster.Start(1);
+        var node = await cluster.LeaderAsync();
+        await TestCluster.PutAsync(node, "first", "value");
+        disk.Full = ".wal";
+        var blocked = TestCluster.PutAsync(node, "blocked", "value");
+        await TestCluster.UntilAsync("a full disk in the status", () => node.Status.IsDiskFull);
+        await Assert.ThrowsAsync<DiskFullException>(() => TestCluster.PutAsync(node, "refused", "value"));
+        Assert.Equal("value", await TestCluster.GetAsync(node, "first"));
+        Assert.False(blocked.IsCompleted);
+        disk.Full = null;
+        await blocked;
+        await TestCluster.UntilAsync("space in the status", () => !node.Status.IsDiskFull);
+        Assert.Null(await TestCluster.GetAsync(node, "refused"));
+    }
+
+    [Fact]
     public async Task A_leader_without_room_hands_over_and_catches_up_when_there_is_some()
     {
         var (cluster, node, disk) = await ThreeAsync();

@@ -51,6 +51,26 @@ public sealed class FileDiskTests : IDisposable
     }
 
     [Fact]
+    public void A_failed_lookup_is_not_taken_for_a_missing_file()
+    {
+        var loop = _directory.Combine("loop");
+        File.CreateSymbolicLink(loop, loop);
+        Assert.Throws<IOException>(() => _disk.Exists($"{loop}/identity"));
+        Assert.Throws<IOException>(() => _disk.List($"{loop}/wal"));
+    }
+
+    [Fact]
+    public void A_link_to_a_directory_is_a_directory()
+    {
+        _disk.CreateDirectory(_directory.Combine("a/b/c/"));
+        Directory.CreateSymbolicLink(_directory.Combine("wal"), _directory.Combine("a/b/c"));
+        _disk.CreateDirectory(_directory.Combine("wal"));
+        _disk.Open(_directory.Combine("wal/file"), create: true).Dispose();
+        Assert.Equal(["file"], _disk.List(_directory.Combine("wal/")));
+        Assert.Equal(["file"], _disk.List(_directory.Combine("wal")));
+    }
+
+    [Fact]
     public void A_lock_is_held_once_and_given_back()
     {
         var path = _directory.Combine("lock");

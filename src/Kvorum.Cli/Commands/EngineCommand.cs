@@ -6,6 +6,7 @@ using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.RocksDb;
 using Kvorum.Server;
+using Kvorum.Storage;
 using Command = System.CommandLine.Command;
 
 namespace Kvorum.Cli.Commands;
@@ -99,7 +100,7 @@ internal static class EngineCommand
         // By its last name it is no engine any more, whatever ends this process now.
         var converted = $"{path}.converted";
         DeleteLeftOver(converted);
-        Directory.Move(path, converted);
+        Move(path, converted);
         Directory.Delete(converted, recursive: true);
         return result;
     }
@@ -116,8 +117,14 @@ internal static class EngineCommand
             result = WithProgress("loading the snapshot", progress => conversion.ToDisk(engine, progress));
         }
 
-        Directory.Move(making, path);
+        Move(making, path);
         return result;
+    }
+
+    private static void Move(string from, string to)
+    {
+        Directory.Move(from, to);
+        new FileDisk().SyncDirectory(Path.GetDirectoryName(to) ?? to);
     }
 
     /// <summary>Of a conversion that was killed.</summary>

@@ -12,6 +12,7 @@ internal sealed unsafe class Database
     private readonly nint _writeOptions;
     private readonly nint _flushOptions;
     private int _holders = 1;
+    private long _backgroundErrors;
 
     public Database(string path, RocksOptions options)
     {
@@ -119,6 +120,33 @@ internal sealed unsafe class Database
             DamageNote.Write(_path, e.Message);
             Damaged?.Invoke(e);
             throw;
+        }
+        catch (IOException e) when (e.Message.Contains("Input/output error", StringComparison.Ordinal))
+        {
+            Damaged?.Invoke(new EngineCorruptException(e.Message)); // No note: the device may recover.
+            throw;
+        }
+    }
+
+    /// <summary>
+    /// A failed flush or compaction makes RocksDB read-only, and only the next write says so: an empty one asks.
+    /// </summary>
+    public void ReportBackgroundError()
+    {
+        var count = Property("rocksdb.background-errors");
+        if (Interlocked.Exchange(ref _backgroundErrors, count) == count)
+        {
+            return;
+        }
+
+        try
+        {
+            using var empty = new Batch();
+            Write(empty);
+        }
+        catch (Exception e) when (e is IOException or EngineCorruptException)
+        {
+            Damaged?.Invoke(new EngineCorruptException(e.Message));
         }
     }
 

@@ -22,10 +22,13 @@ internal sealed class Readiness(ServerContext context)
     public const string DataCorruption = "data_corruption";
 
     /// <summary>How long the confirming read may take; a probe usually gives up after 1 s itself.</summary>
-    private static readonly TimeSpan ReadTimeout = TimeSpan.FromMilliseconds(900);
+    private static readonly TimeSpan ReadTimeoutMin = TimeSpan.FromMilliseconds(900);
 
     /// <summary>The key of the confirming read; whether it exists does not matter.</summary>
     private static readonly RangeQuery Probe = new(new byte[] { 0 }, ReadOnlyMemory<byte>.Empty) { CountOnly = true };
+
+    /// <summary>Grows with the election timeout, which is raised where round trips are long.</summary>
+    private TimeSpan ReadTimeout => ReadTimeoutMin * Math.Max(1, context.Options.ElectionTimeout.TotalSeconds);
 
     /// <summary>Whether the process should be left running: false only when its node has stopped by itself.</summary>
     /// <remarks>Why it stopped is in its log: the reason may name files, and anybody may ask here.</remarks>
@@ -55,8 +58,9 @@ internal sealed class Readiness(ServerContext context)
         [Live(), new(SerializableRead, await ReadAsync(Consistency.Local, cancel).ConfigureAwait(false))];
 
     /// <summary>
-    /// Whether requests should be sent here: alive, not stopping, and one linearizable read went through, which proves
-    /// a leader, a quorum, and that this node has applied all that was committed when it asked (thesis §6.4).
+    /// Whether requests should be sent here: alive, not stopping, able to write, and one linearizable read went
+    /// through, which proves a leader, a quorum, and that this node has applied all that was committed when it asked
+    /// (thesis §6.4).
     /// </summary>
     public async Task<HealthCheck[]> ReadyAsync(CancellationToken cancel)
     {
@@ -76,6 +80,7 @@ internal sealed class Readiness(ServerContext context)
         [
             .. serving, leader, quorum, new(DataCorruption, isCorrupt ? "alarm activated: CORRUPT" : null),
             new(SerializableRead, local), new(LinearizableRead, failure),
+            new("disk", status.IsDiskFull ? "the disk is full: the log cannot be written" : null),
         ];
     }
 

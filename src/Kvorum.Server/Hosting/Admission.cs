@@ -55,6 +55,6 @@ internal sealed class Admission(ServerOptions options, ServerTls tls, ILogger lo
         return note;
     }
 
-    private bool HoldsNothing() =>
-        !Directory.Exists(options.DataPath) || !Directory.EnumerateFileSystemEntries(options.DataPath).Any();
+    /// <summary>A new volume is not empty: it has lost+found, and perhaps mount points.</summary>
+    private bool HoldsNothing() => !File.Exists(Path.Combine(options.DataPath, "identity"));
 }

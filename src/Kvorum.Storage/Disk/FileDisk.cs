@@ -9,15 +9,16 @@ public sealed class FileDisk : IDisk
 {
     private const UnixFileMode FileMode600 = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode DirectoryMode700 = FileMode600 | UnixFileMode.UserExecute;
+    private const UnixFileMode ParentMode777 = (UnixFileMode)0b111_111_111; // Less the umask, as with mkdir -p.
 
     public IDiskFile Open(string path, bool create) =>
         Attempt("open", path, () => new DiskFile(path, OpenHandle(path, create)));
 
-    public bool Exists(string path) => File.Exists(path);
+    public bool Exists(string path) => AttributesOf(path)?.HasFlag(FileAttributes.Directory) == false;
 
     public IReadOnlyList<string> List(string directory) => Attempt("list", directory, () =>
     {
-        if (!Directory.Exists(directory))
+        if (!IsDirectory(directory))
         {
             return [];
         }
@@ -29,35 +30,48 @@ public sealed class FileDisk : IDisk
 
     public void CreateDirectory(string path) => Attempt("create directory", path, () =>
     {
-        var made = new List<string>();
-        for (var missing = Path.GetFullPath(path);
-            missing is not null && !Directory.Exists(missing);
-            missing = Path.GetDirectoryName(missing))
-        {
-            made.Add(missing);
-        }
-
         if (OperatingSystem.IsWindows())
         {
             Directory.CreateDirectory(path);
             return true;
         }
 
-        Directory.CreateDirectory(path, DirectoryMode700);
-        File.SetUnixFileMode(path, DirectoryMode700);
-        foreach (var directory in made)
+        // One level at a time, so that a killed process leaves only the deepest name unsynced.
+        var missing = new Stack<string>();
+        var existing = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
+        while (!IsDirectory(existing) && Path.GetDirectoryName(existing) is { } parent)
         {
-            // The root has no parent and always exists.
-            SyncDirectory(Path.GetDirectoryName(directory) ?? directory);
+            missing.Push(existing);
+            existing = parent;
         }
 
+        SyncName(existing);
+        while (missing.TryPop(out var directory))
+        {
+            Directory.CreateDirectory(directory, missing.Count == 0 ? DirectoryMode700 : ParentMode777);
+            SyncName(directory);
+        }
+
+        Restrict(path, DirectoryMode700);
         return true;
     });
 
     public void Rename(string from, string to) => Attempt("rename", from, () =>
     {
-        File.Move(from, to, overwrite: true);
-        return true;
+        if (!Libc.IsUsable)
+        {
+            File.Move(from, to, overwrite: true);
+            return true;
+        }
+
+        var error = Libc.Rename(from, to);
+        if (error == Libc.CrossDevice && Path.GetDirectoryName(from) != Path.GetDirectoryName(to))
+        {
+            FileMoves.ByCopy(this, from, to);
+            return true;
+        }
+
+        return error == 0 ? true : throw Failed("rename", $"{from} to {to}", error);
     });
 
     public void Delete(string path) => Attempt("delete", path, () =>
@@ -68,14 +82,7 @@ public sealed class FileDisk : IDisk
 
     public void SyncDirectory(string path)
     {
-        if (!Libc.IsUsable)
-        {
-            return; // Windows keeps names by its own journal and has no such call.
-        }
-
-        using var handle = Libc.OpenDirectory(path);
-        var error = handle.IsInvalid ? Marshal.GetLastPInvokeError() : Libc.SyncAll(handle);
-        if (error != 0)
+        if (TrySyncDirectory(path) is not 0 and var error)
         {
             throw SyncFailed("fsync of directory", path, error);
         }
@@ -106,6 +113,49 @@ public sealed class FileDisk : IDisk
         return result < 0 ? null : throw Failed("flock", path, result);
     }
 
+    /// <summary>Null when nothing is there. File.Exists would take every error for that.</summary>
+    private static FileAttributes? AttributesOf(string path) => Attempt<FileAttributes?>("stat", path, () =>
+        new FileInfo(path).Attributes is var attributes && (int)attributes == -1 ? null : attributes);
+
+    private static bool IsDirectory(string path) => AttributesOf(path)?.HasFlag(FileAttributes.Directory) == true;
+
+    /// <returns>0, or the error number.</returns>
+    private static int TrySyncDirectory(string path)
+    {
+        if (!Libc.IsUsable)
+        {
+            return 0; // Windows keeps names by its own journal and has no such call.
+        }
+
+        using var handle = Libc.OpenDirectory(path);
+        return handle.IsInvalid ? Marshal.GetLastPInvokeError() : Libc.SyncAll(handle);
+    }
+
+    /// <summary>The parent of a volume may be unreadable, or part of a read-only image without fsync.</summary>
+    private static void SyncName(string directory)
+    {
+        if (Path.GetDirectoryName(directory) is { } parent
+            && TrySyncDirectory(parent) is not (0 or Libc.AccessDenied or Libc.Invalid or Libc.ReadOnly) and var error)
+        {
+            throw SyncFailed("fsync of directory", parent, error);
+        }
+    }
+
+    private static void Restrict(string path, UnixFileMode mode)
+    {
+        try
+        {
+            if (!OperatingSystem.IsWindows() && File.GetUnixFileMode(path) != mode)
+            {
+                File.SetUnixFileMode(path, mode);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // Another user owns it, or the file system has no modes. What this process creates is private anyway.
+        }
+    }
+
     private static SafeFileHandle OpenHandle(string path, bool create)
     {
         if (!Libc.IsUsable)
@@ -125,11 +175,7 @@ public sealed class FileDisk : IDisk
             throw Failed("open", path, error);
         }
 
-        if (!OperatingSystem.IsWindows() && File.GetUnixFileMode(handle) != FileMode600)
-        {
-            File.SetUnixFileMode(handle, FileMode600);
-        }
-
+        Restrict(path, FileMode600);
         return handle;
     }
 
@@ -139,7 +185,12 @@ public sealed class FileDisk : IDisk
         new(Describe(call, path, error));
 
     private static string Describe(string call, string path, int error) =>
-        $"{call} {path}: {Marshal.GetPInvokeErrorMessage(error)} (error {error}).";
+        $"{call} {path}: {Marshal.GetPInvokeErrorMessage(error)} (error {error})."
+        + (error == Libc.AccessDenied ? AccessAdvice() : "");
+
+    private static string AccessAdvice() => Libc.IsUsable
+        ? $" The process runs as uid {Libc.UserId()}: give it write access (chown, or fsGroup in Kubernetes)."
+        : "";
 
     /// <summary>Every failure leaves as an IOException that names call and path.</summary>
     private static T Attempt<T>(string call, string path, Func<T> action)
@@ -154,7 +205,7 @@ public sealed class FileDisk : IDisk
         }
         catch (UnauthorizedAccessException e)
         {
-            throw new IOException($"{call} {path}: {e.Message}", e);
+            throw new IOException($"{call} {path}: {e.Message}{AccessAdvice()}", e);
         }
     }
 
@@ -162,7 +213,7 @@ public sealed class FileDisk : IDisk
     {
         public string Path => path;
 
-        public long Length => RandomAccess.GetLength(handle);
+        public long Length => Attempt("fstat", path, () => RandomAccess.GetLength(handle));
 
         public int Read(Span<byte> buffer, long offset)
         {
@@ -194,7 +245,7 @@ public sealed class FileDisk : IDisk
             {
                 RandomAccess.Write(handle, bytes, offset);
             }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            catch (Exception e) when (IsWriteError(e))
             {
                 throw Named("pwrite", e);
             }
@@ -206,7 +257,7 @@ public sealed class FileDisk : IDisk
             {
                 RandomAccess.SetLength(handle, length);
             }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            catch (Exception e) when (IsWriteError(e))
             {
                 throw Named("ftruncate", e);
             }
@@ -242,6 +293,10 @@ public sealed class FileDisk : IDisk
                 throw new SyncFailedException($"flush {path}: {e.Message}", e);
             }
         }
+
+        /// <summary>The BCL reports EFBIG as an argument out of range.</summary>
+        private static bool IsWriteError(Exception e) =>
+            e is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException;
 
         private IOException Named(string call, Exception e) =>
             new($"{call} {path}: {e.Message}", e) { HResult = e.HResult };

@@ -11,6 +11,7 @@ public interface IDisk
     /// <summary>Opens a file for reading and writing; creates it when <paramref name="create"/> is true.</summary>
     IDiskFile Open(string path, bool create);
 
+    /// <summary>Whether the file exists. A lookup that fails throws.</summary>
     bool Exists(string path);
 
     /// <summary>
@@ -19,11 +20,13 @@ public interface IDisk
     IReadOnlyList<string> List(string directory);
 
     /// <summary>
-    /// Creates a directory and its parents, readable by the owner only; tightens the mode of an existing one.
+    /// Creates a directory and its parents, readable by the owner only, and makes its name durable. Tightens the
+    /// mode of an existing one where that is permitted.
     /// </summary>
     void CreateDirectory(string path);
 
     /// <summary>Renames a file over another; durable only after <see cref="SyncDirectory"/>.</summary>
+    /// <remarks>Across mounts the file is copied, and a crash may leave it under both names.</remarks>
     void Rename(string from, string to);
 
     /// <summary>Removes a file; nothing happens when there is none. Whoever has it open may go on reading.</summary>

@@ -12,6 +12,10 @@ namespace Kvorum.Storage;
 internal static partial class Libc
 {
     public const int Interrupted = 4; // EINTR, the same number on Linux and macOS.
+    public const int AccessDenied = 13; // EACCES
+    public const int CrossDevice = 18; // EXDEV
+    public const int Invalid = 22; // EINVAL
+    public const int ReadOnly = 30; // EROFS
 
     private const int ExclusiveWithoutWaiting = 2 | 4; // LOCK_EX | LOCK_NB, the same on both.
     private const int FullSync = 51; // F_FULLFSYNC, macOS: fsync alone stops at the drive's cache there.
@@ -50,6 +54,14 @@ internal static partial class Libc
     /// <returns>0, or the error number.</returns>
     public static int SyncAll(SafeFileHandle file) => Sync(file) == 0 ? 0 : NonZero(Marshal.GetLastPInvokeError());
 
+    /// <summary>Unlike File.Move, never falls back to an unsynced copy.</summary>
+    /// <returns>0, or the error number.</returns>
+    public static int Rename(string from, string to) =>
+        RenameRaw(from, to) == 0 ? 0 : NonZero(Marshal.GetLastPInvokeError());
+
+    [LibraryImport("libc", EntryPoint = "geteuid")]
+    public static partial uint UserId();
+
     /// <summary>Takes the lock if nobody has it.</summary>
     /// <returns>0 when taken, -1 when somebody else has it, else the error number.</returns>
     public static int TryLock(SafeFileHandle file)
@@ -83,6 +95,9 @@ internal static partial class Libc
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int OpenRaw(string path, int flags, int mode);
+
+    [LibraryImport("libc", EntryPoint = "rename", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int RenameRaw(string from, string to);
 
     [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
     private static partial int DataSync(SafeFileHandle file);

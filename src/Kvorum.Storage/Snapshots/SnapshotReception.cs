@@ -25,9 +25,16 @@ internal sealed class SnapshotReception
         _group = group;
         _notePath = pathPrefix + ".meta";
         BytesPath = pathPrefix + ".tmp";
-        if (!TryTakeUp())
+        try
         {
-            Drop();
+            if (!TryTakeUp())
+            {
+                Drop();
+            }
+        }
+        catch (IOException e) when (DiskErrors.IsUnreadable(e))
+        {
+            Drop(); // The leader sends it again.
         }
     }
 
@@ -87,17 +94,17 @@ internal sealed class SnapshotReception
     private bool IsWhole(SnapshotDescriptor snapshot)
     {
         _file ??= _disk.Open(BytesPath, create: false);
-        Rewrite(_file);
-        _file.Sync();
-        _file.Dispose();
-        _file = null;
         try
         {
+            Rewrite(_file);
+            _file.Sync();
+            _file.Dispose();
+            _file = null;
             using var reader = new SnapshotReader(_disk.Open(BytesPath, create: false), _group, snapshot);
             reader.ReadToEnd();
             return true;
         }
-        catch (SnapshotCorruptException)
+        catch (IOException e) when (e is SnapshotCorruptException || DiskErrors.IsUnreadable(e))
         {
             return false;
         }

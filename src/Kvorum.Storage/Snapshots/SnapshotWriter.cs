@@ -88,7 +88,15 @@ public sealed class SnapshotWriter : IDisposable
         if (!_isDone)
         {
             Close();
-            _store.Disk.Delete(_path);
+            try
+            {
+                _store.Disk.Delete(_path);
+            }
+            catch (IOException)
+            {
+                // Must not hide the error that ended the write. The next writer or the next start removes the file.
+            }
+
             _store.Finished();
         }
     }

@@ -36,8 +36,8 @@ public sealed record RecoveredLog(HardState HardState, EntryId LogStart, IReadOn
 /// <summary>The write-ahead log of all groups of a node: append, one sync for many, cut below a snapshot.</summary>
 /// <remarks>
 /// Append, Sync and CutBefore come from one thread; Read from any. Append only buffers; Sync writes everything
-/// buffered with one write per segment and one fdatasync. Any failure of Sync leaves the log unusable: every later call
-/// throws.
+/// buffered with one write per segment and one fdatasync. A failure of Sync other than a full disk leaves the log
+/// unusable: every later call throws.
 /// </remarks>
 public sealed partial class Wal : IDisposable
 {
@@ -59,6 +59,7 @@ public sealed partial class Wal : IDisposable
     private long _segmentBytes;
     private ulong _deletable;
     private bool _isClosedInOrder;
+    private bool _isPartlyWritten;
     private bool _isDisposed;
     private volatile Exception? _failure;
 #if MUTANTS
@@ -119,14 +120,21 @@ public sealed partial class Wal : IDisposable
         var files = new WalFiles(disk, directory, options.SegmentBytes);
         var recovery = new WalRecovery(disk, files, options);
         recovery.Read();
-        disk.CreateDirectory(directory);
-        if (Path.GetDirectoryName(directory) is { Length: > 0 } parent)
+        try
         {
-            disk.SyncDirectory(parent);
+            disk.CreateDirectory(directory);
+            recovery.Repair();
+            return new Wal(options, files, recovery, wasCreated: recovery.Scans.Count == 0);
         }
+        catch
+        {
+            foreach (var scan in recovery.Scans)
+            {
+                scan.Segment.Retire();
+            }
 
-        recovery.Repair();
-        return new Wal(options, files, recovery, wasCreated: recovery.Scans.Count == 0);
+            throw;
+        }
     }
 
     /// <summary>
@@ -204,70 +212,27 @@ public sealed partial class Wal : IDisposable
 
     /// <summary>Writes and syncs everything buffered. When it returns, all of it survives a power failure.</summary>
     /// <exception cref="IOException">
-    /// No room (<see cref="DiskErrors.IsFull"/>): nothing was written, everything is still buffered, and Sync may be
+    /// No room (<see cref="DiskErrors.IsFull"/>): what is not durable is still buffered, and Sync may be
     /// called again. After any other failure the log is unusable.
     /// </exception>
     public void Sync()
     {
         ThrowIfUnusable();
-        if (_batch.IsEmpty)
-        {
-            return;
-        }
-
-        RepeatHardStates();
-        MakeRoom();
         try
         {
-            foreach (var part in _batch.Parts)
+            if (!_batch.IsEmpty)
             {
-                if (part.Header is { } header)
-                {
-                    Roll(header);
-                }
-
-                if (part.Length > 0)
-                {
-                    var file = _segments[^1].File;
-                    file.Write(_batch.BytesOf(part), part.FileOffset);
-#if MUTANTS
-                    if (StorageMutants.FailedSyncRetried)
-                    {
-                        try
-                        {
-                            file.Sync();
-                            continue;
-                        }
-                        catch (SyncFailedException)
-                        {
-                            // Mutant 32: asks again.
-                        }
-                    }
-#endif
-                    file.Sync();
-                }
+                WriteBatch();
             }
+
+            DeleteBelow(_deletable);
         }
-        catch (Exception e)
+        catch (Exception e) when (e is not IOException full || !DiskErrors.IsFull(full)
+            || (StorageMutants.NoSpaceIsPermanent && _isPartlyWritten))
         {
             _failure = e; // What is on the medium is unknown now; only the next start can tell.
             throw;
         }
-
-        Publish();
-        _isClosedInOrder = false;
-        _batch.Restart();
-        DeleteBelow(_deletable);
-#if MUTANTS
-        foreach (var (group, state) in _late)
-        {
-            WalBodies.Write(_batch.Begin(WalBodies.HardStateBytes), state);
-            _batch.Finish(WalRecordType.HardState, group, WalBodies.HardStateBytes);
-            GroupOf(group).HardState = state;
-        }
-
-        _late.Clear();
-#endif
     }
 
     /// <summary>
@@ -365,6 +330,10 @@ public sealed partial class Wal : IDisposable
         {
             MarkClosed();
         }
+        catch (IOException e) when (DiskErrors.IsFull(e))
+        {
+            // Without the mark the next start recovers as after a crash.
+        }
         finally
         {
             _isDisposed = true;
@@ -376,26 +345,71 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Prepares every segment the batch needs before its first byte is written: a disk that is full is noticed while
-    /// everything can still wait.
+    /// Any step may find the disk full: a copy-on-write file system needs space even to overwrite zeros. The next call
+    /// resumes in the newest segment, and writes the same bytes to the same offsets.
     /// </summary>
-    private void MakeRoom()
+    private void WriteBatch()
     {
-        try
+        RepeatHardStates();
+        var newest = _segments[^1].Sequence;
+        foreach (var part in _batch.Parts)
         {
-            foreach (var part in _batch.Parts)
+            if (part.Sequence > newest && part.Header is { } header)
             {
-                if (part.Header is { } header)
-                {
-                    _files.MakeReady(header);
-                }
+                _files.MakeReady(header);
             }
         }
-        catch (Exception e) when (e is not IOException full || !DiskErrors.IsFull(full))
+
+        _isPartlyWritten = true;
+        foreach (var part in _batch.Parts)
         {
-            _failure = e;
-            throw;
+            if (part.Sequence >= newest)
+            {
+                Write(part);
+            }
         }
+
+        Publish();
+        (_isPartlyWritten, _isClosedInOrder) = (false, false);
+        _batch.Restart();
+#if MUTANTS
+        foreach (var (group, state) in _late)
+        {
+            WalBodies.Write(_batch.Begin(WalBodies.HardStateBytes), state);
+            _batch.Finish(WalRecordType.HardState, group, WalBodies.HardStateBytes);
+            GroupOf(group).HardState = state;
+        }
+
+        _late.Clear();
+#endif
+    }
+
+    private void Write(WalPart part)
+    {
+        if (part.Header is { } header)
+        {
+            Roll(header);
+        }
+
+        if (part.Length == 0)
+        {
+            return;
+        }
+
+        var file = _segments[^1].File;
+        file.Write(_batch.BytesOf(part), part.FileOffset);
+#if MUTANTS
+        try
+        {
+            file.Sync();
+            return;
+        }
+        catch (SyncFailedException) when (StorageMutants.FailedSyncRetried)
+        {
+            // Mutant 32: asks again.
+        }
+#endif
+        file.Sync();
     }
 
     private static (int Count, int Bytes) Fit(ReadOnlySpan<LogEntry> entries)
@@ -479,9 +493,12 @@ public sealed partial class Wal : IDisposable
     /// </summary>
     private void Roll(in WalSegmentHeader header)
     {
-        var full = _segments[^1];
-        Add(header);
-        WalRecovery.WriteSealed(full, header.PreviousEnd, header.PreviousChain);
+        if (_segments[^1].Sequence < header.Sequence)
+        {
+            Add(header);
+        }
+
+        WalRecovery.WriteSealed(_segments[^2], header.PreviousEnd, header.PreviousChain);
     }
 
     private WalSegment Add(in WalSegmentHeader header)
@@ -501,24 +518,24 @@ public sealed partial class Wal : IDisposable
         }
 
         var old = _segments[..count];
+        _files.Delete([.. old.Select(segment => segment.Sequence)]);
         _segments.RemoveRange(0, count);
         foreach (var segment in old)
         {
             segment.Retire();
             Interlocked.Add(ref _segmentBytes, -segment.Size);
         }
-
-        _files.Delete([.. old.Select(segment => segment.Sequence)]);
     }
 
     private void MarkClosed()
     {
-        if (_failure is not null || _isClosedInOrder)
+        if (_failure is not null || _isClosedInOrder || _isPartlyWritten)
         {
             return;
         }
 
         _batch.Abandon();
+        _deletable = 0; // The checkpoint that allows a deletion may have been in the batch.
         _unstated.Clear();
         if (_batch.Room >= WalRecordHeader.Bytes)
         {

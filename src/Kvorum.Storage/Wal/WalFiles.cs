@@ -125,30 +125,35 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
         _ready.Add((name, sequence, size));
     }
 
-    /// <summary>Makes the segment that <paramref name="header"/> describes, durably.</summary>
+    /// <summary>Makes the segment that <paramref name="header"/> describes, durably. May be retried.</summary>
     public WalSegment Create(in WalSegmentHeader header)
     {
         MakeReady(header);
         var sequence = header.Sequence;
-        var from = _ready.Find(file => file.Sequence == sequence).Name;
-        _ready.RemoveAll(file => file.Sequence <= sequence);
-
+        var ready = _ready.FindIndex(file => file.Sequence == sequence);
+        var (from, name) = (_ready[ready].Name, WalSegment.NameOf(sequence));
         Span<byte> bytes = stackalloc byte[WalSegmentHeader.Bytes];
         var salt = header.Write(bytes);
-        using (var file = disk.Open(PathOf(from), create: false))
+        if (from != name)
         {
-            file.Write(bytes, 0);
-            file.Sync();
+            using (var file = disk.Open(PathOf(from), create: false))
+            {
+                file.Write(bytes, 0);
+                file.Sync();
+            }
+
+            disk.Rename(PathOf(from), PathOf(name));
+            _ready[ready] = (name, sequence, header.Size);
         }
 
-        var path = PathOf(WalSegment.NameOf(header.Sequence));
-        disk.Rename(PathOf(from), path);
         if (!StorageMutants.RenameWithoutDirectorySync)
         {
             disk.SyncDirectory(directory);
         }
 
-        return new WalSegment(disk.Open(path, create: false), header.Sequence, header.Size, salt);
+        var segment = new WalSegment(disk.Open(PathOf(name), create: false), sequence, header.Size, salt);
+        _ready.RemoveAll(file => file.Sequence <= sequence);
+        return segment;
     }
 
     /// <summary>Deletes segment files, lowest first, and makes that durable.</summary>
@@ -182,7 +187,7 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
         {
             if (WalSegment.TryParseName(name, out _))
             {
-                disk.Rename(PathOf(name), Path.Combine(aside, name));
+                FileMoves.SetAside(disk, PathOf(name), Path.Combine(aside, name));
             }
         }
 
@@ -273,6 +278,10 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
             }
 
             return true;
+        }
+        catch (IOException e) when (DiskErrors.IsUnreadable(e))
+        {
+            return false; // It holds nothing, so it must not keep the node from starting.
         }
         finally
         {

@@ -24,6 +24,9 @@ internal sealed class CrashStory(CrashDisk disk)
     /// <summary>The cluster's log from index 1 on, as node 1 has it.</summary>
     public List<LogEntry> Log { get; } = [];
 
+    /// <summary>The last process; null when it did not start.</summary>
+    public LoneNode? Process => _node;
+
     private LoneNode Node => _node ?? throw new InvalidOperationException("No process runs.");
 
     /// <summary>Runs it and returns how many disk operations it took.</summary>
@@ -71,6 +74,7 @@ internal sealed class CrashStory(CrashDisk disk)
     private void Restart(ulong incarnation)
     {
         Node.Stop();
+        _node = null;
         _sent.Clear();
         Start(incarnation);
     }

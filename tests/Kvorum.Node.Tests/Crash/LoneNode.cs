@@ -80,6 +80,12 @@ internal sealed class LoneNode : ITransport
         Assert.False(Node.Stopped.IsCompleted, $"The node stopped by itself: {Node.Stopped.Exception}");
     }
 
+    public bool HasStopped()
+    {
+        _executor.Run();
+        return Node.Stopped.IsCompleted;
+    }
+
     /// <summary>Stops in order.</summary>
     public void Stop()
     {

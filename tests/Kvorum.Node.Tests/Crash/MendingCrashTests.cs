@@ -1,4 +1,5 @@
 using Kvorum.Raft;
+using Kvorum.Storage;
 using Kvorum.Storage.Tests;
 
 namespace Kvorum.Node.Tests;
@@ -48,13 +49,33 @@ public sealed class MendingCrashTests
         Assert.True(operation > 30 && crashes > 100, $"{operation} operations, {crashes} crashes");
     }
 
+    [Fact]
+    public void ENOSPC_from_any_call_while_mending_forgets_nothing()
+    {
+        var disk = Make();
+        Rot(disk, "entry 5 ");
+        var sound = disk.Copy();
+        Live(sound, incarnation: 6, mustMend: true);
+        for (var call = 1; call <= sound.Calls; call++)
+        {
+            var copy = disk.Copy();
+            copy.Failure = (call, DiskErrors.NoSpace);
+            if (Record.Exception(() => Live(copy, incarnation: 6, mustMend: true)) is { } stop)
+            {
+                Assert.True(stop.Message.Contains(CrashDisk.InjectedError, StringComparison.Ordinal), $"{stop}");
+            }
+
+            Live(copy.AfterCrash(Survival.Subset, new Random(call)), incarnation: 7, mustMend: false);
+        }
+    }
+
     /// <summary>A process mends the log, and remembers what it was asked before.</summary>
     private static void Live(CrashDisk disk, ulong incarnation, bool mustMend)
     {
         var sent = new Queue<Message>();
         var node = new LoneNode(disk, incarnation, observer: null, sent.Enqueue);
         Assert.True(!mustMend || node.Node.Status.Mending is not null);
-        for (var tick = 0; tick < 100 && node.Node.Status.Mending is not null; tick++)
+        for (var tick = 0; tick < 100 + Mending.RoomRetryTicks && node.Node.Status.Mending is not null; tick++)
         {
             Refuses(node, sent);
             node.Tick();

@@ -1,5 +1,6 @@
 using Kvorum.Kv;
 using Kvorum.Raft;
+using Kvorum.Storage;
 using Kvorum.Storage.Tests;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -44,6 +45,67 @@ public sealed class OpenPathTests
 
         TestContext.Current.SendDiagnosticMessage($"{images} crash images of {total} operations, opened as nodes.");
         Assert.True(images >= ImagesMin, $"{images} images of {total} operations");
+    }
+
+    [Fact]
+    public void A_kill_and_then_a_power_failure_at_any_operation_of_the_recovery_lose_nothing()
+    {
+        var total = new CrashStory(new CrashDisk()).Run();
+        for (var kill = 1; kill <= total; kill++)
+        {
+            var disk = new CrashDisk { PowerFailsAt = kill };
+            var story = new CrashStory(disk);
+            Assert.Throws<PowerFailureException>(() => story.Run());
+            var expected = new Expected(story);
+            disk.RestartProcess();
+            disk.Synced = () => expected.AssertKept(disk.AfterCrash(Survival.None, new Random(1)));
+            NodeRecovery.Open(LoneNode.Options, disk, 40, NullLogger.Instance).Dispose();
+        }
+    }
+
+    [Theory]
+    [InlineData(DiskErrors.NoSpace, 100)]
+    [InlineData(30, 0)] // EROFS stands for the errors that are not retried.
+    public void After_an_error_from_any_disk_call_a_node_writes_again_or_stops_with_the_reason(
+        int error, int recoveriesMin)
+    {
+        var (sound, recoveries) = (new CrashDisk(), 0);
+        new CrashStory(sound).Run();
+        for (var call = 1; call <= sound.Calls; call++)
+        {
+            var disk = new CrashDisk { Failure = (call, error) };
+            var story = new CrashStory(disk);
+            var interruption = Record.Exception(() => story.Run()); // The script does not wait for retries.
+            if (story.Process is { } running && !running.HasStopped())
+            {
+                AssertWritesAgain(running, story.Promises);
+                recoveries++;
+            }
+            else if (interruption is not null)
+            {
+                var reason = story.Process?.Node.Status.StopReason ?? interruption.Message;
+                Assert.Contains(CrashDisk.InjectedError, reason, StringComparison.Ordinal);
+            }
+
+            new Expected(story).AssertKept(disk.AfterCrash(Survival.Subset, new Random(call)));
+        }
+
+        Assert.True(recoveries >= recoveriesMin, $"{recoveries} recoveries in {sound.Calls} calls");
+    }
+
+    private static void AssertWritesAgain(LoneNode node, NodePromises promises)
+    {
+        var (candidate, term) = (new NodeId(1), new Term(999));
+        node.Deliver(new RequestVote(
+            NodeRecovery.Group, candidate, new NodeId(LoneNode.Id), term, new EntryId(new Term(998), new LogIndex(999)),
+            false, null, IsTransfer: true));
+        for (var i = 0; i < 500 && (promises.Vote.Term != term || node.Node.Status.IsDiskFull); i++)
+        {
+            node.Tick();
+        }
+
+        Assert.Equal(new HardState(term, candidate), promises.Vote);
+        Assert.False(node.Node.Status.IsDiskFull);
     }
 
     /// <summary>What the next process must come to, whatever was lost.</summary>

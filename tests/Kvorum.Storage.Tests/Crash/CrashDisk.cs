@@ -20,6 +20,8 @@ internal sealed class PowerFailureException() : IOException("power failure");
 /// </summary>
 internal sealed class CrashDisk : IDisk
 {
+    public const string InjectedError = "injected error";
+
     private const int SectorBytes = 512;
 
     private readonly SortedDictionary<string, Content> _names = new(StringComparer.Ordinal);
@@ -45,6 +47,18 @@ internal sealed class CrashDisk : IDisk
 
     /// <summary>Whether syncs fail from now on.</summary>
     public bool FailsSyncs { get; set; }
+
+    /// <summary>Calls of every kind so far, reads and lookups included.</summary>
+    public int Calls { get; private set; }
+
+    /// <summary>The one call that fails, and its errno. A write stores half of its bytes first.</summary>
+    public (int Call, int Error) Failure { get; set; }
+
+    /// <summary>Takes the place of renames between directories, as if each were a mount.</summary>
+    public Action<IDisk, string, string>? MoveAcrossMounts { get; set; }
+
+    /// <summary>Called after each sync that made something durable.</summary>
+    public Action? Synced { get; set; }
 
     public int Syncs { get; private set; }
 
@@ -107,7 +121,7 @@ internal sealed class CrashDisk : IDisk
 
     public IDiskFile Open(string path, bool create)
     {
-        ThrowIfDead();
+        Call(path);
         if (!_names.TryGetValue(path, out var content))
         {
             if (!create)
@@ -123,22 +137,28 @@ internal sealed class CrashDisk : IDisk
 
     public bool Exists(string path)
     {
-        ThrowIfDead();
+        Call(path);
         return _names.ContainsKey(path);
     }
 
     public IReadOnlyList<string> List(string directory)
     {
-        ThrowIfDead();
+        Call(directory);
         var paths = _names.Keys.Where(path => Path.GetDirectoryName(path) == directory);
         return [.. paths.Select(path => Path.GetFileName(path))];
     }
 
-    public void CreateDirectory(string path) => ThrowIfDead();
+    public void CreateDirectory(string path) => Call(path);
 
     public void Rename(string from, string to)
     {
-        ThrowIfDead();
+        if (MoveAcrossMounts is { } move && Path.GetDirectoryName(from) != Path.GetDirectoryName(to))
+        {
+            move(this, from, to);
+            return;
+        }
+
+        Call(from);
         if (!_names.TryGetValue(from, out var content))
         {
             throw new IOException($"rename {from}: no such file.");
@@ -149,7 +169,7 @@ internal sealed class CrashDisk : IDisk
 
     public void Delete(string path)
     {
-        ThrowIfDead();
+        Call(path);
         if (_names.ContainsKey(path))
         {
             Step(() => Change(new NameChange(path, null, null)));
@@ -166,7 +186,10 @@ internal sealed class CrashDisk : IDisk
                 change.Apply(_durableNames);
             }
 
-            _pendingNames.RemoveAll(change => change.IsIn(path));
+            if (_pendingNames.RemoveAll(change => change.IsIn(path)) > 0)
+            {
+                Synced?.Invoke();
+            }
         },
         happensAtFailure: false);
 
@@ -219,8 +242,24 @@ internal sealed class CrashDisk : IDisk
         }
     }
 
-    private void ThrowIfSyncsFail(string path)
+    private void Call(string path, Action? partialEffect = null)
     {
+        ThrowIfDead();
+        if (++Calls == Failure.Call)
+        {
+            partialEffect?.Invoke();
+            throw new IOException($"{path}: {InjectedError}.", Failure.Error);
+        }
+    }
+
+    private void ThrowIfSyncsFail(string path, Content? content = null)
+    {
+        if (++Calls == Failure.Call)
+        {
+            content?.FailSync();
+            throw new SyncFailedException($"{path}: {InjectedError}.");
+        }
+
         if (FailsSyncs)
         {
             throw new SyncFailedException($"fdatasync {path}: Input/output error (error 5).");
@@ -349,7 +388,7 @@ internal sealed class CrashDisk : IDisk
 
         public int Read(Span<byte> buffer, long offset)
         {
-            disk.ThrowIfDead();
+            disk.Call(path);
             if (path == disk.Unreadable)
             {
                 throw new IOException($"pread {path}: Input/output error (error 5).", DiskErrors.InputOutput);
@@ -363,7 +402,7 @@ internal sealed class CrashDisk : IDisk
         public void Write(ReadOnlySpan<byte> bytes, long offset)
         {
             var copy = bytes.ToArray();
-            disk.ThrowIfDead();
+            disk.Call(path, () => content.Write(copy[..(copy.Length / 2)], offset));
             disk.Reserve(content, offset + copy.Length, path);
             disk.Writes++;
             disk.BytesWritten += copy.Length;
@@ -372,7 +411,7 @@ internal sealed class CrashDisk : IDisk
 
         public void SetLength(long length)
         {
-            disk.ThrowIfDead();
+            disk.Call(path);
             disk.Reserve(content, length, path);
             disk.Step(() => content.SetLength(length));
         }
@@ -386,8 +425,9 @@ internal sealed class CrashDisk : IDisk
                     content.FailSync();
                 }
 
-                disk.ThrowIfSyncsFail(path);
+                disk.ThrowIfSyncsFail(path, content);
                 content.Sync();
+                disk.Synced?.Invoke();
             },
             happensAtFailure: false);
 

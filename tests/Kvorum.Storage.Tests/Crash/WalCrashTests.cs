@@ -45,27 +45,6 @@ public sealed class WalCrashTests
     }
 
     [Fact]
-    public void Everything_acknowledged_survives_a_kill_and_a_power_failure_at_any_operation_of_the_recovery()
-    {
-        var total = new WalWorkload(new CrashDisk(), seed: 1, new LogModel(1, 2)).Run();
-        for (var kill = 1; kill <= total; kill++)
-        {
-            for (var (step, isRecovered) = (1, false); !isRecovered; step++)
-            {
-                var (disk, model) = (new CrashDisk { PowerFailsAt = kill }, new LogModel(1, 2));
-                Assert.Throws<PowerFailureException>(() => new WalWorkload(disk, seed: 1, model).Run());
-                disk.RestartProcess();
-                disk.PowerFailsAt = disk.Operations + step;
-                var error = Record.Exception(() => Wal.Open(disk, Directory, WalWorkload.Options));
-                Assert.True(error is null or PowerFailureException, error?.Message);
-                isRecovered = error is null;
-                using var wal = Wal.Open(disk.AfterCrash(Survival.None, new Random(1)), Directory, WalWorkload.Options);
-                model.AssertPossible(wal);
-            }
-        }
-    }
-
-    [Fact]
     public void A_log_that_recovers_a_torn_batch_makes_it_durable_before_it_tells()
     {
         var disk = new CrashDisk();

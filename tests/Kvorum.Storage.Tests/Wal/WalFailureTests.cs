@@ -160,6 +160,78 @@ public sealed class WalFailureTests
         Assert.Equal(Logs.Id(1, index - 1), again.TakeRecovered(Logs.Group).LogStart);
     }
 
+    [Fact]
+    public void A_batch_over_several_segments_resumes_after_ENOSPC_from_any_call()
+    {
+        var resumed = 0;
+        for (var call = 1; ; call++)
+        {
+            var (disk, model) = (new CrashDisk(), new LogModel(1));
+            using var wal = Wal.Open(disk, Directory, Logs.Options(segmentBytes: 1024));
+            wal.PrepareNextSegment();
+            foreach (var entry in Logs.Entries(1, 1, 8, payloadBytes: 300))
+            {
+                model.Append(Logs.Group, [entry]);
+                wal.Append(Logs.Group, [entry]);
+            }
+
+            disk.Failure = (disk.Calls + call, DiskErrors.NoSpace);
+            var error = Record.Exception(wal.Sync);
+            disk.Failure = default;
+            if (error is null)
+            {
+                break;
+            }
+
+            if (error is not SyncFailedException)
+            {
+                Assert.True(TrySync(wal, model));
+                using var again = Wal.Open(disk.AfterCrash(Survival.None, new Random(1)), Directory, Logs.Options());
+                model.AssertLast(again);
+                resumed++;
+            }
+        }
+
+        Assert.True(resumed > 20, $"{resumed} calls");
+    }
+
+    [Fact]
+    public void A_stop_deletes_no_segment_for_a_checkpoint_that_found_no_space()
+    {
+        var wal = Wal.Open(_disk, Directory, Logs.Options(segmentBytes: 1024));
+        var index = 1UL;
+        for (; wal.BytesAvailable is < WalRecordHeader.Bytes or > 100 || index < 20; index++)
+        {
+            wal.Append(Logs.Group, Logs.Entries(1, index, 1, payloadBytes: (int)(index % 64)));
+            wal.Sync();
+        }
+
+        _disk.Quota = wal.BytesOnDisk;
+        Assert.Throws<IOException>(() => wal.CutBefore(Logs.Group, Logs.Id(1, index - 1)));
+        wal.Dispose();
+        using var again = Wal.Open(_disk, Directory, Logs.Options());
+        Assert.Equal((int)index - 1, again.TakeRecovered(Logs.Group).Entries.Count);
+    }
+
+    [Fact]
+    public void An_unreadable_spare_is_replaced()
+    {
+        Wal.Open(_disk, Directory, Logs.Options()).PrepareNextSegment();
+        _disk.Unreadable = $"{Directory}/spare";
+        using var wal = Wal.Open(_disk, Directory, Logs.Options());
+        Assert.True(wal.NeedsNextSegment);
+    }
+
+    [Fact]
+    public void An_unreadable_segment_on_its_own_mount_does_not_block_the_repair()
+    {
+        Wal.Open(_disk, Directory, Logs.Options()).Dispose();
+        (_disk.Unreadable, _disk.MoveAcrossMounts) = (_disk.Paths.Single(), FileMoves.ByCopy);
+        using var wal = Wal.Rebuild(_disk, Directory, "/aside", Logs.Options(), Logs.Group, SalvagedLog.Nothing);
+        Assert.True(wal.WasCreated);
+        Assert.Empty(_disk.List("/aside"));
+    }
+
     private int CountSegments() => _disk.Paths.Count(path => path.EndsWith(".wal", StringComparison.Ordinal));
 
     private static bool TrySync(Wal wal, LogModel model)

@@ -98,8 +98,10 @@ public sealed class WalRunsTests
         Assert.Null(Wal.ReadBroken(disk, Directory, _options, Logs.Group));
     }
 
-    [Fact]
-    public void A_crash_at_any_write_while_a_mended_log_takes_its_place_leaves_one_of_the_two()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_crash_at_any_write_while_a_mended_log_takes_its_place_leaves_one_of_the_two(bool isOwnMount)
     {
         var (disk, story) = Make();
         var damaged = Segments(disk)[1];
@@ -109,6 +111,7 @@ public sealed class WalRunsTests
         for (var operation = 1; ; operation++)
         {
             var copy = disk.Copy();
+            copy.MoveAcrossMounts = isOwnMount ? FileMoves.ByCopy : null;
             copy.PowerFailsAt = operation;
             try
             {
@@ -123,6 +126,10 @@ public sealed class WalRunsTests
                     var isAdopted = Check(copy.AfterCrash(survival, new Random(operation)), story);
                     (old, adopted) = isAdopted ? (old, adopted + 1) : (old + 1, adopted);
                 }
+
+                copy.RestartProcess(); // The same as a kill, with a power failure after the next start.
+                Open(copy).Dispose();
+                Check(copy.AfterCrash(Survival.None, new Random(1)), story);
             }
         }
 
