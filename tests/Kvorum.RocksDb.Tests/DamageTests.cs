@@ -88,6 +88,29 @@ public sealed class DamageTests : IDisposable
         Assert.Equal(28, error.HResult); // ENOSPC
     }
 
+    [Fact]
+    public void An_idle_engine_reports_a_flush_that_failed_in_the_background()
+    {
+        var path = Path.Combine(_directory.Path, "engine");
+        using var script = new EngineScript(
+            RocksEngine.Open(path, TestDirectory.Options with { WriteBufferBytes = 64 << 10 }));
+        Exception? told = null;
+        script.Engine.TellOfDamage(failure => told = failure);
+        for (var number = 0; number < 50; number++)
+        {
+            Directory.CreateDirectory(Path.Combine(path, $"{number:D6}.sst")); // No table file can be created.
+        }
+
+        foreach (var key in new[] { "fills the write buffer", "starts its flush" })
+        {
+            script.Put(key, new string('x', 100_000));
+            script.Publish();
+        }
+
+        Assert.True(SpinWait.SpinUntil(() => script.Engine.BytesUsed > 0 && told is not null, 30_000));
+        Assert.Contains(".sst", told?.Message, StringComparison.Ordinal);
+    }
+
     /// <summary>The files that hold rows, and say which files do.</summary>
     private static bool IsData(string? name) =>
         name is "CURRENT" || name!.StartsWith("MANIFEST", StringComparison.Ordinal)

@@ -68,6 +68,7 @@ public sealed class MemberTests
         dead.Kill();
 
         var fresh = cluster.Add(existing: true);
+        Directory.CreateDirectory(Path.Combine(fresh.DataDir, "lost+found")); // As on a new volume.
         Assert.Equal(0, await KvorumAsync(
             cluster, "member", "replace", dead.Name, fresh.Name, "--peer-url", fresh.PeerUrl, "--wait", "false"));
         fresh.Start();

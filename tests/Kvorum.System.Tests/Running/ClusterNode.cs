@@ -45,6 +45,9 @@ public sealed class ClusterNode : IDisposable
     /// <summary>Variables for the next start.</summary>
     internal Dictionary<string, string> Environment { get; set; } = [];
 
+    /// <summary>A command that sets up the next process and then executes its arguments.</summary>
+    internal string[] Launcher { get; set; } = [];
+
     public void Start()
     {
         if (IsRunning)
@@ -57,7 +60,8 @@ public sealed class ClusterNode : IDisposable
             _former.Add(_process);
         }
 
-        _process = KvorumProcess.Start(KvorumProcess.Binary, [.. Arguments], Environment);
+        string[] command = [.. Launcher, KvorumProcess.Binary, .. Arguments];
+        _process = KvorumProcess.Start(command[0], command[1..], Environment);
     }
 
     public void Kill() => Process.Kill();
