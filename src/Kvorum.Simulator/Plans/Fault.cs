@@ -23,6 +23,10 @@ public enum FaultKind : byte
     PowerLoss = 25,
     GracefulStop = 26,
 
+    // Amount in decimal digits, DSOO: D 1 when the node is down for Duration first, S syncs before the kill, OO the
+    // disk operation of the recovery at which the power fails.
+    KillThenPowerLoss = 27,
+
     // Disk (D1 to D18).
     SlowDisk = 40,
     SyncError = 41,
@@ -39,6 +43,9 @@ public enum FaultKind : byte
     // Beyond tolerance (D13 on a majority, D16): in runs that say so only. Nodes is whose copies are destroyed.
     WipedMajority = 51,
     RottenCopies = 52,
+
+    // ENOSPC from any call that writes, as on a copy-on-write file system. Amount: per million calls.
+    NoSpace = 53,
 
     // Clocks (C1 to C3).
     ClockDrift = 60,

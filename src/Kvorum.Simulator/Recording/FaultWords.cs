@@ -76,10 +76,10 @@ internal static class FaultWords
     /// <summary>Whether it ends after its duration; else it is a moment.</summary>
     public static bool Lasts(Fault fault) => fault.Kind switch
     {
-        FaultKind.CrashAtDiskOperation or FaultKind.CrashAfterSend => false,
+        FaultKind.CrashAtDiskOperation or FaultKind.CrashAfterSend or FaultKind.KillThenPowerLoss => false,
         FaultKind.SyncError => fault.Amount % 2 != 0,
         FaultKind.ReadError or FaultKind.SlowDisk or FaultKind.DiskFull or FaultKind.ClockDrift
-            or FaultKind.OldLeaderReturns => true,
+            or FaultKind.NoSpace or FaultKind.OldLeaderReturns => true,
         _ => fault.Kind < FaultKind.SlowDisk,
     };
 
@@ -193,6 +193,7 @@ internal static class FaultWords
             FaultKind.CrashAtDiskOperation => (
                 "kill", Text($"{node} will lose power in the middle of writing, {fault.Amount} operations from now")),
             FaultKind.CrashAfterSend => ("kill", Text($"{node} will crash after {fault.Amount} more messages")),
+            FaultKind.KillThenPowerLoss => ("kill", $"{node} will be killed, and lose power while it recovers"),
             FaultKind.Pause => ("pause", $"{node} stands still"),
             FaultKind.RestartLoop => ("kill", $"{node} crashes again and again"),
             FaultKind.PowerLoss => ("kill", "all nodes lose power"),
@@ -200,7 +201,7 @@ internal static class FaultWords
             FaultKind.SlowDisk => ("slow-disk", Text($"each sync of {node} takes {fault.Amount / 1000} ms longer")),
             FaultKind.SyncError => ("failing-disk", $"the disk of {node} fails to sync"),
             FaultKind.ReadError => ("failing-disk", $"the disk of {node} fails to read"),
-            FaultKind.DiskFull => ("full-disk", $"the disk of {node} is full"),
+            FaultKind.DiskFull or FaultKind.NoSpace => ("full-disk", $"the disk of {node} is full"),
             FaultKind.BitRot => ("damaged-disk", $"bits rot on the disk of {node}"),
             FaultKind.MisdirectedWrite => ("damaged-disk", $"the disk of {node} puts a write in the wrong place"),
             FaultKind.LostWrite => ("damaged-disk", $"the disk of {node} loses a write and says nothing"),

@@ -32,6 +32,11 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
                 disk.Quota = disk.BytesUsed + fault.Amount;
                 driver.After(fault.Duration, () => disk.Quota = long.MaxValue);
                 break;
+            case FaultKind.NoSpace:
+                disk.NoSpace = (
+                    world.Now + fault.Duration, (int)Math.Clamp(fault.Amount, 0, 1_000_000),
+                    new ChanceSource(world.Chance, ChanceStream.Fault, (ulong)fault.Number));
+                break;
             case FaultKind.MisdirectedWrite or FaultKind.LostWrite:
                 node.IsDamaged = true;
                 node.IsPoisoned = true;

@@ -139,6 +139,7 @@ internal sealed class FaultDriver
             node.Disk.Quota = long.MaxValue;
             node.Disk.SyncFailsUntil = 0;
             node.Disk.SyncFailures = 0;
+            node.Disk.NoSpace = null;
             node.Disk.ReadFailsUntil = 0;
             node.Disk.NextLogWrite = WriteFate.Stored;
         }

@@ -15,6 +15,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
             case FaultKind.Crash: End(node, fault.Duration, fault.Amount % 2 == 0 ? null : Keeps); break;
             case FaultKind.CrashAtDiskOperation: Arm(node, fault); break;
             case FaultKind.CrashAfterSend: Arm(node, fault); break;
+            case FaultKind.KillThenPowerLoss: PlanKill(node, fault); break;
             case FaultKind.Pause: Pause(node, fault); break;
             case FaultKind.RestartLoop:
                 Loop(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount), ChanceOf(fault));
@@ -69,6 +70,17 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         {
             process.FramesUntilCrash = count;
         }
+    }
+
+    private void PlanKill(SimNode node, Fault fault)
+    {
+        if (fault.Amount >= 1_000)
+        {
+            End(node, fault.Duration, keeps: null); // It falls behind, so the kill may hit a snapshot transfer.
+        }
+
+        node.DownAfterCrash = 0;
+        node.Kill = new PlannedKill((int)(fault.Amount / 100 % 10), (int)(fault.Amount % 100));
     }
 
     /// <summary>A fault's own draws: without it, no other draw moves.</summary>

@@ -19,6 +19,12 @@ internal sealed class SimDisk(SimWorld world, int place)
     /// <summary>The most bytes of all files; more is "no space left".</summary>
     public long Quota { get; set; } = long.MaxValue;
 
+    /// <summary>Until when calls that write fail with ENOSPC, and how many of them.</summary>
+    public (long Until, int PerMillion, ChanceSource Chance)? NoSpace { get; set; }
+
+    /// <summary>A read has failed, which a node rightly takes for damage.</summary>
+    public bool HasReadFailed { get; set; }
+
     /// <summary>Syncs fail until this moment.</summary>
     public long SyncFailsUntil { get; set; }
 

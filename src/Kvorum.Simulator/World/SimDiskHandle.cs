@@ -24,6 +24,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
                 throw new IOException($"open {path}: No such file or directory (error 2).", 2);
             }
 
+            ThrowIfNoSpace(path);
             Operate(TraceKind.DiskName, path, 0);
             _disk.Change(null, path, file = new SimFile());
             EndOperation(path);
@@ -64,6 +65,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
             throw new IOException($"rename {from}: No such file or directory (error 2).", 2);
         }
 
+        ThrowIfNoSpace(from);
         Operate(TraceKind.DiskName, from, 1);
         _disk.Change(from, to, file);
         EndOperation(from);
@@ -74,6 +76,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         ThrowIfGone(path);
         if (_disk.Names.ContainsKey(path))
         {
+            ThrowIfNoSpace(path);
             Operate(TraceKind.DiskName, path, 2);
             _disk.Change(path, null, null);
             EndOperation(path);
@@ -83,6 +86,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
     public void SyncDirectory(string path)
     {
         ThrowIfGone(path);
+        process.Node.BeforeSync(isOfDirectory: true);
         Operate(TraceKind.DiskName, path, 3);
         EndOperation(path);
         ThrowIfSyncsFail(path);
@@ -156,6 +160,22 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         }
     }
 
+    /// <summary>A write that fails may have stored its first bytes.</summary>
+    private void ThrowIfNoSpace(string path, SimFile? file = null, ReadOnlySpan<byte> bytes = default, long offset = 0)
+    {
+        if (_disk.NoSpace is var (until, perMillion, chance) && until > _world.Now && chance.Hits(perMillion))
+        {
+            if (chance.Below(2) * chance.Below(bytes.Length) is > 0 and var stored)
+            {
+                file?.Write(bytes[..stored], offset);
+            }
+
+            _world.Injected.Add("disk.no.space");
+            process.Node.HasDiskFailed = true;
+            throw new IOException($"{path}: No space left on device (error 28).", NoSpace);
+        }
+    }
+
     private sealed class HeldLock(SimDiskHandle handle, string path) : IDisposable
     {
         public void Dispose()
@@ -183,6 +203,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
             if (handle._disk.ReadFailsUntil > handle._world.Now)
             {
                 handle._world.Injected.Add("disk.read.failed");
+                handle._disk.HasReadFailed = true;
                 handle.Process.Node.HasDiskFailed = true;
                 throw new IOException($"pread {path}: Input/output error (error 5).", InputOutput);
             }
@@ -194,6 +215,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         {
             handle.ThrowIfGone(path);
             handle.Reserve(path, file, offset + bytes.Length);
+            handle.ThrowIfNoSpace(path, file, bytes, offset);
             handle._world.Trace(TraceKind.DiskWrite, handle.Process.Place, (ulong)offset, (ulong)bytes.Length);
             if (_isLog && handle._disk.NextLogWrite is not WriteFate.Stored)
             {
@@ -211,12 +233,15 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         {
             handle.ThrowIfGone(path);
             handle.Reserve(path, file, length);
+            handle.ThrowIfNoSpace(path);
             file.SetLength(length);
             handle.EndOperation(path);
         }
 
         public void Sync()
         {
+            handle.ThrowIfGone(path);
+            handle.Process.Node.BeforeSync(isOfDirectory: false);
             handle.ThrowIfGone(path);
             handle._world.Trace(TraceKind.DiskSync, handle.Process.Place, (ulong)file.Length);
             handle.EndOperation(path);

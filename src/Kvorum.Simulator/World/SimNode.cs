@@ -112,6 +112,9 @@ internal sealed class SimNode
     /// <summary>How long it stays down after a crash that is armed.</summary>
     public long DownAfterCrash { get; set; }
 
+    /// <summary>Null when none is planned.</summary>
+    public PlannedKill? Kill { get; set; }
+
     /// <summary>Its disk is not what the process believes: its end must be chosen with care.</summary>
     public bool IsPoisoned { get; set; }
 
@@ -151,6 +154,11 @@ internal sealed class SimNode
         {
             process.Open(Options(process), _chance.Bits(), _chance.Bits() | 1);
             World.Trace(TraceKind.Started, Place, (ulong)_starts);
+            var status = process.Kvorum.Status;
+            if (!IsDamaged && !Disk.HasReadFailed && (status.Damage ?? status.Mending) is { } damage)
+            {
+                _around.Violate("node", $"node {Place} finds damage although nothing durable was destroyed: {damage}");
+            }
         }
         catch (Exception e) when (e is IOException or InvariantException)
         {
@@ -186,9 +194,32 @@ internal sealed class SimNode
         Crash((CrashKeeps)_around.Settings.CrashKeeps);
     }
 
+    /// <summary>A sync is about to begin: the planned kill may come first.</summary>
+    public void BeforeSync(bool isOfDirectory)
+    {
+        if (!IsPoisoned && Process is { IsOpen: true } && Kill?.StrikesAtSync(isOfDirectory) == true)
+        {
+            World.Injected.Add("kill.before.sync");
+            Crash(keeps: null);
+        }
+    }
+
+    /// <summary>The disk operation of a starting process at which the power fails; 0 for none.</summary>
+    public int TakePowerLoss()
+    {
+        if (Kill is not { HasStruck: true } kill)
+        {
+            return 0;
+        }
+
+        Kill = null;
+        return IsPoisoned ? 0 : kill.RecoveryOperations;
+    }
+
     /// <summary>A planned end within an operation does not come any more.</summary>
     public void Disarm()
     {
+        Kill = null;
         if (Process is { DiskHandle: { } disk } process)
         {
             disk.OperationsUntilCrash = 0;

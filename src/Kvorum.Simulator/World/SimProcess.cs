@@ -50,7 +50,7 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around, int numbe
 
     public void Open(NodeOptions options, ulong seed, ulong newIncarnation)
     {
-        DiskHandle = new SimDiskHandle(this);
+        DiskHandle = new SimDiskHandle(this) { OperationsUntilCrash = node.TakePowerLoss() };
         var transport = new SimTransport(this, around.Network);
         _kvorum = KvorumNode.Open(
             options, transport, DiskHandle, new SimExecutor(this), node.Clock, seed, newIncarnation, around.Loggers);

@@ -1,0 +1,22 @@
+namespace Kvorum.Simulator;
+
+/// <summary>
+/// A kill just before a sync, which leaves names or bytes visible but not durable, and a power loss during the next
+/// recovery. Syncs are counted from the next directory sync: segments roll and snapshots appear there.
+/// </summary>
+internal sealed class PlannedKill(int syncsBefore, int recoveryOperations)
+{
+    private int _syncs;
+
+    /// <summary>The power fails at this disk operation of the next process.</summary>
+    public int RecoveryOperations => recoveryOperations;
+
+    public bool HasStruck => _syncs > syncsBefore;
+
+    /// <summary>Counts a sync that is about to begin; true when the process ends instead.</summary>
+    public bool StrikesAtSync(bool isOfDirectory)
+    {
+        _syncs += isOfDirectory || _syncs > 0 ? 1 : 0;
+        return HasStruck;
+    }
+}
