@@ -151,9 +151,28 @@ public sealed class NodeMetrics
     public long ProposalsPending;
 
     private (ulong Node, DurationHistogram Times)[] _roundTrips = [];
+    private readonly SortedDictionary<ulong, TimeSpan> _recentRoundTrips = [];
+    private readonly Lock _recentLock = new();
 
     /// <summary>How long a heartbeat and its answer take, by peer; measured while this node leads.</summary>
     public IReadOnlyList<(ulong Node, DurationHistogram Times)> RoundTrips => Volatile.Read(ref _roundTrips);
+
+    /// <summary>The shorter of the last two round trips to a peer; null when none was measured.</summary>
+    public TimeSpan? RecentRoundTripOf(ulong node)
+    {
+        lock (_recentLock)
+        {
+            return _recentRoundTrips.TryGetValue(node, out var time) ? time : null;
+        }
+    }
+
+    internal void SetRecentRoundTrip(ulong node, TimeSpan time)
+    {
+        lock (_recentLock)
+        {
+            _recentRoundTrips[node] = time;
+        }
+    }
 
     internal DurationHistogram RoundTripOf(ulong node)
     {

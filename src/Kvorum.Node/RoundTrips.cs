@@ -9,7 +9,7 @@ namespace Kvorum.Node;
 /// <remarks>Reads begin rounds; so that an idle cluster is measured, too, the leader begins one now and then.</remarks>
 internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long periodTicks)
 {
-    private readonly SortedDictionary<NodeId, (ulong Round, long SentAt, bool IsOpen)> _rounds = [];
+    private readonly SortedDictionary<NodeId, Sampling> _peers = [];
     private long _nextProbe;
 
     /// <summary>Whether the leader should begin a round for the sake of this measurement.</summary>
@@ -28,22 +28,51 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
     {
         for (var i = 0; i < messages.Count; i++)
         {
-            if (messages[i] is Heartbeat heartbeat
-                && heartbeat.ReadRound > _rounds.GetValueOrDefault(heartbeat.To).Round)
+            if (messages[i] is not Heartbeat heartbeat)
             {
-                _rounds[heartbeat.To] = (heartbeat.ReadRound, time.GetTimestamp(), true);
+                continue;
+            }
+
+            if (!_peers.TryGetValue(heartbeat.To, out var peer) || peer.Term != heartbeat.Term)
+            {
+                _peers[heartbeat.To] = peer = new Sampling(heartbeat.Term);
+            }
+
+            if (heartbeat.ReadRound > peer.NewestRound)
+            {
+                // One round at a time: on a busy, distant link the next one always starts before the response.
+                peer.NewestRound = heartbeat.ReadRound;
+                peer.Pending ??= (heartbeat.ReadRound, time.GetTimestamp());
             }
         }
     }
 
     public void OnReceived(Message message)
     {
-        if (message is HeartbeatReply reply && _rounds.TryGetValue(reply.From, out var sent) && sent.IsOpen
-            && reply.ReadRound >= sent.Round)
+        if (message is not HeartbeatReply reply || !_peers.TryGetValue(reply.From, out var peer)
+            || peer.Pending is not { } sent || reply.ReadRound < sent.Round)
         {
-            _rounds[reply.From] = sent with { IsOpen = false };
-            metrics.RoundTripOf(reply.From.Value)
-                .Record((long)time.GetElapsedTime(sent.SentAt).TotalMicroseconds);
+            return;
         }
+
+        peer.Pending = null;
+        if (reply.ReadRound == sent.Round)
+        {
+            var sample = time.GetElapsedTime(sent.SentAt);
+            metrics.RoundTripOf(reply.From.Value).Record((long)sample.TotalMicroseconds);
+            metrics.SetRecentRoundTrip(reply.From.Value, sample < peer.LastSample ? sample : peer.LastSample);
+            peer.LastSample = sample;
+        }
+    }
+
+    private sealed class Sampling(Term term)
+    {
+        public Term Term => term;
+
+        public ulong NewestRound { get; set; }
+
+        public (ulong Round, long SentAt)? Pending { get; set; }
+
+        public TimeSpan LastSample { get; set; } = TimeSpan.MaxValue;
     }
 }

@@ -33,10 +33,23 @@ public class RoundTripsTests
         Send(round: 2);
         _time.Now += 10;
         Answer(round: 1);
-        Assert.Empty(Times());
         _time.Now += 500;
         Answer(round: 2);
-        Assert.Equal([510L], Times());
+        Assert.Equal([5_010L], Times());
+    }
+
+    [Fact]
+    public void A_round_that_was_lost_is_not_measured()
+    {
+        Send(round: 1);
+        _time.Now += 5_000;
+        Send(round: 2);
+        Answer(round: 2);
+        Assert.Null(_metrics.RecentRoundTripOf(Peer.Value));
+        Send(round: 3);
+        _time.Now += 510;
+        Answer(round: 3);
+        Assert.Equal(TimeSpan.FromMicroseconds(510), _metrics.RecentRoundTripOf(Peer.Value));
     }
 
     [Fact]

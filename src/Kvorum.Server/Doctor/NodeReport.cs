@@ -66,6 +66,12 @@ internal sealed record NodeReport
     /// <summary>By name: whether this node and that one hear each other.</summary>
     public IReadOnlyDictionary<string, bool> Connected { get; init; } = new Dictionary<string, bool>();
 
+    /// <summary>0 when it does not tell.</summary>
+    public long ElectionTimeoutMs { get; init; }
+
+    /// <summary>By peer name, as last measured while it was the leader.</summary>
+    public IReadOnlyDictionary<string, long> PeerRoundTripsMs { get; init; } = new Dictionary<string, long>();
+
     /// <summary>Null when it has none, or does not tell.</summary>
     public MirrorReport? Mirror { get; init; }
 
@@ -146,6 +152,10 @@ internal sealed record NodeReport
                 ? connected.EnumerateObject().ToDictionary(
                     peer => peer.Name, peer => peer.Value.ValueKind == JsonValueKind.True, StringComparer.Ordinal)
                 : new Dictionary<string, bool>(),
+            ElectionTimeoutMs = (long)Number(status, "election_timeout_ms"),
+            PeerRoundTripsMs = status.TryGetProperty("round_trip_ms", out var roundTrips)
+                ? roundTrips.EnumerateObject().ToDictionary(peer => peer.Name, peer => peer.Value.GetInt64())
+                : [],
             Mirror = MirrorReport.Of(status),
             Pid = (int)Number(status, "pid"),
             Version = Text(status, "version") ?? "",

@@ -1,12 +1,44 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>What works today and will not always: clocks, versions, clear text, the number of voters.</summary>
+/// <summary>What works today and will not always: latency, clocks, versions, clear text, voters.</summary>
 internal static class SettingFindings
 {
+    /// <summary>Of the election timeout: 300 ms by default, and a margin for the measurement.</summary>
+    private const int RoundTripPercentMax = 32;
+
     private static readonly TimeSpan ClocksApartMax = TimeSpan.FromSeconds(1);
 
     public static IEnumerable<Finding> Of(Checkup checkup) =>
-        new[] { Clocks(checkup), Versions(checkup), ClearText(checkup), Voters(checkup) }.OfType<Finding>();
+        new[] { Latency(checkup), Clocks(checkup), Versions(checkup), ClearText(checkup), Voters(checkup) }
+            .OfType<Finding>();
+
+    private static Finding? Latency(Checkup checkup)
+    {
+        // A former leader's figures are old, but they are all there is when latency keeps deposing leaders.
+        var leader = checkup.Answered.FirstOrDefault(node => node.IsLasting(report => report.IsLeader));
+        var timeoutMs = checkup.Answered.Select(node => node.Now.ElectionTimeoutMs).Where(ms => ms > 0)
+            .DefaultIfEmpty().Min();
+        var (from, to, roundTripMs) = (leader is null ? checkup.Answered : [leader])
+            .SelectMany(node => node.Now.PeerRoundTripsMs.Select(peer => (node.Name, peer.Key, Ms: Math.Min(
+                peer.Value, node.Before?.PeerRoundTripsMs.GetValueOrDefault(peer.Key, peer.Value) ?? peer.Value))))
+            .DefaultIfEmpty().MaxBy(link => link.Ms);
+        if (roundTripMs * 100 <= timeoutMs * RoundTripPercentMax)
+        {
+            return null;
+        }
+
+        var advisedMs = ((roundTripMs / 100) + 1) * 500; // Five round trips, rounded up.
+        return new Finding(
+            Severity.Weak, "high-latency",
+            $"A round trip between {from} and {to} takes {roundTripMs} ms, too long for an election timeout of "
+                + $"{timeoutMs} ms. Elections, readiness checks and requests may time out.",
+            $"Restart the nodes one by one with --election-timeout {advisedMs}ms --heartbeat-interval "
+                + $"{advisedMs / 10}ms --request-timeout {Math.Max(5_000, 5 * advisedMs)}ms, and raise the timeouts "
+                + "of clients and probes to match.")
+        {
+            Nodes = [from, to],
+        };
+    }
 
     private static Finding? Clocks(Checkup checkup)
     {

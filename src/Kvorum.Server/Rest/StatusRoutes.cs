@@ -58,6 +58,7 @@ internal sealed class StatusRoutes(ServerContext context)
 
         WriteMembers(json, status);
         WriteOwn(json, status);
+        WriteLatency(json, status);
         json.WriteEndObject();
         json.WriteEndObject();
     }
@@ -116,6 +117,21 @@ internal sealed class StatusRoutes(ServerContext context)
         foreach (var member in InOrderOfNames(status))
         {
             json.WriteString(context.NameOf(member.Node), MembersJson.KindOf(member));
+        }
+
+        json.WriteEndObject();
+    }
+
+    private void WriteLatency(Utf8JsonWriter json, NodeStatus status)
+    {
+        json.WriteNumber("election_timeout_ms"u8, (long)context.Options.ElectionTimeout.TotalMilliseconds);
+        json.WriteStartObject("round_trip_ms"u8);
+        foreach (var member in InOrderOfNames(status))
+        {
+            if (member.IsConnected && context.Metrics.RecentRoundTripOf(member.Node) is { } time)
+            {
+                json.WriteNumber(context.NameOf(member.Node), (long)time.TotalMilliseconds);
+            }
         }
 
         json.WriteEndObject();

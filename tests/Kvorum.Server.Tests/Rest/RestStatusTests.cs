@@ -26,7 +26,8 @@ public sealed partial class RestStatusTests
                 "cluster_id", "revision", "compacted_revision", "keys", "log_start_index", "engine",
                 "engine_bytes", "engine_bytes_max", "wal_bytes", "wal_segment_bytes", "disk_free_bytes", "sessions",
                 "state_hash", "state_hash_index", "has_quorum", "may_vote", "no_vote_reason", "alarms", "mirror",
-                "time", "uptime_seconds", "client_urls", "connected", "member_kinds",
+                "time", "uptime_seconds", "client_urls", "connected", "member_kinds", "election_timeout_ms",
+                "round_trip_ms",
             ],
             status.EnumerateObject().Select(property => property.Name));
         Assert.Equal("n1", status.GetProperty("id").GetString());

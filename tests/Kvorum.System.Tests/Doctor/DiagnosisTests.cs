@@ -136,6 +136,23 @@ public sealed class DiagnosisTests
         Assert.Contains(findings, finding => finding.Code == "learner-stuck");
     }
 
+    [Theory]
+    [InlineData(305, 1_000, null)]
+    [InlineData(450, 1_000, "--election-timeout 2500ms --heartbeat-interval 250ms --request-timeout 12500ms")]
+    [InlineData(450, 2_500, null)]
+    public void A_long_round_trip_names_the_settings_to_raise(long roundTripMs, long timeoutMs, string? advice)
+    {
+        NodeReport Measuring(int node, long ms) => Ward.Node(node) with
+        {
+            ElectionTimeoutMs = timeoutMs,
+            PeerRoundTripsMs = new Dictionary<string, long> { ["n3"] = ms },
+        };
+        var formerLeader = Measuring(2, 5_000);
+        var findings = Diagnosis.Of(Ward.Checkup(Measuring(1, roundTripMs), formerLeader, Ward.Node(3)));
+        Assert.Equal(advice is null ? [] : ["high-latency"], findings.Select(finding => finding.Code));
+        Assert.All(findings, finding => Assert.Contains(advice!, finding.ToDo, StringComparison.Ordinal));
+    }
+
     [Fact]
     public void Clocks_are_apart_only_beyond_what_could_be_measured()
     {
