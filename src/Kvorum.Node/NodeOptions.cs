@@ -32,6 +32,9 @@ public sealed record NodeOptions
     /// </summary>
     public bool IsJoining { get; init; }
 
+    /// <summary>Where peers reach this node, whatever the membership says; null to go by the membership.</summary>
+    public string? PeerUrl { get; init; }
+
     /// <summary>The data directory; created when missing. One process at a time.</summary>
     public required string DataPath { get; init; }
 
@@ -180,6 +183,7 @@ public sealed record NodeOptions
         Group = NodeRecovery.Group,
         Seed = seed,
         IsJoining = IsJoining,
+        PeerUrl = PeerUrl,
         HeartbeatTicks = HeartbeatTicks,
         ElectionTicks = ElectionTicks,
         TrailingEntries = TrailingEntries,

@@ -154,6 +154,10 @@ internal sealed class Replica
         {
             _roundTrips?.OnReceived(message);
             _ledger.Promises.Note(message, _raft);
+            if (message is RequestVote { Candidate.PeerUrl: var url })
+            {
+                _transport.SuggestPeerUrl(message.From.Value, url); // A member that moved hears no leader.
+            }
         }
         else if (input is Standing standing && standing.Peer != _raft.Node)
         {

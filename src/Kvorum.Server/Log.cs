@@ -58,6 +58,15 @@ internal static partial class Log
     [LoggerMessage(2016, LogLevel.Information, "The cluster knows now that this node is at {PeerUrl}.")]
     public static partial void ToldAddress(this ILogger logger, string peerUrl);
 
+    [LoggerMessage(2100, LogLevel.Information, "Reached peer {Peer} at {PeerUrl}; the membership has another URL.")]
+    public static partial void PeerMoved(this ILogger logger, string peer, Uri peerUrl);
+
+    [LoggerMessage(2101, LogLevel.Warning,
+        "This node moved to {PeerUrl} and could not update the membership: {Reason}. If it stays unreachable, run "
+        + "'etcdctl member update {Node} --peer-urls=URL' on another member, or restart the others with the new "
+        + "--initial-cluster.")]
+    public static partial void PeerUrlNotUpdated(this ILogger logger, string peerUrl, string reason, string node);
+
     [LoggerMessage(2017, LogLevel.Warning, "The cluster could not be told this node's address yet: {Reason}")]
     public static partial void AddressNotTold(this ILogger logger, string reason);
 

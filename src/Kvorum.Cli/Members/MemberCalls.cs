@@ -88,7 +88,7 @@ internal sealed class MemberCalls(ClusterClient cluster, IReadOnlyList<Uri> endp
         return buffer.ToArray();
     }
 
-    public static string UrlText(Uri url) => url.GetLeftPart(UriPartial.Authority);
+    public static string UrlText(Uri url) => $"{url.Scheme}://{url.Host}:{url.Port}";
 
     /// <summary>Ends the command unless it was done; a refusal tells the quorum it would have led to.</summary>
     public static void Demand(Answer answer)

@@ -35,6 +35,14 @@ public interface ITransport
     /// </summary>
     void SetPeers(IReadOnlyList<MemberAddress> peers);
 
+    /// <summary>
+    /// A peer named this URL as its own. It may have moved, or its log may be outdated: so the URL is only worth trying
+    /// while the peer is not reached at the one from <see cref="SetPeers"/>. Any thread; returns at once.
+    /// </summary>
+    void SuggestPeerUrl(ulong peer, string peerUrl)
+    {
+    }
+
     /// <summary>Closes every connection; nothing is delivered afterwards.</summary>
     ValueTask StopAsync();
 }

@@ -54,7 +54,12 @@ internal sealed class ClusterService(EtcdNode node)
         var response = new V3.MemberAddResponse
         {
             Header = node.Header(0),
-            Member = new V3.Member { ID = added.Node, PeerURLs = { url }, IsLearner = request.IsLearner },
+            Member = new V3.Member
+            {
+                ID = added.Node,
+                PeerURLs = { MemberUrl.WithPort(url) },
+                IsLearner = request.IsLearner,
+            },
         };
         response.Members.AddRange(Members());
         return response;
@@ -151,8 +156,8 @@ internal sealed class ClusterService(EtcdNode node)
             {
                 ID = member.Node,
                 Name = NameOf(member),
-                PeerURLs = { address.PeerUrl.Length > 0 ? [address.PeerUrl] : [] },
-                ClientURLs = { address.ClientUrls },
+                PeerURLs = { address.PeerUrl.Length > 0 ? [MemberUrl.WithPort(address.PeerUrl)] : [] },
+                ClientURLs = { address.ClientUrls.Select(MemberUrl.WithPort) },
                 IsLearner = !member.IsVoter,
             };
         }
@@ -167,11 +172,12 @@ internal sealed class ClusterService(EtcdNode node)
     {
         if (urls.Count != 1 || !Uri.TryCreate(urls[0], UriKind.Absolute, out var url)
             || (url.Scheme != Uri.UriSchemeHttp && url.Scheme != Uri.UriSchemeHttps)
-            || url.IsDefaultPort || url.AbsolutePath != "/" || url.Query.Length > 0)
+            || (url.IsDefaultPort && !urls[0].TrimEnd('/').EndsWith($":{url.Port}", StringComparison.Ordinal))
+            || url.AbsolutePath != "/" || url.Query.Length > 0)
         {
             throw new GrpcException(GrpcStatusCode.InvalidArgument, "etcdserver: given member URLs are invalid");
         }
 
-        return url.AbsoluteUri.TrimEnd('/');
+        return MemberUrl.Stored(url);
     }
 }

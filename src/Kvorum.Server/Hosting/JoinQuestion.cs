@@ -17,7 +17,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
     /// <exception cref="IOException">It was refused, or nobody answered in time.</exception>
     public async Task<MemberNote> AskAsync(CancellationToken cancel)
     {
-        var own = options.InitialCluster.Single(member => member.Name == options.Name).PeerUrl;
+        var own = MemberUrl.OwnPeerUrl(options);
         var body = BodyOf(own);
         using var http = NewClient(tls);
         var asked = time.GetTimestamp();
@@ -142,7 +142,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
             var status = (int)response.StatusCode;
             if (response.IsSuccessStatusCode)
             {
-                var own = options.InitialCluster.Single(member => member.Name == options.Name).PeerUrl;
+                var own = MemberUrl.OwnPeerUrl(options);
                 return (Read(answer, options.Name, own), "");
             }
 

@@ -204,6 +204,7 @@ public sealed class KvorumServer : IAsyncDisposable
 
             server._watching = Task.WhenAll(
                 watch.RunAsync(server._watchStop.Token), new Figures(context).RunAsync(server._watchStop.Token),
+                new PeerUrlUpdate(context, logger).RunAsync(server._watchStop.Token),
                 mirror?.RunAsync(server._watchStop.Token) ?? Task.CompletedTask);
             server._logger.Serving(
                 options.Name, clients is null ? "the ports of its program" : UrlsText(Listeners.UrlsOf(clients)),

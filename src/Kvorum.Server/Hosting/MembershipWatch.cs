@@ -114,6 +114,6 @@ internal sealed class MembershipWatch(
     private MemberAddress OwnAddress() => new(
         node.Status.Node,
         options.Name,
-        options.InitialCluster.Single(member => member.Name == options.Name).PeerUrl.AbsoluteUri.TrimEnd('/'),
+        MemberUrl.OwnPeerUrl(options).AbsoluteUri.TrimEnd('/'),
         [.. options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))]);
 }

@@ -39,12 +39,18 @@ internal sealed class NodeHost(
                 ClusterId = note.ClusterId,
                 Node = note.Node,
                 Peers = [.. note.Members.Where(member => member.Node != note.Node)],
+                Configured = options.InitialCluster,
                 AdvertiseClientUrls = options.AdvertiseClientUrls,
                 Tls = tls.Peers,
             },
             loggers.CreateLogger<PeerTransport>(),
             time);
-        var settings = KvorumServer.NodeOptionsOf(options, note) with { Recording = Recording, Lab = Lab?.Disk.Lab };
+        var settings = KvorumServer.NodeOptionsOf(options, note) with
+        {
+            PeerUrl = MemberUrl.Stored(MemberUrl.OwnPeerUrl(options)),
+            Recording = Recording,
+            Lab = Lab?.Disk.Lab,
+        };
         var node = await Task.Run(
             () => KvorumNode.Open(settings, Lab?.Around(transport) ?? transport, Lab?.Clock ?? time, loggers), cancel)
             .ConfigureAwait(false);

@@ -123,8 +123,8 @@ internal static class OptionCheck
         }
 
         RequireUnique(Option, "different names", members.Select(member => member.Name));
-        RequireUnique(Option, "different peer URLs", members.Select(member => member.PeerUrl.Authority),
-            isOneMember: members.Count == 1);
+        RequireUnique(Option, "different peer URLs",
+            members.Select(member => $"{member.PeerUrl.Host}:{member.PeerUrl.Port}"), isOneMember: members.Count == 1);
         RequireUnique(Option, "names with different node ids (rename one)",
             members.Select(member =>
                 ServerIdentity.NodeId(options.InitialClusterToken, member.Name).ToString("x16", null)));

@@ -103,7 +103,7 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
 
     private async Task<MemberNote> ReadAsync(HttpClient http, Uri clientUrl, long asked, CancellationToken cancel)
     {
-        var own = options.InitialCluster.Single(member => member.Name == options.Name).PeerUrl;
+        var own = MemberUrl.OwnPeerUrl(options);
         using var response = await http.GetAsync(new Uri(clientUrl, "/v1/members"), cancel).ConfigureAwait(false);
         var answer = await response.Content.ReadAsStringAsync(cancel).ConfigureAwait(false);
         if (!response.IsSuccessStatusCode)
@@ -113,7 +113,7 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
 
         var note = JoinQuestion.Read(answer, options.Name, own);
         var self = note.Members.FirstOrDefault(member => member.Name == options.Name);
-        var ownText = own.AbsoluteUri.TrimEnd('/');
+        var ownText = MemberUrl.WithPort(own);
         if (self is null && time.GetElapsedTime(asked) < ServerLimits.MemberNewsTimeout)
         {
             throw new FormatException($"{options.Name} is not a member yet");
@@ -124,7 +124,7 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
             throw new IOException(
                 $"{options.Name} is not a member of cluster {note.ClusterId:x16} ({clientUrl}). Add it first: "
                 + $"kvorum member add {options.Name} --peer-url {ownText} "
-                + $"--endpoints {clientUrl.AbsoluteUri.TrimEnd('/')}");
+                + $"--endpoints {MemberUrl.WithPort(clientUrl)}");
         }
 
         return self.PeerUrl is null || self.PeerUrl == own

@@ -43,6 +43,8 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
 
     public void Start(PeerGate gate) => transport.Start(gate.Losing(IsLostFrom));
 
+    public void SuggestPeerUrl(ulong peer, string peerUrl) => transport.SuggestPeerUrl(peer, peerUrl);
+
     public void SetPeers(IReadOnlyList<MemberAddress> peers)
     {
         transport.SetPeers(peers);

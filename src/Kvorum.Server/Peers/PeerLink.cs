@@ -17,11 +17,17 @@ internal sealed class PeerLink
     private readonly PeerTransport _transport;
     private readonly ILogger _logger;
     private readonly RepeatedReason _dialFailures;
+    private readonly RepeatedReason _suggestionFailures;
     private readonly SemaphoreSlim _nudge = new(0);
     private readonly CancellationTokenSource _stop;
     private readonly Lock _stateLock = new();
     private volatile ServerMember _peer;
     private volatile PeerOutgoing? _outgoing;
+
+    /// <summary>Where the peer may have moved; dialled in turn with the membership's URL until that works.</summary>
+    private volatile Uri? _suggestedUrl;
+    private Uri? _configuredUrl;
+    private int _failedDials;
     private PeerIncoming? _incoming;
     private Task _dialling = Task.CompletedTask;
     private bool _isHeard;
@@ -35,9 +41,11 @@ internal sealed class PeerLink
     public PeerLink(ServerMember peer, PeerTransport transport, ILogger logger, TimeProvider time)
     {
         _peer = peer;
+        _configuredUrl = transport.Options.Configured.FirstOrDefault(member => member.Name == peer.Name)?.PeerUrl;
         _transport = transport;
         _logger = logger;
         _dialFailures = new RepeatedReason(time);
+        _suggestionFailures = new RepeatedReason(time);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(transport.Stopping);
         Refusals = new RepeatedReason(time);
     }
@@ -82,12 +90,23 @@ internal sealed class PeerLink
 
     public void StartDialling(PeerGate gate) => _dialling = Task.Run(() => DialAsync(gate));
 
+    /// <summary>The peer says that it is at this URL. A peer that uses TLS is never dialled without.</summary>
+    public void Suggest(Uri url)
+    {
+        var known = _peer.PeerUrl;
+        if (url != known && url != _suggestedUrl && (url.Scheme, known?.Scheme) is not ("http", "https"))
+        {
+            _suggestedUrl = url;
+            _nudge.Release();
+        }
+    }
+
     /// <summary>The peer has another name or address from now on: a connection to the old address is closed.</summary>
     public void Move(ServerMember peer)
     {
         lock (_stateLock)
         {
-            var isElsewhere = peer.PeerUrl != _peer.PeerUrl;
+            var isElsewhere = peer.PeerUrl != _peer.PeerUrl && peer.PeerUrl != _outgoing?.Url;
             _peer = peer;
             if (!isElsewhere)
             {
@@ -190,13 +209,14 @@ internal sealed class PeerLink
         var backOff = PeerLimits.BackOffMin;
         while (!stop.IsCancellationRequested)
         {
-            if (await ConnectAsync(gate, stop).ConfigureAwait(false) is { } outgoing)
+            var peer = _peer;
+            if (await ConnectAsync(peer, gate, stop).ConfigureAwait(false) is { } outgoing)
             {
                 backOff = PeerLimits.BackOffMin;
                 _dialFailures.Forget();
-                SetOutgoing(outgoing, gate);
+                SetOutgoing(outgoing, peer, gate);
                 await outgoing.WaitForCloseAsync(stop).ConfigureAwait(false);
-                SetOutgoing(null, gate);
+                SetOutgoing(null, peer, gate);
                 outgoing.Dispose();
             }
 
@@ -216,14 +236,16 @@ internal sealed class PeerLink
     }
 
     /// <summary>Connects and shakes hands; null when that failed, which has been logged.</summary>
-    private async Task<PeerOutgoing?> ConnectAsync(PeerGate gate, CancellationToken stop)
+    private async Task<PeerOutgoing?> ConnectAsync(ServerMember peer, PeerGate gate, CancellationToken stop)
     {
-        var peer = _peer;
-        if (peer.PeerUrl is not { } url)
+        Uri[] urls = [.. new[] { peer.PeerUrl, _suggestedUrl, _configuredUrl }.OfType<Uri>().Distinct()];
+        if (urls.Length == 0)
         {
             return null; // Nobody has told yet where it is.
         }
 
+        var url = urls[_failedDials % urls.Length];
+        var failures = url == peer.PeerUrl ? _dialFailures : url == _configuredUrl ? null : _suggestionFailures;
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(stop);
         deadline.CancelAfter(_transport.Options.HandshakeTimeout);
         var dial = new PeerDial(peer, url, _transport.Options, gate);
@@ -232,13 +254,23 @@ internal sealed class PeerLink
             var speaker = PeerWire.EncodeSpeaker(gate.HelloTo(peer.Node), _transport.ClientUrls);
             var (socket, stream, clientUrls) = await dial.ConnectAsync(speaker, deadline.Token).ConfigureAwait(false);
             _isRefusedAsStranger = false;
+            _failedDials = 0;
+            if (url == peer.PeerUrl)
+            {
+                _suggestedUrl = _configuredUrl = null;
+            }
+            else
+            {
+                _logger.PeerMoved(peer.Name, url);
+            }
+
             RememberClientUrls(clientUrls);
             return new PeerOutgoing(socket, stream, url);
         }
         catch (PeerRefusedException refusal)
         {
             _isRefusedAsStranger = refusal.Verdict is PeerVerdict.NotAMember;
-            if (_dialFailures.IsWorthLogging(refusal.Message))
+            if (failures?.IsWorthLogging(refusal.Message) is true)
             {
                 _logger.RefusedByPeer(peer.Name, url, refusal.Message.TrimEnd('.'));
             }
@@ -248,20 +280,21 @@ internal sealed class PeerLink
             var reason = error is OperationCanceledException
                 ? $"no answer within {_transport.Options.HandshakeTimeout.TotalSeconds} s"
                 : error.Message;
-            if (!stop.IsCancellationRequested && _dialFailures.IsWorthLogging(reason))
+            if (!stop.IsCancellationRequested && failures?.IsWorthLogging(reason) is true)
             {
                 _logger.DialFailed(peer.Name, url, reason);
             }
         }
 
+        _failedDials++;
         return null;
     }
 
-    private void SetOutgoing(PeerOutgoing? outgoing, PeerGate gate)
+    private void SetOutgoing(PeerOutgoing? outgoing, ServerMember dialled, PeerGate gate)
     {
         lock (_stateLock)
         {
-            if (outgoing is not null && outgoing.Url != _peer.PeerUrl)
+            if (outgoing is not null && outgoing.Url != _peer.PeerUrl && dialled.PeerUrl != _peer.PeerUrl)
             {
                 outgoing.Dispose(); // The peer moved while its old address was dialled.
                 return;

@@ -106,6 +106,15 @@ internal sealed class PeerTransport : ITransport
         ]);
     }
 
+    public void SuggestPeerUrl(ulong peer, string peerUrl)
+    {
+        if (_links.TryGetValue(peer, out var link) && Uri.TryCreate(peerUrl, UriKind.Absolute, out var url)
+            && url is { Scheme: "http" or "https", Port: > 0 })
+        {
+            link.Suggest(url);
+        }
+    }
+
     public void Start(PeerGate gate)
     {
         lock (_peersLock)

@@ -13,6 +13,9 @@ internal sealed record PeerTransportOptions
     /// </summary>
     public required IReadOnlyList<ServerMember> Peers { get; init; }
 
+    /// <summary>Where this start's settings place members; tried when the membership's URL fails.</summary>
+    public IReadOnlyList<ClusterMember> Configured { get; init; } = [];
+
     /// <summary>The client URLs this node advertises, told in every handshake.</summary>
     public required IReadOnlyList<Uri> AdvertiseClientUrls { get; init; }
 

@@ -92,11 +92,11 @@ internal static class MembersJson
         json.WriteString("id"u8, IdText(member.Node));
         json.WriteString("kind"u8, KindOf(member));
         json.WriteBoolean("isLeader"u8, member.Node == status.Leader);
-        json.WriteString("peerUrl"u8, address.PeerUrl.Length > 0 ? address.PeerUrl : null);
+        json.WriteString("peerUrl"u8, address.PeerUrl.Length > 0 ? MemberUrl.WithPort(address.PeerUrl) : null);
         json.WriteStartArray("clientUrls"u8);
         foreach (var url in address.ClientUrls)
         {
-            json.WriteStringValue(url);
+            json.WriteStringValue(MemberUrl.WithPort(url));
         }
 
         json.WriteEndArray();

@@ -1,0 +1,18 @@
+namespace Kvorum.Server;
+
+/// <summary>The two text forms of a member's URL, which differ for ports 80 and 443.</summary>
+internal static class MemberUrl
+{
+    public static Uri OwnPeerUrl(ServerOptions options) =>
+        options.InitialCluster.Single(member => member.Name == options.Name).PeerUrl;
+
+    /// <summary>Without a default port: memberships compare this form, and cluster ids are derived from it.</summary>
+    public static string Stored(Uri url) => url.AbsoluteUri.TrimEnd('/');
+
+    /// <summary>Always with the port: people and tools copy this form into flags, which require one.</summary>
+    public static string WithPort(Uri url) => url
+        .GetComponents(UriComponents.AbsoluteUri | UriComponents.StrongPort, UriFormat.UriEscaped).TrimEnd('/');
+
+    public static string WithPort(string stored) =>
+        Uri.TryCreate(stored, UriKind.Absolute, out var url) ? WithPort(url) : stored;
+}

@@ -1,0 +1,90 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// Updates the peer URL of a node that moved and hears no leader, through the client port of another member.
+/// </summary>
+/// <remarks>
+/// Peers usually learn the URL from this node's pre-vote requests. But a learner sends none, and the first release
+/// ignores them while it has a leader.
+/// </remarks>
+internal sealed class PeerUrlUpdate(ServerContext context, ILogger logger)
+{
+    private readonly Uri _own = MemberUrl.OwnPeerUrl(context.Options);
+    private readonly RepeatedReason _failures = new(context.Time);
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        try
+        {
+            for (var turn = 0; ; turn++)
+            {
+                await Task.Delay(2 * context.Options.ElectionTimeout, context.Time, stop).ConfigureAwait(false);
+                var status = context.Kvorum.Status;
+                if (status.Leader is not null || context.PeerUrlOf(status.Node) == _own)
+                {
+                    continue;
+                }
+
+                string[] others =
+                [
+                    .. status.Members.Where(member => member.Node != status.Node)
+                        .Select(member => context.ClientUrlBetweenNodes(member.Node)).OfType<string>(),
+                ];
+                var problem = others.Length == 0
+                    ? "no other member's client URL is known"
+                    : await UpdateAsync(others[turn % others.Length], stop).ConfigureAwait(false);
+                if (problem is not null && _failures.IsWorthLogging("not updated"))
+                {
+                    logger.PeerUrlNotUpdated(MemberUrl.WithPort(_own), problem, status.Node.ToString("x", null));
+                }
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The server stops.
+        }
+    }
+
+    /// <returns>Why it failed; null when the membership has the URL.</returns>
+    private async Task<string?> UpdateAsync(string clientUrl, CancellationToken stop)
+    {
+        var status = context.Kvorum.Status;
+        try
+        {
+            // Node ids follow from names, so another cluster at that URL may have a member with this id.
+            using var http = context.NewMemberClient();
+            var members = await http.GetStringAsync(new Uri($"{clientUrl}/v1/members"), stop).ConfigureAwait(false);
+            var known = JoinQuestion.Read(members, context.Options.Name, _own);
+            if (known.ClusterId != status.ClusterId)
+            {
+                return $"{clientUrl} belongs to another cluster";
+            }
+
+            if (known.Members.Any(member => member.Node == status.Node && member.PeerUrl == _own))
+            {
+                return null;
+            }
+
+            var request = new JsonObject
+            {
+                ["ID"] = status.Node.ToString("d", null),
+                ["peerURLs"] = new JsonArray(JsonValue.Create(MemberUrl.WithPort(_own))),
+            };
+            using var body = new StringContent(request.ToJsonString(), Encoding.UTF8, "application/json");
+            using var response = await http.PostAsync(new Uri($"{clientUrl}/v3/cluster/member/update"), body, stop)
+                .ConfigureAwait(false);
+            response.EnsureSuccessStatusCode();
+            logger.ToldAddress(MemberUrl.WithPort(_own));
+            return null;
+        }
+        catch (Exception error) when (error is HttpRequestException or FormatException
+            || (error is OperationCanceledException && !stop.IsCancellationRequested))
+        {
+            return $"{clientUrl}: {JoinQuestion.ProblemOf(error).TrimEnd('.')}";
+        }
+    }
+}
