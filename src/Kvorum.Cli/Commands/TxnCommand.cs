@@ -42,7 +42,7 @@ internal static class TxnCommand
         return command;
     }
 
-    /// <summary>A brace at the beginning makes it JSON: no condition and no step begins so.</summary>
+    /// <summary>A brace or a comment at the beginning makes it JSON: no condition and no step begins so.</summary>
     private static TxnPlan Read(byte[] input)
     {
         string text;
@@ -55,7 +55,9 @@ internal static class TxnCommand
             throw new UsageException($@"stdin: {e.Message}; save it as UTF-8, and write other bytes as ""\xff"".");
         }
 
-        var plan = text.TrimStart().StartsWith('{') ? TxnJson.Read(Encoding.UTF8.GetBytes(text)) : TxnText.Read(text);
+        var plan = text.TrimStart() is ['{' or '/', ..]
+            ? TxnJson.Read(Encoding.UTF8.GetBytes(text))
+            : TxnText.Read(text);
         return plan.Then.Count + plan.Else.Count > 0
             ? plan
             : throw new UsageException(

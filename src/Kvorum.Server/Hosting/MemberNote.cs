@@ -57,7 +57,7 @@ internal sealed record MemberNote(
 
         try
         {
-            using var document = JsonDocument.Parse(bytes);
+            using var document = SavedText.ParseJson(bytes);
             return Parse(document.RootElement);
         }
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException

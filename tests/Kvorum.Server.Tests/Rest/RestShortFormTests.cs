@@ -24,6 +24,26 @@ public sealed class RestShortFormTests
         Assert.Equal([Consistency.Local, Consistency.Linearizable], host.Kvorum.Reads);
     }
 
+    [Theory]
+    [InlineData(NodeRole.Leader, HttpStatusCode.OK)]
+    [InlineData(NodeRole.Follower, HttpStatusCode.Found)]
+    public async Task A_mistyped_probe_fails_unless_its_key_exists(NodeRole role, HttpStatusCode existing)
+    {
+        await using var host = await RestHost.StartAsync(leaderUrl: "http://leader.test:2389");
+        using var post = await PostAsync(host, "/status", "value=open");
+        host.Kvorum.Role = role;
+        host.Kvorum.Leader = role is NodeRole.Follower ? 2 : host.Kvorum.Leader;
+        foreach (var path in (string[])["/healthz", "/ready", "/live", "/ping", "/healthcheck", "/Health-Check"])
+        {
+            using var probe = await host.GetAsync(path);
+            Assert.Equal(HttpStatusCode.NotFound, probe.StatusCode);
+            Assert.Contains("/readyz", await probe.TextAsync(), StringComparison.Ordinal);
+        }
+
+        using var get = await host.GetAsync("/status");
+        Assert.Equal(existing, get.StatusCode);
+    }
+
     [Fact]
     public async Task A_missing_key_is_a_null_value_and_no_failure()
     {

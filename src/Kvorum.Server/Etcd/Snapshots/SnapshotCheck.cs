@@ -28,12 +28,16 @@ internal sealed class SnapshotCheck(FileStream file, string path, BoltReader dat
         var hasHash = file.Length % SectorBytes == HashBytes;
         if (!hasHash && !mayLackHash)
         {
-            throw new InvalidDataException(
-                file.Length % SectorBytes == 0
-                    ? $"{path}: expected a snapshot with its hash at the end, found {file.Length} bytes without. If it "
-                        + "was copied from a data directory, say --skip-hash-check."
-                    : $"{path} is truncated: expected {HashBytes} bytes of hash at its end, found less at offset "
-                        + $"{file.Length / SectorBytes * SectorBytes}.");
+            var rest = file.Length % SectorBytes;
+            throw new InvalidDataException(rest switch
+            {
+                0 => $"{path}: expected a snapshot with its hash at the end, found {file.Length} bytes without. If it "
+                    + "was copied from a data directory, say --skip-hash-check.",
+                < HashBytes => $"{path} is truncated: expected {HashBytes} bytes of hash at its end, found less at "
+                    + $"offset {file.Length - rest}.",
+                _ => $"{path} is truncated, or other output was appended to it: expected {HashBytes} bytes of hash at "
+                    + $"offset {file.Length - rest}, found {rest}.",
+            });
         }
 
         var sums = new BlockSums();

@@ -80,10 +80,12 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         var database = Directory.Exists(path) ? DataPathCheck.EtcdDatabaseIn(path) : path;
         if (database is null)
         {
+            // Listing it fails with the true cause if only etcd's user may read it.
+            var isEmpty = !Directory.EnumerateFileSystemEntries(path).Any();
             throw new InvalidDataException(
                 $"{path}: expected a snapshot or a data directory of etcd, found " + (DataPathCheck.HoldsNode(path)
                     ? "a data directory of Kvorum. Start it with 'kvorum serve'; 'kvorum snapshot save' backs it up."
-                    : "a directory without member/snap/db."));
+                    : isEmpty ? "an empty directory." : "a directory without member/snap/db."));
         }
 
         try
