@@ -38,6 +38,9 @@ public sealed record KvOptions
 /// </summary>
 public sealed class KvMachine
 {
+    /// <summary>The least <see cref="ResultBytesMax"/>: 4 MiB.</summary>
+    public const long ResultBytesMin = 4 << 20;
+
     private readonly IEngine _engine;
     private readonly SessionTable _sessions;
     private readonly LeaseTable _leases;
@@ -94,6 +97,28 @@ public sealed class KvMachine
 
     public int LeaseCount => _leases.Count;
 
+    /// <summary>Approximate memory of the leases and their lists of keys. Any thread.</summary>
+    public long LeaseBytes => _leases.Bytes;
+
+    /// <summary>Approximate memory of the client sessions and their results. Any thread.</summary>
+    public long SessionBytes => _sessions.Bytes;
+
+    /// <summary>What counts against the quota: the engine and the leases. Any thread.</summary>
+    public long BytesUsed => _engine.BytesUsed + LeaseBytes;
+
+    /// <summary>
+    /// The memory that the rows of one result may take; null for <see cref="RangeQuery.AnswerBytesMax"/> of keys and
+    /// values. Replicas may differ in it: a result that reaches <see cref="ResultBytesMin"/> is too large for a session
+    /// to record, however many more rows it has.
+    /// </summary>
+    public long? ResultBytesMax { get; set; }
+
+    /// <summary>The memory that the rows in the result of the last entry take.</summary>
+    public long LastResultBytes => _kv.Budget.MemoryBytesUsed;
+
+    /// <summary>Whether the result of a session's command is recorded. On the applying thread.</summary>
+    public bool HasApplied(SessionStamp stamp) => _sessions.AnswerOf(stamp.Client, stamp.Sequence) is not null;
+
     /// <summary>The alarms that stand, by rising node, then kind. Any thread.</summary>
     public IReadOnlyList<Alarm> Alarms => _alarms.All;
 
@@ -139,6 +164,9 @@ public sealed class KvMachine
     {
         Invariant.Holds(entry.Index == Applied.Next, "Entries are applied in log order, each once (paper §5.3).");
         _kv.Begin(Applied, entry.Id);
+        _kv.Budget = ResultBytesMax is { } max
+            ? new ResponseBudget(long.MaxValue, Math.Max(max, ResultBytesMin))
+            : ResponseBudget.Fixed;
         CommandResult result = default;
         switch (entry.Kind)
         {
@@ -165,7 +193,7 @@ public sealed class KvMachine
         _kv.AddToHash(entry.Index.Value, ((ulong)entry.Kind << 8) | (ulong)result.Status);
         _kv.AddToHash((ulong)_kv.Revision, (ulong)result.Count);
         _records?.Stage(entry.Id, _kv.Hash);
-        return result;
+        return _kv.Budget.IsExceeded ? result with { IsDetailDropped = true } : result;
     }
 
     /// <summary>Makes everything applied so far visible to new views.</summary>
@@ -269,6 +297,11 @@ public sealed class KvMachine
 
         var command = CommandCodec.ReadBody(envelope.Kind, envelope.BodyFlags, ref input, depth: 0);
         Invariant.Holds(command is not null && input.IsComplete, "A command in the log is known and well formed.");
+        if (envelope.Session is not null && command is Txn { SortsByOmittedValues: true })
+        {
+            _kv.Budget = ResponseBudget.Fixed; // A cut result may be small enough to record: all must cut alike.
+        }
+
         var refusal = _alarms.Check(command);
         return refusal == CommandStatus.Ok ? command.Apply(_kv) : new CommandResult(refusal, _kv.Revision);
     }

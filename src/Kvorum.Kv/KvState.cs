@@ -6,14 +6,13 @@ namespace Kvorum.Kv;
 /// </summary>
 internal abstract class KvState
 {
-    private long _answerBytesLeft = RangeQuery.AnswerBytesMax;
+    private ResponseBudget _budget = ResponseBudget.Fixed;
 
     public abstract long Revision { get; }
 
     public abstract long CompactedRevision { get; }
 
-    /// <summary>What is left of <see cref="RangeQuery.AnswerBytesMax"/> for the rest of the answer.</summary>
-    public ref long AnswerBytesLeft => ref _answerBytesLeft;
+    public ref ResponseBudget Budget => ref _budget;
 
     public abstract bool TryGet(ReadOnlySpan<byte> key, out Row row);
 

@@ -60,7 +60,6 @@ internal sealed class KvTransaction(
         _before = Revision;
         _writes = 0;
         _appliedBefore = appliedBefore;
-        AnswerBytesLeft = RangeQuery.AnswerBytesMax;
     }
 
     /// <summary>Continues from a snapshot that was loaded into the engine.</summary>
@@ -80,8 +79,9 @@ internal sealed class KvTransaction(
 
     public override bool TryGet(ReadOnlySpan<byte> key, out Row row) => engine.TryGetNewest(key, out row);
 
+    /// <summary>A key's row for the response; null when there is none, or it exceeds the budget.</summary>
     public KeyValue? Get(ReadOnlySpan<byte> key) =>
-        engine.TryGetNewest(key, out var row) ? KeyValue.Of(row, row.Value.ToArray()) : null;
+        engine.TryGetNewest(key, out var row) ? Budget.TryCopy(row, isOfRange: false) : null;
 
     public override void Scan<TVisitor>(in KeyRange range, ref TVisitor visitor) =>
         engine.ScanNewest(range, ref visitor);
@@ -115,7 +115,7 @@ internal sealed class KvTransaction(
     public long DeleteRange(in KeyRange range, bool returnPrevious, out KeyValue[]? previous)
     {
         var rows = returnPrevious ? new List<KeyValue>() : null;
-        var visitor = new DeletedRows(rows, AnswerBytesLeft);
+        var visitor = new DeletedRows(rows, this);
         var deleted = 0L;
         var next = range;
         do
@@ -133,7 +133,6 @@ internal sealed class KvTransaction(
         }
         while (visitor.Keys.Count == DeletedKeysBatchMax);
 
-        AnswerBytesLeft = visitor.AnswerBytesLeft;
         previous = rows?.ToArray();
         return deleted;
     }
@@ -344,11 +343,9 @@ internal sealed class KvTransaction(
         return range.IsUnbounded ? KeyRange.From(start) : KeyRange.Between(start, range.End);
     }
 
-    private struct DeletedRows(List<KeyValue>? previous, long answerBytesLeft) : IRowVisitor
+    private readonly struct DeletedRows(List<KeyValue>? previous, KvState state) : IRowVisitor
     {
         public List<byte[]> Keys { get; } = [];
-
-        public long AnswerBytesLeft { get; private set; } = answerBytesLeft;
 
         public bool Visit(in Row row)
         {
@@ -358,11 +355,9 @@ internal sealed class KvTransaction(
             }
 
             Keys.Add(row.Key.ToArray());
-            var rowBytes = row.Key.Length + row.Value.Length;
-            if (previous is not null && rowBytes <= AnswerBytesLeft)
+            if (previous is not null && state.Budget.TryCopy(row, isOfRange: true) is { } copy)
             {
-                AnswerBytesLeft -= rowBytes;
-                previous.Add(KeyValue.Of(row, row.Value.ToArray()));
+                previous.Add(copy);
             }
 
             return Keys.Count < DeletedKeysBatchMax;

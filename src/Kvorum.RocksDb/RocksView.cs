@@ -62,6 +62,32 @@ internal sealed class RocksView(Moment moment) : IEngineView
         }
     }
 
+    public bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
+        var open = Check(atRevision);
+        var generation = open.State.Generation;
+        using var cursor = open.Database.OpenCursor(open.Reads);
+        var end = range.IsUnbounded ? null : range.End.ToArray();
+        var newest = KeyBefore(cursor, generation, Table.Newest, end);
+
+        // A key that was deleted after the revision is in the history only.
+        var old = atRevision < open.State.Revision ? KeyBefore(cursor, generation, Table.History, end) : null;
+        while (true)
+        {
+            var order = newest.AsSpan().SequenceCompareTo(old);
+            var key = order >= 0 ? newest : old;
+            if (key is null || range.Start.SequenceCompareTo(key) > 0
+                || (TryGet(key, atRevision, out var row) && !visitor.Visit(row)))
+            {
+                return true;
+            }
+
+            newest = order >= 0 ? KeyBefore(cursor, generation, Table.Newest, key) : newest;
+            old = order <= 0 ? KeyBefore(cursor, generation, Table.History, key) : old;
+        }
+    }
+
     public void ScanAll<TVisitor>(ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct => ScanHistory(KeyRange.From(default), 0, ref visitor);
 
@@ -150,6 +176,21 @@ internal sealed class RocksView(Moment moment) : IEngineView
         {
             visitor.Visit(new Row(waitingKey, default, waiting));
         }
+    }
+
+    /// <summary>The last key of a table before an end, or of all without one; null when there is none.</summary>
+    private static byte[]? KeyBefore(Cursor cursor, uint generation, Table table, byte[]? end)
+    {
+        var sought = end is null ? Keys.Plain(generation, table + 1, default)
+            : table is Table.History ? Keys.HistoryStart(generation, end)
+            : Keys.Plain(generation, table, end);
+        if (!cursor.SeekBefore(sought) || !Keys.IsIn(cursor.Key, generation, table))
+        {
+            return null;
+        }
+
+        var key = cursor.Key.ToArray();
+        return table is Table.History ? key[..Keys.ReadHistory(cursor.Key, key, out _)] : key[Keys.PrefixBytes..];
     }
 
     /// <summary>The last row of the history at or before a revision, if the key existed then.</summary>

@@ -16,6 +16,31 @@ public abstract partial class EngineContractTests
     }
 
     [Fact]
+    public void A_page_without_a_count_has_the_same_rows_and_visits_only_one_more()
+    {
+        using var script = Script();
+        var random = new Random(1);
+        string Key() => new(random.GetItems<char>("\0abc\xFF", random.Next(1, 8)));
+        var keys = Enumerable.Range(0, 6_000).Select(_ => Key()).ToList();
+        keys.ForEach(key => script.Put(key, "v"));
+        keys.Distinct().Where(key => key[0] == 'b' || key[^1] == 'a').ToList().ForEach(key => script.Delete(key));
+        script.Publish();
+        using var view = script.Engine.OpenView();
+        for (var i = 0; i < 200; i++)
+        {
+            var query = new RangeQuery(EngineScript.Bytes(Key()), EngineScript.Bytes(i % 5 == 0 ? "\0" : Key()))
+            {
+                AtRevision = i % 2 * random.NextInt64(view.Revision),
+                SortOrder = i % 3 == 0 ? SortOrder.Ascend : SortOrder.Descend,
+                Limit = 100,
+            };
+            var (whole, page) = (query.Execute(view), (query with { SkipsCount = true }).Execute(view));
+            Assert.Equal(whole.Rows.Select(row => row.ModRevision), page.Rows.Select(row => row.ModRevision));
+            Assert.Equal((whole.HasMore, Math.Min(whole.Count, 101)), (page.HasMore, page.Count));
+        }
+    }
+
+    [Fact]
     public void A_key_comes_before_the_keys_it_is_a_prefix_of()
     {
         using var script = Script();

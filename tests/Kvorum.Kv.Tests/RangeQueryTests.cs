@@ -248,7 +248,7 @@ public class RangeQueryTests
     [Fact]
     public void A_sorted_answer_cut_by_its_bytes_has_no_gap()
     {
-        var collector = new RangeCollector(All with { SortTarget = SortTarget.Version }, bytesMax: 100);
+        var collector = new RangeCollector(All with { SortTarget = SortTarget.Version }, new(100, long.MaxValue));
         foreach (var (key, version, valueBytes) in (ReadOnlySpan<(string, long, int)>)
             [("a", 1, 60), ("b", 2, 90), ("x", 9, 100), ("c", 3, 10)])
         {
@@ -256,7 +256,7 @@ public class RangeQueryTests
             collector.Visit(new Row(Bytes(key).Span, new byte[valueBytes], header));
         }
 
-        var left = 100L;
+        var left = ResponseBudget.Fixed;
         var found = collector.ToResult(2, 0, ref left);
         Assert.Equal(["a"], Keys(found)); // c would fit, but b before it does not.
         Assert.True(found.HasMore);

@@ -54,6 +54,14 @@ public enum CommandStatus : byte
 
     /// <summary>There are as many alarms as there may be: 1,024.</summary>
     TooManyAlarms = 15,
+
+    /// <summary>
+    /// The rows asked for do not fit one response. Decided before proposing: never the result of a log entry.
+    /// </summary>
+    ResponseTooLarge = 16,
+
+    /// <summary>The node lacks the memory for the tombstones of so many keys. Decided before proposing, too.</summary>
+    DeleteTooLarge = 17,
 }
 
 /// <summary>What a command did.</summary>
@@ -68,9 +76,9 @@ public enum CommandStatus : byte
 public readonly record struct CommandResult(CommandStatus Status, long Revision, long Count = 0, object? Detail = null)
 {
     /// <summary>
-    /// This answer repeats one already given, and its detail was too large to keep (above
-    /// <see cref="KvLimits.RecordedDetailBytesMax"/>): rows are missing; a transaction's
-    /// <see cref="TxnResult.Succeeded"/> is there.
+    /// The command was applied, but rows of its detail are missing; a transaction's <see cref="TxnResult.Succeeded"/>
+    /// is there. Either this repeats a result above <see cref="KvLimits.RecordedDetailBytesMax"/>, or the rows outgrew
+    /// a response after the command was proposed.
     /// </summary>
     public bool IsDetailDropped { get; init; }
 }

@@ -11,7 +11,8 @@ public sealed record DeleteRange(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> 
     internal const CommandFlags FlagsAllowed = CommandFlags.ReturnPrevious;
 
     /// <summary>
-    /// Answer with the deleted keys and values, up to <see cref="RangeQuery.AnswerBytesMax"/> of them.
+    /// Answer with the deleted keys and values. A node refuses the command if they do not fit one response
+    /// (<see cref="CommandStatus.ResponseTooLarge"/>).
     /// </summary>
     public bool ReturnPrevious { get; init; }
 

@@ -42,7 +42,23 @@ public sealed record Txn(
     internal bool HasPuts => PutsIn(Then) || PutsIn(Else);
 
     /// <summary>Runs a transaction that is read-only on a view, on any thread.</summary>
-    public CommandResult Execute(IEngineView view) => Run(new ViewState(view), writer: null);
+    public CommandResult Execute(IEngineView view) => Execute(view, long.MaxValue);
+
+    /// <summary>The same with a limit on the memory that the rows of the response take.</summary>
+    public CommandResult Execute(IEngineView view, long memoryBytesMax)
+    {
+        var state = new ViewState(view) { Budget = ResponseBudget.Of(memoryBytesMax) };
+        var result = Run(state, writer: null);
+        return state.Budget.IsExceeded ? new CommandResult(CommandStatus.ResponseTooLarge, view.Revision) : result;
+    }
+
+    /// <summary>Whether a range, at any level, spends the budget on values that it does not return.</summary>
+    internal bool SortsByOmittedValues => Any(static operation =>
+        operation.Range is { KeysOnly: true, SortTarget: SortTarget.Value }
+        || operation.Txn is { SortsByOmittedValues: true });
+
+    /// <summary>Whether an operation of either branch, at this level, matches.</summary>
+    internal bool Any(Func<TxnOperation, bool> matches) => Then.Any(matches) || Else.Any(matches);
 
     internal override int BodySize
     {

@@ -130,7 +130,7 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
         if (operation.Range is { } range)
         {
             return range.AtRevision > 0
-                ? range.Execute(kv.OpenHistory(), ref kv.AnswerBytesLeft) with { Revision = kv.Revision }
+                ? range.Execute(kv.OpenHistory(), ref kv.Budget) with { Revision = kv.Revision }
                 : range.Execute(kv);
         }
 

@@ -180,6 +180,11 @@ public interface IEngineView : IDisposable
     void Scan<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct;
 
+    /// <summary>As <see cref="Scan"/>, from the last key to the first.</summary>
+    /// <returns>False, with nothing visited, if the engine cannot do it.</returns>
+    bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct => false;
+
     /// <summary>
     /// Visits every stored row with a revision up to the view's, by key, then rising revision, tombstones included (for
     /// snapshots).

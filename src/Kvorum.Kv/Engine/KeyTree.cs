@@ -57,6 +57,29 @@ internal sealed partial class KeyTree
         }
     }
 
+    /// <summary>The newest row of the last key before the end of a range, 0 when there is none. Any thread.</summary>
+    public ulong FindBeforeEnd(in KeyRange range) => FindBeforeEnd(Volatile.Read(ref _root), range);
+
+    private ulong FindBeforeEnd(ulong address, in KeyRange range)
+    {
+        var node = _arena.Node(address);
+        var header = Volatile.Read(ref node[0]);
+        if (IsLeaf(header))
+        {
+            var end = range.IsUnbounded ? CountOf(header) : FindInLeaf(node, header, range.End, out _);
+            return end == 0 ? 0 : Volatile.Read(ref node[RowsAt + end - 1]);
+        }
+
+        var child = range.IsUnbounded ? CountOf(header) - 1 : FindChild(node, header, range.End);
+        var row = FindBeforeEnd(Volatile.Read(ref node[ChildrenAt + child]), range);
+        while (row == 0 && --child >= 0)
+        {
+            row = FindBeforeEnd(Volatile.Read(ref node[ChildrenAt + child]), KeyRange.From(default));
+        }
+
+        return row;
+    }
+
     private static ulong HeaderOf(int count, int prefixLength, bool isLeaf) =>
         (uint)count | ((ulong)(uint)prefixLength << 16) | (isLeaf ? 1UL << 32 : 0);
 

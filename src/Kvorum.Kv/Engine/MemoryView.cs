@@ -46,6 +46,25 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         open.Store.Scan(range, atRevision, ref visitor);
     }
 
+    public bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
+        var store = Check(atRevision).Store;
+        var newest = store.Tree.FindBeforeEnd(range);
+        while (newest != 0 && store.Rows.Key(newest).SequenceCompareTo(range.Start) >= 0)
+        {
+            var row = store.VersionAt(newest, atRevision);
+            if (row != 0 && store.Rows.Head(row).Kind != RowKind.Tombstone && !visitor.Visit(store.Rows.RowAt(row)))
+            {
+                break;
+            }
+
+            newest = store.Tree.FindBeforeEnd(KeyRange.Between(default, store.Rows.Key(newest)));
+        }
+
+        return true;
+    }
+
     public void ScanAll<TVisitor>(ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {

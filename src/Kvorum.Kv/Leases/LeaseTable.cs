@@ -6,7 +6,16 @@ namespace Kvorum.Kv;
 /// </summary>
 internal sealed class LeaseTable(int leasesMax)
 {
+    /// <summary>The memory of a lease: here, in the node's clocks, and in a snapshot that is being written.</summary>
+    public const int BytesPerLease = 640;
+
+    private const int KeyOverheadBytes = 80;
+
     private readonly SortedDictionary<long, Lease> _leases = [];
+    private long _bytes;
+
+    /// <summary>Approximate memory. Any thread.</summary>
+    public long Bytes => Volatile.Read(ref _bytes);
 
     public int Count => _leases.Count;
 
@@ -18,11 +27,15 @@ internal sealed class LeaseTable(int leasesMax)
 
     public bool IsFull => _leases.Count >= leasesMax;
 
+    /// <summary>The memory that attaching a key takes.</summary>
+    public static long BytesOf(ReadOnlySpan<byte> key) => key.Length + KeyOverheadBytes;
+
     public Lease? Find(long id) => _leases.GetValueOrDefault(id);
 
     public void Add(Lease lease)
     {
         _leases.Add(lease.Id, lease);
+        _bytes += BytesPerLease;
         Changed?.Leases.Add(lease.Id);
     }
 
@@ -30,6 +43,7 @@ internal sealed class LeaseTable(int leasesMax)
     public void Remove(Lease lease)
     {
         _leases.Remove(lease.Id);
+        _bytes -= BytesPerLease + lease.Keys.Sum(static key => BytesOf(key));
         Changed?.Leases.Add(lease.Id);
         Changed?.LeasedKeys.AddRange(lease.Keys.Select(key => (lease.Id, key)));
     }
@@ -42,7 +56,7 @@ internal sealed class LeaseTable(int leasesMax)
         if (Find(id) is { } lease)
         {
             var bytes = key.ToArray();
-            lease.Keys.Add(bytes);
+            _bytes += lease.Keys.Add(bytes) ? BytesOf(key) : 0;
             Changed?.LeasedKeys.Add((id, bytes));
         }
     }
@@ -52,12 +66,16 @@ internal sealed class LeaseTable(int leasesMax)
         if (Find(id) is { } lease)
         {
             var bytes = key.ToArray();
-            lease.Keys.Remove(bytes);
+            _bytes -= lease.Keys.Remove(bytes) ? BytesOf(key) : 0;
             Changed?.LeasedKeys.Add((id, bytes));
         }
     }
 
-    public void Clear() => _leases.Clear();
+    public void Clear()
+    {
+        _leases.Clear();
+        _bytes = 0;
+    }
 }
 
 /// <summary>One lease.</summary>

@@ -24,6 +24,13 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
     /// <summary>The most bytes of events read at once, 16 MiB; one revision is never cut, however large.</summary>
     public const int BytesMax = 16 << 20;
 
+    public bool SkipsPuts { get; init; }
+
+    public bool SkipsDeletes { get; init; }
+
+    /// <summary>The most bytes of one revision's events; see <see cref="HistoryResult.IsNextTooLarge"/>.</summary>
+    public long RevisionBytesMax { get; init; } = long.MaxValue;
+
     /// <summary>Runs on a view, on any thread.</summary>
     /// <returns>
     /// The events in the order in which they happened, and the revision up to which they are complete; null when a
@@ -41,7 +48,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
             return new HistoryResult([], view.Revision); // Rows need not be looked at to know that.
         }
 
-        var visitor = new Visitor(bytesMax);
+        var visitor = new Visitor(this, bytesMax);
         if (RangeEnd.IsEmpty)
         {
             view.ScanHistory(KeyRange.Between(Key.Span, [.. Key.Span, 0]), FromRevision, ref visitor);
@@ -58,7 +65,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
     /// Rows come by key, events leave by revision. When there are more than fit, the newest revisions are thrown out,
     /// so that what is kept is complete from the start.
     /// </summary>
-    private struct Visitor(int bytesMax) : IRowVisitor
+    private struct Visitor(HistoryQuery query, int bytesMax) : IRowVisitor
     {
         private readonly List<(KeyEvent Event, int Sub)> _events = [];
         private long _bytes;
@@ -67,7 +74,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
 
         public bool Visit(in Row row)
         {
-            if (row.Header.Mod.Main >= _cutFrom)
+            if (row.Header.Mod.Main >= _cutFrom || (row.Header.IsTombstone ? query.SkipsDeletes : query.SkipsPuts))
             {
                 return true;
             }
@@ -75,7 +82,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
             var found = KeyEvent.Of(row);
             _events.Add((found, row.Header.Mod.Sub));
             _bytes += found.Bytes;
-            if (_bytes > _cutAbove)
+            if (_bytes > _cutAbove || _bytes - bytesMax > query.RevisionBytesMax)
             {
                 Cut();
             }
@@ -92,7 +99,10 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
                 events[i] = _events[i].Event;
             }
 
-            return new HistoryResult(events, _cutFrom == long.MaxValue ? viewRevision : _cutFrom - 1);
+            return new HistoryResult(events, _cutFrom == long.MaxValue ? viewRevision : _cutFrom - 1)
+            {
+                IsNextTooLarge = events.Length == 0 && _cutFrom != long.MaxValue,
+            };
         }
 
         private void Cut()
@@ -104,7 +114,8 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
             for (var i = 0; i < _events.Count; i++)
             {
                 bytes += _events[i].Event.Bytes;
-                if (bytes <= bytesMax || _events[i].Event.Revision == _events[0].Event.Revision)
+                var isFirst = _events[i].Event.Revision == _events[0].Event.Revision;
+                if (bytes <= (isFirst ? query.RevisionBytesMax : bytesMax))
                 {
                     continue;
                 }
@@ -112,7 +123,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
                 // The revision in which it becomes too much goes as a whole.
                 _cutFrom = _events[i].Event.Revision;
                 var from = i;
-                while (_events[from - 1].Event.Revision == _cutFrom)
+                while (from > 0 && _events[from - 1].Event.Revision == _cutFrom)
                 {
                     bytes -= _events[from].Event.Bytes;
                     from--;
@@ -132,4 +143,8 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
 
 /// <summary>What <see cref="HistoryQuery"/> found.</summary>
 /// <param name="CompleteTo">No event up to this revision is missing.</param>
-public sealed record HistoryResult(IReadOnlyList<KeyEvent> Events, long CompleteTo);
+public sealed record HistoryResult(IReadOnlyList<KeyEvent> Events, long CompleteTo)
+{
+    /// <summary>There are no events, as the next revision passes <see cref="HistoryQuery.RevisionBytesMax"/>.</summary>
+    public bool IsNextTooLarge { get; init; }
+}

@@ -12,7 +12,7 @@ internal struct RangeCollector : IRowVisitor
     private readonly RangeQuery _query;
     private readonly bool _isSorted;
     private readonly int _limit;
-    private readonly long _bytesMax;
+    private readonly ResponseBudget _budget;
     private readonly List<KeyValue> _rows;
     private long _bytes;
     private long _count;
@@ -21,12 +21,12 @@ internal struct RangeCollector : IRowVisitor
     /// <summary>The first row cut so far: what comes after it in order is cut too, however small it is.</summary>
     private KeyValue? _firstCut;
 
-    public RangeCollector(RangeQuery query, long bytesMax)
+    public RangeCollector(RangeQuery query, ResponseBudget budget)
     {
         _query = query;
-        _isSorted = query.SortTarget != SortTarget.Key || query.SortOrder == SortOrder.Descend;
-        _limit = (int)(query.Limit is <= 0 or > RangeQuery.LimitMax ? RangeQuery.LimitMax : query.Limit);
-        _bytesMax = bytesMax;
+        _isSorted = query.IsSorted;
+        _limit = (int)(query.HasLimit ? query.Limit : RangeQuery.LimitMax);
+        _budget = budget;
         _rows = [];
     }
 
@@ -38,10 +38,10 @@ internal struct RangeCollector : IRowVisitor
             Take(row);
         }
 
-        return _count < _query.VisitMax;
+        return _count < _query.VisitMax && !(_query.SkipsCount && _hasMore && !_isSorted);
     }
 
-    public RangeResult ToResult(long revision, long compactedRevision, ref long answerBytesLeft)
+    public RangeResult ToResult(long revision, long compactedRevision, ref ResponseBudget budget)
     {
         if (_isSorted)
         {
@@ -52,21 +52,16 @@ internal struct RangeCollector : IRowVisitor
             }
         }
 
-        answerBytesLeft = Math.Max(0, answerBytesLeft - _bytes);
+        budget.Take(_rows.Count, _bytes);
+        budget.IsExceeded |= _hasMore && (_rows.Count < _limit || !_query.HasLimit);
         return new RangeResult(CommandStatus.Ok, revision, compactedRevision, _rows, _count, _hasMore);
     }
 
     private readonly bool SortsByValue => _query.SortTarget == SortTarget.Value;
 
-    private readonly bool Passes(in RowHeader header) =>
-        header.Mod.Main >= _query.ModRevisionMin
-        && (header.Mod.Main <= _query.ModRevisionMax || _query.ModRevisionMax == 0)
-        && header.CreateRevision >= _query.CreateRevisionMin
-        && (header.CreateRevision <= _query.CreateRevisionMax || _query.CreateRevisionMax == 0);
-
     private void Take(in Row row)
     {
-        if (_query.CountOnly || !Passes(row.Header))
+        if (_query.CountOnly || !_query.Passes(row.Header))
         {
             return;
         }
@@ -76,8 +71,8 @@ internal struct RangeCollector : IRowVisitor
             return; // Only counted: the count is that of the whole range.
         }
 
-        var rowBytes = row.Key.Length + (_query.KeysOnly && !SortsByValue ? 0 : row.Value.Length);
-        if (!_isSorted && (_rows.Count == _limit || _bytes + rowBytes > _bytesMax))
+        var rowBytes = _query.BytesOf(row);
+        if (!_isSorted && (_rows.Count == _limit || !_budget.Fits(_rows.Count + 1, _bytes + rowBytes)))
         {
             _hasMore = true;
             return;
@@ -91,7 +86,7 @@ internal struct RangeCollector : IRowVisitor
 
         _bytes += rowBytes;
         _rows.Add(copy);
-        if (_isSorted && (_rows.Count > 2L * _limit || _bytes > 2 * _bytesMax))
+        if (_isSorted && (_rows.Count > 2L * _limit || !_budget.Fits(_rows.Count / 2, _bytes / 2)))
         {
             SortAndCut();
         }
@@ -111,7 +106,7 @@ internal struct RangeCollector : IRowVisitor
         while (kept < _rows.Count && kept < _limit)
         {
             var rowBytes = _rows[kept].Key.Length + _rows[kept].Value.Length;
-            if (bytes + rowBytes > _bytesMax)
+            if (!_budget.Fits(kept + 1, bytes + rowBytes))
             {
                 break;
             }

@@ -58,6 +58,12 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     /// </summary>
     public long VisitMax { get; init; } = long.MaxValue;
 
+    /// <summary>
+    /// The caller ignores <see cref="RangeResult.Count"/>, so a read in key order, ascending or descending, ends when
+    /// the response is full. No effect in the log.
+    /// </summary>
+    public bool SkipsCount { get; init; }
+
     /// <summary>Leave out rows last written before this revision.</summary>
     public long ModRevisionMin { get; init; }
 
@@ -70,6 +76,10 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     /// <summary>Leave out rows created after this revision; 0 for no bound, as in etcd.</summary>
     public long CreateRevisionMax { get; init; } = long.MaxValue;
 
+    internal bool HasLimit => Limit is > 0 and < LimitMax;
+
+    internal bool IsSorted => SortTarget != SortTarget.Key || SortOrder == SortOrder.Descend;
+
     /// <summary>Every key that starts with <paramref name="prefix"/>; an empty prefix means all keys.</summary>
     public static RangeQuery Prefix(ReadOnlyMemory<byte> prefix) =>
         new(prefix.IsEmpty ? new byte[] { 0 } : prefix, Ranges.EndOfPrefix(prefix.Span));
@@ -80,13 +90,39 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
         Ranges.Contains(key, rangeEnd, candidate);
 
     /// <summary>Runs on a view, on any thread.</summary>
-    public RangeResult Execute(IEngineView view)
+    public RangeResult Execute(IEngineView view) => Execute(view, long.MaxValue);
+
+    /// <summary>The same with a limit on the memory of the rows, which acts as <see cref="AnswerBytesMax"/>.</summary>
+    public RangeResult Execute(IEngineView view, long memoryBytesMax)
     {
-        var answerBytesLeft = AnswerBytesMax;
-        return Execute(view, ref answerBytesLeft);
+        var budget = ResponseBudget.Of(memoryBytesMax);
+        return Execute(view, ref budget);
     }
 
-    internal RangeResult Execute(IEngineView view, ref long answerBytesLeft)
+    internal bool Passes(in RowHeader header) =>
+        header.Mod.Main >= ModRevisionMin
+        && (header.Mod.Main <= ModRevisionMax || ModRevisionMax == 0)
+        && header.CreateRevision >= CreateRevisionMin
+        && (header.CreateRevision <= CreateRevisionMax || CreateRevisionMax == 0);
+
+    /// <summary>The bytes of a row that are copied.</summary>
+    internal int BytesOf(in Row row) =>
+        row.Key.Length + (KeysOnly && SortTarget != SortTarget.Value ? 0 : row.Value.Length);
+
+    internal void Scan<TVisitor>(IEngineView view, long atRevision, ref TVisitor visitor)
+        where TVisitor : IRowVisitor
+    {
+        if (!RangeEnd.IsEmpty)
+        {
+            view.Scan(Ranges.Of(Key.Span, RangeEnd.Span), atRevision, ref visitor);
+        }
+        else if (view.TryGet(Key.Span, atRevision, out var row))
+        {
+            visitor.Visit(row);
+        }
+    }
+
+    internal RangeResult Execute(IEngineView view, ref ResponseBudget budget)
     {
         var atRevision = AtRevision <= 0 ? view.Revision : AtRevision;
         if (atRevision > view.Revision)
@@ -99,26 +135,24 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
             return new RangeResult(CommandStatus.Compacted, view.Revision, view.CompactedRevision, [], 0, false);
         }
 
-        var collector = new RangeCollector(this, answerBytesLeft);
-        if (RangeEnd.IsEmpty)
+        if (this is { SkipsCount: true, SortTarget: SortTarget.Key, IsSorted: true, RangeEnd.IsEmpty: false })
         {
-            if (view.TryGet(Key.Span, atRevision, out var row))
+            var backward = new RangeCollector(this with { SortOrder = SortOrder.None }, budget);
+            if (view.TryScanBackward(Ranges.Of(Key.Span, RangeEnd.Span), atRevision, ref backward))
             {
-                collector.Visit(row);
+                return backward.ToResult(view.Revision, view.CompactedRevision, ref budget);
             }
         }
-        else
-        {
-            view.Scan(Ranges.Of(Key.Span, RangeEnd.Span), atRevision, ref collector);
-        }
 
-        return collector.ToResult(view.Revision, view.CompactedRevision, ref answerBytesLeft);
+        var collector = new RangeCollector(this, budget);
+        Scan(view, atRevision, ref collector);
+        return collector.ToResult(view.Revision, view.CompactedRevision, ref budget);
     }
 
     /// <summary>Runs on the newest state, inside a transaction: what the operations before it wrote is seen.</summary>
     internal RangeResult Execute(KvState kv)
     {
-        var collector = new RangeCollector(this, kv.AnswerBytesLeft);
+        var collector = new RangeCollector(this, kv.Budget);
         if (RangeEnd.IsEmpty)
         {
             if (kv.TryGet(Key.Span, out var row))
@@ -131,7 +165,7 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
             kv.Scan(Ranges.Of(Key.Span, RangeEnd.Span), ref collector);
         }
 
-        return collector.ToResult(kv.Revision, kv.CompactedRevision, ref kv.AnswerBytesLeft);
+        return collector.ToResult(kv.Revision, kv.CompactedRevision, ref kv.Budget);
     }
 }
 

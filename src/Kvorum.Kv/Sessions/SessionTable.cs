@@ -24,6 +24,8 @@ internal sealed class SessionTable
     /// <summary>What one answer counts against <see cref="KvOptions.RecordedBytesMax"/>, its detail apart.</summary>
     internal const int AnswerBytes = 64;
 
+    private const int BytesPerSession = 96;
+
     private readonly KvOptions _options;
     private readonly Dictionary<UInt128, int> _slots = [];
     private SlotArray<Session> _sessions = new();
@@ -49,6 +51,9 @@ internal sealed class SessionTable
 
     /// <summary>Bytes of answers kept, as counted against <see cref="KvOptions.RecordedBytesMax"/>.</summary>
     public long RecordedBytes => _recordedBytes;
+
+    /// <summary>Approximate memory. Any thread.</summary>
+    public long Bytes => Volatile.Read(ref _recordedBytes) + ((long)Count * BytesPerSession);
 
     /// <summary>Finds out whether a command must run. A known session is used by this, whatever comes out.</summary>
     public SessionAnswer Find(

@@ -49,6 +49,17 @@ internal sealed unsafe class Cursor(Database database, nint handle) : IDisposabl
         return IsAtKey();
     }
 
+    /// <summary>Goes to the last key before <paramref name="key"/>. False: there is none.</summary>
+    public bool SeekBefore(ReadOnlySpan<byte> key)
+    {
+        if (SeekBack(key) && Key.SequenceEqual(key))
+        {
+            Native.rocksdb_iter_prev(_handle);
+        }
+
+        return IsAtKey();
+    }
+
     public bool MoveNext()
     {
         Native.rocksdb_iter_next(_handle);

@@ -75,6 +75,9 @@ internal static unsafe partial class Native
     [LibraryImport(RocksLibrary.Name)]
     public static partial void rocksdb_iter_next(nint iterator);
 
+    [LibraryImport(RocksLibrary.Name)]
+    public static partial void rocksdb_iter_prev(nint iterator);
+
     [LibraryImport(RocksLibrary.Name), SuppressGCTransition]
     public static partial byte rocksdb_iter_valid(nint iterator);
 

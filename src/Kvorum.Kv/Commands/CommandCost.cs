@@ -1,0 +1,148 @@
+namespace Kvorum.Kv;
+
+/// <summary>
+/// The memory that a command would take if it were applied to a view, found without building its response. An
+/// estimate: other commands may be applied first.
+/// </summary>
+public struct CommandCost
+{
+    private const int TombstoneOverheadBytes = 64;
+
+    private bool _countsTombstones;
+    private long _rows;
+    private long _rowBytes;
+
+    /// <summary>Bytes added to the state; 0 for a command that the space alarm allows.</summary>
+    public long GrowthBytes { get; private set; }
+
+    /// <summary>The part of <see cref="GrowthBytes"/> that leases take.</summary>
+    public long LeaseBytes { get; private set; }
+
+    /// <summary>Bytes that deleted keys add until the history is compacted; counted only on request.</summary>
+    public long TombstoneBytes { get; private set; }
+
+    /// <summary>Memory for the rows of the response. Counting ends above the limits of a response.</summary>
+    public readonly long ResponseBytes => _rowBytes + (_rows * ResponseBudget.RowOverheadBytes);
+
+    private readonly bool IsWithinLimits => _rows <= RangeQuery.LimitMax && _rowBytes <= RangeQuery.AnswerBytesMax;
+
+    /// <summary>Whether the cost of a command depends on what is stored.</summary>
+    public static bool NeedsView(Command? command) => command is Txn txn
+        ? txn.Any(static operation => operation.Range is not null || NeedsView(operation.Command))
+        : command is Append or Put { ReturnPrevious: true } or Put { KeepsValue: true }
+            or DeleteRange { ReturnPrevious: true };
+
+    /// <summary>Whether a command may delete a range and return its values.</summary>
+    public static bool ReturnsDeletedRange(Command? command) => command is Txn txn
+        ? txn.Any(static operation => ReturnsDeletedRange(operation.Command))
+        : command is DeleteRange { ReturnPrevious: true, RangeEnd.IsEmpty: false };
+
+    /// <param name="view">May be null unless <see cref="NeedsView"/>; then both branches of a transaction count.
+    /// </param>
+    public static CommandCost Of(Command command, IEngineView? view, bool countsTombstones = false)
+    {
+        var cost = new CommandCost { _countsTombstones = countsTombstones };
+        cost.Add(command, view);
+        return cost;
+    }
+
+    /// <summary>Whether the whole response fits its limits and so much memory.</summary>
+    public readonly bool ResponseFits(long memoryBytes) => IsWithinLimits && ResponseBytes <= memoryBytes;
+
+    private static int StoredBytes(ReadOnlyMemory<byte> key, IEngineView? view) =>
+        view is not null && view.TryGet(key.Span, view.Revision, out var row) ? row.Value.Length : 0;
+
+    private void Add(Command? command, IEngineView? view)
+    {
+        switch (command)
+        {
+            case Put put:
+                Grow(put.Key.Length + (put.KeepsValue ? StoredBytes(put.Key, view) : put.Value.Length),
+                    put.Lease == 0 ? 0 : LeaseTable.BytesOf(put.Key.Span));
+                Read(put.ReturnPrevious ? new RangeQuery(put.Key, default) : null, view);
+                break;
+            case Append append:
+                Grow(append.Key.Length + append.Item.Length + StoredBytes(append.Key, view), 0);
+                break;
+            case LeaseGrant:
+                Grow(0, LeaseTable.BytesPerLease);
+                break;
+            case DeleteRange delete when view is not null:
+                AddDelete(delete, view);
+                break;
+            case Txn txn:
+                AddTxn(txn, view);
+                break;
+        }
+    }
+
+    private void AddDelete(DeleteRange delete, IEngineView view)
+    {
+        var range = new RangeQuery(delete.Key, delete.RangeEnd);
+        Read(delete.ReturnPrevious ? range : null, view);
+        if (_countsTombstones)
+        {
+            var keys = new Counter(range with { KeysOnly = true }, long.MaxValue);
+            range.Scan(view, view.Revision, ref keys);
+            TombstoneBytes += keys.Bytes + (keys.Rows * TombstoneOverheadBytes);
+        }
+    }
+
+    private void AddTxn(Txn txn, IEngineView? view)
+    {
+        var operations = view is null ? txn.Then.Concat(txn.Else)
+            : txn.Compares.All(compare => compare.Holds(new ViewState(view))) ? txn.Then : txn.Else;
+        foreach (var operation in operations)
+        {
+            Add(operation.Command, view);
+            Read(operation.Range, view);
+        }
+
+        GrowthBytes += GrowthBytes == 0 && txn.HasPuts ? txn.BodySize : 0; // The other branch may run after all.
+    }
+
+    private void Grow(long rowBytes, long leaseBytes)
+    {
+        GrowthBytes += rowBytes + leaseBytes + ResponseBudget.RowOverheadBytes;
+        LeaseBytes += leaseBytes;
+    }
+
+    private void Read(RangeQuery? query, IEngineView? view)
+    {
+        if (view is null || query is null or { CountOnly: true } || !IsWithinLimits)
+        {
+            return;
+        }
+
+        var revision = query.AtRevision > 0 ? Math.Min(query.AtRevision, view.Revision) : view.Revision;
+        if (revision >= view.CompactedRevision)
+        {
+            var limit = query.HasLimit ? query.Limit : RangeQuery.LimitMax + 1;
+            var counter = new Counter(query, query.IsSorted ? long.MaxValue : limit);
+            query.Scan(view, revision, ref counter);
+
+            // Which rows a sorted range returns is not known without sorting: at worst all are like the largest.
+            _rows += Math.Min(counter.Rows, limit);
+            _rowBytes += Math.Min(counter.Bytes, limit * counter.LargestBytes);
+        }
+    }
+
+    private struct Counter(RangeQuery query, long rowsMax) : IRowVisitor
+    {
+        public long Rows;
+        public long Bytes;
+        public long LargestBytes;
+
+        public bool Visit(in Row row)
+        {
+            if (query.Passes(row.Header))
+            {
+                Rows++;
+                Bytes += query.BytesOf(row);
+                LargestBytes = Math.Max(LargestBytes, query.BytesOf(row));
+            }
+
+            return rowsMax == long.MaxValue || (Rows < rowsMax && Bytes <= RangeQuery.AnswerBytesMax);
+        }
+    }
+}

@@ -1,0 +1,72 @@
+namespace Kvorum.Kv;
+
+/// <summary>Reads the rows of a result that was too large to keep from the history of the keys.</summary>
+public static class DroppedDetail
+{
+    /// <param name="result">Has <see cref="CommandResult.IsDetailDropped"/>.</param>
+    /// <param name="view">Has applied the command.</param>
+    /// <returns>The whole result; the given one if its history is compacted, ambiguous, or too large.</returns>
+    public static CommandResult Restore(Command command, CommandResult result, IEngineView view, long memoryBytesMax)
+    {
+        var history = new History(view, memoryBytesMax);
+        var before = result.Revision - 1;
+        object? detail = (command, result.Detail) switch
+        {
+            (Put put, _) => history.Previous(put, before),
+            (DeleteRange delete, _) => history.Read(new RangeQuery(delete.Key, delete.RangeEnd), before).Rows.ToArray(),
+            (Txn txn, TxnResult done) => Restore(txn, done.Succeeded, result.Revision, history),
+            _ => null,
+        };
+        return detail is not null && history.IsComplete
+            ? result with { Detail = detail, IsDetailDropped = false }
+            : result;
+    }
+
+    /// <summary>
+    /// History has the states before and after a transaction, none in between, and does not tell which command deleted
+    /// a key. So this takes puts, and ranges before or after all of them.
+    /// </summary>
+    private static TxnResult? Restore(Txn txn, bool succeeded, long revision, History history)
+    {
+        var branch = succeeded ? txn.Then : txn.Else;
+        var puts = branch.Count(operation => operation.Put is not null);
+        var written = 0;
+        var results = new List<object>();
+        foreach (var operation in branch)
+        {
+            if (operation.Put is { } put)
+            {
+                results.Add(new CommandResult(CommandStatus.Ok, revision, 0, history.Previous(put, revision - 1)));
+                written++;
+            }
+            else if (operation.Range is { } range && (written == 0 || written == puts))
+            {
+                results.Add(history.Read(range, written == puts ? revision : revision - 1));
+            }
+            else
+            {
+                return null;
+            }
+        }
+
+        return new TxnResult(succeeded, results);
+    }
+
+    private sealed class History(IEngineView view, long memoryBytesMax)
+    {
+        private ResponseBudget _budget = ResponseBudget.Of(memoryBytesMax);
+
+        public bool IsComplete { get; private set; } = true;
+
+        public KeyValue? Previous(Put put, long revision) =>
+            put.ReturnPrevious && Read(new RangeQuery(put.Key, default), revision).Rows is [var row] ? row : null;
+
+        public RangeResult Read(RangeQuery query, long revision)
+        {
+            var past = query.AtRevision > 0 ? query : query with { AtRevision = revision };
+            var found = past.Execute(view, ref _budget);
+            IsComplete &= found.Status is CommandStatus.Ok && !_budget.IsExceeded;
+            return found with { Revision = revision };
+        }
+    }
+}
