@@ -233,25 +233,33 @@ internal sealed class Applier
             skip++;
         }
 
-        if (skip > 0)
-        {
-            entries.RemoveRange(0, skip);
-            if (entries.Count == 0)
-            {
-                return;
-            }
-        }
-
-        var start = _time.GetTimestamp();
         if (_results.Length < entries.Count)
         {
             _results = new CommandResult[Math.Max(entries.Count, _results.Length * 2)];
         }
 
-        var span = System.Runtime.InteropServices.CollectionsMarshal.AsSpan(entries);
+        var rest = System.Runtime.InteropServices.CollectionsMarshal.AsSpan(entries)[skip..];
+        while (!rest.IsEmpty)
+        {
+            rest = rest[ApplyBatch(rest)..];
+        }
+    }
+
+    /// <summary>Applies and publishes entries until their results or watch events take much memory.</summary>
+    /// <returns>How many.</returns>
+    private int ApplyBatch(ReadOnlySpan<LogEntry> span)
+    {
+        var start = _time.GetTimestamp();
+        var resultBytes = 0L;
         for (var i = 0; i < span.Length; i++)
         {
             _results[i] = _machine.Apply(span[i]);
+            resultBytes += _machine.LastResultBytes;
+            if (resultBytes > KvMachine.ResultBytesMin || _watches.IsBatchFull)
+            {
+                span = span[..(i + 1)];
+            }
+
             if (span[i].Kind == EntryKind.Membership
                 && MembershipCodec.TryDecode(span[i].Payload, out var membership, out _))
             {
@@ -272,10 +280,11 @@ internal sealed class Applier
         _proposals.Settle(span, _results, _completions);
         _reads.Applied(_machine.Applied, _completions);
         _completions.Flush();
-        Array.Clear(_results, 0, entries.Count);
-        _metrics.EntriesApplied += entries.Count;
+        Array.Clear(_results, 0, span.Length);
+        _metrics.EntriesApplied += span.Length;
         _metrics.Apply.Record((long)_time.GetElapsedTime(start).TotalMicroseconds);
         _post(new Applied(_machine.Applied));
+        return span.Length;
     }
 
     private void Restore(SnapshotDescriptor snapshot)

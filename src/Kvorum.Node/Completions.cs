@@ -68,7 +68,7 @@ internal sealed class Completions(
             _proposals = null;
         }
 
-        return _proposals ??= new ProposalWork();
+        return _proposals ??= new ProposalWork(engine);
     }
 
     private ReadWork NextRead()
@@ -82,7 +82,7 @@ internal sealed class Completions(
         return _reads ??= new ReadWork(engine);
     }
 
-    private sealed class ProposalWork : IThreadPoolWorkItem
+    private sealed class ProposalWork(ReadableEngine engine) : IThreadPoolWorkItem
     {
         private (PendingProposal Waiter, CommandResult Result, Exception? Error)[] _items =
             new (PendingProposal, CommandResult, Exception?)[8];
@@ -105,7 +105,13 @@ internal sealed class Completions(
         {
             for (var i = 0; i < _count; i++)
             {
-                ref var item = ref _items[i];
+                var item = _items[i];
+                _items[i] = default;
+                if (item is { Result.IsDetailDropped: true, Waiter: { Retryable: { } command, IsDone: false } })
+                {
+                    item.Result = Restore(command, item.Result);
+                }
+
                 if (item.Error is null)
                 {
 #if MUTANTS
@@ -118,6 +124,19 @@ internal sealed class Completions(
                 {
                     item.Waiter.TrySetException(item.Error);
                 }
+            }
+        }
+
+        private CommandResult Restore(Command command, CommandResult result)
+        {
+            try
+            {
+                using var view = engine.TryOpenView();
+                return view is null ? result : DroppedDetail.Restore(command, result, view, engine.ResponseBytesMax);
+            }
+            catch (Exception e) when (e is IOException or EngineCorruptException)
+            {
+                return result; // It says that rows are missing; the engine reports its own damage.
             }
         }
     }
@@ -157,7 +176,7 @@ internal sealed class Completions(
 
                 try
                 {
-                    read.TrySetResult(read.Query.Execute(view));
+                    read.TrySetResult(read.Query.Execute(view, engine.ResponseBytesMax));
                 }
 #pragma warning disable CA1031 // Whatever a query throws belongs to its caller; the other reads of the batch go on.
                 catch (Exception e)

@@ -23,7 +23,7 @@ public sealed partial class KvorumNode
         }
 
         using var view = OpenSoundView();
-        return txn.Execute(view);
+        return txn.Execute(view, _readable.ResponseBytesMax);
     }
 
     public async Task<IReadOnlyList<Alarm>> AlarmsAsync(TimeSpan timeout, CancellationToken cancel)
@@ -92,6 +92,13 @@ public sealed partial class KvorumNode
     public IEngineView OpenView() => OpenSoundView();
 
     public long LeaseSecondsLeft(long id) => _leases.SecondsLeft(id);
+
+    /// <summary>Starts the clocks of all stored leases at the current tick, and follows their changes.</summary>
+    private void FollowLeases() => _recovery.Machine.FollowLeases(change =>
+    {
+        _leases.OnChanged(change);
+        _checkpoints.OnChanged(change);
+    });
 
     /// <summary>Completes when this node has applied all that was committed when it was asked.</summary>
     private Task ConfirmAsync(TimeSpan timeout, CancellationToken cancel) => NodeMutants.LocalReadAsLinearizable

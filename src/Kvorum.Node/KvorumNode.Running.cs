@@ -27,10 +27,11 @@ public sealed partial class KvorumNode
         {
             var (options, recovery, time) = (node._options, node._recovery, node._time);
             var state = recovery.State;
-            node._leases.Begin(now);
-            node._checkpoints.Begin(now);
             Raft = new RaftNode(
                 node._raftOptions with { Incarnation = recovery.Directory.Identity.Incarnation }, state);
+            node._leases.Begin(now);
+            node._checkpoints.Begin(now, Raft.LastEntry.Index.Value);
+            node.FollowLeases(); // Nobody could renew a lease here while the log was being repaired.
             Compactor = new LogCompactor(
                 options.SnapshotLogBytes, (long)(state.Snapshot?.Length ?? 0), Raft.RecoveredLogBytes, time)
             {

@@ -69,7 +69,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _ticksPerSecond = Math.Max(1, TimeSpan.TicksPerSecond / options.TickInterval.Ticks);
         Gate = new PeerGate(this);
 
-        _readable = new ReadableEngine(recovery.Machine.Engine) { IsCorrupt = () => recovery.Machine.IsCorrupt };
+        _readable = new ReadableEngine(recovery.Machine.Engine)
+        {
+            IsCorrupt = () => recovery.Machine.IsCorrupt,
+            ResponseBytesMax = options.Memory.ResponseBytes,
+        };
+        _proposalGate = new ProposalGate(recovery.Machine, options);
+        recovery.Machine.ResultBytesMax = options.Memory.ResultBytes;
         _raftOptions = options.ToRaft(seed);
         _inbox = new ReplicaInbox(
             options.InboxMax, Math.Min(options.InboxBytesMax, options.Memory.ProposalBytes),
@@ -97,7 +103,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _writerWorker = executor.Attach($"{options.Name} log", Guarded(() => _running?.Writer.Turn()));
         _applierWorker = executor.Attach($"{options.Name} apply", Guarded(ApplierTurn));
         _snapshotWorker = executor.Attach($"{options.Name} snapshot", Guarded(() => _running?.Snapshots.Turn()));
-        _watches = new WatchHub(recovery.Machine.Engine, _readable, options.WatchRecentEventsMax)
+        _watches = new WatchHub(
+            recovery.Machine.Engine, _readable, options.WatchRecentEventsMax, options.Memory.WatchBytes)
         {
             QueuedEventsMax = options.WatchQueuedEventsMax,
             WakeApplier = () => _applierWorker.Wake(),
@@ -108,11 +115,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _leases = new LeaseClock(_ticksPerSecond, options.ElectionTicks);
         _checkpoints = new LeaseCheckpoints(
             _ticksPerSecond, Math.Max(1, options.LeaseCheckpointInterval.Ticks / options.TickInterval.Ticks));
-        recovery.Machine.FollowLeases(change =>
-        {
-            _leases.OnChanged(change);
-            _checkpoints.OnChanged(change);
-        });
+        FollowLeases();
     }
 
     /// <summary>
@@ -174,26 +177,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     /// </summary>
     public Task Stopped => _stopped.Task;
 
-    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel)
-    {
-        if (CommandValidation.Check(command) is { } problem)
-        {
-            throw new ArgumentException(problem, nameof(command));
-        }
-
-        var pending = new PendingProposal(DeadlineTick(timeout), _time.GetTimestamp());
-        _inbox.Add(command, pending);
-        _replicaWorker.Wake();
-        return cancel.CanBeCanceled ? Cancellable(pending, cancel) : pending.Task;
-    }
-
     public Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
     {
         if (consistency is Consistency.Local || NodeMutants.LocalReadAsLinearizable)
         {
             _readable.ThrowIfLoading();
             using var view = OpenSoundView();
-            return Task.FromResult(query.Execute(view));
+            return Task.FromResult(query.Execute(view, _readable.ResponseBytesMax));
         }
 
         return ReadAsync(new PendingRead(query, DeadlineTick(timeout), _time.GetTimestamp()), cancel);

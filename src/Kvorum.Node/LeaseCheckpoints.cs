@@ -6,9 +6,14 @@ namespace Kvorum.Node;
 /// Says which leases have lived so long since their last renewal or checkpoint that what is left of them is worth a
 /// log entry: else it would be forgotten when a node starts again. Every node keeps this list, the leader proposes.
 /// </summary>
-/// <remarks>A lease shorter than the interval, or renewed within it, never costs an entry.</remarks>
+/// <remarks>
+/// A lease shorter than the interval, or renewed within it, costs no entry. The exception is one that was not renewed
+/// since this node started: its interval begins short and doubles, or frequent restarts would keep it alive for ever.
+/// </remarks>
 internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks)
 {
+    private const int RecoveredIntervalSecondsMin = 2;
+
     private readonly Lock _lock = new();
     private readonly Dictionary<long, Place> _leases = [];
 
@@ -16,6 +21,8 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks)
     private readonly SortedSet<(long At, long Id)> _queue = [];
 
     private long _now;
+    private long _startedAt;
+    private ulong _recoveredIndex;
 
     /// <summary>Leases that are remembered, in both ways.</summary>
     internal (int Leases, int Queued) Counts => (_leases.Count, _queue.Count);
@@ -24,11 +31,12 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks)
     /// The replica begins at this tick, which is not 0 when its log had to be mended first. Said before it applies
     /// anything.
     /// </summary>
-    public void Begin(long now)
+    /// <param name="recoveredIndex">The last entry of the log at the start.</param>
+    public void Begin(long now, ulong recoveredIndex = 0)
     {
         lock (_lock)
         {
-            _now = now;
+            (_now, _startedAt, _recoveredIndex) = (now, now, recoveredIndex);
         }
     }
 
@@ -70,13 +78,14 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks)
             {
                 _queue.Remove((at, id));
                 var lease = _leases[id];
-                if (lease.NotedAt + intervalTicks > now)
+                var due = lease.NotedAt + Interval(lease.RenewedAt, lease.NotedAt);
+                if (due > now)
                 {
-                    Queue(id, lease, lease.NotedAt + intervalTicks);
+                    Queue(id, lease, due);
                     continue;
                 }
 
-                Queue(id, lease, now + intervalTicks);
+                Queue(id, lease, now + Interval(lease.RenewedAt, now));
                 var ticks = lease.Until - now;
                 if (term != 0 && ticks > 0)
                 {
@@ -90,6 +99,10 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks)
         }
     }
 
+    private long Interval(ulong renewedAt, long from) => renewedAt > _recoveredIndex
+        ? intervalTicks
+        : Math.Min(intervalTicks, Math.Max(from - _startedAt, RecoveredIntervalSecondsMin * ticksPerSecond));
+
     private void Note(LeaseChange change)
     {
         var until = _now + (change.TtlSeconds * ticksPerSecond);
@@ -98,9 +111,9 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks)
             until = change.RenewedAt == lease.RenewedAt ? Math.Min(until, lease.Until) : until;
             _leases[change.Id] = lease with { Until = until, RenewedAt = change.RenewedAt, NotedAt = _now };
         }
-        else if (change.TtlSeconds * ticksPerSecond > intervalTicks)
+        else if (change.TtlSeconds * ticksPerSecond > Interval(change.RenewedAt, _now))
         {
-            Queue(change.Id, new Place(until, change.RenewedAt, _now, 0), _now + intervalTicks);
+            Queue(change.Id, new Place(until, change.RenewedAt, _now, 0), _now + Interval(change.RenewedAt, _now));
         }
     }
 

@@ -38,5 +38,26 @@ internal readonly record struct MemoryShares(long BytesMax)
     /// <summary>Above this, an engine in memory gives back what it can before more entries are applied.</summary>
     public long StateBytes => BytesMax / 16 * 9;
 
+    /// <summary>What a state in memory may grow to by the tombstones of a large delete.</summary>
+    public long DeletingStateBytes => BytesMax / 16 * 11;
+
+    /// <summary>The rows of one response, and of the responses to all commands in flight.</summary>
+    public long ResponseBytes => Math.Max(Share(12, 256 * MiB), Kv.KvMachine.ResultBytesMin);
+
+    /// <summary>The result of an entry: its rows may have grown since the command was admitted.</summary>
+    public long ResultBytes => ResponseBytes / 2 * 3;
+
+    /// <summary>Leases and their lists of keys, which are in memory with any engine.</summary>
+    public long LeaseBytes => Math.Max(BytesMax / 4, MiB);
+
+    /// <summary>Client sessions with their results. The floor holds 100,000 with one small result each.</summary>
+    public long SessionBytes => Math.Max(BytesMax / 16, 22 * MiB);
+
+    /// <summary>Above this, idle sessions expire early and large results are not taken.</summary>
+    public long SessionPressureBytes => SessionBytes / 4 * 3;
+
+    /// <summary>Recent watch events; likewise those not matched yet, and the queues of all watchers.</summary>
+    public long WatchBytes => Share(64, WatchLimits.RecentBytesMax);
+
     private long Share(int divisor, long ceiling) => Math.Min(BytesMax / divisor, ceiling);
 }

@@ -16,6 +16,9 @@ internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : Tas
 
     public long AskedAt { get; } = askedAt;
 
+    /// <summary>The command, if it may be a retry whose first result was too large for its session to keep.</summary>
+    public Command? Retryable { get; init; }
+
     public bool IsDone => Task.IsCompleted;
 
 #if MUTANTS

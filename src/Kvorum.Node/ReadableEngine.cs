@@ -17,6 +17,9 @@ internal sealed class ReadableEngine(IEngine engine)
     /// <summary>An alarm says that the nodes differ: what is read may be wrong.</summary>
     public Func<bool> IsCorrupt { get; init; } = static () => false;
 
+    /// <summary>The memory that the rows of one response may take.</summary>
+    public long ResponseBytesMax { get; init; } = long.MaxValue;
+
     /// <summary>Called before the engine is disposed: no view opened from then on is given out.</summary>
     public void Close() => Interlocked.Exchange(ref _isClosed, 1);
 

@@ -8,6 +8,10 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class StateUpkeep(ReplicaParts parts)
 {
+    /// <summary>How long an idle session is kept while sessions are short of memory.</summary>
+    private static readonly TimeSpan SessionIdleMin = TimeSpan.FromSeconds(30);
+
+    private readonly SessionClock _sessions = new(SessionIdleMin.Ticks / parts.Options.TickInterval.Ticks);
     private readonly CompactionClock _history = HistoryOf(parts.Options);
     private readonly IEngine _engine = parts.Machine.Engine;
     private readonly Alarm _spaceExceeded = new(parts.Options.Node, AlarmKind.SpaceExceeded);
@@ -34,6 +38,13 @@ internal sealed class StateUpkeep(ReplicaParts parts)
             parts.Proposals.Add(checkpoint);
         }
 
+        // Any node may ask: the leader may have more memory.
+        var isShort = raft.Leader is not null && parts.Machine.SessionBytes > parts.Options.Memory.SessionPressureBytes;
+        if (_sessions.Tick(now, isShort, parts.Applier.StateHash) is { } expire)
+        {
+            parts.Proposals.Add(expire with { LastUsedBefore = expire.LastUsedBefore + 1 });
+        }
+
         CheckSpace(now, raft);
     }
 
@@ -48,7 +59,7 @@ internal sealed class StateUpkeep(ReplicaParts parts)
     /// </remarks>
     private void CheckSpace(long now, RaftNode raft)
     {
-        var bytes = _engine.BytesUsed;
+        var bytes = parts.Machine.BytesUsed;
         if (bytes <= parts.Options.EngineBytesMax || raft.Leader is null
             || parts.Machine.Alarms.Contains(_spaceExceeded))
         {

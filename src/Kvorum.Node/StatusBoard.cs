@@ -60,7 +60,7 @@ internal sealed class StatusBoard
             Revision = engine.Revision,
             CompactedRevision = engine.CompactedRevision,
             KeyCount = engine.KeyCount,
-            EngineBytes = engine.BytesUsed,
+            EngineBytes = _recovery.Machine.BytesUsed,
             Alarms = _recovery.Machine.Alarms,
             WalBytes = _recovery.Wal.BytesOnDisk,
             IsDiskFull = _room.IsRefusing,

@@ -246,6 +246,65 @@ public class WatchHubTests
         }
     }
 
+    [Fact]
+    public void The_queues_of_slow_watchers_share_a_limit_and_lose_nothing()
+    {
+        using var world = new World(bytesMax: 64_000);
+        var watchers = Enumerable.Range(0, 100).Select(_ => world.Watch("a", "", 0)).ToList();
+        watchers.ForEach(watcher => world.TakeAll(watcher));
+        world.Burst("a", 300);
+        world.Publish();
+        Assert.InRange(watchers.Sum(watcher => watcher.Queued?.Count ?? 0), 1, 4_100);
+        Assert.All(watchers, watcher => Assert.Equal(world.Expected("a", "", 2), world.TakeAll(watcher)));
+    }
+
+    [Fact]
+    public void A_revision_too_large_for_memory_ends_only_the_watchers_that_need_all_of_it()
+    {
+        using var world = new World(bytesMax: 64_000);
+        for (var i = 0; i < 20_000; i++)
+        {
+            world.Put($"k{i}", "");
+        }
+
+        world.Publish();
+        Watcher[] watchers =
+            [world.Watch("k", "l", 0), world.Watch("k9", "", 0), world.Watch("k", "l", 0, skipsDeletes: true)];
+        Assert.All(watchers, watcher => Assert.Empty(world.TakeAll(watcher)));
+        world.Put("k1", "x");
+        world.Apply(new DeleteRange(Bytes("k"), Bytes("l")));
+        world.Put("k2", "y");
+        world.Publish();
+
+        Assert.Equal(["k1=x@20002"], world.TakeAll(watchers[0]));
+        Assert.Equal(20_004, world.Take(watchers[0], []).CompactedRevision);
+        Assert.Equal(["k9 deleted@20003"], world.TakeAll(watchers[1]));
+        Assert.Equal(["k1=x@20002", "k2=y@20004"], world.TakeAll(watchers[2]));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(10_000)]
+    public void A_watcher_comes_and_goes_in_logarithmic_work(int prefixes)
+    {
+        using var world = new World();
+        var index = new WatcherIndex();
+        var watchers = Enumerable.Range(0, 10_000)
+            .Select(i => world.Watch($"{i % prefixes:D5}/", $"{i % prefixes:D5}0", 0)).ToList();
+        var found = new List<Watcher>();
+        foreach (var watcher in watchers)
+        {
+            index.Add(watcher);
+            index.Find(Bytes("05000x"), found);
+        }
+
+        index.Find(Bytes("00000/a"), found);
+        watchers.ForEach(index.Remove);
+        index.CopyTo(found);
+        Assert.Equal(watchers.Count / prefixes, found.Count);
+        Assert.InRange(index.Steps / watchers.Count, 1, 100);
+    }
+
     public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 60)];
 
     /// <summary>An applier and a hub, played by hand.</summary>
@@ -257,10 +316,11 @@ public class WatchHubTests
         private readonly List<(string Key, string Text, long Revision)> _all = [];
         private bool _isBatchOpen;
 
-        public World(int recentEventsMax = WatchLimits.RecentEventsMax)
+        public World(int recentEventsMax = WatchLimits.RecentEventsMax, long bytesMax = WatchLimits.RecentBytesMax)
         {
             _machine = new KvMachine(_engine, new KvOptions());
-            _hub = new WatchHub(_engine, new ReadableEngine(_engine), recentEventsMax);
+            var readable = new ReadableEngine(_engine) { ResponseBytesMax = 4 * bytesMax };
+            _hub = new WatchHub(_engine, readable, recentEventsMax, bytesMax);
         }
 
         public bool IsKeeping { get; private set; }
@@ -390,7 +450,7 @@ public class WatchHubTests
             _isBatchOpen = true;
         }
 
-        private void Apply(Command command)
+        public void Apply(Command command)
         {
             if (!_isBatchOpen)
             {

@@ -5,7 +5,9 @@ namespace Kvorum.Node;
 /// <summary>The newest events, in order, as many as the limits allow. Not thread-safe.</summary>
 internal sealed class EventRing(int eventsMax, long bytesMax)
 {
-    private readonly Queue<KeyEvent> _events = new();
+    /// <summary>Null before <see cref="_first"/>, and only there.</summary>
+    private readonly List<KeyEvent?> _events = [];
+    private int _first;
     private long _bytes;
 
     /// <summary>Bytes of all events that had to go so far.</summary>
@@ -14,18 +16,43 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     /// <summary>Every event from this revision on is here.</summary>
     public long FirstRevision { get; private set; } = 1;
 
-    public IEnumerable<KeyEvent> Events => _events;
+    private int Count => _events.Count - _first;
+
+    private KeyEvent this[int index] => _events[_first + index]!; // See _events.
+
+    /// <summary>The events from a revision on, found by binary search.</summary>
+    public IEnumerable<KeyEvent> From(long revision)
+    {
+        var (low, high) = (0, Count);
+        while (low < high)
+        {
+            var middle = (low + high) / 2;
+            (low, high) = this[middle].Revision < revision ? (middle + 1, high) : (low, middle);
+        }
+
+        while (low < Count)
+        {
+            yield return this[low++];
+        }
+    }
 
     public void Add(KeyEvent happened)
     {
-        _events.Enqueue(happened);
+        _events.Add(happened);
         _bytes += happened.Bytes;
-        while (_events.Count > eventsMax || (_bytes > bytesMax && _events.Count > 1))
+        while (Count > eventsMax || (_bytes > bytesMax && Count > 1))
         {
-            var oldest = _events.Dequeue();
+            var oldest = this[0];
+            _events[_first++] = null;
             _bytes -= oldest.Bytes;
             BytesDropped += oldest.Bytes;
             FirstRevision = oldest.Revision + 1; // The rest of its revision is of no use any more.
+        }
+
+        if (_first > Count)
+        {
+            _events.RemoveRange(0, _first);
+            _first = 0;
         }
     }
 
@@ -33,6 +60,7 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     public void Reset(long revision)
     {
         _events.Clear();
+        _first = 0;
         _bytes = 0;
         FirstRevision = revision;
     }

@@ -15,7 +15,12 @@ namespace Kvorum.Node;
 /// </remarks>
 internal sealed class WatchHub
 {
+    /// <summary>A reference in a queue that doubles when it is full.</summary>
+    private const int QueueSlotBytes = 16;
+
     private readonly Lock _lock = new();
+    private readonly Lock _largeRead = new();
+    private readonly long _bytesMax;
     private readonly EventRing _recent;
     private readonly WatcherIndex _index = new();
     private readonly IEngine _engine;
@@ -31,12 +36,18 @@ internal sealed class WatchHub
     private long _publishedRevision;
     private long _matchedRevision;
     private long _droppedWhenSwept;
+    private long _stagedBytes;
+    private long _publishedBytes;
+    private long _queueSlots;
     private int _watchers;
     private bool _isKeeping;
 
-    public WatchHub(IEngine engine, ReadableEngine readable, int recentEventsMax = WatchLimits.RecentEventsMax)
+    public WatchHub(
+        IEngine engine, ReadableEngine readable, int recentEventsMax = WatchLimits.RecentEventsMax,
+        long bytesMax = WatchLimits.RecentBytesMax)
     {
-        _recent = new EventRing(recentEventsMax, WatchLimits.RecentBytesMax);
+        _bytesMax = bytesMax;
+        _recent = new EventRing(recentEventsMax, bytesMax);
         _engine = engine;
         _readable = readable;
     }
@@ -49,6 +60,12 @@ internal sealed class WatchHub
 
     /// <summary>Where the number of watchers is told.</summary>
     public NodeMetrics Metrics { get; init; } = new();
+
+    /// <summary>The events of this batch should be published before more are made. Applier thread.</summary>
+    public bool IsBatchFull => _stagedBytes > _bytesMax / 2;
+
+    /// <summary>One command has written more than a watcher can be sent.</summary>
+    private bool IsOverflowing => _stagedBytes - _bytesMax > _readable.ResponseBytesMax;
 
     /// <summary>Between two batches: is somebody interested in the next one? Applier thread.</summary>
     public bool BeginBatch(long revision)
@@ -80,18 +97,37 @@ internal sealed class WatchHub
     }
 
     /// <summary>A row was written; nobody hears of it before it is published. Applier thread.</summary>
-    public void Written(in Row row) => _staged.Add(KeyEvent.Of(row));
+    public void Written(in Row row)
+    {
+        if (!IsOverflowing)
+        {
+            _staged.Add(KeyEvent.Of(row));
+            _stagedBytes += _staged[^1].Bytes;
+        }
+    }
 
     /// <summary>All that was written is visible to readers now. Applier thread.</summary>
     public void Publish(long revision)
     {
+        if (IsOverflowing)
+        {
+            Restored(revision); // The events are incomplete, so every watcher reads its own from the store.
+            return;
+        }
+
         lock (_lock)
         {
             _published.AddRange(_staged);
             _publishedRevision = revision;
+            _publishedBytes += _stagedBytes;
+            if (_publishedBytes > _bytesMax)
+            {
+                Turn(); // Backpressure: the worker does not keep up.
+            }
         }
 
         _staged.Clear();
+        _stagedBytes = 0;
     }
 
     /// <summary>
@@ -100,6 +136,7 @@ internal sealed class WatchHub
     public void Restored(long revision)
     {
         _staged.Clear();
+        _stagedBytes = 0;
         lock (_lock)
         {
             _found.Clear();
@@ -134,6 +171,7 @@ internal sealed class WatchHub
             }
 
             _matching.Clear();
+            _publishedBytes = 0;
             _matchedRevision = _publishedRevision;
             SweepQueues();
         }
@@ -174,14 +212,17 @@ internal sealed class WatchHub
             }
 
             watcher.IsClosed = true;
-            watcher.Queued = null;
-            _waiting.Remove(watcher);
+            DropQueue(watcher);
             if (watcher.IsSynced)
             {
                 _index.Remove(watcher);
             }
 
-            _watchers--;
+            if (--_watchers == 0)
+            {
+                _waiting.Clear();
+            }
+
             Volatile.Write(ref Metrics.Watchers, _watchers);
         }
     }
@@ -241,6 +282,7 @@ internal sealed class WatchHub
             }
 
             events.Add(queued.Dequeue());
+            _queueSlots--;
             bytes += next.Bytes;
         }
 
@@ -257,7 +299,7 @@ internal sealed class WatchHub
     {
         var (key, end) = (watcher.Options.Key, watcher.Options.RangeEnd);
         var bytes = 0;
-        foreach (var happened in _recent.Events)
+        foreach (var happened in _recent.From(watcher.Next))
         {
             if (!watcher.Wants(happened) || !RangeQuery.Contains(key.Span, end.Span, happened.Row.Key))
             {
@@ -290,20 +332,13 @@ internal sealed class WatchHub
             return default; // The node is stopping.
         }
 
-        var query = new HistoryQuery(watcher.Options.Key, watcher.Options.RangeEnd, watcher.Next);
-        if (query.Execute(view, watcher.Options.HistoryBytesMax) is not { } found)
+        var found = ReadHistory(watcher, view);
+        if (found is null || found.IsNextTooLarge)
         {
-            return new WatchProgress(0, IsCurrent: false, view.CompactedRevision);
+            return new WatchProgress(0, IsCurrent: false, found?.CompleteTo + 2 ?? view.CompactedRevision);
         }
 
-        foreach (var happened in found.Events)
-        {
-            if (watcher.Wants(happened))
-            {
-                events.Add(happened);
-            }
-        }
-
+        events.AddRange(found.Events);
         lock (_lock)
         {
             watcher.Next = Math.Max(watcher.Next, found.CompleteTo + 1);
@@ -321,6 +356,35 @@ internal sealed class WatchHub
         return new WatchProgress(found.CompleteTo, IsCurrent: false, 0) { IsFromStore = true };
     }
 
+    /// <summary>Many watchers may need the same large revision at once: they read it one at a time.</summary>
+    private HistoryResult? ReadHistory(Watcher watcher, IEngineView view)
+    {
+        var options = watcher.Options;
+        var bytesMax = (int)Math.Min(options.HistoryBytesMax, _readable.ResponseBytesMax / 4);
+        var query = new HistoryQuery(options.Key, options.RangeEnd, watcher.Next)
+        {
+            SkipsPuts = options.SkipsPuts,
+            SkipsDeletes = options.SkipsDeletes,
+            RevisionBytesMax = Math.Max(bytesMax, KvLimits.CommandBytesMax),
+        };
+        var found = query.Execute(view, bytesMax);
+        if (found is not { IsNextTooLarge: true })
+        {
+            return found;
+        }
+
+        lock (_largeRead)
+        {
+            return (query with { RevisionBytesMax = _readable.ResponseBytesMax }).Execute(view, bytesMax);
+        }
+    }
+
+    private void DropQueue(Watcher watcher)
+    {
+        _queueSlots -= watcher.Queued?.Count ?? 0;
+        watcher.Queued = null;
+    }
+
     private void Give(Watcher watcher, KeyEvent happened)
     {
         if (!watcher.Wants(happened))
@@ -329,14 +393,15 @@ internal sealed class WatchHub
         }
 
         watcher.Queued ??= new Queue<KeyEvent>();
-        if (watcher.Queued.Count >= QueuedEventsMax
-            && watcher.Queued.Peek().Revision != happened.Revision)
+        if ((watcher.Queued.Count >= QueuedEventsMax && watcher.Queued.Peek().Revision != happened.Revision)
+            || (watcher.Queued.Count > 0 && _queueSlots * QueueSlotBytes >= _bytesMax))
         {
             FallBehind(watcher);
             return;
         }
 
         watcher.Queued.Enqueue(happened);
+        _queueSlots++;
         watcher.Tell();
     }
 
@@ -346,7 +411,7 @@ internal sealed class WatchHub
     /// </summary>
     private void SweepQueues()
     {
-        if (_recent.BytesDropped - _droppedWhenSwept < WatchLimits.RecentBytesMax)
+        if (_recent.BytesDropped - _droppedWhenSwept < _bytesMax)
         {
             return;
         }
@@ -371,7 +436,7 @@ internal sealed class WatchHub
         var first = watcher.Queued is { Count: > 0 } queued ? queued.Peek().Revision : _matchedRevision + 1;
         first = NodeMutants.SlowWatcherLoses ? _matchedRevision + 1 : first;
         watcher.Next = NodeMutants.WatchRepeats ? first - 1 : Math.Max(watcher.Next, first);
-        watcher.Queued = null;
+        DropQueue(watcher);
         watcher.IsSynced = false;
         _index.Remove(watcher);
         watcher.Tell();

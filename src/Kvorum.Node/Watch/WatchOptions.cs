@@ -26,7 +26,7 @@ public static class WatchLimits
     /// <summary>Events that the node keeps for watchers that keep up.</summary>
     public const int RecentEventsMax = 65_536;
 
-    /// <summary>The same in bytes: 32 MiB.</summary>
+    /// <summary>The same in bytes: 32 MiB, if the node's memory limit allows.</summary>
     public const long RecentBytesMax = 32L << 20;
 
     /// <summary>

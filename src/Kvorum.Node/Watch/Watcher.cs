@@ -43,6 +43,9 @@ public sealed class Watcher : IDisposable
     /// <summary>It is in the hub's index, and new events are put into its queue.</summary>
     internal bool IsSynced { get; set; }
 
+    /// <summary>Orders the watchers of one start key in the index.</summary>
+    internal ulong IndexNumber { get; set; }
+
     internal bool IsClosed { get; set; }
 
     internal Queue<KeyEvent>? Queued { get; set; }
@@ -84,7 +87,8 @@ public sealed class Watcher : IDisposable
 /// <param name="Revision">Every event up to it has been handed over.</param>
 /// <param name="IsCurrent">Nothing waits: it has what this node has applied.</param>
 /// <param name="CompactedRevision">
-/// Not 0: what it still needed is compacted up to here; the watcher has ended.
+/// Not 0: what it still needed is compacted up to here, or the events of the revision before this one are too large for
+/// the node's memory; the watcher has ended.
 /// </param>
 public readonly record struct WatchProgress(long Revision, bool IsCurrent, long CompactedRevision)
 {

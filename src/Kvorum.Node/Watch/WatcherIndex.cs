@@ -1,150 +1,136 @@
 namespace Kvorum.Node;
 
-/// <summary>Which watchers an event concerns: by key for those of one key, by a tree of intervals for ranges.</summary>
+/// <summary>
+/// Finds the watchers of a key: an interval tree, kept balanced as a treap, so that adding and removing a watcher take
+/// logarithmic time. A watcher of one key is an interval that includes its end.
+/// </summary>
 internal sealed class WatcherIndex
 {
-    private readonly SortedDictionary<ReadOnlyMemory<byte>, List<Watcher>> _byKey = new(KeyOrder.Instance);
-    private readonly List<Watcher> _ranges = [];
-    private Watcher[] _sorted = [];
-    private Watcher?[] _farthest = [];
-    private bool _isStale;
+    private Interval? _root;
+    private ulong _added;
 
-    public int Count { get; private set; }
+    /// <summary>Tree nodes visited so far, by which tests bound the work.</summary>
+    internal long Steps { get; private set; }
 
     public void Add(Watcher watcher)
     {
-        Count++;
-        if (!watcher.Options.RangeEnd.IsEmpty)
-        {
-            _ranges.Add(watcher);
-            _isStale = true;
-            return;
-        }
-
-        if (!_byKey.TryGetValue(watcher.Options.Key, out var same))
-        {
-            _byKey.Add(watcher.Options.Key, same = new List<Watcher>(1));
-        }
-
-        same.Add(watcher);
+        watcher.IndexNumber = ++_added;
+        var (before, after) = Split(_root, watcher.Options.Key.Span, watcher.IndexNumber);
+        _root = Join(Join(before, new Interval(watcher)), after);
     }
 
     public void Remove(Watcher watcher)
     {
-        Count--;
-        if (!watcher.Options.RangeEnd.IsEmpty)
-        {
-            _ranges.Remove(watcher);
-            _isStale = true;
-            return;
-        }
-
-        var same = _byKey[watcher.Options.Key];
-        same.Remove(watcher);
-        if (same.Count == 0)
-        {
-            _byKey.Remove(watcher.Options.Key);
-        }
+        var (before, rest) = Split(_root, watcher.Options.Key.Span, watcher.IndexNumber);
+        _root = Join(before, Split(rest, watcher.Options.Key.Span, watcher.IndexNumber + 1).After);
     }
 
     /// <summary>Gathers all watchers.</summary>
-    public void CopyTo(List<Watcher> all)
-    {
-        all.AddRange(_ranges);
-        foreach (var same in _byKey.Values)
-        {
-            all.AddRange(same);
-        }
-    }
+    public void CopyTo(List<Watcher> all) => CopyTo(_root, all);
 
     /// <summary>Gathers the watchers whose key or range this key is.</summary>
-    public void Find(ReadOnlyMemory<byte> key, List<Watcher> found)
+    public void Find(ReadOnlyMemory<byte> key, List<Watcher> found) => Find(_root, key.Span, found);
+
+    private static void CopyTo(Interval? tree, List<Watcher> all)
     {
-        if (_byKey.TryGetValue(key, out var same))
+        for (; tree is not null; tree = tree.Right)
         {
-            found.AddRange(same);
+            CopyTo(tree.Left, all);
+            all.Add(tree.Watcher);
         }
-
-        if (_isStale)
-        {
-            Build();
-        }
-
-        Find(0, _sorted.Length, key.Span, found);
     }
 
-    private static bool IsUnbounded(Watcher watcher) => watcher.Options.RangeEnd.Span is [0];
-
-    private static bool EndsAfter(Watcher watcher, ReadOnlySpan<byte> key) =>
-        IsUnbounded(watcher) || key.SequenceCompareTo(watcher.Options.RangeEnd.Span) < 0;
-
-    /// <summary>
-    /// The ranges by start; the middle one of each stretch stands for it and knows the farthest end in it, so that a
-    /// stretch that ends before a key is passed over.
-    /// </summary>
-    private void Build()
+    private void Find(Interval? tree, ReadOnlySpan<byte> key, List<Watcher> found)
     {
-        _sorted = [.. _ranges];
-        Array.Sort(_sorted, static (a, b) => a.Options.Key.Span.SequenceCompareTo(b.Options.Key.Span));
-        _farthest = new Watcher?[_sorted.Length];
-        Build(0, _sorted.Length);
-        _isStale = false;
-    }
-
-    private Watcher? Build(int from, int to)
-    {
-        if (from >= to)
+        for (; tree is not null && tree.Farthest.Reaches(key); tree = tree.Right)
         {
-            return null;
-        }
-
-        var middle = (from + to) / 2;
-        return _farthest[middle] = Farther(Farther(Build(from, middle), Build(middle + 1, to)), _sorted[middle]);
-    }
-
-    /// <summary>The one of two whose range ends later.</summary>
-    private static Watcher? Farther(Watcher? a, Watcher? b)
-    {
-        if (a is null || b is null)
-        {
-            return a ?? b;
-        }
-
-        var endsLater = IsUnbounded(a)
-            || (!IsUnbounded(b) && a.Options.RangeEnd.Span.SequenceCompareTo(b.Options.RangeEnd.Span) >= 0);
-        return endsLater ? a : b;
-    }
-
-    private void Find(int from, int to, ReadOnlySpan<byte> key, List<Watcher> found)
-    {
-        if (from >= to)
-        {
-            return;
-        }
-
-        var middle = (from + to) / 2;
-        if (_farthest[middle] is not { } farthest || !EndsAfter(farthest, key))
-        {
-            return;
-        }
-
-        Find(from, middle, key, found);
-        var watcher = _sorted[middle];
-        if (watcher.Options.Key.Span.SequenceCompareTo(key) <= 0)
-        {
-            if (EndsAfter(watcher, key))
+            Steps++;
+            Find(tree.Left, key, found);
+            if (tree.Start.SequenceCompareTo(key) > 0)
             {
-                found.Add(watcher);
+                return;
             }
 
-            Find(middle + 1, to, key, found);
+            if (tree.Reaches(key))
+            {
+                found.Add(tree.Watcher);
+            }
         }
     }
 
-    private sealed class KeyOrder : IComparer<ReadOnlyMemory<byte>>
+    /// <summary>The intervals ordered before a start and a number, and the others.</summary>
+    private (Interval? Before, Interval? After) Split(Interval? tree, ReadOnlySpan<byte> start, ulong number)
     {
-        public static readonly KeyOrder Instance = new();
+        if (tree is null)
+        {
+            return default;
+        }
 
-        public int Compare(ReadOnlyMemory<byte> x, ReadOnlyMemory<byte> y) => x.Span.SequenceCompareTo(y.Span);
+        Steps++;
+        var order = tree.Start.SequenceCompareTo(start);
+        var isBefore = order < 0 || (order == 0 && tree.Watcher.IndexNumber < number);
+        var (before, after) = Split(isBefore ? tree.Right : tree.Left, start, number);
+        return isBefore ? (tree.Link(tree.Left, before), after) : (before, tree.Link(after, tree.Right));
+    }
+
+    private Interval? Join(Interval? before, Interval? after)
+    {
+        if (before is null || after is null)
+        {
+            return before ?? after;
+        }
+
+        Steps++;
+        return before.Priority > after.Priority
+            ? before.Link(before.Left, Join(before.Right, after))
+            : after.Link(Join(before, after.Left), after.Right);
+    }
+
+    private sealed class Interval
+    {
+        private readonly ReadOnlyMemory<byte> _end;
+        private readonly bool _includesEnd;
+        private readonly bool _isUnbounded;
+
+        public Interval(Watcher watcher)
+        {
+            Watcher = watcher;
+            Farthest = this;
+            _includesEnd = watcher.Options.RangeEnd.IsEmpty;
+            _isUnbounded = watcher.Options.RangeEnd.Span is [0];
+            _end = _includesEnd ? watcher.Options.Key : watcher.Options.RangeEnd;
+
+            // A hash stands in for the random priority, so that a simulation repeats.
+            const ulong GoldenRatio = 0x9E3779B97F4A7C15;
+            var mixed = unchecked(watcher.IndexNumber * GoldenRatio);
+            Priority = unchecked((mixed ^ (mixed >> 32)) * GoldenRatio);
+        }
+
+        public Watcher Watcher { get; }
+
+        public ulong Priority { get; }
+
+        public Interval? Left { get; private set; }
+
+        public Interval? Right { get; private set; }
+
+        /// <summary>The interval of this subtree that ends last.</summary>
+        public Interval Farthest { get; private set; }
+
+        public ReadOnlySpan<byte> Start => Watcher.Options.Key.Span;
+
+        /// <summary>Whether the key is not past the end.</summary>
+        public bool Reaches(ReadOnlySpan<byte> key) =>
+            _isUnbounded || key.SequenceCompareTo(_end.Span) < (_includesEnd ? 1 : 0);
+
+        public Interval Link(Interval? left, Interval? right)
+        {
+            (Left, Right) = (left, right);
+            Farthest = Farther(left?.Farthest).Farther(right?.Farthest);
+            return this;
+        }
+
+        private Interval Farther(Interval? other) =>
+            other is null || (!other._isUnbounded && Reaches(other._end.Span)) ? this : other;
     }
 }

@@ -1,0 +1,121 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Node;
+
+/// <summary>The way of a command from its caller through the <see cref="ProposalGate"/> into the inbox.</summary>
+public sealed partial class KvorumNode
+{
+    private readonly ProposalGate _proposalGate;
+    private int _waitingAtGate;
+
+    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel)
+    {
+        if (CommandValidation.Check(command) is { } problem)
+        {
+            throw new ArgumentException(problem, nameof(command));
+        }
+
+        if (!CommandCost.ReturnsDeletedRange(command) && CostOf(command) is var cost
+            && _proposalGate.HasSessionRoom(command, cost) && _proposalGate.TryAdmit(command, cost) is CommandStatus.Ok)
+        {
+            return SubmitAsync(command, cost, timeout, cancel);
+        }
+
+        return ProposeOrRefuseAsync(command, timeout, cancel);
+    }
+
+    /// <summary>Decides on the current state: a node that lags would refuse, or admit, by one that is gone.</summary>
+    private async Task<CommandResult> ProposeOrRefuseAsync(Command command, TimeSpan timeout, CancellationToken cancel)
+    {
+        var start = _time.GetTimestamp();
+        await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
+        var cost = CostOf(command);
+        while (command.Session is not { } stamp
+            || !await AskApplierAsync(machine => machine.HasApplied(stamp), cancel).ConfigureAwait(false))
+        {
+            if (!_proposalGate.HasSessionRoom(command, cost))
+            {
+                throw new OverloadedException("the memory for the remembered results of retryable writes");
+            }
+
+            if (_proposalGate.TryAdmit(command, cost) is { } status)
+            {
+                return status is CommandStatus.Ok
+                    ? await SubmitAsync(command, cost, Left(), cancel).ConfigureAwait(false)
+                    : new CommandResult(status, Revision);
+            }
+
+            await WaitAtGateAsync(hasTime: Left() > timeout / 4, cancel).ConfigureAwait(false);
+        }
+
+        // A retry is owed the result of its first attempt, and adds nothing to the state.
+        return await SubmitAsync(command, default, Left(), cancel).ConfigureAwait(false);
+
+        TimeSpan Left() => timeout - _time.GetElapsedTime(start);
+    }
+
+    private async Task WaitAtGateAsync(bool hasTime, CancellationToken cancel)
+    {
+        if (Stopped.IsCompleted)
+        {
+            throw new NodeStoppedException(Stopped.IsFaulted ? ByItself : Asked);
+        }
+
+        try
+        {
+            if (Interlocked.Increment(ref _waitingAtGate) > Math.Max(1, _options.InboxMax / 16) || !hasTime)
+            {
+                throw new OverloadedException("the memory for the state and for responses");
+            }
+
+            await Task.Delay(_options.TickInterval, _time, cancel).ConfigureAwait(false);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _waitingAtGate);
+        }
+    }
+
+    private CommandCost CostOf(Command command)
+    {
+        var countsTombstones = command is DeleteRange or Txn && _proposalGate.CountsTombstones;
+        if (!countsTombstones && !CommandCost.NeedsView(command))
+        {
+            return CommandCost.Of(command, view: null);
+        }
+
+        _readable.ThrowIfLoading();
+        using var view = _readable.TryOpenView();
+        return CommandCost.Of(command, view, countsTombstones);
+    }
+
+    private Task<CommandResult> SubmitAsync(
+        Command command, CommandCost cost, TimeSpan timeout, CancellationToken cancel)
+    {
+        var pending = new PendingProposal(DeadlineTick(timeout), _time.GetTimestamp())
+        {
+            Retryable = command.Session is not null && CommandCost.NeedsView(command) ? command : null,
+        };
+        if (ProposalGate.IsReserved(cost))
+        {
+            ReleaseAfter(pending.Task, cost);
+        }
+
+        try
+        {
+            _inbox.Add(command, pending);
+        }
+        catch
+        {
+            pending.TrySetCanceled(CancellationToken.None);
+            throw;
+        }
+
+        _replicaWorker.Wake();
+        return cancel.CanBeCanceled ? Cancellable(pending, cancel) : pending.Task;
+    }
+
+    private void ReleaseAfter(Task proposal, CommandCost cost) => _ = proposal.ContinueWith(
+        _ => _proposalGate.Release(cost), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously,
+        TaskScheduler.Default);
+}

@@ -1,0 +1,100 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Decides whether this node has the memory for a command and its response. A committed entry must be applied, so this
+/// is the last place to refuse one. Thread-safe.
+/// </summary>
+internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
+{
+    /// <summary>Smaller amounts are not reserved: the limits of the queues bound their sum.</summary>
+    private const int ReservedBytesMin = 512;
+
+    /// <summary>Other nodes propose too, so each takes only a part of the room that it sees.</summary>
+    private const int RoomDivisor = 4;
+
+    private readonly Lock _lock = new();
+    private readonly MemoryShares _memory = options.Memory;
+    private long _growthBytes;
+    private long _responseBytes;
+
+    /// <summary>A delete adds a tombstone for each key, which can double a state that is in memory.</summary>
+    public bool CountsTombstones => !machine.Engine.KeepsRecords && options.EngineBytesMax < _memory.DeletingStateBytes
+        && machine.BytesUsed > _memory.DeletingStateBytes / 2;
+
+    private bool HasQuota => options.EngineBytesMax != long.MaxValue;
+
+    public static bool IsReserved(in CommandCost cost) =>
+        Math.Max(cost.GrowthBytes, cost.ResponseBytes) >= ReservedBytesMin;
+
+    public bool HasSessionRoom(Command command, in CommandCost cost) => command.Session is null || machine.SessionBytes
+        <= (cost.ResponseBytes >= ReservedBytesMin ? _memory.SessionPressureBytes : _memory.SessionBytes);
+
+    /// <returns>
+    /// Ok: propose it, and <see cref="Release"/> it afterwards if <see cref="IsReserved"/>. Null: ask again soon. Else
+    /// the reason to refuse it.
+    /// </returns>
+    public CommandStatus? TryAdmit(Command command, in CommandCost cost)
+    {
+        if (!cost.ResponseFits(_memory.ResponseBytes))
+        {
+            return CommandStatus.ResponseTooLarge;
+        }
+
+        if (cost.TombstoneBytes > Math.Max(_memory.DeletingStateBytes - machine.BytesUsed, KvLimits.CommandBytesMax))
+        {
+            return CommandStatus.DeleteTooLarge;
+        }
+
+        // Grants end first, so that the leases granted can still get keys.
+        if (cost.LeaseBytes > 0
+            && machine.LeaseBytes > (command is LeaseGrant ? _memory.LeaseBytes / 4 * 3 : _memory.LeaseBytes))
+        {
+            return command is LeaseGrant ? CommandStatus.TooManyLeases : CommandStatus.SpaceExceeded;
+        }
+
+        var room = HasQuota && cost.GrowthBytes > 0 ? options.EngineBytesMax - machine.BytesUsed : long.MaxValue;
+        if (room < 0)
+        {
+            // Soon either the engine gives memory back or StateUpkeep raises the alarm.
+            return machine.Alarms.Any(static alarm => alarm.Kind is AlarmKind.SpaceExceeded)
+                ? CommandStatus.SpaceExceeded
+                : null;
+        }
+
+        // The last command may pass the quota, which raises the alarm, but not by rewriting many stored values.
+        if (cost.GrowthBytes - room > 2 * KvLimits.CommandBytesMax)
+        {
+            return CommandStatus.SpaceExceeded;
+        }
+
+        return !IsReserved(cost) || TryReserve(cost, room) ? CommandStatus.Ok : null;
+    }
+
+    public void Release(in CommandCost cost)
+    {
+        lock (_lock)
+        {
+            _growthBytes -= cost.GrowthBytes;
+            _responseBytes -= cost.ResponseBytes;
+        }
+    }
+
+    private bool TryReserve(in CommandCost cost, long room)
+    {
+        // A follower that lags sees room that is gone, so what it has in flight is bounded in any case.
+        var growthMax = room == long.MaxValue ? room : Math.Min(room / RoomDivisor, _memory.ProposalBytes / 2);
+        lock (_lock)
+        {
+            if (_growthBytes > growthMax || _responseBytes + cost.ResponseBytes > _memory.ResponseBytes)
+            {
+                return false;
+            }
+
+            _growthBytes += cost.GrowthBytes;
+            _responseBytes += cost.ResponseBytes;
+            return true;
+        }
+    }
+}
