@@ -12,6 +12,9 @@ public static class KvorumMetadata
 
     public const string Sequence = "kvorum-sequence";
 
+    /// <summary>"true" on a Range with a limit: the caller ignores the count, so the rest is not scanned.</summary>
+    public const string SkipCount = "kvorum-skip-count";
+
     /// <summary>Asks for <see cref="Leader"/>.</summary>
     public const string Hints = "kvorum-hints";
 

@@ -94,6 +94,10 @@ internal static class EtcdErrors
         CommandStatus.LeaseExists => new GrpcException(
             GrpcStatusCode.FailedPrecondition, "etcdserver: lease already exists"),
         CommandStatus.SpaceExceeded => SpaceExceeded(),
+        CommandStatus.ResponseTooLarge => new GrpcException(
+            GrpcStatusCode.ResourceExhausted, $"kvorum: {OversizedResponse.Refused}"),
+        CommandStatus.DeleteTooLarge => new GrpcException(
+            GrpcStatusCode.ResourceExhausted, $"kvorum: {OversizedResponse.DeleteRefused}"),
         CommandStatus.ClusterCorrupt => ClusterCorrupt(),
         CommandStatus.TooManyLeases or CommandStatus.TooManyAlarms => new GrpcException(
             GrpcStatusCode.ResourceExhausted, "etcdserver: too many requests"),

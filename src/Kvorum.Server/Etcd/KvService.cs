@@ -28,16 +28,18 @@ internal sealed class KvService(EtcdNode node)
     {
         node.RequireLeaderIfAsked(call);
         var query = EtcdMapping.ToQuery(request);
+        if (request.Limit > 0 && call.Metadata(KvorumMetadata.SkipCount) == "true")
+        {
+            query = query with { SkipsCount = true };
+        }
+
         var consistency = request.Serializable ? Consistency.Local : Consistency.Linearizable;
         var result = await node.ReadAsync(query, consistency, call).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         if (request.Limit <= 0 && result.HasMore)
         {
             // The caller asked for all of it, and would take this for all.
-            throw new GrpcException(
-                GrpcStatusCode.ResourceExhausted,
-                $"kvorum: the range has more than {RangeQuery.LimitMax} rows or {RangeQuery.AnswerBytesMax} bytes; "
-                + "ask for it with a limit");
+            EtcdErrors.Check(CommandStatus.ResponseTooLarge);
         }
 
         return EtcdMapping.ToPb(result, node.Header(result.Revision));
@@ -92,7 +94,9 @@ internal sealed class KvService(EtcdNode node)
         var stamped = SessionOf(call) is { } session ? command with { Session = session } : command;
         var result = await node.ProposeAsync(stamped, call).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
-        return result;
+        return result.IsDetailDropped
+            ? throw EtcdErrors.Unknown($"kvorum: {OversizedResponse.Applied(result)}")
+            : result;
     }
 
     private static void RequireSize(int requestBytes)

@@ -19,6 +19,9 @@ internal sealed class LeaseService(EtcdNode node)
     private readonly long _ttlSecondsMin =
         Math.Max(1, (long)Math.Ceiling(1.5m * (decimal)node.Context.Options.ElectionTimeout.TotalSeconds));
 
+    /// <summary>Bounds the renewals in flight, which take about 1 KiB each.</summary>
+    private readonly SemaphoreSlim _renewalSlots = new(4 * RenewalStream.BatchMax);
+
     public IEnumerable<GrpcMethod> Methods()
     {
         yield return GrpcMethod.Unary(Name, "LeaseGrant", V3.LeaseGrantRequest.Parser, GrantAsync);
@@ -65,17 +68,7 @@ internal sealed class LeaseService(EtcdNode node)
         GrpcCall call)
     {
         using var guard = node.GuardLeaderIfAsked(call);
-        while (await requests.ReadAsync(call.Cancel).ConfigureAwait(false) is { } request)
-        {
-            var result = await node.ProposeAsync(new LeaseRenew(request.ID), call).ConfigureAwait(false);
-            responses.Add(new V3.LeaseKeepAliveResponse
-            {
-                Header = node.Header(result.Revision),
-                ID = request.ID,
-                TTL = result.Status is CommandStatus.Ok ? result.Count : 0,
-            });
-            await responses.FlushAsync(call.Cancel).ConfigureAwait(false);
-        }
+        await new RenewalStream(node, responses, call, _renewalSlots).RunAsync(requests).ConfigureAwait(false);
     }
 
     private async ValueTask<V3.LeaseTimeToLiveResponse> TimeToLiveAsync(

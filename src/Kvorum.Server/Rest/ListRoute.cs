@@ -161,6 +161,7 @@ internal sealed class ListRoute(ServerContext context)
             AtRevision = cursor?.Revision ?? options.At,
             Limit = options.Limit,
             KeysOnly = true,
+            SkipsCount = cursor is not null && options.Delimiter.Length == 0, // The cursor has the count.
             CountOnly = options.CountOnly,
             SortTarget = options.SortTarget,
             SortOrder = options.IsDescending ? SortOrder.Descend : SortOrder.Ascend,
@@ -274,8 +275,15 @@ internal sealed class ListRoute(ServerContext context)
         long count,
         in QueryOptions options)
     {
-        var hasMore = end > skipped && (found.HasMore || end < found.Rows.Count);
-        if (!hasMore)
+        if (end == skipped && found.HasMore)
+        {
+            throw new ProblemException(
+                Problem.TooLarge,
+                "Query parameter 'sort': the keys up to this page are too large to sort; sort by key, or use a longer "
+                + "prefix.");
+        }
+
+        if (!found.HasMore && end >= found.Rows.Count)
         {
             json.WriteNull("next"u8);
             return;

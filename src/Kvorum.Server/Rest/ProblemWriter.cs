@@ -47,6 +47,10 @@ internal static class ProblemWriter
                 throw new ProblemException(
                     Problem.TooLarge,
                     $"Append: expected a list of at most {KvLimits.ValueBytesMax} bytes, found more.");
+            case CommandStatus.ResponseTooLarge:
+                throw new ProblemException(Problem.TooLarge, $"Transaction: {OversizedResponse.Refused}.");
+            case CommandStatus.DeleteTooLarge:
+                throw new ProblemException(Problem.TooLarge, $"Delete: {OversizedResponse.DeleteRefused}.");
             case CommandStatus.Compacted:
                 throw new ProblemException(
                     Problem.Compacted,

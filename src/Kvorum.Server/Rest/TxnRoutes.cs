@@ -84,6 +84,8 @@ internal sealed class TxnRoutes(ServerContext context)
                 .ConfigureAwait(false)
             : await _kvorum.ProposeAsync(command, _timeout, http.RequestAborted).ConfigureAwait(false);
         ProblemWriter.Check(result.Status, result.Revision);
-        return result;
+        return result.IsDetailDropped
+            ? throw new ProblemException(Problem.OutcomeUnknown, $"Transaction: {OversizedResponse.Applied(result)}.")
+            : result;
     }
 }

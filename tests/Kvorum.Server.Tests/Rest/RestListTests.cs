@@ -128,6 +128,22 @@ public sealed class RestListTests
         Assert.Equal(JsonValueKind.Null, rest.GetProperty("next").ValueKind);
     }
 
+    [Theory]
+    [InlineData("key")]
+    [InlineData("-key")]
+    public async Task A_page_after_a_cursor_does_not_visit_the_rest_of_the_range(string sort)
+    {
+        await using var host = await RestHost.StartAsync();
+        await Task.WhenAll(Enumerable.Range(0, 100).Select(i => host.StoreAsync($"{i}", [1])));
+        var target = $"/v1/kv?keysOnly&limit=5&sort={sort}";
+        using var first = await host.GetAsync(target);
+        using var view = host.Kvorum.OpenView();
+        var visited = 0L;
+        host.Kvorum.BeforeRead = query => visited += query.Execute(view).Count;
+        using var second = await host.GetAsync($"{target}&cursor={(await first.JsonAsync()).GetProperty("next")}");
+        Assert.Equal((100, 6), ((await second.JsonAsync()).GetProperty("count").GetInt64(), visited));
+    }
+
     [Fact]
     public async Task Keys_only_leaves_the_values_out_and_count_only_the_items()
     {

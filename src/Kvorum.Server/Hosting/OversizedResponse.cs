@@ -1,0 +1,21 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Server;
+
+/// <summary>What every interface says of a request whose response or effect is too large.</summary>
+internal static class OversizedResponse
+{
+    public const string Refused =
+        "the response would exceed 1,000,000 rows, 64 MiB or a twelfth of the node's memory, so nothing was changed; "
+        + "ask for a smaller range, with a limit, or without previous values";
+
+    public const string DeleteRefused =
+        "the node lacks the memory to delete so many keys at once, so nothing was changed; delete a part of the range, "
+        + "compact the history, and repeat";
+
+    /// <summary>For a result with <see cref="CommandResult.IsDetailDropped"/>.</summary>
+    public static string Applied(in CommandResult result) =>
+        $"the request was applied at revision {result.Revision}"
+        + (result.Detail is TxnResult txn ? $" and its compares {(txn.Succeeded ? "held" : "failed")}" : "")
+        + ", but its response is too large to return; do not repeat it, read the keys at or before that revision";
+}
