@@ -83,6 +83,7 @@ public sealed partial class KvorumClient : IDisposable
             Consistency = options?.Consistency ?? default,
             AtRevision = options?.AtRevision,
             Limit = ScanPageMax,
+            SkipsCount = true,
         };
         while (true)
         {
@@ -183,9 +184,10 @@ public sealed partial class KvorumClient : IDisposable
     private async Task<V3.RangeResponse> RangeAsync(
         V3.RangeRequest request, ReadOptions? options, CancellationToken cancel)
     {
+        var method = options is ListOptions { SkipsCount: true } ? EtcdMethods.UncountedRange : EtcdMethods.Range;
         try
         {
-            var answer = await _caller.ReadAsync(EtcdMethods.Range, request, options?.Timeout, cancel)
+            var answer = await _caller.ReadAsync(method, request, options?.Timeout, cancel)
                 .ConfigureAwait(false);
             if (answer.Header.Revision >= (options?.Consistency.RevisionMin ?? 0))
             {
@@ -198,7 +200,7 @@ public sealed partial class KvorumClient : IDisposable
         }
 
         request.Serializable = false; // The node asked is behind; a quorum knows every revision anybody was told of.
-        var newest = await _caller.ReadAsync(EtcdMethods.Range, request, options?.Timeout, cancel)
+        var newest = await _caller.ReadAsync(method, request, options?.Timeout, cancel)
             .ConfigureAwait(false);
         return newest.Header.Revision >= (options?.Consistency.RevisionMin ?? 0)
             ? newest

@@ -39,6 +39,7 @@ public sealed class KeyTests(ClusterFixture nodes)
         Assert.All(page.Items, item => Assert.True(item.Value.IsEmpty));
         Assert.True(page.HasMore);
         Assert.Equal(Keys, await _client.CountAsync(range));
+        Assert.Equal(4, (await _client.ListAsync(range, lastKeys with { SkipsCount = true })).Count);
 
         var seen = new List<string>();
         await foreach (var item in _client.ScanAsync(range))

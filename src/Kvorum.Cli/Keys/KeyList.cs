@@ -125,7 +125,12 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
 
             byte[] next = [.. page.Items[^1].Key.Span, 0]; // The first key that can come after it.
             rest = rest with { From = next };
-            how = how with { AtRevision = page.Revision, Consistency = ReadConsistency.AtLeast(page.Revision) };
+            how = how with
+            {
+                AtRevision = page.Revision,
+                Consistency = ReadConsistency.AtLeast(page.Revision),
+                SkipsCount = true,
+            };
         }
     }
 }

@@ -79,6 +79,11 @@ internal sealed class Endpoint : IDisposable
             request.Content!.Headers.ContentType = new MediaTypeHeaderValue(GrpcText.ContentType);
             request.Headers.TryAddWithoutValidation(GrpcText.TimeoutHeader, GrpcText.FormatTimeout(limit));
             request.Headers.TryAddWithoutValidation(KvorumMetadata.Hints, "1");
+            if (method.Flag is { } flag)
+            {
+                request.Headers.TryAddWithoutValidation(flag, "true");
+            }
+
             if (stamp is { } once)
             {
                 request.Headers.TryAddWithoutValidation(KvorumMetadata.Session, once.Session);

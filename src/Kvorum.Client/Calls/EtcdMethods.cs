@@ -1,4 +1,5 @@
 using Kvorum.Protocol.Etcd;
+using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Client;
 
@@ -11,6 +12,8 @@ internal static class EtcdMethods
     private const string Maintenance = "etcdserverpb.Maintenance";
 
     public static readonly GrpcMethod<RangeResponse> Range = new(Kv, "Range", RangeResponse.Parser);
+
+    public static readonly GrpcMethod<RangeResponse> UncountedRange = Range with { Flag = KvorumMetadata.SkipCount };
 
     public static readonly GrpcMethod<PutResponse> Put = new(Kv, "Put", PutResponse.Parser);
 

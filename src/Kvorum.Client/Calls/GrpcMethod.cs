@@ -7,4 +7,7 @@ internal sealed record GrpcMethod<TResponse>(string Service, string Name, Messag
     where TResponse : class, IMessage<TResponse>
 {
     public string Path { get; } = $"/{Service}/{Name}";
+
+    /// <summary>A metadata key that is sent as "true".</summary>
+    public string? Flag { get; init; }
 }

@@ -25,6 +25,12 @@ public sealed record ListOptions : ReadOptions
     /// <summary>The most keys to answer; null for as many as fit into one answer (1,000,000 keys, 64 MiB).</summary>
     public long? Limit { get; init; }
 
+    /// <summary>
+    /// Do not count the keys past the limit: a page in key order then costs the same however large the range is, and
+    /// <see cref="KeyPage.Count"/> is only a lower bound.
+    /// </summary>
+    public bool SkipsCount { get; init; }
+
     /// <summary>Leave the values out.</summary>
     public bool IsKeysOnly { get; init; }
 
