@@ -36,7 +36,7 @@ internal sealed partial class MirrorSession
                         $"the user or the password in the URL is wrong ({text})",
                     _ when text.StartsWith("NOAUTH", StringComparison.Ordinal) =>
                         $"it wants a password, and the URL has none ({text})",
-                    _ => $"it refuses the mirror: {text}",
+                    _ => ClusterAdvice(text) ?? $"it refuses the mirror: {text}",
                 });
         }
 
@@ -52,7 +52,7 @@ internal sealed partial class MirrorSession
         _requests.Clear();
         _requests.Add(Words.Watch, _keys.Session);
         _requests.Add(
-            Words.MGet, _keys.Cluster, _keys.Session, _keys.Alive, _keys.Revision, _keys.UnleasedRevision);
+            Words.MGet, _keys.Cluster, _keys.Session, _keys.Alive, _keys.Revision, _keys.UnleasedRevision, _keys.Node);
         var answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
         if (answers.FirstOrDefault(answer => answer.IsError) is { IsError: true } error)
         {
@@ -66,7 +66,8 @@ internal sealed partial class MirrorSession
             notes[2].IsNull ? null : notes[2].Text,
             long.TryParse(
                 (notes[3].IsNull ? notes[4] : notes[3]).Text, NumberStyles.None, CultureInfo.InvariantCulture,
-                out var revision) ? revision : 0);
+                out var revision) ? revision : 0,
+            notes[5].IsNull ? null : notes[5].Text);
     }
 
     /// <summary>Nobody's data is deleted because somebody mistyped a URL.</summary>
@@ -94,7 +95,8 @@ internal sealed partial class MirrorSession
                     + "With takeover=true in the URL that mirror is deleted");
         }
 
-        if (found.Cluster is null && await FindForeignAsync(cancel).ConfigureAwait(false) is { } key)
+        if (found.Cluster is null && !await IsRemnantAsync(found, self, cancel).ConfigureAwait(false)
+            && await FindForeignAsync(cancel).ConfigureAwait(false) is { } key)
         {
             var place = _keys.HasPrefix
                 ? $"keys that begin with '{_target.Prefix}'"
@@ -106,13 +108,18 @@ internal sealed partial class MirrorSession
         }
     }
 
+    /// <summary>Whether what is there is this node's mirror, although the key that names the cluster is gone.</summary>
+    private async Task<bool> IsRemnantAsync(Found found, string self, CancellationToken cancel) =>
+        (found.Node ?? found.Alive) is { } writer
+            ? writer == self
+            : found.Session is not null || found.Revision > 0
+                || (_claim.IsMade()
+                    && (await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)).HasEvicted);
+
     /// <summary>Warns of a server that would drop keys of the mirror instead of refusing new ones.</summary>
     private async Task LookForEvictionAsync(CancellationToken cancel)
     {
-        _requests.Clear();
-        _requests.Add(Words.Info, Words.Memory);
-        var answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
-        var policy = EvictionPolicyOf(answers[0].Text);
+        var policy = (await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)).EvictionPolicy;
         if (policy is not null && policy != _board.Current.EvictionPolicy)
         {
             _logger.MirrorMayBeEvicted(_target.ToString(), policy);
@@ -121,27 +128,21 @@ internal sealed partial class MirrorSession
         _board.Update(status => status with { EvictionPolicy = policy });
     }
 
-    /// <param name="memory">What INFO says, lines of name and value; or that it may not be asked.</param>
-    private static string? EvictionPolicyOf(string memory)
-    {
-        const string Policy = "maxmemory_policy:";
-        var lines = memory.Split('\n', StringSplitOptions.TrimEntries);
-        return lines.Contains("maxmemory:0") ? null
-            : lines.FirstOrDefault(line => line.StartsWith(Policy, StringComparison.Ordinal)) is { } line
-                && line[Policy.Length..] is var policy and not "noeviction" ? policy
-            : null;
-    }
-
-    /// <summary>A key in the mirror's place; null when there is none.</summary>
+    /// <summary>A key in the mirror's place that this node cannot have written; null when there is none.</summary>
     private async Task<string?> FindForeignAsync(CancellationToken cancel)
     {
         var cursor = Words.Number(0);
         do
         {
             (cursor, var names) = await ScanAsync(cursor, cancel).ConfigureAwait(false);
-            if (names.Count > 0)
+            using var view = _kvorum.OpenView();
+            foreach (var name in names)
             {
-                return names[0].Text;
+                var bytes = name.Bytes.Span;
+                if (!_claim.IsMade() || !(_keys.IsOwn(bytes) || view.TryGet(_keys.KeyOf(bytes), view.Revision, out _)))
+                {
+                    return name.Text;
+                }
             }
         }
         while (cursor is not [(byte)'0']);
@@ -240,22 +241,19 @@ internal sealed partial class MirrorSession
     /// <summary>From now on this process writes, and whoever did before notices.</summary>
     private async Task ClaimAsync(CancellationToken cancel)
     {
+        _claim.Make();
         if (_fence is not null && _fence.AsSpan().SequenceEqual(_token))
         {
             return;
         }
 
         Begin();
-        _requests.Add(
-            Words.MSet, _keys.Session, _token, _keys.Node, Self(), _keys.Cluster,
-            Words.Hexadecimal(_kvorum.Status.ClusterId));
-        _fence = _token;
         await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
     }
 
     /// <summary>The notes that stand in Redis.</summary>
-    /// <param name="Cluster">Null when there is no mirror.</param>
+    /// <param name="Cluster">Null when there is no mirror, or Redis evicted the key.</param>
     /// <param name="Alive">Who writes there, and did so seconds ago; null for nobody.</param>
     /// <param name="Revision">Of all keys, but perhaps for those with a lease; 0 when some are not written yet.</param>
-    private sealed record Found(string? Cluster, byte[]? Session, string? Alive, long Revision);
+    private sealed record Found(string? Cluster, byte[]? Session, string? Alive, long Revision, string? Node);
 }

@@ -27,6 +27,7 @@ internal sealed partial class MirrorSession : IDisposable
     private readonly TimeProvider _time;
     private readonly TimeSpan _compareInterval;
     private readonly byte[] _token;
+    private readonly MirrorClaim _claim;
     private readonly RedisConnection _connection;
     private readonly RedisRequests _requests = new();
     private readonly SemaphoreSlim _told = new(0);
@@ -54,7 +55,7 @@ internal sealed partial class MirrorSession : IDisposable
     /// <param name="token">Of this process: it goes on where it was after a broken connection.</param>
     /// <param name="leased">What the sessions before this one knew.</param>
     public MirrorSession(
-        MirrorTarget target, IKvorum kvorum, MirrorBoard board, byte[] token, LeasedKeys leased,
+        MirrorTarget target, IKvorum kvorum, MirrorBoard board, byte[] token, MirrorClaim claim, LeasedKeys leased,
         TimeSpan compareInterval, ILogger logger, TimeProvider time, RedisConnection connection)
     {
         _target = target;
@@ -62,6 +63,7 @@ internal sealed partial class MirrorSession : IDisposable
         _kvorum = kvorum;
         _board = board;
         _token = token;
+        _claim = claim;
         _compareInterval = compareInterval;
         _logger = logger;
         _time = time;
@@ -307,6 +309,12 @@ internal sealed partial class MirrorSession : IDisposable
         _requests.Add(Words.Watch, _keys.Session);
         _requests.Add(Words.Get, _keys.Session);
         var answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
+        if (answers[^3].IsNull && await WasEvictedAsync(answers[^1], cancel).ConfigureAwait(false))
+        {
+            // The missing key is watched again, so another writer would still be noticed.
+            answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
+        }
+
         var executed = answers[^3];
         if (executed.IsError)
         {
@@ -314,7 +322,8 @@ internal sealed partial class MirrorSession : IDisposable
             throw RefusalOf(answers.First(answer => answer.IsError).Text);
         }
 
-        if (executed.IsNull || !IsFenced(answers[^1]))
+        if (executed.IsNull
+            || !(IsFenced(answers[^1]) || await WasEvictedAsync(answers[^1], cancel).ConfigureAwait(false)))
         {
             throw new MirrorException(
                 MirrorState.Connecting, "somebody else began to write the mirror, or emptied the database")
@@ -340,8 +349,22 @@ internal sealed partial class MirrorSession : IDisposable
         return executed.Items;
     }
 
+    /// <summary>
+    /// Whether eviction explains a missing session key. Starting over would not help then: a fill that is larger than
+    /// the server's memory would evict the key again.
+    /// </summary>
+    private async Task<bool> WasEvictedAsync(RespValue session, CancellationToken cancel) => session.IsNull
+        && await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)
+            is { HasEvicted: true, EvictionPolicy: not null } report
+        && report.HasKeys(_target.Database);
+
     private void Note()
     {
+        // Written every time, because Redis may have evicted them.
+        _requests.Add(
+            Words.MSet, _keys.Session, _token, _keys.Node, Self(), _keys.Cluster,
+            Words.Hexadecimal(_kvorum.Status.ClusterId));
+        _fence = _token;
         _saidAliveAt = _time.GetTimestamp();
         _requests.Add(
             Words.Set, _keys.Alive, Self(), Words.Px, Words.Number((long)MirrorLimits.AliveMax.TotalMilliseconds));
@@ -384,7 +407,17 @@ internal sealed partial class MirrorSession : IDisposable
             $"it has no room ({error}). The mirror stays as it is; raise the server's maxmemory, or delete keys")
         : error.StartsWith("LOADING", StringComparison.Ordinal)
             ? new MirrorException(MirrorState.Unreachable, "it still loads its data")
-            : new MirrorException(MirrorState.Refused, $"it refuses what the mirror writes: {error}");
+            : new MirrorException(
+                MirrorState.Refused, ClusterAdvice(error) ?? $"it refuses what the mirror writes: {error}");
+
+    /// <summary>Null unless the error comes from cluster mode, where a transaction is confined to one slot.</summary>
+    private static string? ClusterAdvice(string error) =>
+        error.Split(' ')[0] is "CROSSSLOT" or "MOVED" or "ASK" or "CLUSTERDOWN" or "TRYAGAIN"
+        || error.Contains("in cluster mode", StringComparison.Ordinal)
+            ? $"it runs in cluster mode ({error}). There the mirror needs database 0, a prefix with a hash tag such "
+                + "as ?prefix={kvorum}: and the address of the primary that serves the tag's slot. Or use a "
+                + "standalone server (cluster-enabled no)"
+            : null;
 
     private byte[] Self() => Encoding.UTF8.GetBytes(
         string.Create(CultureInfo.InvariantCulture, $"{_kvorum.Status.Name} {_kvorum.Status.Node:x16}"));

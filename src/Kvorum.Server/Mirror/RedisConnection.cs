@@ -40,20 +40,48 @@ internal sealed class RedisConnection : IDisposable
     /// <exception cref="EndOfStreamException">The server closed it; likewise.</exception>
     /// <exception cref="TimeoutException">The server is silent; likewise.</exception>
     /// <exception cref="RespException">It is no Redis server.</exception>
+    /// <exception cref="MirrorException">The server gave a reason and closed the connection.</exception>
     public async Task<IReadOnlyList<RespValue>> AskAsync(RedisRequests requests, CancellationToken cancel)
     {
-        var unsent = requests.Bytes;
-        while (!unsent.IsEmpty)
-        {
-            var sent = 0;
-            await LimitedAsync(
-                async limited => sent = await _socket.SendAsync(unsent, limited).ConfigureAwait(false), cancel)
-                .ConfigureAwait(false);
-            unsent = unsent[sent..];
-        }
-
         var answers = new List<RespValue>(requests.Count);
-        while (answers.Count < requests.Count)
+        try
+        {
+            await SendAsync(requests.Bytes, cancel).ConfigureAwait(false);
+            await ReceiveAsync(answers, requests.Count, cancel).ConfigureAwait(false);
+            return answers;
+        }
+        catch (Exception error)
+            when (error is SocketException or EndOfStreamException && answers is [.., { IsError: true } last])
+        {
+            throw new MirrorException(MirrorState.Refused, $"it closed the connection: {last.Text}");
+        }
+    }
+
+    public void Dispose() => _socket.Dispose();
+
+    private async Task SendAsync(ReadOnlyMemory<byte> unsent, CancellationToken cancel)
+    {
+        try
+        {
+            while (!unsent.IsEmpty)
+            {
+                var sent = 0;
+                await LimitedAsync(
+                    async limited => sent = await _socket.SendAsync(unsent, limited).ConfigureAwait(false), cancel)
+                    .ConfigureAwait(false);
+                unsent = unsent[sent..];
+            }
+        }
+        catch (SocketException error)
+            when (error.SocketErrorCode is SocketError.Shutdown or SocketError.ConnectionReset)
+        {
+            // Receiving fails too, but first it reads the server's reason.
+        }
+    }
+
+    private async Task ReceiveAsync(List<RespValue> answers, int count, CancellationToken cancel)
+    {
+        while (answers.Count < count)
         {
             if (_reader.TryRead(out var answer))
             {
@@ -68,11 +96,7 @@ internal sealed class RedisConnection : IDisposable
             _reader.Add(
                 bytes > 0 ? _received.AsSpan(0, bytes) : throw new EndOfStreamException("it closed the connection"));
         }
-
-        return answers;
     }
-
-    public void Dispose() => _socket.Dispose();
 
     private async Task LimitedAsync(Func<CancellationToken, Task> work, CancellationToken cancel)
     {

@@ -12,12 +12,13 @@ namespace Kvorum.Server.Mirror;
 /// </summary>
 internal sealed class RedisMirror(
     MirrorTarget target, IKvorum kvorum, TimeSpan compareInterval, Func<CancellationToken> nodeStreamsEnd,
-    ILogger logger, TimeProvider time)
+    string dataPath, ILogger logger, TimeProvider time)
 {
     private readonly byte[] _token = Words.Hexadecimal(BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)));
     private readonly RepeatedReason _reasons = new(time);
     private readonly LeasedKeys _leased = new(kvorum, time);
     private readonly StoreSize _size = new(kvorum, time);
+    private readonly MirrorClaim _claim = new(dataPath, target, logger);
     private TimeSpan _pause = MirrorLimits.PauseMin;
     private bool _mustFill;
 
@@ -27,7 +28,7 @@ internal sealed class RedisMirror(
     public static RedisMirror? Of(ServerContext context, ILoggerFactory loggers) => context.Options.Mirror is { } url
         ? new RedisMirror(
             MirrorTarget.Parse(url), context.Kvorum, context.Options.MirrorCompareInterval,
-            () => context.NodeStreamsEnd, loggers.CreateLogger<RedisMirror>(), context.Time)
+            () => context.NodeStreamsEnd, context.Options.DataPath, loggers.CreateLogger<RedisMirror>(), context.Time)
         : null;
 
     /// <summary>Comes back when asked to stop; what stands in Redis stays there.</summary>
@@ -60,7 +61,7 @@ internal sealed class RedisMirror(
             using var connection = await RedisConnection.ConnectAsync(
                 target.Host, target.Port, MirrorLimits.AnswerMax, end.Token).ConfigureAwait(false);
             using var session = new MirrorSession(
-                target, kvorum, Board, _token, _leased, compareInterval, logger, time, connection);
+                target, kvorum, Board, _token, _claim, _leased, compareInterval, logger, time, connection);
             var size = before.State is MirrorState.Full ? _size : null;
             await session.RunAsync(mustFill, size, end.Token).ConfigureAwait(false);
         }

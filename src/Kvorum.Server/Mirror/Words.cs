@@ -10,7 +10,6 @@ internal static class Words
     public static readonly ReadOnlyMemory<byte> Select = "SELECT"u8.ToArray();
     public static readonly ReadOnlyMemory<byte> Ping = "PING"u8.ToArray();
     public static readonly ReadOnlyMemory<byte> Info = "INFO"u8.ToArray();
-    public static readonly ReadOnlyMemory<byte> Memory = "memory"u8.ToArray();
     public static readonly ReadOnlyMemory<byte> Scan = "SCAN"u8.ToArray();
     public static readonly ReadOnlyMemory<byte> Match = "MATCH"u8.ToArray();
     public static readonly ReadOnlyMemory<byte> Count = "COUNT"u8.ToArray();

@@ -106,7 +106,8 @@ public sealed class MirrorTests
     {
         await using var redis = await RedisServer.StartAsync();
         await using var cluster = await MirrorCluster.StartAsync(redis.Url);
-        await cluster.ProposeAsync(new LeaseGrant(7, 2), node: 1);
+        await cluster.CaughtUpAsync(); // Otherwise the first fill may write the keys again, which looks like a renewal.
+        await cluster.ProposeAsync(new LeaseGrant(7, 600), node: 1); // Must not expire on a stalled machine.
         await cluster.PutAsync("here", "yes", lease: 7);
         await cluster.PutAsync("lost", "no", lease: 7);
         await redis.WaitForAsync("lost", "no");

@@ -17,7 +17,7 @@ public sealed class RedisMirrorTests
         using var stop = new CancellationTokenSource();
         var mirror = new RedisMirror(
             MirrorTarget.Parse("redis://127.0.0.1:1"), kvorum, TimeSpan.FromMinutes(10), BreakAtStop,
-            NullLogger.Instance, TimeProvider.System);
+            "unused", NullLogger.Instance, TimeProvider.System);
 
         await mirror.RunAsync(stop.Token);
 
@@ -35,7 +35,7 @@ public sealed class RedisMirrorTests
         await using var redis = await RedisServer.StartAsync("--appendonly", "yes", "--appendfsync", "always");
         using var kvorum = new MachineKvorum();
         await WriteAsync(1);
-        using (var first = new Running(redis.Url, kvorum))
+        using (var first = new Running(redis, kvorum))
         {
             await first.UntilAsync(status => status.Revision == kvorum.Revision);
         }
@@ -49,7 +49,7 @@ public sealed class RedisMirrorTests
                 WriteAsync(20).GetAwaiter().GetResult(); // More than is read at once.
             }
         };
-        using var second = new Running(redis.Url, kvorum);
+        using var second = new Running(redis, kvorum);
         var status = await second.UntilAsync(status => status.Resynchronisations > 0);
         Assert.Equal(1, status.Failures);
 
@@ -70,11 +70,11 @@ public sealed class RedisMirrorTests
         private readonly RedisMirror _mirror;
         private readonly Task _run;
 
-        public Running(string url, MachineKvorum kvorum)
+        public Running(RedisServer redis, MachineKvorum kvorum)
         {
             _mirror = new RedisMirror(
-                MirrorTarget.Parse(url), kvorum, TimeSpan.FromMinutes(10), static () => CancellationToken.None,
-                NullLogger.Instance, TimeProvider.System);
+                MirrorTarget.Parse(redis.Url), kvorum, TimeSpan.FromMinutes(10), static () => CancellationToken.None,
+                redis.DataPath, NullLogger.Instance, TimeProvider.System);
             _run = Task.Run(() => _mirror.RunAsync(_stop.Token));
         }
 

@@ -18,6 +18,8 @@ internal sealed class RedisServer : IAsyncDisposable
 
     public int Port { get; } = TestNode.FreePorts(1)[1];
 
+    public string DataPath => _directory.FullName;
+
     public string Url => string.Create(CultureInfo.InvariantCulture, $"redis://127.0.0.1:{Port}");
 
     /// <summary>Skips the test, with the reason, where there is none.</summary>

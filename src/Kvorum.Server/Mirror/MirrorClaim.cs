@@ -1,0 +1,45 @@
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server.Mirror;
+
+/// <summary>
+/// Records in the data directory that this node has written a mirror to a target. Redis may evict the keys that say
+/// so, also while the node is down. The file is not synced: its loss can only make the mirror more cautious.
+/// </summary>
+internal sealed class MirrorClaim(string dataPath, MirrorTarget target, ILogger logger)
+{
+    private readonly string _path = Path.Combine(dataPath, "mirror");
+    private readonly string _line = $"{target}\n";
+    private bool _isMade;
+
+    public bool IsMade()
+    {
+        try
+        {
+            return _isMade = _isMade || (new FileInfo(_path) is { Exists: true } file && file.Length == _line.Length
+                && File.ReadAllText(_path) == _line);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+
+    public void Make()
+    {
+        if (IsMade())
+        {
+            return;
+        }
+
+        _isMade = true;
+        try
+        {
+            File.WriteAllText(_path, _line);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            logger.MirrorClaimNotSaved(target.ToString(), error.Message);
+        }
+    }
+}
