@@ -1,6 +1,7 @@
 using System.Net.Security;
-using System.Security.Cryptography;
+using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Kvorum.Protocol.Tls;
 
 namespace Kvorum.Client;
 
@@ -8,7 +9,9 @@ namespace Kvorum.Client;
 public static class KvorumTls
 {
     /// <summary>Reads whom to trust and what to show; later changes of the files are not seen.</summary>
-    /// <param name="trustedCaPath">Authorities that vouch for the nodes; null for those of the machine.</param>
+    /// <param name="trustedCaPath">
+    /// Trust anchors: root CAs, intermediate CAs or the nodes' own certificates. Null for those of the machine.
+    /// </param>
     /// <param name="certificatePath">The certificate to show, with its chain; null for none.</param>
     /// <param name="keyPath">Its private key; null when it is in the same file.</param>
     /// <exception cref="ArgumentException">A file is missing or holds something else; the message names it.</exception>
@@ -21,45 +24,24 @@ public static class KvorumTls
         };
         if (trustedCaPath is not null)
         {
-            var authorities = Read(trustedCaPath, "certificates", path =>
-            {
-                var found = new X509Certificate2Collection();
-                found.ImportFromPemFile(path);
-                return found;
-            });
-            options.CertificateChainPolicy = new X509ChainPolicy
-            {
-                TrustMode = X509ChainTrustMode.CustomRootTrust,
-                RevocationMode = X509RevocationMode.NoCheck,
-            };
-            options.CertificateChainPolicy.CustomTrustStore.AddRange(authorities);
+            var anchors = PemFile.Read(nameof(trustedCaPath), trustedCaPath).Certificates();
+            options.CertificateChainPolicy = CertificateTrust.PolicyOf(anchors);
+
+            // A download may complete a chain to a root; above any other anchor it would only delay the handshake.
+            options.CertificateChainPolicy.DisableCertificateDownloads = anchors.Any(one => one.Subject != one.Issuer);
+            options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
+                CertificateTrust.WhyRefused(sender, certificate, chain, errors, $"'{trustedCaPath}'") is { } reason
+                    ? throw new AuthenticationException(reason) // Returning false would lose the reason.
+                    : true;
         }
 
         if (certificatePath is not null)
         {
-            var own = Read(certificatePath, "a certificate with its private key", path =>
-                X509Certificate2.CreateFromPemFile(path, keyPath));
-            var chain = Read(certificatePath, "certificates", path =>
-            {
-                var found = new X509Certificate2Collection();
-                found.ImportFromPemFile(path);
-                return found;
-            });
-            options.ClientCertificateContext = SslStreamCertificateContext.Create(own, chain, offline: true);
+            var own = PemFile.Read(nameof(certificatePath), certificatePath);
+            options.ClientCertificateContext =
+                KeyPair.Load(own, keyPath is null ? own : PemFile.Read(nameof(keyPath), keyPath));
         }
 
         return options;
-    }
-
-    private static T Read<T>(string path, string expected, Func<string, T> read)
-    {
-        try
-        {
-            return read(path);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
-        {
-            throw new ArgumentException($"{path}: expected {expected} (PEM), found none: {e.Message}", e);
-        }
     }
 }

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Kvorum.Cli.Client;
+using Kvorum.Client;
 using Kvorum.Server;
 using Kvorum.Server.Tests.Security;
 using Kvorum.SystemTests.Running;
@@ -14,7 +15,8 @@ public sealed class TlsTests
     public async Task A_node_serves_its_client_commands_over_tls_and_says_what_is_missing()
     {
         using var directory = new TemporaryDirectory();
-        using var ours = new TestCertificates();
+        using var root = new TestCertificates("Root");
+        using var ours = new TestCertificates(parent: root); // The trust files hold the intermediate CA alone.
         var (files, client) = (ours.Issue("node"), ours.Issue("client"));
         var port = FreePorts.Block(2);
         var url = $"https://127.0.0.1:{port}";
@@ -32,6 +34,10 @@ public sealed class TlsTests
         Assert.Equal((0, "OK"), (put.ExitCode, put.Output));
         using var status = await KvorumProcess.RunAsync(["status", .. mutual]);
         Assert.Equal(0, status.ExitCode);
+        Assert.Equal("b", await GetWithLibraryTlsAsync(url, client));
+        var refused = await Assert.ThrowsAsync<HttpRequestException>(
+            () => GetWithLibraryTlsAsync(url, client with { TrustedCaPath = root.RootPath }));
+        Assert.Contains("comes from CN=Test CA", refused.GetBaseException().Message, StringComparison.Ordinal);
 
         using var unshown = await KvorumProcess.RunAsync(["get", "a", .. tls]);
         Assert.Equal(4, unshown.ExitCode);
@@ -86,5 +92,15 @@ public sealed class TlsTests
         allowed.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await allowed.WaitForExitAsync(Wait.Usual));
         Assert.Contains("is clear text, as --allow-insecure allows", allowed.Errors, StringComparison.Ordinal);
+    }
+
+    private static async Task<string> GetWithLibraryTlsAsync(string url, TlsFiles files)
+    {
+        using var http = new HttpClient(new SocketsHttpHandler
+        {
+            UseProxy = false,
+            SslOptions = KvorumTls.FromFiles(files.TrustedCaPath, files.CertificatePath, files.KeyPath),
+        });
+        return await http.GetStringAsync(new Uri($"{url}/v1/kv/a"), TestContext.Current.CancellationToken);
     }
 }

@@ -125,7 +125,7 @@ internal sealed class ClusterClient : IDisposable
             var hint = wasSent && endpoint.Scheme == Uri.UriSchemeHttps
                 ? " If the node demands a certificate, --cert and --key show one; its log says whom it refused."
                 : "";
-            return new Attempt(null, $"{e.InnerException?.Message ?? e.Message}{hint}", wasSent);
+            return new Attempt(null, $"{e.GetBaseException().Message}{hint}", wasSent);
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {

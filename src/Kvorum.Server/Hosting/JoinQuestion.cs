@@ -104,7 +104,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
     /// <summary>Why there was no answer: of a failed handshake, its reason.</summary>
     public static string ProblemOf(Exception error) =>
         error is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError }
-            ? error.InnerException?.Message ?? error.Message
+            ? error.GetBaseException().Message
             : error.Message;
 
     /// <summary>The words of a refusal, or its status.</summary>

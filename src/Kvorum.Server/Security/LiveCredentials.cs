@@ -1,3 +1,4 @@
+using Kvorum.Protocol.Tls;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -35,7 +36,7 @@ internal sealed class LiveCredentials : IDisposable
         Flags = flags;
         _logger = logger;
         _texts = PemTexts.Read(files, flags);
-        _now = TlsCredentials.Parse(files, flags, _texts);
+        _now = TlsCredentials.Parse(_texts);
         Tell(_now, time);
         if (files.CertificatePath is not null || files.TrustedCaPath is not null)
         {
@@ -65,7 +66,7 @@ internal sealed class LiveCredentials : IDisposable
         try
         {
             var texts = PemTexts.Read(Files, Flags);
-            if (_texts is { } known && texts.IsSameAs(known))
+            if (texts == _texts)
             {
                 if (_problem is null)
                 {
@@ -76,7 +77,7 @@ internal sealed class LiveCredentials : IDisposable
             }
             else
             {
-                var credentials = TlsCredentials.Parse(Files, Flags, texts);
+                var credentials = TlsCredentials.Parse(texts);
                 (_texts, _now, _problem) = (texts, credentials, null);
                 Tell(credentials, time);
             }
@@ -111,7 +112,7 @@ internal sealed class LiveCredentials : IDisposable
             return;
         }
 
-        var until = CertificateCheck.TimeText(certificate.NotAfter);
+        var until = CertificateTrust.TimeText(certificate.NotAfter);
         var path = Files.CertificatePath ?? "";
         if (certificate.NotAfter.ToUniversalTime() - time.GetUtcNow() < TlsLimits.EndsSoon)
         {
@@ -119,7 +120,7 @@ internal sealed class LiveCredentials : IDisposable
         }
         else
         {
-            logger.CertificateTaken(Flags.Certificate, path, CertificateCheck.NameOf(certificate), until);
+            logger.CertificateTaken(Flags.Certificate, path, CertificateTrust.NameOf(certificate), until);
         }
 
         if (!OperatingSystem.IsWindows() && Files.KeyPath is { } key && IsReadableByAll(key))

@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Kvorum.Protocol.Tls;
 
 namespace Kvorum.Server;
 
@@ -17,7 +18,7 @@ public static class TlsClient
     {
         var flags = TlsFlags.CommandLine;
         OptionCheck.ValidateTls(files, flags);
-        var credentials = TlsCredentials.Parse(files, flags, PemTexts.Read(files, flags));
+        var credentials = TlsCredentials.Parse(PemTexts.Read(files, flags));
         return OptionsFor(new LiveCredentials(files, flags, credentials));
     }
 
@@ -73,7 +74,7 @@ public static class TlsClient
             EnabledSslProtocols = Versions,
             ClientCertificateContext = now.Own,
             CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
-            CertificateChainPolicy = CertificateCheck.PolicyOf(now),
+            CertificateChainPolicy = CertificateTrust.PolicyOf(now.Roots),
             RemoteCertificateValidationCallback = judge,
             AllowRenegotiation = false,
             AllowTlsResume = false,

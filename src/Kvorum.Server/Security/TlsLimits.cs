@@ -3,17 +3,11 @@ namespace Kvorum.Server;
 /// <summary>Every limit of TLS, with its unit.</summary>
 internal static class TlsLimits
 {
-    /// <summary>A larger file holds no certificate.</summary>
-    public const int FileBytesMax = 1024 * 1024;
-
     /// <summary>Connections to the client port that have not finished their handshake.</summary>
     public const int ClientHandshakesMax = 2_000;
 
     /// <summary>What one record of TLS carries at most (RFC 8446 §5.1).</summary>
     public const int RecordBytes = 16 * 1024;
-
-    /// <summary>Words of foreign certificates in the log.</summary>
-    public const int ForeignTextCharactersMax = 200;
 
     /// <summary>How long a client may take from connecting to the end of its handshake.</summary>
     public static readonly TimeSpan ClientHandshakeTimeout = TimeSpan.FromSeconds(10);

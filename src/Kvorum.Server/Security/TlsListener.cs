@@ -2,6 +2,7 @@ using System.IO.Pipelines;
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Kvorum.Protocol.Tls;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
@@ -122,7 +123,7 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
             ApplicationProtocols = [.. port.Protocols],
             ClientCertificateRequired = demands,
             CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
-            CertificateChainPolicy = CertificateCheck.PolicyOf(now),
+            CertificateChainPolicy = CertificateTrust.PolicyOf(now.Roots),
             RemoteCertificateValidationCallback = demands ? check.Judge : null,
             AllowRenegotiation = false,
             AllowTlsResume = !demands, // Whoever comes again shows the certificate again: it may have expired.

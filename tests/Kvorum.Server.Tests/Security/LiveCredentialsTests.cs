@@ -1,3 +1,4 @@
+using Kvorum.Protocol.Tls;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Security;
@@ -37,7 +38,7 @@ public sealed class LiveCredentialsTests : IDisposable
         _ours.Write("node.key", "no key at all");
         var message = await _logs.WaitForAsync("New certificates are not taken");
 
-        Assert.Contains($"found another one or none in '{files.KeyPath}'", message, StringComparison.Ordinal);
+        Assert.Contains($"found no BEGIN line in '{files.KeyPath}'", message, StringComparison.Ordinal);
         Assert.Same(old, credentials.Now);
         _ours.Issue("node", name: "third");
         await _logs.WaitForAsync("a certificate for CN=third");
@@ -77,7 +78,7 @@ public sealed class LiveCredentialsTests : IDisposable
             good with { KeyPath = _ours.Write("locked.key", "-----BEGIN ENCRYPTED PRIVATE KEY-----") },
             "--key-file: expected a private key without a password, found an encrypted one");
         Refused(
-            good with { TrustedCaPath = _ours.Write("large.crt", new string(' ', TlsLimits.FileBytesMax + 1)) },
+            good with { TrustedCaPath = _ours.Write("large.crt", new string(' ', PemFile.BytesMax + 1)) },
             "--trusted-ca-file: expected at most 1048576 bytes, found 1048577");
     }
 
@@ -105,7 +106,7 @@ public sealed class LiveCredentialsTests : IDisposable
             "chained.crt", File.ReadAllText(files.CertificatePath!) + File.ReadAllText(_ours.RootPath));
         var withChain = files with { CertificatePath = chained };
         var texts = PemTexts.Read(withChain, TlsFlags.Clients);
-        var own = TlsCredentials.Parse(withChain, TlsFlags.Clients, texts).Own;
+        var own = TlsCredentials.Parse(texts).Own;
         Assert.Equal("CN=node", own?.TargetCertificate.Subject);
     }
 

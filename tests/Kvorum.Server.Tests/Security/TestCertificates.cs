@@ -13,13 +13,20 @@ internal sealed class TestCertificates : IDisposable
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvorum-tls-");
     private readonly X509Certificate2 _root;
 
-    public TestCertificates(string name = "Test CA")
+    /// <param name="parent">Makes this an intermediate CA; <see cref="RootPath"/> then holds it alone.</param>
+    /// <param name="change">Alters the CA's extensions: basic constraints first, then key usage.</param>
+    public TestCertificates(
+        string name = "Test CA", TestCertificates? parent = null, int untilDays = 400,
+        Action<IList<X509Extension>>? change = null)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign, true));
-        _root = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-400), DateTimeOffset.UtcNow.AddDays(400));
+        change?.Invoke(request.CertificateExtensions);
+        var now = DateTimeOffset.UtcNow;
+        using var signed = parent?.Sign(request, now.AddDays(-400), now.AddDays(untilDays), [1]);
+        _root = signed?.CopyWithPrivateKey(key) ?? request.CreateSelfSigned(now.AddDays(-400), now.AddDays(untilDays));
         RootPath = Write("ca.crt", _root.ExportCertificatePem() + "\n");
     }
 
@@ -54,7 +61,7 @@ internal sealed class TestCertificates : IDisposable
         var now = DateTimeOffset.UtcNow;
         var serial = RandomNumberGenerator.GetBytes(16);
         serial[0] &= 0x7F;
-        using var certificate = request.Create(_root, now.AddDays(fromDays), now.AddDays(untilDays), serial);
+        using var certificate = Sign(request, now.AddDays(fromDays), now.AddDays(untilDays), serial);
         var keyPath = Path.Combine(_directory.FullName, $"{file}.key");
         File.WriteAllText(keyPath, key.ExportPkcs8PrivateKeyPem());
         if (!OperatingSystem.IsWindows())
@@ -82,5 +89,12 @@ internal sealed class TestCertificates : IDisposable
     {
         _root.Dispose();
         _directory.Delete(recursive: true);
+    }
+
+    /// <summary>Signs whether or not this authority may.</summary>
+    private X509Certificate2 Sign(CertificateRequest request, DateTimeOffset from, DateTimeOffset until, byte[] serial)
+    {
+        using var key = _root.GetECDsaPrivateKey()!; // The constructor made one.
+        return request.Create(_root.SubjectName, X509SignatureGenerator.CreateForECDsa(key), from, until, serial);
     }
 }

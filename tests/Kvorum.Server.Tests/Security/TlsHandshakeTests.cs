@@ -140,7 +140,7 @@ public sealed class TlsHandshakeTests : IDisposable
     private static LiveCredentials Credentials(TlsFiles files)
     {
         var flags = TlsFlags.Clients;
-        return new LiveCredentials(files, flags, TlsCredentials.Parse(files, flags, PemTexts.Read(files, flags)));
+        return new LiveCredentials(files, flags, TlsCredentials.Parse(PemTexts.Read(files, flags)));
     }
 
     private TlsPair Listen(TlsFiles files) => new(TlsPort.Clients, Credentials(files), _logs);

@@ -4,10 +4,13 @@ namespace Kvorum.Server.Tests.Security;
 
 public sealed class TlsJoinTests
 {
-    [Fact]
-    public async Task Nodes_join_over_tls_by_client_urls_and_by_peer_urls()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Nodes_join_over_tls_by_client_urls_and_by_peer_urls(bool isIntermediate)
     {
-        using var ours = new TestCertificates();
+        using var root = new TestCertificates("Root");
+        using var ours = new TestCertificates(parent: isIntermediate ? root : null);
         await using var cluster = new TestCluster(nodes: 3, ours);
         await cluster.StartAsync(Alone(cluster, 1));
         await cluster.GetUntilAsync(1, "/readyz", 200);

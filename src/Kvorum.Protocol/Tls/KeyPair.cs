@@ -1,0 +1,162 @@
+using System.Net.Security;
+using System.Security.Authentication;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+
+namespace Kvorum.Protocol.Tls;
+
+/// <summary>Loads the certificate that a node or a client presents, with its private key and its chain.</summary>
+public static class KeyPair
+{
+    private const string Rsa = "1.2.840.113549.1.1.1";
+    private const string Ecdsa = "1.2.840.10045.2.1";
+
+    /// <summary>PKCS#8, PKCS#1 and SEC 1. Go tries each of them, whatever the block's label says.</summary>
+    private static readonly string[] KeyLabels = ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"];
+
+    /// <param name="certificates">The certificate, followed by its chain.</param>
+    /// <param name="key">May be the same file.</param>
+    /// <exception cref="ArgumentException">They cannot be used; the message names the file and the cause.</exception>
+    public static SslStreamCertificateContext Load(PemFile certificates, PemFile key)
+    {
+        var chain = certificates.Certificates();
+        if (WithKey(chain[0], key) is not { } leaf)
+        {
+            throw Explain(certificates, chain, key);
+        }
+
+        chain.RemoveAt(0);
+        try
+        {
+            var context = SslStreamCertificateContext.Create(leaf, chain, offline: true);
+            BeginHandshake(context);
+            return context;
+        }
+        catch (NotSupportedException)
+        {
+            throw certificates.Refusal("a certificate whose key may sign", "a key usage without digitalSignature");
+        }
+        catch (Exception error) when (error is AuthenticationException or CryptographicException)
+        {
+            throw certificates.Refusal(
+                "a certificate that this system's TLS library accepts (usually RSA of 2048 bits or more, or P-256, "
+                    + "P-384 or P-521, and no SHA-1 signature)",
+                $"one that it refuses ({error.GetBaseException().Message.TrimEnd('.')})");
+        }
+    }
+
+    /// <summary>OpenSSL applies the system's security level only when a handshake begins.</summary>
+    private static void BeginHandshake(SslStreamCertificateContext context)
+    {
+        if (!OperatingSystem.IsLinux())
+        {
+            return;
+        }
+
+        using var wire = new MemoryStream();
+        Run(tls => tls.AuthenticateAsClient(new SslClientAuthenticationOptions { AllowTlsResume = false }));
+        wire.Position = 0;
+        Run(tls => tls.AuthenticateAsServer(
+            new SslServerAuthenticationOptions { ServerCertificateContext = context, AllowTlsResume = false }));
+
+        void Run(Action<SslStream> side)
+        {
+            try
+            {
+                using var tls = new SslStream(wire, leaveInnerStreamOpen: true);
+                side(tls);
+            }
+            catch (IOException)
+            {
+                // This side has written its hello and found no response.
+            }
+        }
+    }
+
+    private static bool CanDecode(byte[] key, string label)
+    {
+        using var rsa = RSA.Create();
+        using var ecdsa = ECDsa.Create();
+        return CanImport(rsa) || (CanImport(ecdsa) && ecdsa.ExportParameters(false).Curve.IsNamed);
+
+        bool CanImport(AsymmetricAlgorithm algorithm)
+        {
+            try
+            {
+                algorithm.ImportFromPem(PemEncoding.Write(label, key));
+                return true;
+            }
+            catch (Exception error) when (error is CryptographicException or ArgumentException)
+            {
+                return false;
+            }
+        }
+    }
+
+    private static IEnumerable<PemBlock> KeysOf(PemFile file) =>
+        file.Blocks().Where(block => block.IsEncrypted || KeyLabels.Contains(block.Label));
+
+    private static X509Certificate2? WithKey(X509Certificate2 certificate, PemFile key)
+    {
+        if (certificate.GetKeyAlgorithm() is not (Rsa or Ecdsa))
+        {
+            return null;
+        }
+
+        foreach (var bytes in KeysOf(key).Select(block => block.Bytes).OfType<byte[]>())
+        {
+            foreach (var label in KeyLabels)
+            {
+                try
+                {
+                    return X509Certificate2.CreateFromPem(
+                        certificate.ExportCertificatePem(), PemEncoding.Write(label, bytes));
+                }
+                catch (Exception error) when (error is CryptographicException or ArgumentException)
+                {
+                    // Another encoding, or another key.
+                }
+            }
+        }
+
+        return null;
+    }
+
+    private static ArgumentException Explain(PemFile certificates, X509Certificate2Collection chain, PemFile key)
+    {
+        if (certificates.Blocks().First(block => block.IsCertificate).Bytes is null)
+        {
+            return certificates.Refusal("a certificate in PEM form", certificates.Describe());
+        }
+
+        if (chain[0].PublicKey.Oid is { Value: not (Rsa or Ecdsa) } algorithm)
+        {
+            var name = algorithm.Value == "1.3.101.112" ? "Ed25519" : algorithm.FriendlyName ?? algorithm.Value;
+            return certificates.Refusal(
+                "a certificate with an RSA or ECDSA key", $"the key type {name}, which .NET does not support for TLS,");
+        }
+
+        if (KeysOf(key).Any(block => block.IsEncrypted))
+        {
+            return key.Refusal("a private key without a password", "an encrypted one");
+        }
+
+        if (!KeysOf(key).Any(block => block.Bytes is not null))
+        {
+            return key.Refusal("a private key in PEM form", key.Describe());
+        }
+
+        if (!KeysOf(key).Any(block => block.Bytes is { } bytes && KeyLabels.Any(label => CanDecode(bytes, label))))
+        {
+            return key.Refusal(
+                "an RSA key with two primes, or an ECDSA key with a named curve and an uncompressed point",
+                "a key of another form, or a damaged one,");
+        }
+
+        return chain.Skip(1).Any(other => WithKey(other, key) is not null)
+            ? certificates.Refusal("the key's certificate first and its issuers after it", "another order")
+            : key.Refusal(
+                $"the private key of the first certificate in {certificates.ShownPath} ({certificates.Setting})",
+                "a key that does not match it");
+    }
+}
