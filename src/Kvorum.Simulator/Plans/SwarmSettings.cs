@@ -40,6 +40,12 @@ internal static class SwarmSettings
         (FaultKind.OldLeaderReturns, 30, 10, 4_000_000),
     ];
 
+    private static readonly (FaultKind Kind, int OnPercent, int PerMinuteMax, long DurationMax)[] DiskKinds =
+    [
+        (FaultKind.NoSpace, 20, 20, 4_000_000),
+        (FaultKind.KillThenPowerLoss, 30, 60, 4_000_000),
+    ];
+
     private static readonly (FaultKind Kind, int OnPercent, int PerMinuteMax, bool IsChange)[] MemberKinds =
     [
         (FaultKind.AddMember, 80, 15, true),
@@ -57,13 +63,14 @@ internal static class SwarmSettings
         settings = WithPatience(settings) with { IsBeyondTolerance = LossPlan.IsBeyondTolerance(seed) };
         settings = isCalm ? settings : settings with
         {
-            Faults = Faults(chance),
+            Faults = Faults(chance, Kinds),
             ApplyDelayMean = chance.Pick([0, 0, 0, 0, 20_000, 300_000]),
         };
         settings = Members(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 1), settings, isCalm);
         settings = Sessions(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 2), settings);
         settings = Memory(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 20), settings);
         settings = Distance(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 36), settings);
+        settings = isCalm ? settings : Disks(new(new KeyedChance(seed), ChanceStream.Settings, 30), settings);
         settings = Watchers(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 3), settings);
         return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
     }
@@ -107,6 +114,9 @@ internal static class SwarmSettings
             SnapshotChunkBytesMax = Math.Max(4 * 1024, settings.SnapshotChunkBytesMax),
             SnapshotChunksInflightMax = Math.Max(8, settings.SnapshotChunksInflightMax),
         };
+
+    private static SimSettings Disks(ChanceSource chance, SimSettings settings) =>
+        settings with { Faults = [.. settings.Faults, .. Faults(chance, DiskKinds)] };
 
     private static SimSettings Watchers(ChanceSource chance, SimSettings settings) => settings.IsBeyondTolerance
         ? settings
@@ -217,10 +227,10 @@ internal static class SwarmSettings
         return settings with { Faults = rates };
     }
 
-    private static List<FaultRate> Faults(ChanceSource chance)
+    private static List<FaultRate> Faults(ChanceSource chance, (FaultKind, int, int, long)[] kinds)
     {
         var rates = new List<FaultRate>();
-        foreach (var (kind, onPercent, perMinuteMax, durationMax) in Kinds)
+        foreach (var (kind, onPercent, perMinuteMax, durationMax) in kinds)
         {
             var isOn = chance.Below(100) < onPercent;
             var perMinute = Math.Max(1, perMinuteMax / chance.Pick([1, 3, 10]));

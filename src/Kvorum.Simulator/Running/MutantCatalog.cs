@@ -86,6 +86,10 @@ public static class MutantCatalog
         new(63, "promotes a learner in one step, without a joint membership", ""),
         new(64, "votes with what is left of a damaged log, without mending it", ""),
         new(65, "keeps its whole log in memory when it starts", ""),
+        new(66, "deletes segments at start before their checkpoint is durable", ""),
+        new(67, "relies at start on a snapshot whose name is not durable", ""),
+        new(68, "seals a segment at start before the next one's name is durable", ""),
+        new(69, "retries for ever a log that one ENOSPC made unusable", ""),
         new(70, "gives up a follower's read after two heartbeats", ""),
         new(71, "promotes only a learner that catches up within a heartbeat", "thesis §4.2.1"),
     ];

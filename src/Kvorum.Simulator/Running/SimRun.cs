@@ -53,7 +53,7 @@ internal sealed class SimRun
 
         // A leader without room proposes nothing.
         if (Asks(plan, kind => kind is StepKind.Grant)
-            && plan.Faults.All(fault => fault.Kind is not FaultKind.DiskFull))
+            && plan.Faults.All(fault => fault.Kind is not (FaultKind.DiskFull or FaultKind.NoSpace)))
         {
             _observers.Add(new LeaseEnds(_settings));
         }
