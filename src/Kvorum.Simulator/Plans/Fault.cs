@@ -23,8 +23,9 @@ public enum FaultKind : byte
     PowerLoss = 25,
     GracefulStop = 26,
 
-    // Amount in decimal digits, DSOO: D 1 when the node is down for Duration first, S syncs before the kill, OO the
-    // disk operation of the recovery at which the power fails.
+    // Amount in decimal digits, DSOO. D: 1 when the node is down for Duration first. S: syncs between the next
+    // snapshot's rename and the kill; below 100, the kill follows a rename in the log's directory. OO: the disk
+    // operation of the recovery at which the power fails.
     KillThenPowerLoss = 27,
 
     // Disk (D1 to D18).

@@ -53,8 +53,7 @@ internal static class FaultPlan
         FaultKind.SlowDisk => chance.Pick([10_000L, 100_000, 1_000_000]),
         FaultKind.DiskFull => chance.Pick([0L, 512, 8_192, settings.WalSegmentBytes]),
         FaultKind.NoSpace => chance.Pick([1_000_000L, 300_000, 50_000]),
-        FaultKind.KillThenPowerLoss =>
-            (1_000 * chance.Below(2)) + (100 * chance.Pick([0, 0, 0, 1, 2, 2, 3])) + chance.Between(4, 20),
+        FaultKind.KillThenPowerLoss => chance.Pick([0, 0, 200, 200, 300, 1_000, 1_000, 1_200]) + chance.Between(5, 13),
         FaultKind.BitRot => chance.Pick([1L, 1, 4, 16]),
         FaultKind.TornTail => chance.Pick([1L, 40, 300, 4_096]),
         FaultKind.ClockDrift => chance.Pick([-500_000L, -50_000, 50_000, 1_000_000]),

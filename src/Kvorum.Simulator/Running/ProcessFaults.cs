@@ -80,7 +80,8 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         }
 
         node.DownAfterCrash = 0;
-        node.Kill = new PlannedKill((int)(fault.Amount / 100 % 10), (int)(fault.Amount % 100));
+        node.Kill = new PlannedKill(
+            fault.Amount < 100 ? "wal" : "snap", (int)(fault.Amount / 100 % 10), (int)(fault.Amount % 100));
     }
 
     /// <summary>A fault's own draws: without it, no other draw moves.</summary>

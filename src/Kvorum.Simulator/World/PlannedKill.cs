@@ -2,9 +2,9 @@ namespace Kvorum.Simulator;
 
 /// <summary>
 /// A kill just before a sync, which leaves names or bytes visible but not durable, and a power loss during the next
-/// recovery. Syncs are counted from the next directory sync: segments roll and snapshots appear there.
+/// recovery. Syncs are counted from the next sync of <paramref name="directory"/>, where names change.
 /// </summary>
-internal sealed class PlannedKill(int syncsBefore, int recoveryOperations)
+internal sealed class PlannedKill(string directory, int syncsBefore, int recoveryOperations)
 {
     private int _syncs;
 
@@ -14,9 +14,9 @@ internal sealed class PlannedKill(int syncsBefore, int recoveryOperations)
     public bool HasStruck => _syncs > syncsBefore;
 
     /// <summary>Counts a sync that is about to begin; true when the process ends instead.</summary>
-    public bool StrikesAtSync(bool isOfDirectory)
+    public bool StrikesAtSync(string path)
     {
-        _syncs += isOfDirectory || _syncs > 0 ? 1 : 0;
+        _syncs += Path.GetFileName(path) == directory || _syncs > 0 ? 1 : 0;
         return HasStruck;
     }
 }

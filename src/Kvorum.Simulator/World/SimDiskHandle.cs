@@ -86,7 +86,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
     public void SyncDirectory(string path)
     {
         ThrowIfGone(path);
-        process.Node.BeforeSync(isOfDirectory: true);
+        process.Node.BeforeSync(path);
         Operate(TraceKind.DiskName, path, 3);
         EndOperation(path);
         ThrowIfSyncsFail(path);
@@ -241,7 +241,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         public void Sync()
         {
             handle.ThrowIfGone(path);
-            handle.Process.Node.BeforeSync(isOfDirectory: false);
+            handle.Process.Node.BeforeSync(path);
             handle.ThrowIfGone(path);
             handle._world.Trace(TraceKind.DiskSync, handle.Process.Place, (ulong)file.Length);
             handle.EndOperation(path);

@@ -195,9 +195,9 @@ internal sealed class SimNode
     }
 
     /// <summary>A sync is about to begin: the planned kill may come first.</summary>
-    public void BeforeSync(bool isOfDirectory)
+    public void BeforeSync(string path)
     {
-        if (!IsPoisoned && Process is { IsOpen: true } && Kill?.StrikesAtSync(isOfDirectory) == true)
+        if (!IsPoisoned && Process is { IsOpen: true } && Kill?.StrikesAtSync(path) == true)
         {
             World.Injected.Add("kill.before.sync");
             Crash(keeps: null);
