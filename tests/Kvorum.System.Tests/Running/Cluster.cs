@@ -19,7 +19,8 @@ public sealed class Cluster : IDisposable
     private volatile ClusterNode[] _nodes;
     private readonly HttpClient _http = new(new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false });
 
-    private Cluster(int count, Func<string, string>? dataDirOf, string[] flags)
+    /// <summary>No node is started.</summary>
+    internal Cluster(int count, Func<string, string>? dataDirOf, string[] flags)
     {
         _flags = flags;
         _firstPort = FreePorts.Block(2 * NodesMax);

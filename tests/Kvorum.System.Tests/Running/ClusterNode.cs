@@ -48,6 +48,9 @@ public sealed class ClusterNode : IDisposable
     /// <summary>A command that sets up the next process and then executes its arguments.</summary>
     internal string[] Launcher { get; set; } = [];
 
+    /// <summary>Replaces the binary and <see cref="Arguments"/> in the next start.</summary>
+    internal string[]? CommandLine { get; set; }
+
     public void Start()
     {
         if (IsRunning)
@@ -60,7 +63,7 @@ public sealed class ClusterNode : IDisposable
             _former.Add(_process);
         }
 
-        string[] command = [.. Launcher, KvorumProcess.Binary, .. Arguments];
+        string[] command = [.. Launcher, .. CommandLine ?? [KvorumProcess.Binary, .. Arguments]];
         _process = KvorumProcess.Start(command[0], command[1..], Environment);
     }
 
