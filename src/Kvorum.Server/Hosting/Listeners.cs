@@ -43,7 +43,7 @@ internal static class Listeners
             limits.MaxRequestHeadersTotalSize = ServerLimits.RequestHeadersBytesMax;
             limits.MaxRequestLineSize = Rest.RestLimits.RequestLineBytesMax;
             limits.RequestHeadersTimeout = ServerLimits.RequestHeadersTimeout;
-            limits.KeepAliveTimeout = Timeout.InfiniteTimeSpan;
+            limits.KeepAliveTimeout = TimeSpan.FromDays(3650); // With "infinite", Kestrel closes idle ones at once.
             limits.Http2.KeepAlivePingDelay = ConnectionLimits.PingDelay;
             limits.Http2.KeepAlivePingTimeout = ConnectionLimits.PingTimeout;
             limits.MinRequestBodyDataRate = new MinDataRate(bytesPerSecond: 240, ConnectionLimits.RequestBodyGrace);
