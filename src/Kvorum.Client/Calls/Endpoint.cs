@@ -134,7 +134,7 @@ internal sealed class Endpoint : IDisposable
     public void Dispose() => _http.Dispose();
 
     /// <summary>What an exception of the framework's HTTP client is about.</summary>
-    public static string ReasonOf(HttpRequestException e) => e.InnerException?.Message ?? e.Message;
+    public static string ReasonOf(HttpRequestException e) => e.GetBaseException().Message;
 
     private static bool WasSent(HttpRequestException e) => e.HttpRequestError is not (
         HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
