@@ -141,8 +141,28 @@ public sealed class ClientPortTests : IDisposable
 
         Has($"True 30 {IPAddress.Loopback}", await SendAsync("GET / HTTP/1.0"));
         var limits = app.Services.GetRequiredService<IOptions<KestrelServerOptions>>().Value.Limits;
-        Assert.Equal(TimeSpan.MaxValue, limits.KeepAliveTimeout);
+        Assert.True(limits.KeepAliveTimeout > TimeSpan.FromDays(365));
         Assert.Equal(ConnectionLimits.PingDelay, limits.Http2.KeepAlivePingDelay);
+    }
+
+    [Fact]
+    public async Task An_idle_connection_outlives_the_ticks_of_the_web_servers_timer()
+    {
+        using var logs = new RecordingLoggers();
+        using var ticks = new SemaphoreSlim(0);
+        await using var app = await ListenAsync(logs, http =>
+        {
+            http.Features.GetRequiredFeature<IConnectionHeartbeatFeature>().OnHeartbeat(_ => ticks.Release(), ticks);
+            return http.Response.WriteAsync("served", http.RequestAborted);
+        });
+        using var client = await ConnectAsync(_port, _files, isHttp2: true);
+        Assert.Equal("served", await client.RequestAsync(Get("a")));
+        for (var i = 0; i < 4; i++)
+        {
+            Assert.True(await ticks.WaitAsync(TestNode.Patience, TestContext.Current.CancellationToken));
+        }
+
+        Assert.Equal("served", await client.RequestAsync(Get("a")));
     }
 
     public void Dispose() => _certificates.Dispose();
