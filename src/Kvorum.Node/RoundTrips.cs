@@ -38,7 +38,7 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
                 _peers[heartbeat.To] = peer = new Sampling(heartbeat.Term);
             }
 
-            if (heartbeat.ReadRound > peer.NewestRound)
+            if (heartbeat.ReadRound != peer.NewestRound)
             {
                 // One round at a time: on a busy, distant link the next one always starts before the response.
                 peer.NewestRound = heartbeat.ReadRound;
@@ -50,7 +50,7 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
     public void OnReceived(Message message)
     {
         if (message is not HeartbeatReply reply || !_peers.TryGetValue(reply.From, out var peer)
-            || peer.Pending is not { } sent || reply.ReadRound < sent.Round)
+            || reply.Term != peer.Term || peer.Pending is not { } sent || reply.ReadRound < sent.Round)
         {
             return;
         }
@@ -69,7 +69,8 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
     {
         public Term Term => term;
 
-        public ulong NewestRound { get; set; }
+        /// <summary>Null at first: a leader that is too far away to commit never starts a round.</summary>
+        public ulong? NewestRound { get; set; }
 
         public (ulong Round, long SentAt)? Pending { get; set; }
 

@@ -53,6 +53,15 @@ public class RoundTripsTests
     }
 
     [Fact]
+    public void The_first_heartbeat_of_a_term_is_measured_without_a_round()
+    {
+        Send(round: 0);
+        _time.Now += 1_200_000;
+        Answer(round: 0);
+        Assert.Equal([1_200_000L], Times());
+    }
+
+    [Fact]
     public void An_idle_leader_asks_now_and_then()
     {
         Assert.True(_trips.IsProbeDue(5));

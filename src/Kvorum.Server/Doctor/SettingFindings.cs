@@ -15,12 +15,13 @@ internal static class SettingFindings
     private static Finding? Latency(Checkup checkup)
     {
         // A former leader's figures are old, but they are all there is when latency keeps deposing leaders.
-        var leader = checkup.Answered.FirstOrDefault(node => node.IsLasting(report => report.IsLeader));
+        var leader = checkup.Answered.FirstOrDefault(
+            node => node.IsLasting(report => report.IsLeader && report.Term == node.Now.Term));
         var timeoutMs = checkup.Answered.Select(node => node.Now.ElectionTimeoutMs).Where(ms => ms > 0)
             .DefaultIfEmpty().Min();
         var (from, to, roundTripMs) = (leader is null ? checkup.Answered : [leader])
             .SelectMany(node => node.Now.PeerRoundTripsMs.Select(peer => (node.Name, peer.Key, Ms: Math.Min(
-                peer.Value, node.Before?.PeerRoundTripsMs.GetValueOrDefault(peer.Key, peer.Value) ?? peer.Value))))
+                peer.Value, leader?.Before?.PeerRoundTripsMs.GetValueOrDefault(peer.Key, peer.Value) ?? peer.Value))))
             .DefaultIfEmpty().MaxBy(link => link.Ms);
         if (roundTripMs * 100 <= timeoutMs * RoundTripPercentMax)
         {
