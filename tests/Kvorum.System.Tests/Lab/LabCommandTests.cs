@@ -38,7 +38,7 @@ public sealed class LabCommandTests(LabCluster cluster) : IClassFixture<LabClust
         {
             Assert.Equal("n6", (await cluster.JsonAsync("add")).GetProperty("node").GetString());
             await Wait.UntilAsync("the vote of n6", Wait.Usual, async () => (await VotersAsync()).Contains("n6"));
-            Assert.True(await cluster.IsUpAsync("n6"));
+            await Wait.UntilAsync("the client port of n6", Wait.Usual, () => cluster.IsUpAsync("n6"));
 
             // Four of six decide: with two stopped, nothing is written without n6.
             await cluster.JsonAsync("stop", "n1,n2");

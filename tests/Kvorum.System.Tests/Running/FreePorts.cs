@@ -6,11 +6,15 @@ namespace Kvorum.SystemTests.Running;
 /// <summary>Ports nobody listens on, from a range outside the one the system gives to clients.</summary>
 public static class FreePorts
 {
-    private const int First = 20_000;
-    private const int Last = 29_999;
+    private const int RangePorts = 3_000;
 
+    /// <summary>Its UDP port claims a range for this process: test projects run side by side.</summary>
+    private static readonly UdpClient Claim = ClaimRange(20_000);
+
+    private static readonly int First = ((IPEndPoint)Claim.Client.LocalEndPoint!).Port;
+    private static readonly int Last = First + RangePorts - 1;
     private static readonly Lock Guard = new();
-    private static int _next = Random.Shared.Next(First, Last);
+    private static int _next = First;
 
     /// <summary><paramref name="count"/> ports in a row; no two calls of a process give the same soon.</summary>
     public static int Block(int count)
@@ -31,6 +35,18 @@ public static class FreePorts
         }
 
         throw new InvalidOperationException($"No {count} free ports in a row from {First} to {Last}.");
+    }
+
+    private static UdpClient ClaimRange(int first)
+    {
+        try
+        {
+            return new UdpClient(new IPEndPoint(IPAddress.Loopback, first));
+        }
+        catch (SocketException) when (first + (2 * RangePorts) <= 32_000)
+        {
+            return ClaimRange(first + RangePorts);
+        }
     }
 
     private static bool IsFree(int port)

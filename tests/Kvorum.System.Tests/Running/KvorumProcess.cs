@@ -75,6 +75,13 @@ public sealed partial class KvorumProcess : IDisposable
             start.Environment.Remove(name);
         }
 
+        // These processes live for seconds: optimizing hot code and spinning would take half of their processor time.
+        foreach (var name in (string[])
+            ["TC_CallCounting", "TieredPGO", "EnableWriteXorExecute", "ThreadPool_UnfairSemaphoreSpinLimit"])
+        {
+            start.Environment[$"DOTNET_{name}"] = "0";
+        }
+
         foreach (var (name, value) in environment)
         {
             start.Environment[name] = value;
