@@ -19,15 +19,15 @@ internal sealed class LeaseService(EtcdNode node)
     private readonly long _ttlSecondsMin =
         Math.Max(1, (long)Math.Ceiling(1.5m * (decimal)node.Context.Options.ElectionTimeout.TotalSeconds));
 
-    /// <summary>Bounds the renewals in flight, which take about 1 KiB each.</summary>
-    private readonly SemaphoreSlim _renewalSlots = new(4 * RenewalStream.BatchMax);
-
     public IEnumerable<GrpcMethod> Methods()
     {
+        // Bounds the renewals in flight, which take about 1 KiB each.
+        var slots = new SemaphoreSlim(4 * RenewalStream.BatchMax);
         yield return GrpcMethod.Unary(Name, "LeaseGrant", V3.LeaseGrantRequest.Parser, GrantAsync);
         yield return GrpcMethod.Unary(Name, "LeaseRevoke", V3.LeaseRevokeRequest.Parser, RevokeAsync);
         yield return GrpcMethod.Stream<V3.LeaseKeepAliveRequest, V3.LeaseKeepAliveResponse>(
-            Name, "LeaseKeepAlive", V3.LeaseKeepAliveRequest.Parser, KeepAliveAsync);
+            Name, "LeaseKeepAlive", V3.LeaseKeepAliveRequest.Parser,
+            (requests, responses, call) => KeepAliveAsync(requests, responses, call, slots));
         yield return GrpcMethod.Unary(Name, "LeaseTimeToLive", V3.LeaseTimeToLiveRequest.Parser, TimeToLiveAsync);
         yield return GrpcMethod.Unary(Name, "LeaseLeases", V3.LeaseLeasesRequest.Parser, LeasesAsync);
     }
@@ -65,10 +65,10 @@ internal sealed class LeaseService(EtcdNode node)
 
     private async Task KeepAliveAsync(
         MessageReader<V3.LeaseKeepAliveRequest> requests, MessageWriter<V3.LeaseKeepAliveResponse> responses,
-        GrpcCall call)
+        GrpcCall call, SemaphoreSlim slots)
     {
         using var guard = node.GuardLeaderIfAsked(call);
-        await new RenewalStream(node, responses, call, _renewalSlots).RunAsync(requests).ConfigureAwait(false);
+        await new RenewalStream(node, responses, call, slots).RunAsync(requests).ConfigureAwait(false);
     }
 
     private async ValueTask<V3.LeaseTimeToLiveResponse> TimeToLiveAsync(
