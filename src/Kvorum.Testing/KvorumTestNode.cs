@@ -57,6 +57,7 @@ public sealed class KvorumTestNode
     internal void Begin(KvorumServer server)
     {
         Door.Port = server.PeerUrls[0].Port;
+        _kvorum.RequestTimeout = server.Context.Options.RequestTimeout;
         _kvorum.Begin(server.Node);
         _server = server;
     }

@@ -76,8 +76,9 @@ public sealed class EmbeddedClusterTests
     public async Task A_node_without_the_others_is_degraded_and_its_calls_fail_in_time()
     {
         await using var programs = new ProgramSet(3);
-        await programs.StartAsync(1);
+        await programs.StartAsync(1, options => options.RequestTimeout = TimeSpan.FromMilliseconds(300));
 
+        Assert.Equal(TimeSpan.FromMilliseconds(300), KeyCalls.TimeoutOf(programs.Kvorum(1)));
         Assert.Equal(HealthStatus.Degraded, await HealthAsync(programs, 1));
         await Assert.ThrowsAsync<NoLeaderException>(
             () => programs.Kvorum(1).PutTextAsync("colour", "red", Until.Cancel));

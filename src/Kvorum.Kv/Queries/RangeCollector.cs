@@ -18,6 +18,9 @@ internal struct RangeCollector : IRowVisitor
     private long _count;
     private bool _hasMore;
 
+    /// <summary>Zero until a reservation is refused; then the rows that would be held, and none is.</summary>
+    private int _measuredRows;
+
     /// <summary>The first row cut so far: what comes after it in order is cut too, however small it is.</summary>
     private KeyValue? _firstCut;
 
@@ -36,6 +39,13 @@ internal struct RangeCollector : IRowVisitor
         {
             _count++;
             Take(row);
+        }
+
+        if (_measuredRows > 0)
+        {
+            var factor = _isSorted ? 2 : 1;
+            return _measuredRows < (_isSorted ? (2 * _limit) + 1 : _limit) && (_isSorted || !_hasMore)
+                && _budget.Fits(_measuredRows / factor, _bytes / factor);
         }
 
         return _count < _query.VisitMax && !(_query.SkipsCount && _hasMore && !_isSorted);
@@ -75,6 +85,15 @@ internal struct RangeCollector : IRowVisitor
         if (!_isSorted && (_rows.Count == _limit || !_budget.Fits(_rows.Count + 1, _bytes + rowBytes)))
         {
             _hasMore = true;
+            return;
+        }
+
+        var heldRows = _rows.Count + _measuredRows + 1;
+        if (_query.TryReserve?.Invoke(heldRows, _bytes + rowBytes) is false || _measuredRows > 0)
+        {
+            (_measuredRows, _bytes) = (heldRows, _bytes + rowBytes);
+            _rows.Clear();
+            _rows.TrimExcess();
             return;
         }
 

@@ -64,6 +64,12 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     /// </summary>
     public bool SkipsCount { get; init; }
 
+    /// <summary>
+    /// Asked before each row is copied, with the rows and their bytes that the read would then hold. After a refusal
+    /// nothing is copied, further calls tell how much is needed, and the result is to be ignored. No effect in the log.
+    /// </summary>
+    public Func<int, long, bool>? TryReserve { get; init; }
+
     /// <summary>Leave out rows last written before this revision.</summary>
     public long ModRevisionMin { get; init; }
 

@@ -62,7 +62,7 @@ internal static class Bundle
 
         response.ContentType = file.ContentType;
         response.ContentLength = file.Bytes.Length;
-        await response.BodyWriter.WriteAsync(file.Bytes, http.RequestAborted).ConfigureAwait(false);
+        await ResponseBuffer.WriteAsync(http, file.Bytes).ConfigureAwait(false);
     }
 
     private static FrozenDictionary<string, Asset> Load()

@@ -21,6 +21,9 @@ internal static class DashboardLimits
     /// <summary>The most that is read of another node before an event has ended.</summary>
     public const int FollowedBytesMax = 1024 * 1024;
 
+    /// <summary>What the memory budget charges a reader: a block of events as read, as text and as sent.</summary>
+    public const int ReaderBytes = 3 * Node.Recording.ReadBytesMax;
+
     /// <summary>Written to a page before it must have read some of it.</summary>
     public const int FlushBytes = 64 * 1024;
 

@@ -92,6 +92,7 @@ internal sealed class DashboardRoutes(ServerContext context)
                 throw new OverloadedException("the readers of recordings");
             }
 
+            RequestMemory.Of(http).Keep(DashboardLimits.ReaderBytes);
             await new RecordingFile(context).SendAsync(http, isOwnOnly).ConfigureAwait(false);
         }
         finally

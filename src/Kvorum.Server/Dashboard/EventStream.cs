@@ -1,4 +1,3 @@
-using System.Buffers;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
@@ -13,6 +12,8 @@ internal static class EventStream
     public static async Task SendAsync(
         HttpContext http, ServerContext context, Func<IReadOnlyList<byte[]>> take)
     {
+        RequestMemory.Of(http).Keep(DashboardLimits.ReaderBytes);
+
         // Who reads slowly is known by what waits for it: a stream may have little to say for hours.
         if (http.Features.Get<IHttpMinResponseDataRateFeature>() is { } rate)
         {
@@ -55,21 +56,12 @@ internal static class EventStream
     private static async Task WriteAsync(
         HttpContext http, IReadOnlyList<byte[]> events, TimeProvider time, CancellationToken cancel)
     {
-        var response = http.Response;
-        var unread = 0;
-        for (var i = 0; i < events.Count; i++)
+        foreach (var text in events)
         {
-            response.BodyWriter.Write(events[i]);
-            unread += events[i].Length;
-            if (unread >= DashboardLimits.FlushBytes || i == events.Count - 1)
+            var flush = http.Response.BodyWriter.WriteAsync(text, cancel); // One chunk: no event is split.
+            if (!flush.IsCompletedSuccessfully)
             {
-                var flush = response.BodyWriter.FlushAsync(cancel);
-                if (!flush.IsCompletedSuccessfully)
-                {
-                    await WaitForReaderAsync(http, flush.AsTask(), time, cancel).ConfigureAwait(false);
-                }
-
-                unread = 0;
+                await WaitForReaderAsync(http, flush.AsTask(), time, cancel).ConfigureAwait(false);
             }
         }
     }

@@ -82,7 +82,7 @@ internal sealed class FindingsWatch(ServerContext context)
         using var status = new ResponseBuffer();
         new StatusRoutes(context).Write(status);
         var url = context.ClientUrlOf(context.Self.Node) is { } text ? new Uri(text) : null;
-        var report = NodeReport.Parse(url, status.Written.ToArray(), context.Time.GetUtcNow());
+        var report = NodeReport.Parse(url, status.ToArray(), context.Time.GetUtcNow());
         return new NodeLook(report, SyncTimes.Of(context.Metrics.Sync), NotReady: null);
     }
 
@@ -96,7 +96,7 @@ internal sealed class FindingsWatch(ServerContext context)
             json.WriteEndObject();
         }
 
-        return MembersReport.Parse(members.Written.ToArray());
+        return MembersReport.Parse(members.ToArray());
     }
 
     private async Task<NodeLook> LookAsync(HttpClient http, ulong node, CancellationToken cancel)

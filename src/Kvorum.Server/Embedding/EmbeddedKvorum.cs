@@ -16,6 +16,9 @@ internal sealed class EmbeddedKvorum(string name) : IKvorum
 
     public long Revision => Running.Revision;
 
+    /// <summary>For calls that take no timeout of their own; null until the options are read.</summary>
+    public TimeSpan? RequestTimeout { get; set; }
+
     private KvorumNode Known => _node ?? throw new NodeNotStartedException(name);
 
     private KvorumNode Running => _endReason is { } reason ? throw new NodeStoppedException(reason) : Known;

@@ -7,8 +7,7 @@ namespace Kvorum.Server;
 /// <summary>The calls under text and JSON keys, over bytes.</summary>
 internal static class KeyCalls
 {
-    /// <summary>How long a call waits for a leader or a quorum; callers that want less cancel it.</summary>
-    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Keys and texts that no UTF-8 can say, or that are none, are refused and not mended.</summary>
     public static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
@@ -17,7 +16,7 @@ internal static class KeyCalls
         IKvorum kvorum, string key, Consistency consistency, CancellationToken cancel)
     {
         var query = new RangeQuery(BytesOf(key), default);
-        var found = await kvorum.ReadAsync(query, consistency, Timeout, cancel).ConfigureAwait(false);
+        var found = await kvorum.ReadAsync(query, consistency, TimeoutOf(kvorum), cancel).ConfigureAwait(false);
         return found.Rows.Count > 0 ? found.Rows[0] : null;
     }
 
@@ -49,9 +48,12 @@ internal static class KeyCalls
         return Utf8.GetBytes(key);
     }
 
+    /// <summary>How long a call waits for a leader or a quorum; callers that want less cancel it.</summary>
+    public static TimeSpan TimeoutOf(IKvorum kvorum) => (kvorum as EmbeddedKvorum)?.RequestTimeout ?? DefaultTimeout;
+
     private static async Task<CommandResult> ProposeAsync(IKvorum kvorum, Command command, CancellationToken cancel)
     {
-        var result = await kvorum.ProposeAsync(command, Timeout, cancel).ConfigureAwait(false);
+        var result = await kvorum.ProposeAsync(command, TimeoutOf(kvorum), cancel).ConfigureAwait(false);
         return result.Status is CommandStatus.Ok ? result : throw new CommandRefusedException(result.Status);
     }
 }

@@ -66,8 +66,8 @@ public sealed class KvorumOptions
     public TimeSpan ElectionTimeout { get; set; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long a request over HTTP may wait for a leader or a quorum; at most 5 min. Default: 5 s. Calls of
-    /// <see cref="Node.IKvorum"/> bring their own limit.
+    /// How long a request over HTTP, or a call for a text or JSON key, may wait for a leader or a quorum; at most
+    /// 5 min. Default: 5 s. The methods of <see cref="Node.IKvorum"/> itself bring their own limit.
     /// </summary>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(5);
 

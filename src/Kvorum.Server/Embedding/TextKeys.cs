@@ -5,8 +5,9 @@ namespace Kvorum.Server;
 
 /// <summary>Keys and values as text (UTF-8), straight in this process: no network but between the nodes.</summary>
 /// <remarks>
-/// Each call waits at most 5 s for a leader or a quorum and fails then; cancelling stops the waiting, not a change that
-/// is under way. Every failure is a <see cref="KvorumException"/>, whose <see cref="KvorumException.IsSafeToRetry"/>
+/// Each call waits at most <see cref="KvorumOptions.RequestTimeout"/> for a leader or a quorum and fails then;
+/// cancelling stops the waiting, not a change that is under way.
+/// Every failure is a <see cref="KvorumException"/>, whose <see cref="KvorumException.IsSafeToRetry"/>
 /// says whether nothing has happened for sure. Keys have 1 to 65,535 bytes, values at most 1.5 MiB; others are an
 /// <see cref="ArgumentException"/>.
 /// </remarks>

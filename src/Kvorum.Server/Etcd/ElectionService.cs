@@ -95,23 +95,35 @@ internal sealed class ElectionService(EtcdNode node)
     {
         using var guard = node.GuardLeaderIfAsked(call);
         var name = (await requests.ReadOnlyAsync().ConfigureAwait(false)).Name;
+        call.Memory.KeepBody();
         while (true)
         {
-            var found = await node.Kvorum
-                .ReadAsync(First(name), Consistency.Linearizable, node.RequestTimeout, call.Cancel)
-                .ConfigureAwait(false);
-            if (found.Rows.Count == 0)
+            var (key, revision) = await TellLeaderAsync(responses, name, call).ConfigureAwait(false);
+            if (key is null)
             {
                 var queue = LockQueue.Prefix(name.Memory);
                 using var entries = new KeyChanges(
-                    node, new WatchOptions(queue.Key, queue.RangeEnd, found.Revision + 1) { SkipsDeletes = true });
+                    node, new WatchOptions(queue.Key, queue.RangeEnd, revision + 1) { SkipsDeletes = true });
                 await entries.NextAsync(call.Cancel).ConfigureAwait(false);
                 continue;
             }
 
-            await TellAsync(responses, found.Rows[0], found.Revision, call).ConfigureAwait(false);
-            await FollowAsync(responses, found.Rows[0].Key, found.Revision + 1, call).ConfigureAwait(false);
+            await FollowAsync(responses, key, revision + 1, call).ConfigureAwait(false);
         }
+    }
+
+    /// <returns>The leader's key, null without a leader. Its value is not kept while the observer waits.</returns>
+    private async Task<(byte[]? Key, long Revision)> TellLeaderAsync(
+        MessageWriter<V3.LeaderResponse> responses, ByteString name, GrpcCall call)
+    {
+        var found = await node.ReadAsync(First(name), Consistency.Linearizable, call).ConfigureAwait(false);
+        if (found.Rows is not [var leader])
+        {
+            return (null, found.Revision);
+        }
+
+        await TellAsync(responses, leader, found.Revision, call).ConfigureAwait(false);
+        return (leader.Key, found.Revision);
     }
 
     /// <summary>Until the leader's key is deleted.</summary>

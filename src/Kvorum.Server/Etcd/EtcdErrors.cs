@@ -66,12 +66,19 @@ internal static class EtcdErrors
         }
     }
 
+    /// <summary>A call that had an effect is never reported as refused.</summary>
+    public static (GrpcStatusCode Code, string Detail) StatusOf(Exception failure, Grpc.GrpcCall? call) =>
+        failure is OverloadedException && call is { IsApplied: true, EndReason: null }
+            ? (GrpcStatusCode.Unavailable, "kvorum: overloaded after a part of the call was applied")
+            : StatusOf(call?.EndReason ?? failure);
+
     /// <summary>How a call ends that failed.</summary>
     public static (GrpcStatusCode Code, string Detail) StatusOf(Exception failure) => failure switch
     {
         GrpcException grpc => (grpc.Code, grpc.Detail),
         NoLeaderException => (GrpcStatusCode.Unavailable, NoLeaderText),
         OverloadedException => (GrpcStatusCode.ResourceExhausted, "etcdserver: too many requests"),
+        ExceedsBudgetException => (GrpcStatusCode.ResourceExhausted, $"kvorum: {failure.Message}"),
         DiskFullException => (GrpcStatusCode.ResourceExhausted, SpaceExceededText),
         ClusterCorruptException => (GrpcStatusCode.DataLoss, ClusterCorruptText),
         ProposalDroppedException => (GrpcStatusCode.Unavailable, "etcdserver: leader changed"),
@@ -80,6 +87,7 @@ internal static class EtcdErrors
         NodeStoppedException => (GrpcStatusCode.Unavailable, "etcdserver: server stopped"),
         ArgumentException argument => (GrpcStatusCode.InvalidArgument, argument.Message),
         OperationCanceledException => (GrpcStatusCode.Canceled, "etcdserver: request canceled"),
+        Microsoft.AspNetCore.Http.BadHttpRequestException { StatusCode: 413 } => StatusOf(RequestTooLarge()),
         Microsoft.AspNetCore.Http.BadHttpRequestException => (GrpcStatusCode.Internal, "The request ended early."),
         _ => (GrpcStatusCode.Internal, "Unexpected failure; the node's log says more."),
     };

@@ -16,10 +16,8 @@ internal sealed class EtcdNode(ServerContext context)
 
     public IKvorum Kvorum => Context.Kvorum;
 
-    /// <summary>
-    /// How long a request may take that names no time of its own: etcd's 5 s and two election timeouts.
-    /// </summary>
-    public TimeSpan RequestTimeout { get; } = TimeSpan.FromSeconds(5) + (2 * context.Options.ElectionTimeout);
+    /// <summary>How long a request may wait for a leader or a quorum; a caller's deadline can shorten it.</summary>
+    public TimeSpan RequestTimeout { get; } = context.Options.RequestTimeout;
 
     public V3.ResponseHeader Header(long revision)
     {
@@ -70,6 +68,7 @@ internal sealed class EtcdNode(ServerContext context)
 
     public async Task<CommandResult> ProposeAsync(Command command, GrpcCall call)
     {
+        await Kvorum.ReserveResponseAsync(call.Memory, command, copies: 1, call.Cancel).ConfigureAwait(false);
         var result = await Kvorum.ProposeAsync(command, call.Remaining(RequestTimeout), call.Cancel)
             .ConfigureAwait(false);
         call.IsApplied = true;
@@ -79,6 +78,6 @@ internal sealed class EtcdNode(ServerContext context)
     public Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, GrpcCall call) =>
         // A local read does not wait, so there is nothing to cancel; a token costs something for each call that asks.
         consistency is Consistency.Local
-            ? Kvorum.ReadAsync(query, consistency, RequestTimeout, CancellationToken.None)
-            : Kvorum.ReadAsync(query, consistency, call.Remaining(RequestTimeout), call.Cancel);
+            ? Kvorum.ReadAsync(call.Memory, query, consistency, RequestTimeout, CancellationToken.None)
+            : Kvorum.ReadAsync(call.Memory, query, consistency, call.Remaining(RequestTimeout), call.Cancel);
 }

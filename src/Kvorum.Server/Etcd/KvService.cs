@@ -81,6 +81,7 @@ internal sealed class KvService(EtcdNode node)
         node.RequireLeaderIfAsked(call);
         RequireSize(request.CalculateSize());
         var consistency = EtcdMapping.IsSerializable(request) ? Consistency.Local : Consistency.Linearizable;
+        await node.Kvorum.ReserveResponseAsync(call.Memory, txn, copies: 1, call.Cancel).ConfigureAwait(false);
         var timeout = call.Remaining(node.RequestTimeout);
         var result = await node.Kvorum.ReadAsync(txn, consistency, timeout, call.Cancel).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);

@@ -74,6 +74,11 @@ internal sealed class LeaseService(EtcdNode node)
     private async ValueTask<V3.LeaseTimeToLiveResponse> TimeToLiveAsync(
         V3.LeaseTimeToLiveRequest request, GrpcCall call)
     {
+        if (request.Keys)
+        {
+            await ReserveListAsync(call, budgetDivisor: 32).ConfigureAwait(false);
+        }
+
         var lease = await node.Kvorum
             .FindLeaseAsync(request.ID, request.Keys, call.Remaining(node.RequestTimeout), call.Cancel)
             .ConfigureAwait(false);
@@ -94,6 +99,7 @@ internal sealed class LeaseService(EtcdNode node)
 
     private async ValueTask<V3.LeaseLeasesResponse> LeasesAsync(V3.LeaseLeasesRequest request, GrpcCall call)
     {
+        await ReserveListAsync(call, budgetDivisor: 8).ConfigureAwait(false);
         var ids = await node.Kvorum.LeasesAsync(call.Remaining(node.RequestTimeout), call.Cancel).ConfigureAwait(false);
         var response = new V3.LeaseLeasesResponse { Header = node.Header(node.Kvorum.Revision) };
         foreach (var id in ids)
@@ -103,6 +109,10 @@ internal sealed class LeaseService(EtcdNode node)
 
         return response;
     }
+
+    /// <summary>A list's size is unknown in advance, so each takes a fixed part of the budget.</summary>
+    private static ValueTask ReserveListAsync(GrpcCall call, int budgetDivisor) => call.Memory.Response.GrowAsync(
+        call.Memory.Budget.BytesMax / budgetDivisor, MemoryCosts.WaiterBytes, call.Cancel);
 
     /// <summary>A positive id of 63 bits that nobody can guess.</summary>
     public static long DrawId()

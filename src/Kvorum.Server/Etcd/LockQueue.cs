@@ -39,6 +39,8 @@ internal sealed class LockQueue(EtcdNode node)
             call).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         var done = (TxnResult)result.Detail!; // What a transaction answers that went well.
+        call.Memory.Keep(call.Memory.Response.Bytes); // The row stays in memory for the whole wait.
+        call.Memory.ReleaseResponse();
         return (((RangeResult)done.Results[^1]).Rows[0], !done.Succeeded);
     }
 
@@ -57,6 +59,7 @@ internal sealed class LockQueue(EtcdNode node)
                         SortOrder = SortOrder.Descend,
                         SortTarget = SortTarget.CreateRevision,
                         Limit = 1,
+                        KeysOnly = true,
                     },
                     Consistency.Linearizable, node.RequestTimeout, call.Cancel).ConfigureAwait(false);
                 if (before.Rows.Count == 0)
@@ -95,8 +98,8 @@ internal sealed class LockQueue(EtcdNode node)
     /// <summary>The lease may have ended while its holder waited.</summary>
     private async Task<long> RequirePlaceAsync(KeyValue place, GrpcCall call)
     {
-        var found = await node.Kvorum.ReadAsync(
-            new RangeQuery(place.Key, default), Consistency.Linearizable, node.RequestTimeout, call.Cancel)
+        var query = new RangeQuery(place.Key, default) { KeysOnly = true };
+        var found = await node.Kvorum.ReadAsync(query, Consistency.Linearizable, node.RequestTimeout, call.Cancel)
             .ConfigureAwait(false);
         return found.Rows.Count > 0 && found.Rows[0].CreateRevision == place.CreateRevision
             ? found.Revision

@@ -17,6 +17,8 @@ internal sealed class WatchStream : IDisposable
     private const string EmptyRange = "mvcc: watcher range is empty";
     private const string CompactedReason = "etcdserver: mvcc: required revision has been compacted";
     private const string TooMany = "kvorum: too many watchers on one stream";
+    private const string NoMemory = "kvorum: too many watchers for this node's memory; retry later";
+    private const string RevisionTooLarge = "kvorum: the events of one revision exceed this node's memory budget";
 
     private const int TicksPerInterval = 10;
 
@@ -41,28 +43,34 @@ internal sealed class WatchStream : IDisposable
     /// </summary>
     private readonly HashSet<long> _ended = [];
 
-    private readonly List<KeyEvent> _events = [];
+    private readonly GrpcCall _call;
     private long _lastId = -1;
     private int _lagging;
-    private int _unflushedBytes;
+    private long _unflushedBytes;
     private bool _isProgressAsked;
     private ITimer? _ticker;
-    private GrpcCall _call = null!; // Set before anything runs.
 
-    public WatchStream(EtcdNode node, MessageWriter<V3.WatchResponse> responses)
+    public WatchStream(EtcdNode node, MessageWriter<V3.WatchResponse> responses, GrpcCall call)
     {
         _node = node;
         _responses = responses;
+        _call = call;
     }
 
-    public async Task RunAsync(MessageReader<V3.WatchRequest> requests, GrpcCall call)
+    public async Task RunAsync(MessageReader<V3.WatchRequest> requests)
     {
-        _call = call;
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(call.Cancel);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(_call.Cancel);
         var reading = ReadAsync(requests, stop.Token);
         try
         {
             await WriteAsync(stop.Token).ConfigureAwait(false);
+        }
+        catch (OverloadedException e)
+        {
+            // Not ResourceExhausted: clients take that for the end, and after this they go on where they were.
+            throw new GrpcException(
+                GrpcStatusCode.Unavailable,
+                "kvorum: too many events wait for those who watch; go on from the last one you have", e);
         }
         finally
         {
@@ -89,10 +97,17 @@ internal sealed class WatchStream : IDisposable
     {
         try
         {
-            while (await requests.ReadAsync(cancel).ConfigureAwait(false) is { } request)
+            while (await QueueRequestAsync(requests, cancel).ConfigureAwait(false) is { } bytes)
             {
-                await _room.WaitAsync(cancel).ConfigureAwait(false);
-                _work.Writer.TryWrite(request);
+                // The next read releases this request's reservation, so a large one must have left the queue.
+                var places = bytes > WatchStreamLimits.QueuedRequestBytesMax ? WatchStreamLimits.AnswersMax : 1;
+                using var deadline = _call.Memory.BeginReceiving();
+                for (var i = 0; i < places; i++)
+                {
+                    await _room.WaitAsync(cancel).ConfigureAwait(false);
+                }
+
+                _room.Release(places);
             }
         }
         catch (Exception failure)
@@ -101,7 +116,20 @@ internal sealed class WatchStream : IDisposable
         }
     }
 
-    /// <summary>Nothing in it waits for anything but work and the caller's own reading.</summary>
+    /// <returns>The request's size; null at the end of the caller's stream.</returns>
+    private async ValueTask<int?> QueueRequestAsync(MessageReader<V3.WatchRequest> requests, CancellationToken cancel)
+    {
+        if (await requests.ReadAsync(cancel).ConfigureAwait(false) is not { } request)
+        {
+            return null;
+        }
+
+        await _room.WaitAsync(cancel).ConfigureAwait(false);
+        _work.Writer.TryWrite(request);
+        return request.CalculateSize();
+    }
+
+    /// <summary>Nothing in it waits for anything but work, memory and the caller's own reading.</summary>
     private async Task WriteAsync(CancellationToken cancel)
     {
         while (await _work.Reader.WaitToReadAsync(cancel).ConfigureAwait(false))
@@ -125,6 +153,8 @@ internal sealed class WatchStream : IDisposable
     {
         switch (item)
         {
+            case Watcher { Owner: StreamWatcher current } replaced when current.Watcher != replaced:
+                break;
             case Watcher watcher:
                 var owner = (StreamWatcher)watcher.Owner!; // Set before the watcher is queued.
                 await SendEventsAsync(owner, cancel).ConfigureAwait(false);
@@ -183,6 +213,13 @@ internal sealed class WatchStream : IDisposable
         if (create.WatchId != 0 && IsTaken(create.WatchId))
         {
             Refuse(DuplicateId);
+            return;
+        }
+
+        if (!_call.Memory.TryKeep(MemoryCosts.WatcherBytes + key.Length + end.Length))
+        {
+            _call.Memory.Budget.CountRefusal(MemoryUse.Streams);
+            Refuse(NoMemory);
             return;
         }
 
@@ -255,6 +292,7 @@ internal sealed class WatchStream : IDisposable
             return;
         }
 
+        _call.Memory.ReleaseKept(MemoryCosts.WatcherBytes);
         _responses.Add(new V3.WatchResponse
         {
             Header = _node.Header(_node.Kvorum.Revision),
@@ -266,6 +304,7 @@ internal sealed class WatchStream : IDisposable
     private void Remove(StreamWatcher watcher)
     {
         _watchers.Remove(watcher.Id);
+        _call.Memory.ReleaseKept(watcher.Watcher.Options.Key.Length + watcher.Watcher.Options.RangeEnd.Length);
         watcher.Watcher.Dispose();
         _lagging -= watcher.IsCurrent ? 0 : 1;
     }
@@ -277,48 +316,121 @@ internal sealed class WatchStream : IDisposable
             return; // It was cancelled meanwhile.
         }
 
-        _events.Clear();
-        var progress = watcher.Watcher.Take(_events);
+        while (TakeEvents(watcher) is > 0 and var neededBytes)
+        {
+            await FlushAsync(cancel).ConfigureAwait(false);
+            await _call.Memory.Response.GrowAsync(neededBytes, waitingBytes: 0, cancel).ConfigureAwait(false);
+        }
+
+        if (_unflushedBytes > WatchStreamLimits.UnflushedBytesMax)
+        {
+            await FlushAsync(cancel).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Adds a watcher's next events to the responses, if the budget has room for them.</summary>
+    /// <returns>Zero, or the bytes to reserve before the next try; the events are not held meanwhile.</returns>
+    private long TakeEvents(StreamWatcher watcher)
+    {
+        var events = new List<KeyEvent>();
+        var progress = watcher.Watcher.Take(events);
         if (progress.CompactedRevision > 0)
         {
-            Remove(watcher);
-            _ended.Add(watcher.Id);
-            _responses.Add(new V3.WatchResponse
-            {
-                Header = _node.Header(_node.Kvorum.Revision),
-                WatchId = watcher.Id,
-                Canceled = true,
-                CompactRevision = progress.CompactedRevision,
-                CancelReason = CompactedReason,
-            });
-            return;
+            End(watcher, progress.CompactedRevision, CompactedReason);
+            return 0;
+        }
+
+        var (told, bytes) = Convert(watcher, events);
+        if (bytes > _call.Memory.Budget.ReservationBytesMax)
+        {
+            // As after a compaction, clients read the keys again and watch from there.
+            End(watcher, events[^1].Revision + 1, RevisionTooLarge);
+            return 0;
+        }
+
+        if (told.Count < events.Count)
+        {
+            Rewind(watcher, events[told.Count].Revision);
+            progress = new WatchProgress(events[told.Count].Revision - 1, IsCurrent: false, 0);
         }
 
         _lagging += (watcher.IsCurrent ? 1 : 0) - (progress.IsCurrent ? 1 : 0);
         watcher.IsCurrent = progress.IsCurrent;
         watcher.Revision = Math.Max(watcher.Revision, progress.Revision);
-        if (_events.Count == 0)
+        if (told.Count == 0)
         {
-            return;
+            return bytes;
         }
 
-        watcher.Revision = Math.Max(watcher.Revision, _events[^1].Revision);
+        watcher.Revision = Math.Max(watcher.Revision, told[^1].Kv.ModRevision);
         watcher.ToldAt = _node.Context.Time.GetTimestamp();
-        await SendAsync(watcher, cancel).ConfigureAwait(false);
+        _unflushedBytes += bytes;
+        AddResponses(watcher, told);
+        return 0;
     }
 
-    private async ValueTask SendAsync(StreamWatcher watcher, CancellationToken cancel)
+    /// <returns>Whole revisions from the front and their cost; only the cost if it could not be reserved.</returns>
+    private (List<V3.Event> Told, long Bytes) Convert(StreamWatcher watcher, List<KeyEvent> events)
+    {
+        var told = new List<V3.Event>(events.Count);
+        var (bytes, previousBytes, isReserved) = (0L, 0L, true);
+        for (var i = 0; i < events.Count && bytes <= _call.Memory.Budget.ReservationBytesMax; i++)
+        {
+            if (previousBytes > WatchStreamLimits.PreviousBytesMax && events[i].Revision != events[i - 1].Revision)
+            {
+                break;
+            }
+
+            var next = ToPb(watcher, events[i]);
+            var previous = next.PrevKv is { } row ? row.Key.Length + row.Value.Length + MemoryCosts.RowBytes : 0;
+            previousBytes += previous;
+            bytes += _call.IsJson
+                ? Json.JsonPipe.StreamCopies * (events[i].Bytes + previous)
+                : (2 * events[i].Bytes) + previous; // As an event and as a message.
+            isReserved = isReserved && _call.Memory.Response.TryGrow(_unflushedBytes + bytes);
+            if (isReserved)
+            {
+                told.Add(next);
+            }
+        }
+
+        return (isReserved ? told : [], bytes);
+    }
+
+    /// <summary>Replaces the node's watcher by one that delivers the events from a revision on once more.</summary>
+    private void Rewind(StreamWatcher watcher, long revision)
+    {
+        using var replaced = watcher.Watcher;
+        watcher.Watcher = _node.Kvorum.Watch(replaced.Options with { StartRevision = revision }, OnReady);
+        watcher.Watcher.Owner = watcher;
+        _work.Writer.TryWrite(watcher.Watcher);
+    }
+
+    private void End(StreamWatcher watcher, long compactedRevision, string reason)
+    {
+        Remove(watcher);
+        _ended.Add(watcher.Id);
+        _responses.Add(new V3.WatchResponse
+        {
+            Header = _node.Header(_node.Kvorum.Revision),
+            WatchId = watcher.Id,
+            Canceled = true,
+            CompactRevision = compactedRevision,
+            CancelReason = reason,
+        });
+    }
+
+    private void AddResponses(StreamWatcher watcher, List<V3.Event> events)
     {
         var response = Begin(watcher);
         var bytes = 0;
-        foreach (var happened in _events)
+        foreach (var told in events)
         {
-            var told = ToPb(watcher, happened);
-            var size = told.CalculateSize();
-            if (watcher.IsFragmented && bytes > 0 && bytes + size > WatchStreamLimits.FragmentBytesMax)
+            var size = watcher.IsFragmented ? told.CalculateSize() : 0;
+            if (bytes > 0 && bytes + size > WatchStreamLimits.FragmentBytesMax)
             {
                 response.Fragment = true;
-                await WriteResponseAsync(response, bytes, cancel).ConfigureAwait(false);
+                _responses.Add(response);
                 response = Begin(watcher);
                 bytes = 0;
             }
@@ -327,52 +439,14 @@ internal sealed class WatchStream : IDisposable
             bytes += size;
         }
 
-        await WriteResponseAsync(response, bytes, cancel).ConfigureAwait(false);
-    }
-
-    /// <summary>Small responses leave together; a large one is counted before it takes memory.</summary>
-    private async ValueTask WriteResponseAsync(V3.WatchResponse response, int bytes, CancellationToken cancel)
-    {
-        if (_unflushedBytes + bytes <= WatchStreamLimits.UnflushedBytesMax)
-        {
-            _responses.Add(response);
-            _unflushedBytes += bytes;
-            return;
-        }
-
-        await FlushAsync(cancel).ConfigureAwait(false);
-        using var held = Hold(bytes);
         _responses.Add(response);
-        await _responses.FlushAsync(cancel).ConfigureAwait(false);
     }
 
-    /// <summary>Sends what was written; counts what it takes while the caller does not read.</summary>
     private async ValueTask FlushAsync(CancellationToken cancel)
     {
-        using var held = Hold(_unflushedBytes);
         _unflushedBytes = 0;
         await _responses.FlushAsync(cancel).ConfigureAwait(false);
-    }
-
-    /// <summary>As events and as what is sent of them: twice.</summary>
-    private IDisposable? Hold(int bytes)
-    {
-        try
-        {
-            return _call.Hold((int)Math.Min(2L * bytes, int.MaxValue)); // One revision may be of any size.
-        }
-        catch (OverloadedException e)
-        {
-            if (_unflushedBytes > 0)
-            {
-                _call.Abort(); // Or what is written already would wait on for the caller.
-            }
-
-            // Not ResourceExhausted: clients take that for the end, and after this they go on where they were.
-            throw new GrpcException(
-                GrpcStatusCode.Unavailable,
-                "kvorum: too many events wait for those who watch; go on from the last one you have", e);
-        }
+        _call.Memory.ReleaseResponse();
     }
 
     private V3.WatchResponse Begin(StreamWatcher watcher) =>
@@ -431,7 +505,7 @@ internal sealed class WatchStream : IDisposable
     {
         public long Id { get; } = id;
 
-        public Watcher Watcher { get; } = watcher;
+        public Watcher Watcher { get; set; } = watcher;
 
         public bool WantsPrevious { get; } = create.PrevKv;
 

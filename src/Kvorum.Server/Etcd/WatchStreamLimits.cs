@@ -7,7 +7,13 @@ internal static class WatchStreamLimits
     public const int WatchersMax = 100_000;
 
     /// <summary>Answers to requests that wait to be sent; above it no more requests are read.</summary>
-    public const int AnswersMax = 1_024;
+    public const int AnswersMax = 32;
+
+    /// <summary>A request of more bytes is handled before the next one is read.</summary>
+    public const int QueuedRequestBytesMax = 256;
+
+    /// <summary>Bytes of previous values after which a response ends with its current revision.</summary>
+    public const int PreviousBytesMax = 2 << 20;
 
     /// <summary>The largest response with fragments, in bytes; one event is never cut.</summary>
     public const int FragmentBytesMax = 1_572_864;

@@ -1,88 +1,138 @@
+using System.Buffers;
 using System.IO.Pipelines;
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Etcd;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Grpc;
 
 /// <summary>Messages as gRPC frames on an HTTP/2 stream.</summary>
-internal sealed class FramePipe(HttpContext http) : MessagePipe
+internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(call, copies: 1)
 {
     private readonly PipeReader _input = http.Request.BodyReader;
     private readonly PipeWriter _output = http.Response.BodyWriter;
 
-    public override async ValueTask<TRequest?> ReadAsync<TRequest>(
-        MessageParser<TRequest> parser, CancellationToken cancel)
-        where TRequest : class
+    public override ValueTask<TRequest?> ReadAsync<TRequest>(MessageParser<TRequest> parser, CancellationToken cancel)
+        where TRequest : class => ReadAsync(parser, isOnly: false, cancel);
+
+    // No token, which would cost more: the read ends by itself when the caller goes away. Never null with isOnly.
+    public override ValueTask<TRequest> ReadOnlyAsync<TRequest>(MessageParser<TRequest> parser) =>
+        ReadAsync(parser, isOnly: true, CancellationToken.None)!;
+
+    /// <summary>A small response leaves together with the trailers.</summary>
+    public override ValueTask SendOnlyAsync(IMessage message, GrpcCall call)
     {
-        while (true)
+        if (message.CalculateSize() > MemoryCosts.IncludedBytes)
         {
-            var read = await ReadInputAsync(cancel).ConfigureAwait(false);
-            var rest = read.Buffer;
-            if (GrpcFraming.TryTake(ref rest, GrpcLimits.MessageBytesMax, out var message))
-            {
-                var request = GrpcFraming.Parse(parser, message);
-                _input.AdvanceTo(rest.Start);
-                return request;
-            }
-
-            if (read.IsCompleted)
-            {
-                var isCut = !rest.IsEmpty;
-                _input.AdvanceTo(rest.End);
-                return isCut ? throw CutShort() : null;
-            }
-
-            _input.AdvanceTo(rest.Start, rest.End);
+            return base.SendOnlyAsync(message, call);
         }
+
+        GrpcFraming.Write(_output, message);
+        return default;
     }
 
-    public override async ValueTask<TRequest> ReadOnlyAsync<TRequest>(MessageParser<TRequest> parser)
+    protected override async ValueTask SendAsync(
+        List<IMessage> messages, TransferDeadline? deadline, CancellationToken cancel)
     {
+        var unflushed = 0;
+        try
+        {
+            foreach (var message in messages)
+            {
+                foreach (var written in FrameSlices.Write(_output, message, message.CalculateSize()))
+                {
+                    unflushed += written;
+                    if (unflushed >= ServerLimits.SliceBytes)
+                    {
+                        deadline?.Extend(unflushed);
+                        unflushed = 0;
+                        RequireReader(await _output.FlushAsync(cancel).ConfigureAwait(false));
+                    }
+                }
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            Call.Abort(); // No status can follow half a frame.
+            throw;
+        }
+
+        RequireReader(await _output.FlushAsync(cancel).ConfigureAwait(false));
+    }
+
+    /// <param name="isOnly">Reads on to the end of the stream, which must hold exactly one message.</param>
+    private async ValueTask<TRequest?> ReadAsync<TRequest>(
+        MessageParser<TRequest> parser, bool isOnly, CancellationToken cancel)
+        where TRequest : class, IMessage<TRequest>
+    {
+        Call.Memory.ShrinkBody(0);
         TRequest? request = null;
-        while (true)
+        TransferDeadline? deadline = null;
+        var received = 0L;
+        try
         {
-            // Mostly all is there. When the caller goes away, the read ends by itself: no token, which would cost more.
-            if (!_input.TryRead(out var read))
+            while (true)
             {
-                read = await _input.ReadAsync(CancellationToken.None).ConfigureAwait(false);
-            }
+                if (!isOnly || !_input.TryRead(out var read))
+                {
+                    read = await ReadInputAsync(cancel).ConfigureAwait(false);
+                }
 
-            var rest = read.Buffer;
-            if (GrpcFraming.TryTake(ref rest, GrpcLimits.MessageBytesMax, out var message))
-            {
-                request = request is null
-                    ? GrpcFraming.Parse(parser, message)
-                    : throw new GrpcException(GrpcStatusCode.Internal, "Call: expected one message, found more.");
-            }
+                var rest = read.Buffer;
+                deadline?.Extend(rest.Length - received);
+                if (request is null)
+                {
+                    var isWhole = GrpcFraming.TryTake(ref rest, GrpcLimits.MessageBytesMax, out var message);
+                    var length = isWhole ? message.Length : AnnouncedLength(rest);
+                    await Call.Memory.ReserveBodyAsync(length, MemoryCosts.BodyCopies).ConfigureAwait(false);
+                    request = isWhole ? Parse(parser, message) : null;
+                }
 
-            if (read.IsCompleted && rest.IsEmpty)
-            {
-                _input.AdvanceTo(rest.End);
-                return request
-                    ?? throw new GrpcException(GrpcStatusCode.Internal, "Call: expected one message, found none.");
-            }
+                if ((request is not null && !isOnly) || (read.IsCompleted && rest.IsEmpty))
+                {
+                    _input.AdvanceTo(rest.Start);
+                    return request is null && isOnly ? throw NotOneMessage("none") : request;
+                }
 
-            if (read.IsCompleted)
-            {
-                throw CutShort();
-            }
+                if (read.IsCompleted || (request is not null && !rest.IsEmpty))
+                {
+                    throw request is null ? CutShort() : NotOneMessage("more");
+                }
 
-            // What is left may hold the next message already: look at it again only when more has come.
-            _input.AdvanceTo(rest.Start, rest.End);
+                received = rest.Length;
+                deadline ??= Call.Memory.BeginReceiving();
+                _input.AdvanceTo(rest.Start, rest.End);
+            }
+        }
+        finally
+        {
+            deadline?.Dispose();
         }
     }
 
-    public override void Add(IMessage message) => GrpcFraming.Write(_output, message);
-
-    public override async ValueTask FlushAsync(CancellationToken cancel)
+    /// <summary>Zero until the frame's header is complete.</summary>
+    private static int AnnouncedLength(in ReadOnlySequence<byte> frame)
     {
-        var flushed = await _output.FlushAsync(cancel).ConfigureAwait(false);
-        if (flushed.IsCompleted)
-        {
-            throw new OperationCanceledException("The caller reads no more.", cancel);
-        }
+        var reader = new SequenceReader<byte>(frame);
+        return reader.TryRead(out _) && reader.TryReadBigEndian(out int length) ? length : 0;
     }
+
+    private static TRequest Parse<TRequest>(MessageParser<TRequest> parser, in ReadOnlySequence<byte> message)
+        where TRequest : class, IMessage<TRequest>
+    {
+        if (message.Length > GrpcLimits.FieldsMax
+            && parser.ParseFrom(ByteString.Empty) is var empty
+            && FieldCount.Of(message, empty.Descriptor) > GrpcLimits.FieldsMax)
+        {
+            throw empty is Protocol.Etcd.TxnRequest ? EtcdErrors.TooManyOperations() : EtcdErrors.RequestTooLarge();
+        }
+
+        return GrpcFraming.Parse(parser, message);
+    }
+
+    private static GrpcException NotOneMessage(string found) =>
+        new(GrpcStatusCode.Internal, $"Call: expected one message, found {found}.");
 
     private async ValueTask<ReadResult> ReadInputAsync(CancellationToken cancel)
     {

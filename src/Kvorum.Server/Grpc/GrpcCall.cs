@@ -11,7 +11,6 @@ internal sealed class GrpcCall : IDisposable
 
     private readonly HttpContext _http;
     private readonly TimeProvider _time;
-    private readonly AnswerMemory _answers;
     private readonly long _startedAt;
     private readonly TimeSpan? _timeout;
     private readonly CancellationTokenSource? _end;
@@ -24,12 +23,14 @@ internal sealed class GrpcCall : IDisposable
     /// Of a call that may last: when the server stops. Such a call ends with its time, too, and when <see cref="End"/>
     /// says so.
     /// </param>
+    /// <exception cref="Kvorum.Node.OverloadedException">The memory budget does not admit it.</exception>
     public GrpcCall(
-        HttpContext http, TimeSpan? timeout, bool isJson, CancellationToken? draining, ServerContext context)
+        HttpContext http, TimeSpan? timeout, bool isJson, CancellationToken? draining, ServerContext context,
+        MemoryUse use = MemoryUse.Requests)
     {
         _http = http;
         _time = context.Time;
-        _answers = context.Answers;
+        Memory = new RequestMemory(context.Budget, http, use);
         _timeout = timeout > GrpcLimits.TimeoutMax ? GrpcLimits.TimeoutMax : timeout;
         _startedAt = timeout is null ? 0 : _time.GetTimestamp();
         IsJson = isJson;
@@ -49,6 +50,8 @@ internal sealed class GrpcCall : IDisposable
         }
     }
 
+    public RequestMemory Memory { get; }
+
     /// <summary>It came through the JSON gateway.</summary>
     public bool IsJson { get; }
 
@@ -59,7 +62,11 @@ internal sealed class GrpcCall : IDisposable
     public GrpcException? EndReason => Volatile.Read(ref _endReason);
 
     /// <summary>Something was applied for this call: whatever fails after that, it had an effect.</summary>
-    public bool IsApplied { get; set; }
+    public bool IsApplied
+    {
+        get;
+        set => Memory.MustRespond = field = value;
+    }
 
     /// <summary>The caller named a time it waits for.</summary>
     public bool HasDeadline => _timeout is not null;
@@ -82,10 +89,6 @@ internal sealed class GrpcCall : IDisposable
         }
     }
 
-    /// <summary>Counts the answer until the caller has read it; null for a small one.</summary>
-    /// <exception cref="Kvorum.Node.OverloadedException">Too much is waiting for its readers.</exception>
-    public IDisposable? Hold(int answerBytes) => _answers.Hold(_http, answerBytes);
-
     /// <summary>Ends it without a status, and lets go of what the caller has yet to read.</summary>
     public void Abort() => _http.Abort();
 
@@ -94,6 +97,7 @@ internal sealed class GrpcCall : IDisposable
         _deadline?.Dispose();
         _draining.Dispose();
         _end?.Dispose();
+        Memory.Dispose();
     }
 
     /// <summary>What is left of the caller's time, at most <paramref name="max"/>; never less than zero.</summary>

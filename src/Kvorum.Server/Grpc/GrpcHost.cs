@@ -77,8 +77,8 @@ internal sealed class GrpcHost
 
             call = new GrpcCall(
                 http, GrpcCall.TimeoutOf(request), isJson: false,
-                method.MayLast ? _context.NodeStreamsEnd : null, _context);
-            await method.RunAsync(http, call, new FramePipe(http)).ConfigureAwait(false);
+                method.MayLast ? _context.NodeStreamsEnd : null, _context, method.Use);
+            await method.RunAsync(http, call, new FramePipe(http, call)).ConfigureAwait(false);
             Trailers(http)[GrpcText.StatusHeader] = OkStatus;
         }
         catch (Exception) when (http.RequestAborted.IsCancellationRequested)
@@ -87,7 +87,7 @@ internal sealed class GrpcHost
         }
         catch (Exception failure)
         {
-            (code, var detail) = EtcdErrors.StatusOf(call?.EndReason ?? failure);
+            (code, var detail) = EtcdErrors.StatusOf(failure, call);
             if (code is GrpcStatusCode.Internal && failure is not GrpcException)
             {
                 Log.CallFailed(_logger, failure, method.Path);

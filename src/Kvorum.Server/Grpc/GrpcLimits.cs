@@ -15,10 +15,11 @@ internal static class GrpcLimits
     /// <summary>Streams of one connection. Clients open one for each lease, watch or wait for a lock.</summary>
     public const int StreamsPerConnectionMax = 100_000;
 
-    /// <summary>
-    /// How long a request without a timeout of its own may take: etcd's 5 s and two election timeouts.
-    /// </summary>
-    public static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(7);
+    /// <summary>Fields and list items of a request: enough for the largest transaction with every field set.</summary>
+    public const int FieldsMax = 16 * Kv.Txn.OperationsTotalMax;
+
+    /// <summary>The largest reflection request, in bytes; its response repeats it.</summary>
+    public const int ReflectionBytesMax = 1024;
 
     /// <summary>The longest timeout a caller can ask for; a longer one is this long.</summary>
     public static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(1);

@@ -6,6 +6,13 @@ namespace Kvorum.Server.Grpc;
 /// <summary>A method of a service, to be called as gRPC or as JSON.</summary>
 internal abstract class GrpcMethod(string service, string name)
 {
+    private readonly MemoryUse? _protectedUse = (service, name) switch
+    {
+        ("etcdserverpb.Lease", "LeaseKeepAlive") => MemoryUse.Renewals,
+        ("grpc.health.v1.Health", "Check") or ("etcdserverpb.Maintenance", _) => MemoryUse.Operations,
+        _ => null,
+    };
+
     public string Service { get; } = service;
 
     public string Name { get; } = name;
@@ -22,13 +29,16 @@ internal abstract class GrpcMethod(string service, string name)
     /// <summary>It may take longer than a request does: it ends when the server stops.</summary>
     public virtual bool MayLast => IsStreaming;
 
+    /// <summary>The share of the memory budget that admits its calls.</summary>
+    public MemoryUse Use => _protectedUse ?? (MayLast ? MemoryUse.Streams : MemoryUse.Requests);
+
     /// <summary>One message in, one out.</summary>
     public static GrpcMethod Unary<TRequest, TResponse>(
         string service, string name, MessageParser<TRequest> parser,
         Func<TRequest, GrpcCall, ValueTask<TResponse>> handle, bool mayLast = false)
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse> =>
-        new UnaryMethod<TRequest, TResponse>(service, name, parser, handle, mayLast);
+        new UnaryMethod<TRequest, TResponse>(service, name, parser.WithDiscardUnknownFields(true), handle, mayLast);
 
     /// <summary>Messages in and out as both sides like.</summary>
     public static GrpcMethod Stream<TRequest, TResponse>(
@@ -36,7 +46,8 @@ internal abstract class GrpcMethod(string service, string name)
         Func<MessageReader<TRequest>, MessageWriter<TResponse>, GrpcCall, Task> handle, bool hasOneRequest = false)
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse> =>
-        new StreamMethod<TRequest, TResponse>(service, name, parser, handle, hasOneRequest);
+        new StreamMethod<TRequest, TResponse>(
+            service, name, parser.WithDiscardUnknownFields(true), handle, hasOneRequest);
 
     /// <summary>Runs a call. Failures are thrown; the host makes a status of them.</summary>
     public abstract Task RunAsync(HttpContext http, GrpcCall call, MessagePipe pipe);
@@ -59,13 +70,13 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
     public override async Task RunAsync(HttpContext http, GrpcCall call, MessagePipe pipe)
     {
         var request = await pipe.ReadOnlyAsync(parser).ConfigureAwait(false);
-        var response = await handle(request, call).ConfigureAwait(false);
-        using var held = call.Hold(response.CalculateSize());
-        pipe.Add(response);
-        if (held is not null)
+        if (mayLast)
         {
-            await pipe.FlushAsync(call.Cancel).ConfigureAwait(false);
+            call.Memory.KeepBody();
         }
+
+        var response = await handle(request, call).ConfigureAwait(false);
+        await pipe.SendOnlyAsync(response, call).ConfigureAwait(false);
     }
 }
 

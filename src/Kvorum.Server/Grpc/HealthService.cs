@@ -29,6 +29,7 @@ internal sealed class HealthService(ServerContext context, IReadOnlySet<string> 
         MessageReader<HealthCheckRequest> requests, MessageWriter<HealthCheckResponse> responses, GrpcCall call)
     {
         var request = await requests.ReadOnlyAsync().ConfigureAwait(false);
+        call.Memory.KeepBody();
         responses.Add(new HealthCheckResponse
         {
             Status = IsKnown(request.Service) ? Current() : Status.ServiceUnknown,

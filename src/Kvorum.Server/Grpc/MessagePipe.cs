@@ -19,4 +19,11 @@ internal abstract class MessagePipe
 
     /// <summary>Sends what was added; waits while the caller does not read.</summary>
     public abstract ValueTask FlushAsync(CancellationToken cancel);
+
+    /// <summary>Sends the only response of a call.</summary>
+    public virtual ValueTask SendOnlyAsync(IMessage message, GrpcCall call)
+    {
+        Add(message);
+        return FlushAsync(call.Cancel);
+    }
 }

@@ -34,7 +34,9 @@ internal sealed class ReflectionService(IReadOnlyCollection<string> services)
     {
         while (await requests.ReadAsync(call.Cancel).ConfigureAwait(false) is { } request)
         {
-            var response = Answer(request);
+            var response = request.CalculateSize() <= GrpcLimits.ReflectionBytesMax
+                ? Answer(request)
+                : throw Etcd.EtcdErrors.RequestTooLarge();
             response.ValidHost = request.Host;
             response.OriginalRequest = request;
             responses.Add(response);

@@ -190,7 +190,7 @@ public sealed class KvorumServer : IAsyncDisposable
             context.Kvorum, options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time);
         var clients = options.ListenClientUrls.Count == 0
             ? null
-            : Listeners.BuildClients(options.ListenClientUrls, tls.Clients, loggers);
+            : Listeners.BuildClients(options.ListenClientUrls, tls.Clients, context.Connections, loggers);
         var server = new KvorumServer(host, context, clients, watch, tls, logger);
         try
         {

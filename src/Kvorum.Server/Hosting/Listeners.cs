@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Kvorum.Server.Grpc;
 using Kvorum.Server.OnePort;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
@@ -21,10 +20,12 @@ namespace Kvorum.Server;
 internal static class Listeners
 {
     public static WebApplication BuildClients(
-        IReadOnlyList<Uri> urls, LiveCredentials credentials, ILoggerFactory loggers)
+        IReadOnlyList<Uri> urls, LiveCredentials credentials, ConnectionBudget budget, ILoggerFactory loggers)
     {
         var builder = EmptyBuilder(loggers);
         builder.Services.AddRoutingCore();
+        builder.WebHost.UseSockets(sockets => sockets.MaxReadBufferSize = ServerLimits.SocketBufferBytes);
+        builder.Services.AddSingleton(budget.Pools);
         var refusals = new RefusalLog(loggers.CreateLogger<RefusalLog>(), TimeProvider.System);
         var places = AddPlaces(builder);
         var tls = new TlsListener(
@@ -48,10 +49,11 @@ internal static class Listeners
             limits.Http2.KeepAlivePingTimeout = ConnectionLimits.PingTimeout;
             limits.MinRequestBodyDataRate = new MinDataRate(bytesPerSecond: 240, ConnectionLimits.RequestBodyGrace);
             limits.MinResponseDataRate = null; // Set per request: in HTTP/2 one slow stream would end the others.
-            limits.Http2.MaxStreamsPerConnection = GrpcLimits.StreamsPerConnectionMax;
+            budget.Configure(limits.Http2);
             places.Listen(kestrel, urls, (listen, isSecure) =>
             {
                 listen.Protocols = HttpProtocols.Http1AndHttp2;
+                listen.Use(budget.Use);
                 listen.Use(isSecure
                     ? tls.Use
                     : next => PrefaceSniffer.Use(next, ServerLimits.RequestHeadersTimeout, refusals));

@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using Kvorum.Node;
 using Kvorum.Server.Etcd;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Builder;
@@ -58,7 +59,21 @@ internal static class RouteTable
     }
 
     private static IEnumerable<FixedRoute> FixedRoutes(ServerContext context) =>
-        [EtcdVersion.Route, .. HealthRoutes.Of(context), MetricsRoutes.Of(context)];
+        HealthRoutes.Of(context).Append(EtcdVersion.Route).Append(MetricsRoutes.Of(context))
+            .Select(route => route with { Answer = http => AdmitAsync(http, route.Answer, context.Budget) });
+
+    private static async Task AdmitAsync(HttpContext http, RequestDelegate answer, MemoryBudget budget)
+    {
+        try
+        {
+            using var memory = new RequestMemory(budget, http, MemoryUse.Operations);
+            await answer(http).ConfigureAwait(false);
+        }
+        catch (OverloadedException e)
+        {
+            await ProblemWriter.WriteAsync(http, Problem.Overloaded, e.Message).ConfigureAwait(false);
+        }
+    }
 
     private static bool IsFixedMethod(string method) => HttpMethods.IsGet(method) || HttpMethods.IsHead(method);
 

@@ -27,7 +27,9 @@ internal sealed class ServerContext : IDisposable
         Members = members;
         Time = time;
         StartedAt = time.GetUtcNow();
-        Answers = new AnswerMemory(options.AnswerBytesMax ?? ServerLimits.AnswerBytesDefault, time);
+        var waitMax = TimeSpan.FromTicks(Math.Min(options.RequestTimeout.Ticks, ServerLimits.MemoryWaitMax.Ticks));
+        Budget = new MemoryBudget(options.BudgetBytes, options.AnswerBytesMax, waitMax, time);
+        Connections = new ConnectionBudget(Budget);
         Self = members.Single(member => member.Name == options.Name);
         Draining = _draining.Token;
         Pages = new Dashboard.OpenPages(this);
@@ -63,8 +65,9 @@ internal sealed class ServerContext : IDisposable
     /// <summary>gRPC calls counted by method and status.</summary>
     public Grpc.GrpcCounters GrpcCalls { get; } = new();
 
-    /// <summary>What callers have not read yet of large answers.</summary>
-    public AnswerMemory Answers { get; }
+    public MemoryBudget Budget { get; }
+
+    public ConnectionBudget Connections { get; }
 
     /// <summary>What happened on this node since the process started.</summary>
     public required Recording Recording { get; init; }

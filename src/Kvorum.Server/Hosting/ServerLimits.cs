@@ -24,16 +24,23 @@ internal static class ServerLimits
 
     public static readonly TimeSpan RequestHeadersTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>
-    /// Answers of fewer bytes are not counted while their callers read them: so much the web server buffers of each.
-    /// </summary>
-    public const int SmallAnswerBytes = 64 * 1024;
+    /// <summary>Bytes read from a client's socket ahead of the web server; the kernel buffers the rest.</summary>
+    public const int SocketBufferBytes = 16 * 1024;
 
-    /// <summary>What a caller must read of a larger answer, over all of its time, or it is cut off.</summary>
-    public const int AnswerBytesPerSecondMin = 64 * 1024;
+    /// <summary>A large response is encoded and handed to the web server in slices of this many bytes.</summary>
+    public const int SliceBytes = 32 * 1024;
 
-    /// <summary>Beyond that, for a caller that is busy with something else.</summary>
-    public static readonly TimeSpan AnswerGrace = TimeSpan.FromSeconds(30);
+    /// <summary>The slowest transfer that may hold reserved memory while memory is scarce.</summary>
+    public const int TransferBytesPerSecondMin = 64 * 1024;
+
+    /// <summary>How far the sender of a body may fall behind that rate.</summary>
+    public static readonly TimeSpan SenderGrace = TimeSpan.FromSeconds(5);
+
+    /// <summary>The same for the reader of a response, which may be busy with something else.</summary>
+    public static readonly TimeSpan ReaderGrace = TimeSpan.FromSeconds(30);
+
+    /// <summary>How long a request waits for memory, unless its timeout is shorter.</summary>
+    public static readonly TimeSpan MemoryWaitMax = TimeSpan.FromSeconds(3);
 
     /// <summary>How long the running requests may take to end when the server stops.</summary>
     public static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(2);
@@ -65,8 +72,11 @@ internal static class ServerLimits
     /// </summary>
     public static long EngineBytesDefault => Math.Max(1, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
 
-    /// <summary>An eighth of that memory, for answers that wait for their callers to read them.</summary>
-    public static long AnswerBytesDefault => Math.Max(1, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8);
+    /// <summary>
+    /// For the <see cref="MemoryBudget"/>: a sixth of that memory, after 64 MiB for the program and its collector.
+    /// </summary>
+    public static long BudgetBytesDefault =>
+        Math.Max(8 << 20, (GC.GetGCMemoryInfo().TotalAvailableMemoryBytes - (64 << 20)) / 6);
 
     public static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(10);
 

@@ -97,9 +97,12 @@ public sealed record ServerOptions
 
     /// <summary>
     /// Bytes of large answers that may wait for their callers to read them; more are refused.
-    /// Null, the default: an eighth of the memory this process may use.
+    /// Null, the default: about an eighth of the memory this process may use.
     /// </summary>
     public long? AnswerBytesMax { get; init; }
+
+    /// <summary>The size of the <see cref="MemoryBudget"/>.</summary>
+    internal long BudgetBytes { get; init; } = ServerLimits.BudgetBytesDefault;
 
     /// <summary>
     /// Origins, such as <c>https://ops.example</c>, whose pages may use the client port from a browser; <c>*</c> for

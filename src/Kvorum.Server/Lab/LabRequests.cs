@@ -57,7 +57,7 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
 
     private static async Task TellAsync(HttpContext context, HttpResponseMessage answer, byte[] body)
     {
-        using var told = new ResponseBuffer(body.Length + 512);
+        using var told = new ResponseBuffer();
         using (var json = told.OpenJson())
         {
             json.WriteStartObject();

@@ -15,9 +15,7 @@ internal static class MetricsPage
         WriteWork(page, context.Metrics);
         WritePeers(page, status, context);
         WriteRequests(page, context.Requests);
-        page.Gauge(
-            "kvorum_answers_unread_bytes", "Large answers and events that their callers have yet to read.",
-            context.Answers.Bytes);
+        WriteBudget(page, context);
         Mirror.MirrorMetrics.Write(page, context.Mirror?.Current, status.Revision);
         EtcdMetrics.Write(page, status, context);
         ProcessMetrics.Write(page, context.StartedAt);
@@ -111,6 +109,27 @@ internal static class MetricsPage
         page.Header(Name, "HTTP requests answered, by class of route and status.", "counter");
         requests.Visit((route, status, count) =>
             page.Sample(Name, count, ("route", route), ("status", status.ToString("D", null))));
+    }
+
+    private static void WriteBudget(PrometheusWriter page, ServerContext context)
+    {
+        var budget = context.Budget;
+        page.Gauge("kvorum_answers_unread_bytes", "Large answers and events that their callers have yet to read.",
+            budget.BytesOf(MemoryUse.Responses));
+        page.Gauge("kvorum_memory_budget_bytes", "Memory that all clients of this node share.", budget.BytesMax);
+        page.Gauge("kvorum_memory_waiting_requests", "Requests that wait for memory.", budget.Waiters);
+        page.Gauge("kvorum_memory_buffered_bytes", "Buffers of HTTP/2 connections.", context.Connections.BufferedBytes);
+        WriteUses("kvorum_memory_reserved_bytes", "Memory reserved from the budget.", "gauge", budget.BytesOf);
+        WriteUses("kvorum_memory_refusals_total", "Refusals for lack of memory.", "counter", budget.RefusalsOf);
+
+        void WriteUses(string name, string help, string type, Func<MemoryUse, long> valueOf)
+        {
+            page.Header(name, help, type);
+            foreach (var use in Enum.GetValues<MemoryUse>())
+            {
+                page.Sample(name, valueOf(use), ("use", use.ToString().ToLowerInvariant()));
+            }
+        }
     }
 
     private static string NameOf(NodeRole role) => role switch

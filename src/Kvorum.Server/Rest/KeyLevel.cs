@@ -31,6 +31,7 @@ internal sealed class KeyLevel(IKvorum kvorum, TimeSpan timeout, int prefixBytes
         var items = new List<Item>();
         var limit = query.Limit;
         var step = StepMin;
+        var bytes = 0L;
         while (true)
         {
             var found = await kvorum.ReadAsync(
@@ -44,12 +45,13 @@ internal sealed class KeyLevel(IKvorum kvorum, TimeSpan timeout, int prefixBytes
             byte[]? folder = null;
             foreach (var row in found.Rows)
             {
-                if (items.Count == limit)
+                if (items.Count == limit || bytes >= RestLimits.PageBytesMax)
                 {
                     return (items, revision, true);
                 }
 
                 folder = FolderOf(row.Key, prefixBytes, delimiter);
+                bytes += (folder ?? row.Key).Length;
                 if (folder is not null)
                 {
                     items.Add(new Item(folder, null, await CountAsync(folder, revision, cancel).ConfigureAwait(false)));

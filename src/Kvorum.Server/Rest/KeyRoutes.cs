@@ -21,8 +21,7 @@ internal sealed class KeyRoutes(ServerContext context)
     {
         var options = QueryOptions.Parse(target.Query, ReadFields);
         var query = new RangeQuery(KeyOf(target, options), default) { AtRevision = options.At };
-        var found = await _kvorum.ReadAsync(query, options.Consistency, _timeout, http.RequestAborted)
-            .ConfigureAwait(false);
+        var found = await _kvorum.ReadAsync(http, query, options.Consistency, _timeout).ConfigureAwait(false);
         ProblemWriter.Check(found.Status, found.Revision, found.CompactedRevision);
         if (found.Rows.Count == 0)
         {
@@ -30,7 +29,6 @@ internal sealed class KeyRoutes(ServerContext context)
         }
 
         var row = found.Rows[0];
-        using var held = context.Answers.Hold(http, row.Value.Length);
         var response = http.Response;
         var headers = response.Headers;
         headers.ETag = RequestHeaders.TagOf(row.ModRevision);
@@ -46,7 +44,7 @@ internal sealed class KeyRoutes(ServerContext context)
 
         response.ContentType = "application/octet-stream";
         response.ContentLength = row.Value.Length;
-        await response.BodyWriter.WriteAsync(row.Value, http.RequestAborted).ConfigureAwait(false);
+        await ResponseBuffer.WriteAsync(http, row.Value).ConfigureAwait(false);
     }
 
     public async Task PutAsync(HttpContext http, RequestTarget target)
@@ -54,7 +52,7 @@ internal sealed class KeyRoutes(ServerContext context)
         var key = KeyOf(target, QueryOptions.Parse(target.Query, QueryFields.KeyEncoding));
         var session = RequestHeaders.Session(http);
         var condition = RequestHeaders.Condition(http, key);
-        var value = await RequestBody.ReadAsync(http).ConfigureAwait(false);
+        var value = await RequestBody.ReadAsync(http, MemoryCosts.BodyCopies).ConfigureAwait(false);
         var put = new Put(key, value);
         if (condition is null)
         {

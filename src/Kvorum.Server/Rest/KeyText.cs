@@ -62,16 +62,32 @@ internal static class KeyText
     /// <summary>Writes bytes as text where they are text, else as base64, and says which.</summary>
     public static void Write(Utf8JsonWriter json, string name, string encodingName, ReadOnlySpan<byte> bytes)
     {
-        if (Utf8.IsValid(bytes))
+        var isText = WriteValue(json, name, bytes);
+        json.WriteString(encodingName, isText ? "utf-8"u8 : "base64"u8);
+    }
+
+    /// <summary>Writes in segments, because the writer asks for up to six times a string's length at once.</summary>
+    /// <returns>True for text, false for base64.</returns>
+    public static bool WriteValue(Utf8JsonWriter json, string name, ReadOnlySpan<byte> bytes)
+    {
+        const int SegmentBytes = 3 * 1024;
+        var isText = Utf8.IsValid(bytes);
+        json.WritePropertyName(name);
+        do
         {
-            json.WriteString(name, bytes);
-            json.WriteString(encodingName, "utf-8"u8);
+            var segment = bytes[..Math.Min(bytes.Length, SegmentBytes)];
+            bytes = bytes[segment.Length..];
+            if (isText)
+            {
+                json.WriteStringValueSegment(segment, bytes.IsEmpty);
+            }
+            else
+            {
+                json.WriteBase64StringSegment(segment, bytes.IsEmpty);
+            }
         }
-        else
-        {
-            json.WriteBase64String(name, bytes);
-            json.WriteString(encodingName, "base64"u8);
-        }
+        while (!bytes.IsEmpty);
+        return isText;
     }
 
     /// <summary>The bytes of a string, or null when it holds half a surrogate pair, which is no text.</summary>

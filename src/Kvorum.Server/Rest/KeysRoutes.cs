@@ -20,8 +20,7 @@ internal sealed class KeysRoutes(ServerContext context)
         var options = QueryOptions.Parse(target.Query, QueryFields.Consistency);
         var key = KeyText.FromPath(target.Path[RestRoute.KeysPrefix.Length..]);
         var query = new RangeQuery(key, default);
-        var found = await _kvorum.ReadAsync(query, options.Consistency, _timeout, http.RequestAborted)
-            .ConfigureAwait(false);
+        var found = await _kvorum.ReadAsync(http, query, options.Consistency, _timeout).ConfigureAwait(false);
         if (found.Rows.Count == 0)
         {
             AnswerEmpty(http, StatusCodes.Status404NotFound);
@@ -35,10 +34,9 @@ internal sealed class KeysRoutes(ServerContext context)
             return;
         }
 
-        using var held = context.Answers.Hold(http, value.Length);
         http.Response.ContentType = "application/json";
         http.Response.ContentLength = value.Length;
-        await http.Response.BodyWriter.WriteAsync(value, http.RequestAborted).ConfigureAwait(false);
+        await ResponseBuffer.WriteAsync(http, value).ConfigureAwait(false);
     }
 
     public async Task PostAsync(HttpContext http, RequestTarget target)

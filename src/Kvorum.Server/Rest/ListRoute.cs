@@ -32,13 +32,13 @@ internal sealed class ListRoute(ServerContext context)
             return;
         }
 
-        var found = await _kvorum.ReadAsync(query, options.Consistency, _timeout, http.RequestAborted)
+        var found = await _kvorum.ReadAsync(http, query, options.Consistency, _timeout, copies: 2)
             .ConfigureAwait(false);
         ProblemWriter.Check(found.Status, found.Revision, found.CompactedRevision);
 
         var revision = query.AtRevision > 0 ? query.AtRevision : found.Revision;
         var count = cursor?.Count ?? found.Count;
-        using var body = new ResponseBuffer();
+        using var body = new ResponseBuffer(RequestMemory.Of(http));
         using (var json = body.OpenJson())
         {
             json.WriteStartObject();
@@ -66,14 +66,14 @@ internal sealed class ListRoute(ServerContext context)
         var level = new KeyLevel(_kvorum, _timeout, options.Prefix.Length, options.Delimiter);
         var (items, revision, hasMore) = await level.ReadAsync(query, options.Consistency, http.RequestAborted)
             .ConfigureAwait(false);
-        using var body = new ResponseBuffer();
+        using var body = new ResponseBuffer(RequestMemory.Of(http));
         using (var json = body.OpenJson())
         {
             json.WriteStartObject();
             json.WriteNumber("revision"u8, revision);
             json.WriteStartArray("items"u8);
             var (bytes, written) = (0L, 0);
-            while (written < items.Count && bytes < RestLimits.PageBytesMax)
+            while (written < items.Count && HasRoom(json, bytes))
             {
                 var item = items[written++];
                 if (item.Row is { } row)
@@ -114,12 +114,15 @@ internal sealed class ListRoute(ServerContext context)
         return row.Key.Length + row.Value.Length;
     }
 
-    private async Task SendAsync(HttpContext http, ResponseBuffer body, long revision)
+    private static async Task SendAsync(HttpContext http, ResponseBuffer body, long revision)
     {
-        using var held = context.Answers.Hold(http, body.Written.Length);
         http.Response.Headers[KeyRoutes.RevisionHeader] = revision.ToString(CultureInfo.InvariantCulture);
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
+
+    /// <summary>Escapes can make the text six times as long as its keys and values, so both are limited.</summary>
+    private bool HasRoom(Utf8JsonWriter json, long bytes) =>
+        bytes < RestLimits.PageBytesMax && json.BytesCommitted < context.Budget.BytesMax / 2;
 
     private static bool IsByKey(in QueryOptions options) => options.SortTarget == SortTarget.Key;
 
@@ -219,7 +222,7 @@ internal sealed class ListRoute(ServerContext context)
     {
         var bytes = 0L;
         var index = skipped;
-        while (index < rows.Count && bytes < RestLimits.PageBytesMax)
+        while (index < rows.Count && HasRoom(json, bytes))
         {
             var row = rows[index];
             if (!options.KeysOnly)

@@ -14,7 +14,7 @@ internal static class OpenApiDocument
         QueryOptions.Parse(target.Query, QueryFields.None);
         http.Response.ContentType = "application/json";
         http.Response.ContentLength = Json.Length;
-        await http.Response.BodyWriter.WriteAsync(Json, http.RequestAborted).ConfigureAwait(false);
+        await ResponseBuffer.WriteAsync(http, Json).ConfigureAwait(false);
     }
 
     private static byte[] Load()

@@ -17,6 +17,7 @@ internal static class ProblemWriter
     {
         NoLeaderException => Problem.NoLeader,
         OverloadedException => Problem.Overloaded,
+        ExceedsBudgetException => Problem.TooLarge,
         DiskFullException => Problem.DiskFull,
         ClusterCorruptException => Problem.ClusterCorrupt,
         OutcomeUnknownException => Problem.OutcomeUnknown,
@@ -90,6 +91,7 @@ internal static class ProblemWriter
             return;
         }
 
+        http.Features.Set<RequestMemory>(null); // It is released, and a failure must not be refused in turn.
         response.Clear();
         RestApi.ForbidSniffing(response);
         if (problem.IsTransient)

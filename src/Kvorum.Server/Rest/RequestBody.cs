@@ -7,11 +7,11 @@ namespace Kvorum.Server.Rest;
 /// <summary>Reads a request's body up to the limit.</summary>
 internal static class RequestBody
 {
-    /// <summary>Memory set aside on the word of a Content-Length alone.</summary>
-    private const int TrustedBytes = 64 * 1024;
-
+    /// <param name="copies">How many times its size the body occupies; the default suits JSON and forms.</param>
+    /// <exception cref="Kvorum.Node.OverloadedException">The memory budget has no room for it.</exception>
     /// <exception cref="ProblemException">The body passes <see cref="RestLimits.BodyBytesMax"/>.</exception>
-    public static async ValueTask<ReadOnlyMemory<byte>> ReadAsync(HttpContext http)
+    public static async ValueTask<ReadOnlyMemory<byte>> ReadAsync(
+        HttpContext http, int copies = MemoryCosts.EscapedCopies)
     {
         var request = http.Request;
         var announced = request.ContentLength;
@@ -30,27 +30,39 @@ internal static class RequestBody
             throw TooLarge();
         }
 
-        var body = Array.Empty<byte>();
+        var memory = RequestMemory.Of(http);
+        await memory.ReserveBodyAsync(announced ?? 0, copies).ConfigureAwait(false);
+        var body = GC.AllocateUninitializedArray<byte>((int)(announced ?? 0));
         var length = 0;
-        var reader = request.BodyReader;
-        while (true)
+        TransferDeadline? deadline = null;
+        try
         {
-            var read = await reader.ReadAsync(http.RequestAborted).ConfigureAwait(false);
-            var buffer = read.Buffer;
-            if (length + buffer.Length > RestLimits.BodyBytesMax)
+            while (true)
             {
-                reader.AdvanceTo(buffer.End);
-                throw TooLarge();
-            }
+                deadline ??= memory.BeginReceiving();
+                var read = await request.BodyReader.ReadAsync(http.RequestAborted).ConfigureAwait(false);
+                try
+                {
+                    deadline?.Extend(read.Buffer.Length);
+                    body = await FitAsync(body, length + read.Buffer.Length, memory, copies).ConfigureAwait(false);
+                    read.Buffer.CopyTo(body.AsSpan(length));
+                    length += (int)read.Buffer.Length;
+                }
+                finally
+                {
+                    request.BodyReader.AdvanceTo(read.Buffer.End);
+                }
 
-            body = Fit(body, length, (int)buffer.Length, announced);
-            buffer.CopyTo(body.AsSpan(length));
-            length += (int)buffer.Length;
-            reader.AdvanceTo(buffer.End);
-            if (read.IsCompleted || length == announced)
-            {
-                return body.AsMemory(0, length);
+                if (read.IsCompleted || length == announced)
+                {
+                    memory.ShrinkBody(length * copies);
+                    return body.AsMemory(0, length);
+                }
             }
+        }
+        finally
+        {
+            deadline?.Dispose();
         }
     }
 
@@ -95,7 +107,7 @@ internal static class RequestBody
     /// <summary>
     /// Our own limit is checked while reading and answers in our own words; the host's would cut in first.
     /// </summary>
-    private static void LiftHostLimit(HttpContext http)
+    public static void LiftHostLimit(HttpContext http)
     {
         if (http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } limit)
         {
@@ -103,17 +115,19 @@ internal static class RequestBody
         }
     }
 
-    private static byte[] Fit(byte[] body, int length, int more, long? announced)
+    private static async ValueTask<byte[]> FitAsync(byte[] body, long length, RequestMemory memory, int copies)
     {
-        var needed = length + more;
-        if (needed <= body.Length)
+        if (length > RestLimits.BodyBytesMax)
         {
-            return body;
+            throw TooLarge();
         }
 
-        var capacity = Math.Max(needed, Math.Max(2 * body.Length, (int)Math.Min(announced ?? 0, TrustedBytes)));
-        var larger = GC.AllocateUninitializedArray<byte>(Math.Min(capacity, RestLimits.BodyBytesMax));
-        body.AsSpan(0, length).CopyTo(larger);
-        return larger;
+        if (length > body.Length)
+        {
+            await memory.ReserveOpenBodyAsync(length, RestLimits.BodyBytesMax, copies).ConfigureAwait(false);
+            Array.Resize(ref body, (int)Math.Clamp(2L * body.Length, length, RestLimits.BodyBytesMax));
+        }
+
+        return body;
     }
 }

@@ -6,7 +6,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>Collects a body in rented memory, so that its length is known before the first byte leaves.</summary>
-internal sealed class ResponseBuffer : IBufferWriter<byte>, IDisposable
+/// <param name="memory">Is charged as the body grows; for bodies that can be many megabytes.</param>
+internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWriter<byte>, IDisposable
 {
     /// <summary>
     /// Text is written as it is, not as \u escapes: every answer forbids browsers to take it for a page.
@@ -17,12 +18,17 @@ internal sealed class ResponseBuffer : IBufferWriter<byte>, IDisposable
         SkipValidation = true,
     };
 
-    private byte[] _bytes;
+    /// <summary>The segments before the current one. They are not rented: the pool would keep them all.</summary>
+    private List<ReadOnlyMemory<byte>>? _full;
+
+    private long _fullBytes;
+    private byte[] _bytes = ArrayPool<byte>.Shared.Rent(1024);
     private int _length;
 
-    public ResponseBuffer(int capacity = 1024) => _bytes = ArrayPool<byte>.Shared.Rent(capacity);
+    /// <summary>Sends a body that is in memory already, without a second copy of it in the web server.</summary>
+    public static ValueTask WriteAsync(HttpContext http, ReadOnlyMemory<byte> body) => WriteAsync(http, null, body);
 
-    public ReadOnlyMemory<byte> Written => _bytes.AsMemory(0, _length);
+    public byte[] ToArray() => [.. (_full ?? []).SelectMany(part => part.ToArray()), .. _bytes.AsSpan(0, _length)];
 
     public Utf8JsonWriter OpenJson() => new(this, JsonOptions);
 
@@ -41,13 +47,20 @@ internal sealed class ResponseBuffer : IBufferWriter<byte>, IDisposable
     }
 
     /// <summary>Sends everything written as the whole body.</summary>
-    public ValueTask<System.IO.Pipelines.FlushResult> SendAsync(HttpContext http, int status, string contentType)
+    public ValueTask SendAsync(HttpContext http, int status, string contentType)
     {
+        if (_full is not null && http.Features.Get<RequestMemory>() is { } request)
+        {
+            request.MustRespond |= memory is null && !HttpMethods.IsGet(http.Request.Method)
+                && !HttpMethods.IsHead(http.Request.Method);
+            request.RequireResponse(_fullBytes + _length);
+        }
+
         var response = http.Response;
         response.StatusCode = status;
         response.ContentType = contentType;
-        response.ContentLength = _length;
-        return response.BodyWriter.WriteAsync(Written, http.RequestAborted);
+        response.ContentLength = _fullBytes + _length;
+        return WriteAsync(http, _full, _bytes.AsMemory(0, _length));
     }
 
     public void Dispose()
@@ -60,6 +73,23 @@ internal sealed class ResponseBuffer : IBufferWriter<byte>, IDisposable
         }
     }
 
+    private static async ValueTask WriteAsync(
+        HttpContext http, List<ReadOnlyMemory<byte>>? first, ReadOnlyMemory<byte> last)
+    {
+        using var deadline = http.Features.Get<RequestMemory>()?.BeginSending();
+        for (var i = 0; i <= (first?.Count ?? 0); i++)
+        {
+            var rest = i < first?.Count ? first[i] : last;
+            while (!rest.IsEmpty)
+            {
+                var length = Math.Min(rest.Length, ServerLimits.SliceBytes);
+                deadline?.Extend(length);
+                await http.Response.BodyWriter.WriteAsync(rest[..length], http.RequestAborted).ConfigureAwait(false);
+                rest = rest[length..];
+            }
+        }
+    }
+
     private void Reserve(int sizeHint)
     {
         sizeHint = Math.Max(sizeHint, 256);
@@ -68,9 +98,19 @@ internal sealed class ResponseBuffer : IBufferWriter<byte>, IDisposable
             return;
         }
 
-        var larger = ArrayPool<byte>.Shared.Rent(Math.Max(checked(_length + sizeHint), 2 * _bytes.Length));
-        _bytes.AsSpan(0, _length).CopyTo(larger);
-        ArrayPool<byte>.Shared.Return(_bytes);
-        _bytes = larger;
+        memory?.RequireResponse(_fullBytes + _length + sizeHint);
+        if (_length >= ServerLimits.SliceBytes / 2)
+        {
+            (_full ??= []).Add(_bytes.AsSpan(0, _length).ToArray());
+            (_fullBytes, _length) = (_fullBytes + _length, 0);
+        }
+
+        if (_bytes.Length - _length < sizeHint)
+        {
+            var larger = ArrayPool<byte>.Shared.Rent(_length + sizeHint);
+            _bytes.AsSpan(0, _length).CopyTo(larger);
+            ArrayPool<byte>.Shared.Return(_bytes);
+            _bytes = larger;
+        }
     }
 }

@@ -21,6 +21,7 @@ internal sealed class RestApi
     private const string AllMethods = "GET, HEAD, PUT, POST, DELETE, OPTIONS";
 
     private readonly ILogger _logger;
+    private readonly MemoryBudget _budget;
     private readonly KeyRoutes _keyRoutes;
     private readonly ListRoute _listRoute;
     private readonly TxnRoutes _txnRoutes;
@@ -38,6 +39,7 @@ internal sealed class RestApi
     public RestApi(ServerContext context, ILoggerFactory loggers)
     {
         _logger = loggers.CreateLogger("Kvorum.Server.Rest");
+        _budget = context.Budget;
         _keyRoutes = new KeyRoutes(context);
         _listRoute = new ListRoute(context);
         _txnRoutes = new TxnRoutes(context);
@@ -61,6 +63,8 @@ internal sealed class RestApi
         ForbidSniffing(http.Response);
         try
         {
+            using var memory = new RequestMemory(_budget, http, MemoryUse.Requests);
+            http.Features.Set(memory);
             await RouteAsync(http).ConfigureAwait(false);
         }
         catch (ProblemException e)

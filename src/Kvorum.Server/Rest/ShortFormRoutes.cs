@@ -38,7 +38,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
     private async Task<byte[]?> FindAsync(HttpContext http, string key)
     {
         var query = new RangeQuery(Encoding.UTF8.GetBytes(key), default);
-        var found = await _kvorum.ReadAsync(query, Consistency.Linearizable, _timeout, http.RequestAborted)
+        var found = await _kvorum.ReadAsync(http, query, Consistency.Linearizable, _timeout, copies: 2)
             .ConfigureAwait(false);
         if (found.Rows.Count == 0 && IsProbeName(key))
         {
@@ -181,14 +181,9 @@ internal sealed class ShortFormRoutes(ServerContext context)
             {
                 json.WriteNull("value"u8);
             }
-            else if (Utf8.IsValid(value))
-            {
-                json.WriteString("value"u8, value);
-            }
-            else
+            else if (!KeyText.WriteValue(json, "value", value))
             {
                 // Written by another interface: no text. The extra member says so.
-                json.WriteBase64String("value"u8, value);
                 json.WriteString("encoding"u8, "base64"u8);
             }
 
@@ -217,7 +212,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
             json.WriteEndObject();
         }
 
-        if (status == StatusCodes.Status503ServiceUnavailable)
+        if (status is StatusCodes.Status503ServiceUnavailable or StatusCodes.Status429TooManyRequests)
         {
             http.Response.Headers.RetryAfter = "1";
         }

@@ -23,7 +23,7 @@ internal sealed class TxnRoutes(ServerContext context)
             throw new InvalidOperationException("A transaction answered with something else.");
         }
 
-        using var body = new ResponseBuffer();
+        using var body = new ResponseBuffer(RequestMemory.Of(http));
         using (var json = body.OpenJson())
         {
             json.WriteStartObject();
@@ -77,6 +77,12 @@ internal sealed class TxnRoutes(ServerContext context)
         {
             throw new ProblemException(Problem.BadBody, $"Body: {broken}.");
         }
+
+        // The response to a write cannot be refused, so it reserves for the longest text that its rows can have.
+        var memory = RequestMemory.Of(http);
+        memory.MustRespond = command is not Txn { IsReadOnly: true };
+        var copies = memory.MustRespond ? MemoryCosts.EscapedCopies : 2;
+        await _kvorum.ReserveResponseAsync(memory, command, copies, http.RequestAborted).ConfigureAwait(false);
 
         // What only reads needs no place in the log, unless its answer is to be repeated to a retry.
         var result = command is Txn { IsReadOnly: true, Session: null } txn

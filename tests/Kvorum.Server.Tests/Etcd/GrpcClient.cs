@@ -69,7 +69,7 @@ internal sealed class GrpcClient(Uri server, SslClientAuthenticationOptions? tls
 /// <summary>A body that is written as the call goes on.</summary>
 internal sealed class PushContent : HttpContent
 {
-    private readonly Pipe _pipe = new();
+    private readonly Pipe _pipe = new(new PipeOptions(pauseWriterThreshold: 0)); // A refused body is never read.
 
     public PushContent() => Headers.TryAddWithoutValidation("Content-Type", "application/grpc");
 

@@ -200,7 +200,8 @@ public sealed class ClientPortTests : IDisposable
 
     private async Task<WebApplication> ListenAsync(RecordingLoggers logs, RequestDelegate respond)
     {
-        var app = Listeners.BuildClients([new Uri("http://127.0.0.1:0")], LiveCredentials.None, logs);
+        var budget = new ConnectionBudget(new MemoryBudget(1 << 30, null, TimeSpan.Zero, TimeProvider.System));
+        var app = Listeners.BuildClients([new Uri("http://127.0.0.1:0")], LiveCredentials.None, budget, logs);
         app.Run(respond);
         await app.StartAsync(TestContext.Current.CancellationToken);
         _port = Listeners.UrlsOf(app)[0].Port;

@@ -115,10 +115,13 @@ internal sealed class MachineKvorum : IKvorum, IDisposable
     /// <summary>Runs whenever somebody asks for the revision.</summary>
     public Action? BeforeRevision { get; set; }
 
+    public TimeSpan LastTimeout { get; private set; }
+
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel)
     {
         lock (_lock)
         {
+            LastTimeout = timeout;
             Proposals.Add(command);
             if (ProposalFailure is { } failure)
             {
@@ -277,6 +280,7 @@ internal sealed class MachineKvorum : IKvorum, IDisposable
     public Task<RangeResult> ReadAsync(
         RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
     {
+        LastTimeout = timeout;
         BeforeRead?.Invoke(query);
         lock (_lock)
         {

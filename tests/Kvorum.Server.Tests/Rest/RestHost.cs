@@ -155,6 +155,7 @@ internal sealed class RestHost : IAsyncDisposable
             AdvertiseClientUrls = [new Uri("http://127.0.0.1:2379")],
             ListenPeerUrls = [cluster[0].PeerUrl],
             InitialCluster = cluster,
+            RequestTimeout = TimeSpan.FromSeconds(11),
         };
         var members = cluster.Select(
             (member, i) => new ServerMember(member.Name, (ulong)i + 1, member.PeerUrl)).ToArray();

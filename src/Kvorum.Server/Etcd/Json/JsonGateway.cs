@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Collections.Frozen;
 using System.Net.WebSockets;
 using System.Text.Json;
@@ -133,10 +134,16 @@ internal sealed class JsonGateway
         try
         {
             http.Response.ContentType = "application/json";
+            RequestBody.LiftHostLimit(http);
+            if (method.IsStreaming)
+            {
+                GrpcHost.LiftBodyLimits(http);
+            }
+
             call = new GrpcCall(
                 http, GrpcCall.TimeoutOf(http.Request), isJson: true, method.MayLast ? _context.NodeStreamsEnd : null,
-                _context);
-            await method.RunAsync(http, call, new JsonPipe(http, method.IsStreaming)).ConfigureAwait(false);
+                _context, method.Use);
+            await method.RunAsync(http, call, new JsonPipe(http, call, method.IsStreaming)).ConfigureAwait(false);
         }
         catch (Exception) when (http.RequestAborted.IsCancellationRequested)
         {
@@ -144,7 +151,7 @@ internal sealed class JsonGateway
         }
         catch (Exception failure)
         {
-            (code, var detail) = EtcdErrors.StatusOf(call?.EndReason ?? failure);
+            (code, var detail) = EtcdErrors.StatusOf(failure, call);
             if (code is GrpcStatusCode.Internal && failure is not GrpcException)
             {
                 Log.CallFailed(_logger, failure, method.Path);
@@ -179,12 +186,12 @@ internal sealed class JsonGateway
         {
             GrpcHost.LiftBodyLimits(http);
             call = new GrpcCall(
-                http, GrpcCall.TimeoutOf(http.Request), isJson: true, _context.NodeStreamsEnd, _context);
+                http, GrpcCall.TimeoutOf(http.Request), isJson: true, _context.NodeStreamsEnd, _context,
+                method.Use is MemoryUse.Renewals ? MemoryUse.Renewals : MemoryUse.Streams);
             var protocol = http.WebSockets.WebSocketRequestedProtocols.Contains(TokenProtocol) ? TokenProtocol : null;
             pipe = new SocketPipe(
                 await http.WebSockets.AcceptWebSocketAsync(protocol).ConfigureAwait(false), call, method.IsStreaming);
             await method.RunAsync(http, call, pipe).ConfigureAwait(false);
-            await pipe.FlushAsync(call.Cancel).ConfigureAwait(false);
         }
         catch (Exception failure) when (failure is WebSocketException || pipe is { IsClosed: true }
             || http.RequestAborted.IsCancellationRequested)
@@ -197,13 +204,14 @@ internal sealed class JsonGateway
         }
         catch (Exception failure)
         {
-            (code, detail) = EtcdErrors.StatusOf(call?.EndReason ?? failure);
+            (code, detail) = EtcdErrors.StatusOf(failure, call);
             if (code is GrpcStatusCode.Internal && failure is not GrpcException)
             {
                 Log.CallFailed(_logger, failure, method.Path);
             }
         }
 
+        using var ended = call;
         if (pipe is null)
         {
             await FailAsync(http, code, detail ?? "", isStream: false).ConfigureAwait(false);
@@ -213,7 +221,6 @@ internal sealed class JsonGateway
             await pipe.EndAsync(code, detail).ConfigureAwait(false);
         }
 
-        call?.Dispose();
         _context.GrpcCalls.Count(method, code);
     }
 
@@ -244,15 +251,16 @@ internal sealed class JsonGateway
             RestApi.ForbidSniffing(response);
             response.StatusCode = StatusOf(code);
             response.ContentType = "application/json";
+            response.Headers.RetryAfter = code is GrpcStatusCode.ResourceExhausted ? "1" : default;
         }
 
-        using (var json = new Utf8JsonWriter(
-            (System.Buffers.IBufferWriter<byte>)response.BodyWriter, JsonPipe.WriterOptions))
+        var text = new ArrayBufferWriter<byte>();
+        using (var json = new Utf8JsonWriter(text, JsonPipe.WriterOptions))
         {
             WriteError(json, code, detail, isStream);
         }
 
-        await response.BodyWriter.FlushAsync(http.RequestAborted).ConfigureAwait(false);
+        await response.BodyWriter.WriteAsync(text.WrittenMemory, http.RequestAborted).ConfigureAwait(false);
     }
 
     /// <summary>Both the older and the newer shape of an error, in one object.</summary>

@@ -10,8 +10,12 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Etcd.Json;
 
 /// <summary>Messages as JSON: one object in a body, or, in a stream, one after the other.</summary>
-internal sealed class JsonPipe(HttpContext http, bool isStream) : MessagePipe
+internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
+    : BudgetedPipe(call, isStream ? StreamCopies : 1)
 {
+    /// <summary>A stream's message exists as such, as base64 text, and as that text in the server's buffer.</summary>
+    public const int StreamCopies = 4;
+
     /// <summary>Answers are JSON, not part of a page: quotes and the like stand as they are.</summary>
     public static readonly JsonWriterOptions WriterOptions =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
@@ -25,26 +29,50 @@ internal sealed class JsonPipe(HttpContext http, bool isStream) : MessagePipe
         MessageParser<TRequest> parser, CancellationToken cancel)
         where TRequest : class
     {
-        while (true)
+        var memory = Call.Memory;
+        var lengthMax = Math.Min(http.Request.ContentLength ?? long.MaxValue, GrpcLimits.JsonBytesMax);
+        var scanner = new JsonScanner();
+        TransferDeadline? deadline = null;
+        memory.ShrinkBody(0);
+        try
         {
-            var read = await _input.ReadAsync(cancel).ConfigureAwait(false);
-            TRequest? request;
-            SequencePosition consumed;
-            try
+            while (true)
             {
-                request = Take(read, parser, out consumed);
-            }
-            catch (GrpcException)
-            {
-                _input.AdvanceTo(read.Buffer.End); // Or the connection could not go on with the next request.
-                throw;
-            }
+                var read = await _input.ReadAsync(cancel).ConfigureAwait(false);
+                var (consumed, examined) = (read.Buffer.End, read.Buffer.End); // A failure discards everything.
+                try
+                {
+                    deadline?.Extend(read.Buffer.Length - scanner.Length);
+                    foreach (var piece in read.Buffer.Slice(scanner.Length))
+                    {
+                        scanner.Scan(piece.Span);
+                    }
 
-            _input.AdvanceTo(consumed, request is null ? read.Buffer.End : consumed);
-            if (request is not null || read.IsCompleted)
-            {
-                return request;
+                    var text = read.Buffer.Slice(0, scanner.Length);
+                    var isWhole = scanner.IsComplete || read.IsCompleted;
+                    await memory
+                        .ReserveOpenBodyAsync(text.Length, isWhole ? text.Length : lengthMax, MemoryCosts.BodyCopies)
+                        .ConfigureAwait(false);
+                    (consumed, examined) = (isWhole ? text.End : text.Start, text.End);
+                    if (isWhole)
+                    {
+                        memory.ShrinkBody(text.Length * MemoryCosts.BodyCopies);
+
+                        // Given segments, the parser would rent a buffer, and the pool keep one for each thread.
+                        return scanner.HasText ? Parse(text.ToArray(), parser) : null;
+                    }
+
+                    deadline ??= memory.BeginReceiving();
+                }
+                finally
+                {
+                    _input.AdvanceTo(consumed, examined);
+                }
             }
+        }
+        finally
+        {
+            deadline?.Dispose();
         }
     }
 
@@ -55,32 +83,35 @@ internal sealed class JsonPipe(HttpContext http, bool isStream) : MessagePipe
         return request ?? parser.ParseFrom(ByteString.Empty);
     }
 
-    public override void Add(IMessage message)
+    /// <summary>The text of a message in slices, each valid until the next one is asked for.</summary>
+    /// <param name="isStream">Wraps it as a stream's result.</param>
+    public static IEnumerable<(ReadOnlyMemory<byte> Text, bool IsLast)> Encode(IMessage message, bool isStream)
     {
-        Write(_output, message, isStream);
+        var buffer = new ArrayBufferWriter<byte>(1024);
+        using var json = new Utf8JsonWriter(buffer, WriterOptions);
         if (isStream)
         {
-            _output.Write("\n"u8);
+            json.WriteStartObject();
+            json.WritePropertyName("result"u8);
         }
-    }
 
-    /// <summary>One message; of a stream, as the result that it is.</summary>
-    public static void Write(IBufferWriter<byte> output, IMessage message, bool isStream)
-    {
-        using (var json = new Utf8JsonWriter(output, WriterOptions))
+        foreach (var pending in MessageJsonWriter.WriteInSteps(json, message))
         {
-            if (isStream)
+            if (buffer.WrittenCount + pending >= ServerLimits.SliceBytes)
             {
-                json.WriteStartObject();
-                json.WritePropertyName("result"u8);
-            }
-
-            MessageJsonWriter.Write(json, message);
-            if (isStream)
-            {
-                json.WriteEndObject();
+                json.Flush();
+                yield return (buffer.WrittenMemory, false);
+                buffer.ResetWrittenCount();
             }
         }
+
+        if (isStream)
+        {
+            json.WriteEndObject();
+        }
+
+        json.Flush();
+        yield return (buffer.WrittenMemory, true);
     }
 
     /// <summary>One message from its whole text.</summary>
@@ -91,88 +122,54 @@ internal sealed class JsonPipe(HttpContext http, bool isStream) : MessagePipe
         try
         {
             using var document = JsonDocument.Parse(text, new JsonDocumentOptions { MaxDepth = DepthMax });
-            return Read(document, parser);
+            var request = parser.ParseFrom(ByteString.Empty);
+            MessageJsonReader.Read(document.RootElement, request);
+            return request;
         }
         catch (JsonException e)
         {
-            throw NotJson(e);
+            throw new GrpcException(
+                GrpcStatusCode.InvalidArgument, $"Body: expected JSON, found something else: {e.Message}", e);
         }
     }
 
-    public override async ValueTask FlushAsync(CancellationToken cancel)
+    /// <summary>
+    /// Each write becomes one HTTP/1.1 chunk. Clients such as etcd3gw parse every chunk of a stream as a message.
+    /// </summary>
+    protected override async ValueTask SendAsync(
+        List<IMessage> messages, TransferDeadline? deadline, CancellationToken cancel)
     {
-        var flushed = await _output.FlushAsync(cancel).ConfigureAwait(false);
-        if (flushed.IsCompleted)
+        foreach (var message in messages)
         {
-            throw new OperationCanceledException("The caller reads no more.", cancel);
-        }
-    }
-
-    private static TRequest? Take<TRequest>(
-        in ReadResult read, MessageParser<TRequest> parser, out SequencePosition consumed)
-        where TRequest : class, IMessage<TRequest>
-    {
-        if (read.Buffer.Length > GrpcLimits.JsonBytesMax)
-        {
-            throw EtcdErrors.RequestTooLarge();
-        }
-
-        if (!TryTake(read, out var document, out consumed) || document is null)
-        {
-            return null;
-        }
-
-        using (document)
-        {
-            return Read(document, parser);
-        }
-    }
-
-    private static TRequest Read<TRequest>(JsonDocument document, MessageParser<TRequest> parser)
-        where TRequest : class, IMessage<TRequest>
-    {
-        var request = parser.ParseFrom(ByteString.Empty);
-        MessageJsonReader.Read(document.RootElement, request);
-        return request;
-    }
-
-    private static GrpcException NotJson(JsonException e) => new(
-        GrpcStatusCode.InvalidArgument, $"Body: expected JSON, found something else: {e.Message}", e);
-
-    private static bool TryTake(in ReadResult read, out JsonDocument? document, out SequencePosition consumed)
-    {
-        document = null;
-        consumed = read.Buffer.Start;
-        var reader = new Utf8JsonReader(
-            read.Buffer,
-            read.IsCompleted,
-            new JsonReaderState(new JsonReaderOptions { AllowMultipleValues = true, MaxDepth = DepthMax }));
-        try
-        {
-            if (IsBlank(read.Buffer) || !JsonDocument.TryParseValue(ref reader, out document))
+            foreach (var (text, _) in isStream ? [(Line(message), true)] : Encode(message, isStream: false))
             {
-                return false;
+                deadline?.Extend(text.Length);
+                RequireReader(await _output.WriteAsync(text, cancel).ConfigureAwait(false));
             }
         }
-        catch (JsonException e)
-        {
-            throw NotJson(e);
-        }
-
-        consumed = reader.Position;
-        return true;
     }
 
-    private static bool IsBlank(in ReadOnlySequence<byte> bytes)
+    /// <summary>A long message is encoded twice, first to measure it: a growing buffer would triple its cost.</summary>
+    private static ReadOnlyMemory<byte> Line(IMessage message)
     {
-        foreach (var part in bytes)
+        var length = 0;
+        foreach (var (text, isLast) in Encode(message, isStream: true))
         {
-            if (part.Span.ContainsAnyExcept(" \t\r\n"u8))
+            if (isLast && length == 0)
             {
-                return false;
+                return (byte[])[.. text.Span, (byte)'\n'];
             }
+
+            length += text.Length;
         }
 
-        return true;
+        var line = new ArrayBufferWriter<byte>(length + 1);
+        foreach (var (text, _) in Encode(message, isStream: true))
+        {
+            line.Write(text.Span);
+        }
+
+        line.Write("\n"u8);
+        return line.WrittenMemory;
     }
 }

@@ -1,5 +1,8 @@
+using System.Buffers;
+using System.Buffers.Text;
 using System.Collections;
 using System.Globalization;
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
@@ -157,10 +160,17 @@ internal static class MessageJsonReader
     {
         if (json.ValueKind is JsonValueKind.String)
         {
+            // The usual form needs no copies as a string.
+            var raw = JsonMarshal.GetRawUtf8Value(json)[1..^1];
+            var bytes = new byte[(raw.Length + 3) / 4 * 3];
+            if (Base64.DecodeFromUtf8(raw, bytes, out _, out var count) is OperationStatus.Done)
+            {
+                return UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(0, count));
+            }
+
             var text = json.GetString()!.Replace('-', '+').Replace('_', '/').TrimEnd('=');
             var padded = text.PadRight((text.Length + 3) / 4 * 4, '=');
-            var bytes = new byte[padded.Length / 4 * 3];
-            if (Convert.TryFromBase64String(padded, bytes, out var count))
+            if (Convert.TryFromBase64String(padded, bytes, out count))
             {
                 return UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(0, count));
             }

@@ -14,17 +14,25 @@ internal static class MessageJsonWriter
 {
     public static void Write(Utf8JsonWriter json, IMessage message)
     {
+        foreach (var _ in WriteInSteps(json, message))
+        {
+            // Enumerating does the writing.
+        }
+    }
+
+    /// <summary>Pauses after each list item and each slice of a value; returns the writer's pending bytes.</summary>
+    public static IEnumerable<int> WriteInSteps(Utf8JsonWriter json, IMessage message)
+    {
         json.WriteStartObject();
         foreach (var field in message.Descriptor.Fields.InFieldNumberOrder())
         {
-            if (field.IsRepeated)
-            {
-                WriteList(json, field, (IList)field.Accessor.GetValue(message));
-            }
-            else if (IsSet(field, message))
+            if (IsSet(field, message))
             {
                 json.WritePropertyName(field.Name);
-                WriteValue(json, field, field.Accessor.GetValue(message));
+                foreach (var pending in WriteValue(json, field, field.Accessor.GetValue(message)))
+                {
+                    yield return pending;
+                }
             }
         }
 
@@ -41,6 +49,7 @@ internal static class MessageJsonWriter
         return field.Accessor.GetValue(message) switch
         {
             null => false,
+            IList items => items.Count > 0,
             string text => text.Length > 0,
             ByteString bytes => !bytes.IsEmpty,
             bool flag => flag,
@@ -53,27 +62,40 @@ internal static class MessageJsonWriter
         };
     }
 
-    private static void WriteList(Utf8JsonWriter json, FieldDescriptor field, IList values)
+    private static IEnumerable<int> WriteList(Utf8JsonWriter json, FieldDescriptor field, IList values)
     {
-        if (values.Count == 0)
-        {
-            return;
-        }
-
-        json.WriteStartArray(field.Name);
+        json.WriteStartArray();
         foreach (var value in values)
         {
-            WriteValue(json, field, value!);
+            foreach (var pending in WriteValue(json, field, value))
+            {
+                yield return pending;
+            }
+
+            yield return json.BytesPending;
         }
 
         json.WriteEndArray();
     }
 
-    private static void WriteValue(Utf8JsonWriter json, FieldDescriptor field, object value)
+    private static IEnumerable<int> WriteSlices(Utf8JsonWriter json, ReadOnlyMemory<byte> bytes)
+    {
+        while (!bytes.IsEmpty)
+        {
+            var length = Math.Min(bytes.Length, ServerLimits.SliceBytes);
+            json.WriteBase64StringSegment(bytes.Span[..length], isFinalSegment: length == bytes.Length);
+            bytes = bytes[length..];
+            yield return json.BytesPending;
+        }
+    }
+
+    private static IEnumerable<int> WriteValue(Utf8JsonWriter json, FieldDescriptor field, object value)
     {
         switch (value)
         {
-            case IMessage message: Write(json, message); break;
+            case IMessage message: return WriteInSteps(json, message);
+            case IList values: return WriteList(json, field, values);
+            case ByteString { Length: > ServerLimits.SliceBytes } bytes: return WriteSlices(json, bytes.Memory);
             case string text: json.WriteStringValue(text); break;
             case ByteString bytes: json.WriteBase64StringValue(bytes.Span); break;
             case bool flag: json.WriteBooleanValue(flag); break;
@@ -84,6 +106,8 @@ internal static class MessageJsonWriter
             case Enum: WriteEnum(json, field, Convert.ToInt32(value, CultureInfo.InvariantCulture)); break;
             default: throw new NotSupportedException($"A field of the type {value.GetType()} has no JSON form here.");
         }
+
+        return [];
     }
 
     private static void WriteEnum(Utf8JsonWriter json, FieldDescriptor field, int number)

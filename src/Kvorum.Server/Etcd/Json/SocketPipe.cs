@@ -8,18 +8,11 @@ using Kvorum.Server.Grpc;
 namespace Kvorum.Server.Etcd.Json;
 
 /// <summary>Messages as JSON over a WebSocket: each is one text message, in both directions.</summary>
-internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream) : MessagePipe
+internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream) : BudgetedPipe(call, copies: 1)
 {
     private const int ReadBytes = 4096;
 
-    /// <summary>A buffer that grew beyond this for one large message is given back after it.</summary>
-    private const int KeptBytesMax = 64 * 1024;
-
-    /// <summary>Where each message in <see cref="_output"/> ends.</summary>
-    private readonly List<int> _ends = [];
-
     private ArrayBufferWriter<byte> _input = new();
-    private ArrayBufferWriter<byte> _output = new();
     private Task<ValueWebSocketReceiveResult>? _receiving;
     private Task? _listening;
     private volatile bool _isClosed;
@@ -32,20 +25,38 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
         MessageParser<TRequest> parser, CancellationToken cancel)
         where TRequest : class
     {
-        while (await ReceiveAsync(cancel).ConfigureAwait(false) is { } part)
+        var memory = Call.Memory;
+        var scanner = new JsonScanner();
+        TransferDeadline? deadline = null;
+        memory.ShrinkBody(0);
+        try
         {
-            _input.Advance(part.Count);
-            if (_input.WrittenCount > GrpcLimits.JsonBytesMax)
+            while (await ReceiveAsync(cancel).ConfigureAwait(false) is { } part)
             {
-                throw EtcdErrors.RequestTooLarge();
-            }
+                _input.Advance(part.Count);
+                deadline?.Extend(part.Count);
+                scanner.Scan(_input.WrittenSpan[^part.Count..]);
+                if (_input.WrittenCount > GrpcLimits.JsonBytesMax)
+                {
+                    throw EtcdErrors.RequestTooLarge();
+                }
 
-            if (part.EndOfMessage)
-            {
-                var request = JsonPipe.Parse(_input.WrittenMemory, parser);
-                _input = Emptied(_input);
-                return request;
+                await memory.ReserveOpenBodyAsync(_input.WrittenCount, GrpcLimits.JsonBytesMax, MemoryCosts.BodyCopies)
+                    .ConfigureAwait(false);
+                if (part.EndOfMessage)
+                {
+                    memory.ShrinkBody(_input.WrittenCount * MemoryCosts.BodyCopies);
+                    var request = JsonPipe.Parse(_input.WrittenMemory, parser);
+                    _input = Emptied(_input);
+                    return request;
+                }
+
+                deadline ??= memory.BeginReceiving();
             }
+        }
+        finally
+        {
+            deadline?.Dispose();
         }
 
         throw new OperationCanceledException("The caller closed the socket.");
@@ -54,30 +65,9 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
     /// <summary>From then on only the caller's end is waited for.</summary>
     public override async ValueTask<TRequest> ReadOnlyAsync<TRequest>(MessageParser<TRequest> parser)
     {
-        var request = await ReadAsync(parser, call.Cancel).ConfigureAwait(false);
+        var request = await ReadAsync(parser, Call.Cancel).ConfigureAwait(false);
         _listening = ListenAsync();
         return request ?? parser.ParseFrom(ByteString.Empty);
-    }
-
-    public override void Add(IMessage message)
-    {
-        JsonPipe.Write(_output, message, isStream);
-        _ends.Add(_output.WrittenCount);
-    }
-
-    public override async ValueTask FlushAsync(CancellationToken cancel)
-    {
-        var start = 0;
-        foreach (var end in _ends)
-        {
-            await socket.SendAsync(
-                _output.WrittenMemory[start..end], WebSocketMessageType.Text, endOfMessage: true, cancel)
-                .ConfigureAwait(false);
-            start = end;
-        }
-
-        _ends.Clear();
-        _output = Emptied(_output);
     }
 
     /// <summary>Says how the call ended, if the caller still listens, and closes.</summary>
@@ -105,9 +95,19 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
         socket.Dispose();
     }
 
+    protected override async ValueTask SendAsync(
+        List<IMessage> messages, TransferDeadline? deadline, CancellationToken cancel)
+    {
+        foreach (var (text, isLast) in messages.SelectMany(message => JsonPipe.Encode(message, isStream)))
+        {
+            deadline?.Extend(text.Length);
+            await socket.SendAsync(text, WebSocketMessageType.Text, isLast, cancel).ConfigureAwait(false);
+        }
+    }
+
     private static ArrayBufferWriter<byte> Emptied(ArrayBufferWriter<byte> buffer)
     {
-        if (buffer.Capacity > KeptBytesMax)
+        if (buffer.Capacity > ReadBytes)
         {
             return new ArrayBufferWriter<byte>();
         }
@@ -128,13 +128,13 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
     {
         if (detail is not null)
         {
-            _output.ResetWrittenCount();
-            using (var json = new Utf8JsonWriter(_output, JsonPipe.WriterOptions))
+            var text = new ArrayBufferWriter<byte>();
+            using (var json = new Utf8JsonWriter(text, JsonPipe.WriterOptions))
             {
                 JsonGateway.WriteError(json, code, detail, isStream);
             }
 
-            await socket.SendAsync(_output.WrittenMemory, WebSocketMessageType.Text, endOfMessage: true, cancel)
+            await socket.SendAsync(text.WrittenMemory, WebSocketMessageType.Text, endOfMessage: true, cancel)
                 .ConfigureAwait(false);
         }
 
@@ -166,6 +166,6 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
             _isClosed = true;
         }
 
-        call.End(new GrpcException(GrpcStatusCode.Canceled, "the caller closed the socket"));
+        Call.End(new GrpcException(GrpcStatusCode.Canceled, "the caller closed the socket"));
     }
 }

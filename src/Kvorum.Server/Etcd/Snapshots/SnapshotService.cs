@@ -22,6 +22,7 @@ internal sealed class SnapshotService(EtcdNode node)
     /// <summary>A caller that takes nothing for this long is given up.</summary>
     private static readonly TimeSpan IdleMax = TimeSpan.FromMinutes(1);
 
+    private readonly int _batchBytes = (int)Math.Min(node.Context.Budget.BytesMax / 16, RowSorter.BatchBytes);
     private int _open;
 
     public IEnumerable<GrpcMethod> Methods()
@@ -43,6 +44,9 @@ internal sealed class SnapshotService(EtcdNode node)
                     $"kvorum: {SnapshotsMax} snapshots of this node are being taken; wait for one, or ask another");
             }
 
+            // A backup is never refused for memory: there are few at a time, and they size their buffers to the budget.
+            call.Memory.Overdraw(2 * _batchBytes);
+            call.Memory.MustRespond = true;
             using var file = await TakeAsync(call.Cancel).ConfigureAwait(false);
             await SendAsync(file, responses, call).ConfigureAwait(false);
         }
@@ -68,7 +72,7 @@ internal sealed class SnapshotService(EtcdNode node)
             // It waits for the disk, for seconds: on a thread of its own. Begun in any case, or nobody would let go of
             // what was captured.
             return await Task.Factory.StartNew(
-                () => SnapshotFile.Create(capture, members, scratch, cancel),
+                () => SnapshotFile.Create(capture, members, scratch, cancel, _batchBytes),
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
         }
         catch

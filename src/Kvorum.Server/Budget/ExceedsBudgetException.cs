@@ -1,0 +1,11 @@
+using Kvorum.Node;
+
+namespace Kvorum.Server;
+
+/// <summary>A response needs more memory than the node gives to one request, however idle it is.</summary>
+internal sealed class ExceedsBudgetException(long bytesMax) : KvorumException(
+    $"The response needs more than the {bytesMax} bytes of memory that this node gives to one request. "
+    + "Nothing was changed; ask for fewer keys at a time.")
+{
+    public override bool IsSafeToRetry => true;
+}

@@ -1,0 +1,36 @@
+namespace Kvorum.Server;
+
+/// <summary>What the budget charges for objects whose size is estimated, in bytes.</summary>
+internal static class MemoryCosts
+{
+    public const int ConnectionBytes = 24 * 1024;
+
+    /// <summary>The web server's state for a request, and a payload up to <see cref="IncludedBytes"/>.</summary>
+    public const int RequestBytes = 8 * 1024;
+
+    /// <summary>A request that waits for the memory of its response.</summary>
+    public const int WaiterBytes = 2 * RequestBytes;
+
+    public const int StreamBytes = 12 * 1024;
+
+    /// <summary>Without its key and range end.</summary>
+    public const int WatcherBytes = 640;
+
+    /// <summary>A row as a result and as a protobuf message, without its key and value.</summary>
+    public const int RowBytes = 288;
+
+    /// <summary>An operation of a transaction as a message, a command and a result.</summary>
+    public const int OperationBytes = 512;
+
+    /// <summary>A body or response up to this size needs no reservation of its own.</summary>
+    public const int IncludedBytes = 4 * 1024;
+
+    /// <summary>A reservation up to this size does not queue behind larger ones.</summary>
+    public const int SmallPayloadBytes = 64 * 1024;
+
+    /// <summary>A body exists as received, as parsed and as encoded for the log.</summary>
+    public const int BodyCopies = 3;
+
+    /// <summary>A value and its JSON string, in which each byte may be an escape of six characters.</summary>
+    public const int EscapedCopies = 7;
+}

@@ -1,0 +1,167 @@
+using Kvorum.Node;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace Kvorum.Server;
+
+/// <summary>Everything one request holds of the budget; all of it is released when the request ends.</summary>
+internal sealed class RequestMemory : IDisposable
+{
+    private readonly HttpContext _http;
+    private readonly MemoryUse _use;
+    private long _fixedBytes;
+    private long _keptBytes;
+    private Reservation? _body;
+    private Reservation? _response;
+
+    /// <summary>Admits a request. There is no queue, because a waiting request would cost as much.</summary>
+    /// <exception cref="OverloadedException">Too many of this use are in progress.</exception>
+    public RequestMemory(MemoryBudget budget, HttpContext http, MemoryUse use)
+    {
+        (Budget, _http, _use) = (budget, http, use);
+        var isStream = use is MemoryUse.Streams or MemoryUse.Renewals;
+        _fixedBytes = isStream ? MemoryCosts.StreamBytes : MemoryCosts.RequestBytes;
+
+        // Measuring takes time, and the headers of a few short requests do not matter.
+        if (isStream || budget.BytesOf(use) > budget.BytesMax / 16)
+        {
+            _fixedBytes += HeaderBytes(http.Request);
+        }
+
+        if (!budget.TryReserve(use, _fixedBytes))
+        {
+            if (isStream)
+            {
+                http.Features.Get<ConnectionBuffers>()?.CountRefusedStream(budget.Time);
+            }
+
+            throw budget.Refuse(use);
+        }
+    }
+
+    public MemoryBudget Budget { get; }
+
+    public Reservation Response => _response ??= new Reservation(Budget, MemoryUse.Responses);
+
+    /// <summary>The request had an effect or has paid in advance, so its response is never refused.</summary>
+    public bool MustRespond { get; set; }
+
+    /// <summary>That of a REST request.</summary>
+    public static RequestMemory Of(HttpContext http) => http.Features.GetRequiredFeature<RequestMemory>();
+
+    /// <summary>Reserves for a body or message that is about to be read.</summary>
+    /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
+    public ValueTask ReserveBodyAsync(long length, int copies)
+    {
+        if (length * copies <= MemoryCosts.IncludedBytes)
+        {
+            return default;
+        }
+
+        _body ??= new Reservation(Budget, MemoryUse.Bodies);
+        if (_body.TryGrow(length * copies))
+        {
+            return default;
+        }
+
+        var buffered = HttpProtocol.IsHttp2(_http.Request.Protocol)
+            ? Budget.StreamWindowBytes
+            : 2 * ServerLimits.SocketBufferBytes;
+        return _body.GrowAsync(length * copies, Math.Min(length, buffered), _http.RequestAborted);
+    }
+
+    /// <summary>
+    /// The same while the length is unknown: a body that outgrows a small reservation takes the largest one in a single
+    /// step, so that no request waits with half of a large body in memory.
+    /// </summary>
+    public ValueTask ReserveOpenBodyAsync(long received, long lengthMax, int copies) =>
+        ReserveBodyAsync(received * copies <= MemoryCosts.SmallPayloadBytes ? received : lengthMax, copies);
+
+    public void ShrinkBody(long bytes) => _body?.Shrink(bytes);
+
+    /// <summary>Counts a response that exists already, and therefore cannot wait.</summary>
+    /// <exception cref="KvorumException">It does not fit, and the request had no effect.</exception>
+    public void RequireResponse(long bytes)
+    {
+        if (bytes > MemoryCosts.IncludedBytes && !Response.TryGrow(bytes))
+        {
+            Response.Overdraw(MustRespond ? bytes : throw Response.Refuse(bytes));
+        }
+    }
+
+    public void ReleaseResponse() => _response?.Shrink(0);
+
+    /// <summary>Reserves memory that a stream keeps without a time limit.</summary>
+    public bool TryKeep(long bytes)
+    {
+        var isReserved = Budget.TryReserve(MemoryUse.Streams, bytes);
+        _keptBytes += isReserved ? bytes : 0;
+        return isReserved;
+    }
+
+    /// <exception cref="OverloadedException">Streams keep too much.</exception>
+    public void Keep(long bytes)
+    {
+        if (bytes > 0 && !TryKeep(bytes))
+        {
+            throw Budget.Refuse(MemoryUse.Streams);
+        }
+    }
+
+    /// <summary>Counts the body as kept, so that a call that waits for hours does not hold up large writes.</summary>
+    public void KeepBody()
+    {
+        Keep(_body?.Bytes ?? 0);
+        ShrinkBody(0);
+    }
+
+    /// <summary>Keeps memory whatever the budget holds.</summary>
+    public void Overdraw(long bytes)
+    {
+        _keptBytes += bytes;
+        Budget.Overdraw(MemoryUse.Streams, bytes);
+    }
+
+    public void ReleaseKept(long bytes)
+    {
+        _keptBytes -= bytes;
+        Budget.Release(MemoryUse.Streams, bytes);
+    }
+
+    /// <summary>The deadline for the rest of the body; null while nothing is reserved for it.</summary>
+    public TransferDeadline? BeginReceiving() =>
+        _body is { Bytes: > 0 } ? new TransferDeadline(Budget, _http, ServerLimits.SenderGrace) : null;
+
+    /// <summary>The deadline for reading the response; null while nothing is reserved for it.</summary>
+    public TransferDeadline? BeginSending() => _response is { Bytes: > 0 } || _body is { Bytes: > 0 }
+        ? new TransferDeadline(Budget, _http, ServerLimits.ReaderGrace)
+        : null;
+
+    public void Dispose()
+    {
+        _body?.Close();
+        _response?.Close();
+        if (_keptBytes > 0)
+        {
+            ReleaseKept(_keptBytes);
+        }
+
+        Budget.Release(_use, _fixedBytes);
+        _fixedBytes = 0;
+    }
+
+    private static long HeaderBytes(HttpRequest request)
+    {
+        // The target is held raw and decoded.
+        var characters = 2L * ((request.Path.Value?.Length ?? 0) + (request.QueryString.Value?.Length ?? 0));
+        foreach (var (name, values) in request.Headers)
+        {
+            foreach (var value in values)
+            {
+                characters += name.Length + (value?.Length ?? 0);
+            }
+        }
+
+        return characters * sizeof(char);
+    }
+}

@@ -1,0 +1,46 @@
+using System.IO.Pipelines;
+using Google.Protobuf;
+
+namespace Kvorum.Server.Grpc;
+
+/// <summary>A pipe whose outgoing messages count in the memory budget until the client has read them.</summary>
+/// <param name="copies">How many times its size a message occupies while it is sent.</param>
+internal abstract class BudgetedPipe(GrpcCall call, int copies) : MessagePipe
+{
+    private List<IMessage>? _messages;
+    private long _bytes;
+
+    protected GrpcCall Call { get; } = call;
+
+    public override void Add(IMessage message)
+    {
+        (_messages ??= []).Add(message);
+        _bytes += message.CalculateSize();
+    }
+
+    public override async ValueTask FlushAsync(CancellationToken cancel)
+    {
+        if (_messages is not { } messages)
+        {
+            return;
+        }
+
+        Call.Memory.RequireResponse(_bytes * copies);
+        (_messages, _bytes) = (null, 0);
+        using var deadline = Call.Memory.BeginSending();
+        await SendAsync(messages, deadline, cancel).ConfigureAwait(false);
+        Call.Memory.ReleaseResponse();
+    }
+
+    /// <summary>Encodes and sends messages; waits while the client does not read.</summary>
+    protected abstract ValueTask SendAsync(
+        List<IMessage> messages, TransferDeadline? deadline, CancellationToken cancel);
+
+    protected static void RequireReader(FlushResult flushed)
+    {
+        if (flushed.IsCompleted)
+        {
+            throw new OperationCanceledException("The caller reads no more.");
+        }
+    }
+}

@@ -1,0 +1,63 @@
+using System.Buffers;
+using Google.Protobuf;
+using Google.Protobuf.Reflection;
+
+namespace Kvorum.Server.Grpc;
+
+/// <summary>
+/// Counts the fields of an encoded message without allocating. Two bytes can encode an object of a hundred, so a limit
+/// on the length alone does not bound the memory of parsing.
+/// </summary>
+internal static class FieldCount
+{
+    /// <summary>The parser's own recursion limit.</summary>
+    private const int DepthMax = 100;
+
+    /// <summary>Malformed input gives the count up to the error, which the parser reports.</summary>
+    public static long Of(ReadOnlySequence<byte> message, MessageDescriptor type, int depth = 0)
+    {
+        var reader = new SequenceReader<byte>(message);
+        var count = 0L;
+        while (!reader.End && depth <= DepthMax)
+        {
+            var tag = ReadVarint(ref reader);
+            var wireType = WireFormat.GetTagWireType(tag);
+            var number = wireType is WireFormat.WireType.Varint or WireFormat.WireType.LengthDelimited
+                ? ReadVarint(ref reader)
+                : 0;
+            var length = Math.Min(reader.Remaining, wireType switch
+            {
+                WireFormat.WireType.LengthDelimited => number,
+                WireFormat.WireType.Fixed64 => 8,
+                WireFormat.WireType.Fixed32 => 4,
+                _ => 0L,
+            });
+            count += 1 + type.FindFieldByNumber(WireFormat.GetTagFieldNumber(tag)) switch
+            {
+                { FieldType: FieldType.Message } field =>
+                    Of(message.Slice(reader.Position, length), field.MessageType, depth + 1),
+                { IsRepeated: true, FieldType: not (FieldType.Bytes or FieldType.String) } => length, // Packed.
+                _ => 0,
+            };
+            reader.Advance(length);
+        }
+
+        return count;
+    }
+
+    /// <summary>The low 32 bits, as the parser takes them for tags and lengths.</summary>
+    private static uint ReadVarint(ref SequenceReader<byte> reader)
+    {
+        var value = 0u;
+        for (var shift = 0; reader.TryRead(out var part); shift += 7)
+        {
+            value |= shift < 32 ? (part & 0x7Fu) << shift : 0;
+            if (part < 0x80)
+            {
+                break;
+            }
+        }
+
+        return value;
+    }
+}
