@@ -14,11 +14,15 @@ internal sealed class ProposalDesk(
     ReplicaInbox inbox, PendingProposals pending, Completions completions, NodeMetrics metrics, int proposalsMax,
     long batchBytesMax, ulong lastRequestId)
 {
+    /// <summary>How long large batches wait after the leader refused one.</summary>
+    private const int RefusedPauseTicks = 3;
+
     private readonly LinkedList<ProposalBatch> _held = new();
     private readonly List<ForwardedBatch> _forwarded = [];
     private ulong _lastRequestId = lastRequestId;
     private ProposalBatch? _current;
     private bool _hasGivenUp;
+    private int _pauseTicks;
 
     /// <summary>A large batch found no room in this turn: small ones, such as lease renewals, overtake it.</summary>
     private bool _isLargeRefused;
@@ -26,7 +30,7 @@ internal sealed class ProposalDesk(
     /// <summary>Once per turn.</summary>
     public void Add(ProposalBatch? batch)
     {
-        _isLargeRefused = false;
+        _isLargeRefused = _pauseTicks > 0;
         if (batch is null)
         {
             return;
@@ -119,12 +123,7 @@ internal sealed class ProposalDesk(
                 break;
             case ProposeResult.Forwarded:
                 // Its places stay taken until the leader answers: one that does not must not be sent more and more.
-                _forwarded.Add(new ForwardedBatch(
-                    propose.RequestId, _current.Waiters.AsSpan(0, _current.Count).ToArray(), _current.Bytes)
-#if MUTANTS
-                    { Commands = _current.Commands[.._current.Count] }
-#endif
-                    );
+                _forwarded.Add(new ForwardedBatch(propose.RequestId, _current));
                 break;
             case ProposeResult.Refused when !IsSmall(_current.Bytes, _current.Count):
                 _isLargeRefused = true;
@@ -157,6 +156,14 @@ internal sealed class ProposalDesk(
         if (outcome.Accepted)
         {
             Register(outcome.First, part);
+        }
+        else if (!IsSmall(batch.Bytes, batch.Waiters.Length))
+        {
+            // The leader may be short of memory. It never takes what it has refused, so this may be sent again.
+            var again = Slice(batch.Sent, outcome.Offset, outcome.Count);
+            inbox.Hold(again.Bytes, again.Count);
+            _held.AddFirst(again);
+            _pauseTicks = RefusedPauseTicks;
         }
         else
         {
@@ -203,6 +210,7 @@ internal sealed class ProposalDesk(
     {
         Volatile.Write(ref metrics.ProposalsPending, inbox.Proposals + pending.Count);
         pending.Expire(tick, completions);
+        _pauseTicks = Math.Max(0, _pauseTicks - 1);
         ExpireHeld(tick);
         for (var i = _forwarded.Count - 1; i >= 0; i--)
         {
@@ -327,15 +335,17 @@ internal sealed class ProposalDesk(
     }
 
     /// <summary>A batch on its way to the leader, which answers for it in one part or several.</summary>
-    private sealed class ForwardedBatch(ulong requestId, PendingProposal[] waiters, long bytes)
+    private sealed class ForwardedBatch(ulong requestId, ProposalBatch sent)
     {
-        private readonly bool[] _isAnswered = new bool[waiters.Length];
+        private readonly bool[] _isAnswered = new bool[sent.Count];
 
         public ulong RequestId { get; } = requestId;
 
-        public PendingProposal[] Waiters { get; } = waiters;
+        public PendingProposal[] Waiters { get; } = sent.Waiters[..sent.Count];
 
-        public long Bytes { get; } = bytes;
+        public ProposalBatch Sent => sent;
+
+        public long Bytes => sent.Bytes;
 
         public int Answered { get; private set; }
 
@@ -348,8 +358,6 @@ internal sealed class ProposalDesk(
         }
 
 #if MUTANTS
-        public ReadOnlyMemory<byte>[] Commands { get; init; } = [];
-
         /// <summary>Mutant 39: what the leader did not answer for, to be proposed to the next one.</summary>
         public ProposalBatch Again()
         {
@@ -358,7 +366,7 @@ internal sealed class ProposalDesk(
             {
                 if (!_isAnswered[i])
                 {
-                    again.Add(Commands[i], Waiters[i]);
+                    again.Add(sent.Commands[i], Waiters[i]);
                 }
             }
 

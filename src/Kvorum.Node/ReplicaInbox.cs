@@ -202,12 +202,12 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax, long messageBy
         }
     }
 
-    /// <summary>The replica holds a command of its own, which no caller brought.</summary>
-    public void Hold(long bytes)
+    /// <summary>The replica holds a command of its own, or commands that the leader gave back.</summary>
+    public void Hold(long bytes, int callers = 1)
     {
         lock (_lock)
         {
-            _callersHeld++;
+            _callersHeld += callers;
             _bytesHeld += bytes;
         }
     }

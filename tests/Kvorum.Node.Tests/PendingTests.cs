@@ -196,6 +196,32 @@ public sealed class PendingTests
     }
 
     [Fact]
+    public void A_large_command_that_the_leader_refused_is_overtaken_by_small_ones_and_sent_again()
+    {
+        var desk = new ProposalDesk(
+            new ReplicaInbox(100, 1000, 1000), new PendingProposals(), _completions, new NodeMetrics(), 100, 1000, 7);
+        var forwarded = new ProposeOutcome(ProposeResult.Forwarded, default, new NodeId(2));
+        var batch = new ProposalBatch();
+        batch.Add(new byte[5000], new PendingProposal(deadlineTick: 100));
+        desk.Add(batch);
+        var large = desk.Next(hasLeader: true)!;
+        desk.OnProposed(large, forwarded);
+        desk.OnForwarded(new ForwardOutcome(large.RequestId, Accepted: false, default, Offset: 0, Count: 1));
+
+        desk.Add(batch: null);
+        desk.Add(new LeaseRenew(1));
+        var small = desk.Next(hasLeader: true)!;
+        Assert.InRange(small.Commands.Span[0].Length, 1, 100);
+        desk.OnProposed(small, forwarded);
+        Assert.Null(desk.Next(hasLeader: true));
+
+        Array.ForEach([1L, 2, 3], desk.Expire);
+        desk.Add(batch: null);
+        Assert.Equal(5000, desk.Next(hasLeader: true)!.Commands.Span[0].Length);
+        Assert.False(batch.Waiters[0].IsDone);
+    }
+
+    [Fact]
     public void What_was_forwarded_and_given_up_may_still_be_on_its_way_until_the_leader_changes()
     {
         var inbox = new ReplicaInbox(100, 1000, 1000);
