@@ -77,14 +77,18 @@ public static class KeyPair
     {
         using var rsa = RSA.Create();
         using var ecdsa = ECDsa.Create();
-        return CanImport(rsa) || (CanImport(ecdsa) && ecdsa.ExportParameters(false).Curve.IsNamed);
+        return CanImport(rsa) || CanImport(ecdsa);
 
         bool CanImport(AsymmetricAlgorithm algorithm)
         {
             try
             {
                 algorithm.ImportFromPem(PemEncoding.Write(label, key));
-                return true;
+
+                // A multi-prime RSA key is imported, and fails only when it is exported.
+                return algorithm is RSA
+                    ? rsa.ExportParameters(includePrivateParameters: true).D is not null
+                    : ecdsa.ExportParameters(includePrivateParameters: false).Curve.IsNamed;
             }
             catch (Exception error) when (error is CryptographicException or ArgumentException)
             {

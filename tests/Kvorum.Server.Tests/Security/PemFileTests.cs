@@ -34,6 +34,7 @@ public sealed class PemFileTests : IDisposable
     [InlineData(New + "ed25519", "cert: .* Ed25519, which .NET does not support")]
     [InlineData(New + "ec -pkeyopt ec_paramgen_curve:P-256 -addext keyUsage=keyAgreement", "without digitalSignature")]
     [InlineData(New + "rsa:512", "cert: .*key too small")]
+    [InlineData(New + "rsa:2048 -pkeyopt rsa_keygen_primes:3", "key: .* two primes")]
     [InlineData(New + "ec -pkeyopt ec_paramgen_curve:P-224", "cert: .* P-256, P-384 or P-521")]
     [InlineData("openssl ec -in node.key -conv_form compressed >k", "key: .* an uncompressed point")]
     [InlineData("openssl ec -in node.key -aes128 -passout pass:word >k", "key: .* an encrypted one")]
