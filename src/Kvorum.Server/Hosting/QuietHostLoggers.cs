@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Kvorum.Server.OnePort;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -58,8 +59,11 @@ internal sealed class QuietHostLoggers(ILoggerFactory inner) : ILoggerFactory
             LogLevel logLevel, EventId eventId, TState state, Exception? exception,
             Func<TState, Exception?, string> formatter)
         {
+            // A client that failed the keep-alive probes is routine, and not worth a stack trace.
+            var hasVanished = logLevel is LogLevel.Warning && exception is SocketException;
             if (!refusals.TryTake(eventId, state, exception) && logLevel >= LogLevel.Warning
-                && inner.IsEnabled(logLevel) && !(category == KestrelCategory && eventId.Id == Http2IsNotEnabled))
+                && inner.IsEnabled(logLevel)
+                && !(category == KestrelCategory && (hasVanished || eventId.Id == Http2IsNotEnabled)))
             {
                 inner.Log(logLevel, eventId, state, exception, formatter);
             }

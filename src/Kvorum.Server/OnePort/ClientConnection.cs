@@ -58,8 +58,12 @@ internal sealed class ClientConnection : ConnectionContext
             ? next(http)
             : RunUntilClosedAsync(http, next);
 
-    public override void Abort(ConnectionAbortedException abortReason) =>
+    public override void Abort(ConnectionAbortedException abortReason)
+    {
+        // After a FIN the input stays readable, and Kestrel would parse an unread body as the next request.
+        Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
         _inner.Abort(HasClientClosed() ? null! : abortReason); // Null is how Kestrel asks its transport for a FIN.
+    }
 
     private static async Task RunUntilClosedAsync(HttpContext http, RequestDelegate next)
     {

@@ -110,21 +110,26 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
-    public async Task A_write_canceled_by_a_half_close_gets_no_response_that_looks_like_success()
+    public async Task A_write_canceled_by_a_half_close_gets_no_response_and_its_body_is_not_taken_for_a_request()
     {
+        const string Body = "GET /b HTTP/1.1\r\nHost: a\r\n\r\n";
+        var requests = 0;
         using var logs = new RecordingLoggers();
         var running = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var app = await ListenAsync(logs, async http =>
         {
-            running.SetResult();
+            requests++;
+            running.TrySetResult();
             await Task.Delay(Timeout.Infinite, http.RequestAborted)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         });
         using var client = await ConnectAsync(_port, _files, isHttp2: false);
-        await client.SendAsync("DELETE /a HTTP/1.1\r\nHost: a\r\n\r\n");
+        await client.SendAsync($"PUT /a HTTP/1.1\r\nHost: a\r\nContent-Length: {Body.Length}\r\n\r\n{Body}");
         await running.Task.WaitAsync(TestNode.Patience, TestContext.Current.CancellationToken);
 
         Assert.Empty(await HalfCloseAsync(client, ""));
+        await app.StopAsync(TestContext.Current.CancellationToken);
+        Assert.Equal(1, requests);
     }
 
     [Fact]
