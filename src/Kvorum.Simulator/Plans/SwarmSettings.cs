@@ -67,10 +67,10 @@ internal static class SwarmSettings
             ApplyDelayMean = chance.Pick([0, 0, 0, 0, 20_000, 300_000]),
         };
         settings = Members(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 1), settings, isCalm);
+        settings = isCalm ? settings : Disks(new(new KeyedChance(seed), ChanceStream.Settings, 30), settings);
         settings = Sessions(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 2), settings);
         settings = Memory(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 20), settings);
         settings = Distance(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 36), settings);
-        settings = isCalm ? settings : Disks(new(new KeyedChance(seed), ChanceStream.Settings, 30), settings);
         settings = Watchers(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 3), settings);
         return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
     }
@@ -115,8 +115,15 @@ internal static class SwarmSettings
             SnapshotChunksInflightMax = Math.Max(8, settings.SnapshotChunksInflightMax),
         };
 
-    private static SimSettings Disks(ChanceSource chance, SimSettings settings) =>
-        settings with { Faults = [.. settings.Faults, .. Faults(chance, DiskKinds)] };
+    /// <summary>Half of the runs with kills roll and cut their log often, so that there is something to hit.</summary>
+    private static SimSettings Disks(ChanceSource chance, SimSettings settings)
+    {
+        var rates = Faults(chance, DiskKinds);
+        settings = settings with { Faults = [.. settings.Faults, .. rates] };
+        return rates.Exists(rate => rate.Kind is FaultKind.KillThenPowerLoss) && chance.Below(2) == 0
+            ? settings with { WalSegmentBytes = 4 * 1024, SnapshotLogBytes = 1024, TrailingEntries = 0 }
+            : settings;
+    }
 
     private static SimSettings Watchers(ChanceSource chance, SimSettings settings) => settings.IsBeyondTolerance
         ? settings

@@ -154,8 +154,7 @@ internal sealed class SimNode
         {
             process.Open(Options(process), _chance.Bits(), _chance.Bits() | 1);
             World.Trace(TraceKind.Started, Place, (ulong)_starts);
-            var status = process.Kvorum.Status;
-            if (!IsDamaged && !Disk.HasReadFailed && (status.Damage ?? status.Mending) is { } damage)
+            if (!IsDamaged && !Disk.HasReadFailed && DamageFoundBy(process) is { } damage)
             {
                 _around.Violate("node", $"node {Place} finds damage although nothing durable was destroyed: {damage}");
             }
@@ -269,6 +268,10 @@ internal sealed class SimNode
     /// <summary>The node answered with what is neither a result nor an expected failure.</summary>
     public void Unexpected(Exception? error) =>
         _around.Violate("node", $"node {Place} answered with an unexpected failure: {error}");
+
+    /// <summary>A log that a snapshot covers is mended within the start, and only its old files tell.</summary>
+    private string? DamageFoundBy(SimProcess process) => process.Kvorum.Status.Damage ?? process.Kvorum.Status.Mending
+        ?? Disk.Names.Keys.FirstOrDefault(path => path.Contains("/wal.damaged/", StringComparison.Ordinal));
 
     private void Ended(SimProcess process, bool losesPower)
     {
