@@ -6,6 +6,7 @@ namespace Kvorum.SystemTests.Running;
 /// <summary>A process of the kvorum binary that lies beside this assembly. Disposing kills it.</summary>
 public sealed partial class KvorumProcess : IDisposable
 {
+    public const int SigHup = 1;
     public const int SigInt = 2;
 
     /// <summary>
@@ -116,7 +117,7 @@ public sealed partial class KvorumProcess : IDisposable
     private static bool IsForeign(string variable) => variable.StartsWith("KVORUM_", StringComparison.Ordinal)
         && !variable.StartsWith("KVORUM_ENGINE", StringComparison.Ordinal);
 
-    private static bool IsIgnored(int signal)
+    public static bool IsIgnored(int signal)
     {
         var status = File.ReadLines("/proc/self/status");
         var line = status.First(line => line.StartsWith("SigIgn:", StringComparison.Ordinal));

@@ -1,0 +1,13 @@
+using System.Text;
+
+namespace Kvorum.SystemTests.Input;
+
+/// <summary>The ways in which editors and shells save the same text.</summary>
+internal static class SavedForms
+{
+    public static IEnumerable<byte[]> Of(string text) =>
+        from ending in (string[])["\n", "\r\n", "\r"]
+        from encoding in (Encoding[])
+            [new UTF8Encoding(false), Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode, Encoding.UTF32]
+        select (byte[])[.. encoding.Preamble, .. encoding.GetBytes(text.ReplaceLineEndings(ending))];
+}
