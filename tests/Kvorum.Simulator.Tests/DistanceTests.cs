@@ -16,15 +16,15 @@ public class DistanceTests
     }
 
     [Theory]
-    [InlineData(70, "V4")]
-    [InlineData(71, "V5")]
-    public void A_timeout_that_assumes_a_local_network_is_found(int mutant, string rule)
+    [InlineData(70, 75_000, "V4")]
+    [InlineData(71, 150_000, "V5")]
+    public void A_timeout_that_assumes_a_local_network_is_found(int mutant, int siteDelay, string rule)
     {
         Assert.SkipUnless(MutantCatalog.IsBuiltIn, "Only a build made with -p:Mutants=true has the seeded bugs.");
         MutantCatalog.SwitchOn(mutant);
         try
         {
-            var plan = Join(150_000);
+            var plan = Join(siteDelay);
             var patient = plan.Settings with { RequestTimeout = 20_000_000, LivenessPhase = 600_000_000 };
             Assert.Equal(rule, Simulation.Run(plan with { Settings = patient }).Violation?.Rule);
         }

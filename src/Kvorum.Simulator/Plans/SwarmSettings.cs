@@ -71,6 +71,7 @@ internal static class SwarmSettings
         settings = Sessions(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 2), settings);
         settings = Memory(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 20), settings);
         settings = Distance(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 36), settings);
+        settings = BusyJoin(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 37), settings);
         settings = Watchers(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 3), settings);
         return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
     }
@@ -124,6 +125,19 @@ internal static class SwarmSettings
             ? settings with { WalSegmentBytes = 4 * 1024, SnapshotLogBytes = 1024, TrailingEntries = 0 }
             : settings;
     }
+
+    /// <summary>Nodes join a distant cluster whose writes never pause, as they would after any other fault.</summary>
+    private static SimSettings BusyJoin(ChanceSource chance, SimSettings settings) =>
+        chance.Below(5) != 0 || settings.SiteDelay == 0 || settings.IsBeyondTolerance ? settings : settings with
+        {
+            Faults = [new FaultRate(FaultKind.AddMember, 12, 0)],
+            SafetyPhase = 10_000_000,
+            Clients = 16,
+            Keys = 32,
+            OperationsPerSecond = 60,
+            DropPerMillion = 0,
+            HeavyTailPerMillion = 0,
+        };
 
     private static SimSettings Watchers(ChanceSource chance, SimSettings settings) => settings.IsBeyondTolerance
         ? settings
