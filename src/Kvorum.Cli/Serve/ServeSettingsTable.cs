@@ -51,10 +51,8 @@ internal static class ServeSettingsTable
         new("initial-cluster", "N1=URL,N2=URL", "All nodes of a new cluster and their peer URLs.", "this node alone",
             (settings, text) => settings with { InitialCluster = SettingText.Members(text) }),
         new("join", "URLS", "Client URLs of members to ask to be added by, once; not needed again.", "none",
-            (settings, text) => settings with
-            {
-                Join = SettingText.Endpoints(text, settings.ListenClientUrls[0].Scheme == Uri.UriSchemeHttps),
-            }),
+            (settings, text) =>
+                settings with { Join = SettingText.Endpoints(text, settings.ListenClientUrls[0].Scheme == "https") }),
         new("initial-cluster-state", "new|existing", "'existing': this node was added to a cluster that runs.", "new",
             (settings, text) => settings with { InitialClusterState = SettingText.OneOf<ClusterState>(text) }),
         new("initial-cluster-token", "TOKEN", "Keeps clusters apart that would look alike.", "kvorum-cluster",
