@@ -1,52 +1,164 @@
-// What a reviewer runs first: dotnet run eng/check.cs
-// Builds with warnings as errors, checks the formatting, runs every test, Tidy among them. It writes build output only.
+// Every check of a change: dotnet run eng/check.cs -- [--long] [STEP...]
+// Without --long each long campaign contributes a sample. Named steps run alone, on what is built.
 #:property PublishAot=false
 #:property GenerateDocumentationFile=true
 #:property RestorePackagesWithLockFile=false
 
 using System.Diagnostics;
+using System.Globalization;
+using System.Xml.Linq;
 
-(string Name, string[] Arguments)[] steps =
+const string Release = "dotnet src/Kvorum.Cli/bin/Release/net10.0/kvorum.dll";
+const string Mutated = "dotnet src/Kvorum.Cli/bin/mutants/Release/net10.0/kvorum.dll";
+const string Build = "dotnet build --no-restore -v quiet";
+const string Test = "dotnet test --no-build --logger trx --results-directory \"$RESULTS\"";
+const string Vitest = "npx vitest run --reporter=default --reporter=junit";
+const string HasNode =
+    "node -e 'const [a, b] = process.versions.node.split(`.`); process.exit(+(a * 100 + +b < 2019))'";
+const string HasContainers = "((EUID == 0)) && type podman runc nft";
+
+var isLong = args.Contains("--long");
+string[] onRocksDb = isLong
+    ? ["Kill", "Snapshot", "LostDisk", "Member", "FailedSync", "Pause", "Up", "LabCommand"]
+    : ["Snapshot", "LostDisk", "FailedSync"];
+Step[] steps =
 [
-    ("restore", ["restore", "--locked-mode", "-v", "quiet"]),
-    ("build", ["build", "--no-restore", "-v", "quiet"]),
-    ("format", ["format", "whitespace", "--verify-no-changes", "--no-restore"]),
-    ("test", ["test", "--no-build", "-maxcpucount:1"]),
+    new("build", $"dotnet restore --locked-mode -v quiet && {Build}"),
+    new("format", "dotnet format whitespace --folder --verify-no-changes --exclude '**/obj/' web"),
+    new("test", Test), // The README's command.
+    new(
+        "web",
+        $"""
+        cd web && npm ci && npm run check && npm run lint && {Vitest} --outputFile="$RESULTS/web.xml" &&
+        npx vite build --outDir "$RESULTS/dashboard" --emptyOutDir &&
+        (diff -rq ../src/Kvorum.Server/Dashboard/Assets "$RESULTS/dashboard" ||
+         ! echo "The committed dashboard differs from a fresh build: run 'npm run build' in web/ and commit.")
+        """,
+        (HasNode, "Node.js 20.19 or later")),
+    new(
+        "image", "mkdir \"$RESULTS/images\" && tests/Kvorum.Deploy.Tests/image.sh \"$RESULTS/images\"",
+        (HasContainers, "root, podman, runc and nftables")),
+    new(
+        "campaigns", // One project at a time: they measure how soon a cluster recovers.
+        $"""
+        [[ -f $RESULTS/images/kvorum ]] && export KVORUM_TEST_IMAGES="$RESULTS/images"
+        {Test} -maxcpucount:1 --filter '{(isLong ? "Campaign=sample|Campaign=long" : "Campaign=sample")}'
+        """),
+    new(
+        "rocksdb",
+        $"KVORUM_ENGINE=rocksdb KVORUM_ENGINE_BUFFER_BYTES=1MiB {Test} tests/Kvorum.System.Tests --filter "
+        + $"'{string.Join('|', onRocksDb.Select(name => $"FullyQualifiedName~.{name}Tests"))}'"),
+    new(
+        "simulation",
+        $"""
+        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false &&
+        ({Release} verify simulation --seed $SEED --seeds {(isLong ? 1000 : 200)} --out "$RESULTS" ||
+         (cat "$RESULTS"/*.txt; false)) &&
+        {Release} verify determinism --seed $SEED --seeds {(isLong ? 20 : 4)} \
+          --other src/Kvorum.Cli/bin/Debug/net10.0/kvorum.dll
+        """),
+    new(
+        "mutants",
+        $"""
+        {Build} src/Kvorum.Cli -c Release -p:Mutants=true &&
+        {Mutated} verify mutants --seed 1000 {(isLong ? "" : "--mutants 2-6")} &&
+        {Build} tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true &&
+        {Test} tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true --filter Build=mutants
+        """),
+    new(
+        "browser",
+        $"cd web && {Vitest} --config vitest.browser.config.ts --outputFile=\"$RESULTS/browser.xml\" "
+        + (isLong ? "" : "browser/plain browser/data"),
+        ($"{HasNode} && type chromium", "chromium and Node.js 20.19 or later")),
 ];
 
-var root = FindRoot();
-var failed = new List<string>();
-foreach (var (name, arguments) in steps)
+var asked = args.Where(argument => argument != "--long").ToArray();
+if (!File.Exists("Kvorum.slnx") || asked.Except(steps.Select(step => step.Name)).Any())
 {
+    var names = string.Join(' ', steps.Select(step => $"[{step.Name}]"));
+    Console.Error.WriteLine($"Usage, in the repository's root: dotnet run eng/check.cs -- [--long] {names}");
+    return 2;
+}
+
+var results = Directory.CreateTempSubdirectory("kvorum-check-");
+var total = Stopwatch.StartNew();
+var failedSteps = new List<string>();
+foreach (var step in steps.Where(step => asked.Length == 0 || asked.Contains(step.Name)))
+{
+    if (step.Needs is var (probe, what) && !Run($"({probe}) &> /dev/null"))
+    {
+        Console.WriteLine($"== {step.Name}: skipped, it needs {what}");
+        continue;
+    }
+
+    Console.WriteLine($"== {step.Name}");
     var watch = Stopwatch.StartNew();
-    Console.WriteLine($"== {name}: dotnet {string.Join(' ', arguments)}");
-    var start = new ProcessStartInfo("dotnet", arguments) { WorkingDirectory = root };
-    using var process = Process.Start(start) ?? throw new InvalidOperationException("dotnet did not start.");
-    process.WaitForExit();
-    var isGood = process.ExitCode == 0;
-    Console.WriteLine($"== {name}: {(isGood ? "ok" : "FAILED")}, {watch.Elapsed.TotalSeconds:F0} s");
-    if (!isGood)
+    var isGood = Run(step.Script);
+    Console.WriteLine($"== {step.Name}: {(isGood ? "ok" : "FAILED")}, {watch.Elapsed.TotalSeconds:F0} s");
+    failedSteps.AddRange(isGood ? [] : [step.Name]);
+    if (failedSteps.Contains("build"))
     {
-        failed.Add(name);
-        if (name is "restore" or "build")
-        {
-            break; // Nothing later can say more.
-        }
+        break;
     }
 }
 
-Console.WriteLine(failed.Count == 0 ? "Ready to hand in." : $"Not ready: {string.Join(", ", failed)} failed.");
-return failed.Count == 0 ? 0 : 1;
+var tests = results.GetFiles().Where(file => file.Extension is ".trx" or ".xml").SelectMany(Read).ToList();
+results.Delete(recursive: true);
+List("slowest tests", tests.OrderByDescending(test => test.Seconds).Take(20));
+List("skipped tests", tests.Where(test => test.Outcome == "NotExecuted"));
+var failed = tests.FindAll(test => test.Outcome is not ("Passed" or "NotExecuted"));
+List("failed tests", failed);
+var passed = tests.Count(test => test.Outcome == "Passed");
+Console.WriteLine($"Took {total.Elapsed.TotalSeconds:F0} s. Failed steps: [{string.Join(", ", failedSteps)}]");
+Console.WriteLine($"{passed} passed, {Math.Max(failed.Count, failedSteps.Count)} failed");
+return failed.Count + failedSteps.Count == 0 && (passed > 0 || asked.Length > 0) ? 0 : 1;
 
-static string FindRoot()
+// The seeds depend on the commit, so every change meets new ones. A step that hangs fails.
+bool Run(string script)
 {
-    for (var folder = new DirectoryInfo(Environment.CurrentDirectory); folder is not null; folder = folder.Parent)
+    var prelude = $"""
+        SEED=$((16#$(git rev-parse --short=10 HEAD 2> /dev/null || echo 0)))
+        export KVORUM_ETCD_SEED=$((SEED % 1000000000)) KVORUM_FUZZ_SEED=$SEED {(isLong ? "KVORUM_LONG=1" : "")}
+        """;
+    var start = new ProcessStartInfo("bash", ["-c", $"{prelude}\n{script}"]);
+    start.Environment["RESULTS"] = results.FullName;
+    using var process = Process.Start(start) ?? throw new InvalidOperationException("bash did not start.");
+    if (!process.WaitForExit(TimeSpan.FromMinutes(isLong ? 180 : 40)))
     {
-        if (File.Exists(Path.Combine(folder.FullName, "Kvorum.slnx")))
-        {
-            return folder.FullName;
-        }
+        process.Kill(entireProcessTree: true);
+        return false;
     }
 
-    throw new InvalidOperationException("Run it inside the repository: no Kvorum.slnx in this folder or above.");
+    return process.ExitCode == 0;
 }
+
+// A file of VSTest (TRX) or of Vitest (JUnit).
+static IEnumerable<Result> Read(FileInfo file)
+{
+    var root = XElement.Load(file.FullName);
+    var trx = root.Name.Namespace;
+    return root.Descendants(trx + "UnitTestResult")
+        .Select(test => new Result(
+            (string?)test.Attribute("testName"), (string?)test.Attribute("outcome"),
+            TimeSpan.Parse((string?)test.Attribute("duration") ?? "0", CultureInfo.InvariantCulture).TotalSeconds,
+            test.Descendants(trx + "Message").FirstOrDefault()?.Value))
+        .Concat(root.Descendants("testcase").Select(test => new Result(
+            (string?)test.Attribute("name"),
+            test.Element("failure") is not null ? "Failed" : test.Element("skipped") is null ? "Passed" : "NotExecuted",
+            (double?)test.Attribute("time") ?? 0, test.Element("failure")?.Value)));
+}
+
+static void List(string title, IEnumerable<Result> tests)
+{
+    Console.WriteLine($"== {title}");
+    foreach (var test in tests)
+    {
+        var lines = (test.Message ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries).Take(12);
+        Console.WriteLine(string.Join("\n        ", lines.Prepend($"{test.Seconds,4:F0} s  {test.Name}")));
+    }
+}
+
+/// <param name="Needs">A command that succeeds where the step can run, and what it looks for.</param>
+internal sealed record Step(string Name, string Script, (string Probe, string What)? Needs = null);
+
+internal sealed record Result(string? Name, string? Outcome, double Seconds, string? Message);
