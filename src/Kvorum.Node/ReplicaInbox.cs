@@ -253,7 +253,7 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax, long messageBy
     {
         if (size > ChunkBytes / 4)
         {
-            return new byte[size];
+            return LargeArray.Allocate(size);
         }
 
         if (_chunkUsed + size > _chunk.Length)

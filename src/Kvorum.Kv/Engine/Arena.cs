@@ -166,7 +166,7 @@ internal sealed class Arena
         var bytes = RowBytes(keyLength, valueLength);
         if (bytes > SharedRowBytesMax)
         {
-            var large = AddChunk(GC.AllocateUninitializedArray<byte>(bytes), ChunkKind.LargeRow);
+            var large = AddChunk(LargeArray.Allocate(bytes), ChunkKind.LargeRow);
             return Take(large, bytes);
         }
 
@@ -311,7 +311,7 @@ internal sealed class Arena
             return spare;
         }
 
-        return GC.AllocateUninitializedArray<byte>(bytes);
+        return LargeArray.Allocate(bytes);
     }
 
     private int AddChunk(byte[] bytes, ChunkKind kind)

@@ -10,7 +10,7 @@ internal sealed class ListBuffer
     {
         if (_bytes.Length < length)
         {
-            _bytes = new byte[Math.Max(length, Math.Min(2 * _bytes.Length, KvLimits.ValueBytesMax))];
+            _bytes = LargeArray.Allocate(Math.Max(length, Math.Min(2 * _bytes.Length, KvLimits.ValueBytesMax)));
         }
 
         return _bytes.AsSpan(0, length);

@@ -113,7 +113,7 @@ internal struct RangeCollector : IRowVisitor
 
     private readonly KeyValue Copy(in Row row)
     {
-        var value = _query.KeysOnly && !SortsByValue ? [] : row.Value.ToArray();
+        var value = _query.KeysOnly && !SortsByValue ? [] : LargeArray.Copy(row.Value);
         return KeyValue.Of(row, value);
     }
 

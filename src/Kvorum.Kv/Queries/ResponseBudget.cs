@@ -39,7 +39,7 @@ internal struct ResponseBudget(long bytes, long memoryBytes)
 
         _bytesLeft -= isOfRange ? rowBytes : 0;
         MemoryBytesUsed += rowBytes + RowOverheadBytes;
-        return KeyValue.Of(row, row.Value.ToArray());
+        return KeyValue.Of(row, LargeArray.Copy(row.Value));
     }
 
     private readonly bool FitsMemory(long rows, long rowBytes) =>

@@ -6,7 +6,7 @@ namespace Kvorum.Kv;
 /// <summary>Gathers little-endian fields in one buffer that is used again, and hands it on when it is full.</summary>
 internal sealed class ChunkWriter(ByteSink sink) : IDisposable
 {
-    private readonly byte[] _buffer = ArrayPool<byte>.Shared.Rent(SnapshotFormat.ChunkBytes);
+    private readonly byte[] _buffer = LargeArray.Rent(SnapshotFormat.ChunkBytes);
     private int _used;
 
     public void U8(byte value) => Room(1)[0] = value;

@@ -10,7 +10,7 @@ namespace Kvorum.Kv;
 /// </summary>
 internal sealed class SnapshotReader(ByteSource source) : IDisposable
 {
-    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(SnapshotFormat.ChunkBytes);
+    private byte[] _buffer = LargeArray.Rent(SnapshotFormat.ChunkBytes);
     private int _start;
     private int _end;
     private byte[] _previousKey = [];
@@ -244,7 +244,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         var left = _buffer.AsSpan(_start, _end - _start);
         if (_buffer.Length < length)
         {
-            var larger = ArrayPool<byte>.Shared.Rent(Math.Max(length, 2 * _buffer.Length));
+            var larger = LargeArray.Rent(Math.Max(length, 2 * _buffer.Length));
             left.CopyTo(larger);
             ArrayPool<byte>.Shared.Return(_buffer);
             _buffer = larger;

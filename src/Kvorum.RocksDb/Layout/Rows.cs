@@ -50,7 +50,7 @@ internal static class Rows
     {
         if (buffer.Length < length)
         {
-            buffer = new byte[Math.Max(length, buffer.Length * 2)];
+            buffer = LargeArray.Allocate(Math.Max(length, buffer.Length * 2));
         }
 
         return buffer.AsSpan(0, length);

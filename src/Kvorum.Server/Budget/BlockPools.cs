@@ -38,7 +38,7 @@ internal sealed class BlockPools(long pooledBytesMax) : IMemoryPoolFactory<byte>
     private sealed class Block(ConcurrentQueue<Block>? free) : IMemoryOwner<byte>
     {
         public Memory<byte> Memory { get; } = free is null
-            ? GC.AllocateUninitializedArray<byte>(BlockBytes)
+            ? LargeArray.Allocate(BlockBytes)
             : MemoryMarshal.CreateFromPinnedArray(GC.AllocateArray<byte>(BlockBytes, pinned: true), 0, BlockBytes);
 
         public void Dispose() => free?.Enqueue(this);

@@ -83,6 +83,7 @@ internal static class EtcdErrors
         ClusterCorruptException => (GrpcStatusCode.DataLoss, ClusterCorruptText),
         ProposalDroppedException => (GrpcStatusCode.Unavailable, "etcdserver: leader changed"),
         OutcomeUnknownException => (GrpcStatusCode.Unavailable, "etcdserver: request timed out"),
+        OutOfMemoryException => (GrpcStatusCode.Unavailable, "kvorum: out of memory; the outcome is unknown"),
         ReadTimeoutException => (GrpcStatusCode.Unavailable, "etcdserver: request timed out"),
         NodeStoppedException => (GrpcStatusCode.Unavailable, "etcdserver: server stopped"),
         ArgumentException argument => (GrpcStatusCode.InvalidArgument, argument.Message),

@@ -128,7 +128,7 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
             throw empty is Protocol.Etcd.TxnRequest ? EtcdErrors.TooManyOperations() : EtcdErrors.RequestTooLarge();
         }
 
-        return GrpcFraming.Parse(parser, message);
+        return LargeArray.Retry(static input => GrpcFraming.Parse(input.parser, input.message), (parser, message));
     }
 
     private static GrpcException NotOneMessage(string found) =>

@@ -65,7 +65,7 @@ internal static class SavedText
         using var file = Directory.Exists(path)
             ? throw new FormatException("expected a file, found a directory")
             : File.OpenRead(path);
-        var bytes = GC.AllocateUninitializedArray<byte>(bytesMax + 1);
+        var bytes = LargeArray.Allocate(bytesMax + 1);
         var count = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
         return count <= bytesMax
             ? bytes[..count]

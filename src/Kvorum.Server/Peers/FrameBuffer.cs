@@ -43,7 +43,7 @@ internal sealed class FrameBuffer
     {
         var size = Math.Max(_filling.Length * 2L, PeerLimits.InitialBufferBytes);
         size = Math.Clamp(size, needed, Math.Max(needed, PeerLimits.OutgoingBytesMax));
-        var larger = GC.AllocateUninitializedArray<byte>((int)size);
+        var larger = LargeArray.Allocate((int)size);
         _filling.AsSpan(0, _count).CopyTo(larger);
         _filling = larger;
     }

@@ -27,7 +27,7 @@ internal sealed class FrameReader(ulong peer, PeerGate gate)
             }
 
             // Its own array: a cached log entry keeps its frame alive, and would keep a shared array alive, too.
-            Memory<byte> frame = GC.AllocateUninitializedArray<byte>(length);
+            Memory<byte> frame = LargeArray.Allocate(length);
             input.Slice(PeerWire.FrameHeaderBytes, length).CopyTo(frame.Span);
             if (PeerWire.FrameChecksum(frame.Span) != checksum)
             {

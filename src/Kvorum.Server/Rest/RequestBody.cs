@@ -32,7 +32,7 @@ internal static class RequestBody
 
         var memory = RequestMemory.Of(http);
         await memory.ReserveBodyAsync(announced ?? 0, copies).ConfigureAwait(false);
-        var body = GC.AllocateUninitializedArray<byte>((int)(announced ?? 0));
+        var body = LargeArray.Allocate((int)(announced ?? 0));
         var length = 0;
         TransferDeadline? deadline = null;
         try

@@ -22,7 +22,7 @@ internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWrit
     private List<ReadOnlyMemory<byte>>? _full;
 
     private long _fullBytes;
-    private byte[] _bytes = ArrayPool<byte>.Shared.Rent(1024);
+    private byte[] _bytes = LargeArray.Rent(1024);
     private int _length;
 
     /// <summary>Sends a body that is in memory already, without a second copy of it in the web server.</summary>
@@ -107,7 +107,7 @@ internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWrit
 
         if (_bytes.Length - _length < sizeHint)
         {
-            var larger = ArrayPool<byte>.Shared.Rent(_length + sizeHint);
+            var larger = LargeArray.Rent(_length + sizeHint);
             _bytes.AsSpan(0, _length).CopyTo(larger);
             ArrayPool<byte>.Shared.Return(_bytes);
             _bytes = larger;

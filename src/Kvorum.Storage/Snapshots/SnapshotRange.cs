@@ -20,7 +20,7 @@ internal static class SnapshotRange
         }
 
         // A large snapshot leaves in many parts: the two buffers are as large each time.
-        var header = ArrayPool<byte>.Shared.Rent(SnapshotFormat.HeaderBytesIn(file));
+        var header = LargeArray.Rent(SnapshotFormat.HeaderBytesIn(file));
         byte[] bytes = [];
         try
         {
@@ -37,7 +37,7 @@ internal static class SnapshotRange
             var start = FrameStart(offset, headerBytes, footerAt);
             var last = FrameStart(offset + count - 1, headerBytes, footerAt);
             var end = last == 0 ? headerBytes : last == footerAt ? file.Length : Math.Min(last + FrameBytes, footerAt);
-            bytes = ArrayPool<byte>.Shared.Rent((int)(end - start));
+            bytes = LargeArray.Rent((int)(end - start));
             var frames = bytes.AsSpan(0, (int)(end - start));
             if (Read(file, frames, start) != frames.Length)
             {

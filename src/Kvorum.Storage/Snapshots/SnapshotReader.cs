@@ -8,7 +8,7 @@ public sealed class SnapshotReader : IDisposable
 {
     private readonly IDiskFile _file;
     private readonly SnapshotDescriptor? _expected;
-    private byte[] _chunk = ArrayPool<byte>.Shared.Rent(SnapshotFormat.FrameBytes);
+    private byte[] _chunk = LargeArray.Rent(SnapshotFormat.FrameBytes);
     private readonly uint _salt;
     private readonly EntryId _lastIncluded;
     private readonly Membership _membership;

@@ -12,7 +12,7 @@ public sealed class SnapshotWriter : IDisposable
     private readonly EntryId _lastIncluded;
     private readonly Membership _membership;
     private readonly uint _salt;
-    private readonly byte[] _chunk = ArrayPool<byte>.Shared.Rent(SnapshotFormat.FrameBytes);
+    private readonly byte[] _chunk = LargeArray.Rent(SnapshotFormat.FrameBytes);
     private int _chunkLength;
     private long _position;
     private uint _register = uint.MaxValue;

@@ -146,7 +146,7 @@ internal sealed class WalBatch
         }
 
         var size = Math.Min(Math.Max((long)_buffer.Length * 2, _length + bytes), BytesMax);
-        var larger = GC.AllocateUninitializedArray<byte>((int)size);
+        var larger = LargeArray.Allocate((int)size);
         _buffer.AsSpan(0, _length).CopyTo(larger);
         _buffer = larger;
     }

@@ -263,7 +263,7 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
         }
 
         var size = (int)Math.Min(segmentBytes, ZeroBytesPerWrite);
-        var buffer = ArrayPool<byte>.Shared.Rent(size);
+        var buffer = LargeArray.Rent(size);
         try
         {
             for (long offset = 0; offset < segmentBytes;)

@@ -37,7 +37,7 @@ internal static class WalReader
     public static List<LogEntry> Read(IDiskFile file, GroupId group, in WalLocation location)
     {
         var entries = new List<LogEntry>(location.Count);
-        Memory<byte> rest = GC.AllocateUninitializedArray<byte>(location.PaddedLength);
+        Memory<byte> rest = LargeArray.Allocate(location.PaddedLength);
         ReadExactly(file, rest.Span, location.Offset);
         for (var offset = location.Offset; entries.Count < location.Count;)
         {

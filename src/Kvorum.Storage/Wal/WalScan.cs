@@ -79,7 +79,7 @@ internal sealed class WalWindow
             (_file, _start, _count) = (null, offset, (int)Math.Min(Math.Max(length, Bytes), fileBytes - offset));
             if (_buffer.Length < _count)
             {
-                _buffer = GC.AllocateUninitializedArray<byte>(_count);
+                _buffer = LargeArray.Allocate(_count);
             }
 
             WalReader.ReadExactly(file, _buffer.AsSpan(0, _count), offset);

@@ -162,7 +162,7 @@ internal static class MessageJsonReader
         {
             // The usual form needs no copies as a string.
             var raw = JsonMarshal.GetRawUtf8Value(json)[1..^1];
-            var bytes = new byte[(raw.Length + 3) / 4 * 3];
+            var bytes = LargeArray.Allocate((raw.Length + 3) / 4 * 3);
             if (Base64.DecodeFromUtf8(raw, bytes, out _, out var count) is OperationStatus.Done)
             {
                 return UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(0, count));
