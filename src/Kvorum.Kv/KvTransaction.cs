@@ -54,9 +54,6 @@ internal sealed class KvTransaction(
     public void Begin(LogIndex appliedBefore, EntryId entry)
     {
         _entry = entry;
-#if MUTANTS
-        _lastWritten = LastWritten;
-#endif
         _before = Revision;
         _writes = 0;
         _appliedBefore = appliedBefore;
@@ -65,9 +62,6 @@ internal sealed class KvTransaction(
     /// <summary>Continues from a snapshot that was loaded into the engine.</summary>
     public void Reset(LogIndex applied, long revision, long compactedRevision, ulong hash)
     {
-#if MUTANTS
-        _lastWritten = revision;
-#endif
         _before = revision;
         _writes = 0;
         _appliedBefore = applied;
@@ -246,47 +240,6 @@ internal sealed class KvTransaction(
         _history = null;
     }
 
-#if MUTANTS
-    private readonly Dictionary<int, TxnOperation> _operations = [];
-
-    private long _lastWritten = 1;
-
-    /// <summary>Mutant 41: all that a snapshot will know of the revisions.</summary>
-    public long LastWritten => _writes == 0 ? _lastWritten : _before + 1;
-
-    /// <summary>Mutant 41: a revision is counted, in memory only, for a change that came to nothing.</summary>
-    public void CountWithoutWrite()
-    {
-        if (_writes == 0)
-        {
-            _before++;
-        }
-    }
-
-    /// <summary>Mutant 40: the places of a branch's operations, in the order a used hash table has them.</summary>
-    public int[] InTableOrder(IReadOnlyList<TxnOperation> branch)
-    {
-        for (var i = 0; i < branch.Count; i++)
-        {
-            _operations.Add(i, branch[i]);
-        }
-
-        int[] order = [.. _operations.Keys];
-        for (var i = 0; i < branch.Count; i++)
-        {
-            _operations.Remove(i);
-        }
-
-        return order;
-    }
-
-    /// <summary>Mutant 47: how far the batches before this one were compacted.</summary>
-    public long PublishedCompacted => engine.CompactedRevision;
-
-    /// <summary>Mutant 55: what readers see, which is the state before the batch that is being applied.</summary>
-    public IEngineView OpenPublished() => engine.OpenView();
-
-#endif
     private void Put(
         ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, bool isUpdate, in RowHeader previous)
     {

@@ -189,14 +189,6 @@ internal sealed class Applier
                 return _hasMaintenance = _machine.Engine.DoMaintenance();
             }
 
-#if MUTANTS
-            if (NodeMutants.InstallDuringApply && _current.Install is { } early)
-            {
-                Restore(early);
-                _current.Install = null;
-            }
-
-#endif
             if (_current.Entries.Count > 0)
             {
                 Maintain(_current.Entries.Count);
@@ -228,7 +220,7 @@ internal sealed class Applier
     {
         // A restored snapshot may be ahead of entries that were handed out before it.
         var skip = 0;
-        while (skip < entries.Count && entries[skip].Index <= _machine.Applied && !NodeMutants.InstallDuringApply)
+        while (skip < entries.Count && entries[skip].Index <= _machine.Applied)
         {
             skip++;
         }

@@ -114,11 +114,7 @@ internal sealed class Completions(
 
                 if (item.Error is null)
                 {
-#if MUTANTS
-                    item.Waiter.TrySetResult(item.Waiter.Joined(item.Result));
-#else
                     item.Waiter.TrySetResult(item.Result);
-#endif
                 }
                 else
                 {

@@ -101,9 +101,8 @@ public sealed partial class KvorumNode
     });
 
     /// <summary>Completes when this node has applied all that was committed when it was asked.</summary>
-    private Task ConfirmAsync(TimeSpan timeout, CancellationToken cancel) => NodeMutants.LocalReadAsLinearizable
-        ? Task.CompletedTask
-        : ReadAsync(PendingRead.Confirmation(DeadlineTick(timeout)), cancel);
+    private Task ConfirmAsync(TimeSpan timeout, CancellationToken cancel) =>
+        ReadAsync(PendingRead.Confirmation(DeadlineTick(timeout)), cancel);
 
     /// <summary>A view for callers, unless an alarm says that it may be wrong.</summary>
     private IEngineView OpenSoundView()

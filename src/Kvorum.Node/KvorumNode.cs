@@ -179,7 +179,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     public Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
     {
-        if (consistency is Consistency.Local || NodeMutants.LocalReadAsLinearizable)
+        if (consistency is Consistency.Local)
         {
             _readable.ThrowIfLoading();
             using var view = OpenSoundView();

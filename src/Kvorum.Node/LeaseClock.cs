@@ -63,9 +63,6 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks)
             }
             else
             {
-#if MUTANTS
-                _seconds[change.Id] = change.TtlSeconds;
-#endif
                 // A checkpoint of the same renewal makes no lease longer.
                 var deadline = _now + (change.TtlSeconds * ticksPerSecond) + electionTicks;
                 var isKnown = _leases.TryGetValue(change.Id, out var lease) && lease.RenewedAt == change.RenewedAt;
@@ -88,9 +85,6 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks)
             {
                 _term = term;
                 _notBefore = now + electionTicks;
-#if MUTANTS
-                Revive();
-#endif
             }
 
             if (term == 0 || now < _notBefore)
@@ -124,19 +118,6 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks)
         }
     }
 
-#if MUTANTS
-    private readonly Dictionary<long, long> _seconds = [];
-
-    /// <summary>Mutant 49: a new leader gives every lease its whole time.</summary>
-    private void Revive()
-    {
-        foreach (var (id, lease) in NodeMutants.LeaseRevivedByElection ? _leases.ToArray() : [])
-        {
-            Schedule(id, lease.RenewedAt, _now + (_seconds[id] * ticksPerSecond) + electionTicks);
-        }
-    }
-
-#endif
     private void Schedule(long id, ulong renewedAt, long deadline)
     {
         _leases[id] = (deadline, renewedAt);

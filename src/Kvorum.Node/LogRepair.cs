@@ -66,7 +66,7 @@ internal sealed class LogRepair(
             Entries = [.. intact.TakeWhile(entry => (room -= KeptOverheadBytes + entry.Payload.Length) >= 0)],
         };
         _lost = RangeOf(start.Index.Plus((ulong)intact.Count()).Next, salvaged.LastSeen);
-        if (FindBroken() is { } broken && !NodeMutants.VotesUnmended)
+        if (FindBroken() is { } broken)
         {
             if (Mender(broken).Mended is { } mended)
             {
@@ -122,10 +122,7 @@ internal sealed class LogRepair(
     public Wal GiveUp(Action<string> giveUpVote, out RecoveredLog log)
     {
         Reason = $"{_problem} Lost: {_lost}.";
-        if (!NodeMutants.VotesUnmended)
-        {
-            giveUpVote(Reason);
-        }
+        giveUpVote(Reason);
 
         Log.LogDamaged(
             logger, _problem, _lost, directory.DamagedWalPath, directory.Identity.Incarnation.ToString("x", null));

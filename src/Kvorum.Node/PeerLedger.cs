@@ -260,7 +260,7 @@ internal sealed class PeerLedger(
         var record = _membership.Find(new NodeId(node));
         var before = Known(identity, node) ?? new PeerIdentity(new NodeId(node), 0, IsReplaced: false);
         var known = before;
-        if (known.Incarnation == 0 || NodeMutants.AmnesiacVotes
+        if (known.Incarnation == 0
             || (record is { Incarnation: not 0 } && record.Incarnation == incarnation && known.Incarnation != incarnation))
         {
             // First met, or promoted with this directory: from now on this one counts, and no other.
@@ -317,7 +317,7 @@ internal sealed class PeerLedger(
     {
         var identity = directory.Identity;
         if (hello.RememberedIncarnation == 0 || hello.RememberedIncarnation == identity.Incarnation
-            || !identity.MayVote || NodeMutants.AmnesiacVotes)
+            || !identity.MayVote)
         {
             return null;
         }

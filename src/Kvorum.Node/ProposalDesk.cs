@@ -182,19 +182,6 @@ internal sealed class ProposalDesk(
     /// </summary>
     public void OnLeaderChanged()
     {
-#if MUTANTS
-        if (NodeMutants.DuplicateAfterLeaderChange)
-        {
-            foreach (var batch in _forwarded)
-            {
-                _held.AddLast(batch.Again());
-            }
-
-            _forwarded.Clear();
-            return;
-        }
-
-#endif
         foreach (var batch in _forwarded)
         {
             Fail(batch.Unanswered(), new OutcomeUnknownException("the leader it was sent to was lost"));
@@ -357,23 +344,6 @@ internal sealed class ProposalDesk(
             Answered += count;
         }
 
-#if MUTANTS
-        /// <summary>Mutant 39: what the leader did not answer for, to be proposed to the next one.</summary>
-        public ProposalBatch Again()
-        {
-            var again = new ProposalBatch();
-            for (var i = 0; i < Waiters.Length; i++)
-            {
-                if (!_isAnswered[i])
-                {
-                    again.Add(sent.Commands[i], Waiters[i]);
-                }
-            }
-
-            return again;
-        }
-
-#endif
         public PendingProposal[] Unanswered()
         {
             if (Answered == 0)

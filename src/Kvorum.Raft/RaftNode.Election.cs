@@ -94,7 +94,7 @@ public sealed partial class RaftNode
 
     private void TickLeader(LeaderState lead)
     {
-        if (!HearsQuorum(lead) && !RaftMutants.PreVoteRaisesTerm)
+        if (!HearsQuorum(lead))
         {
             _effects.AddEvent(new QuorumLost(_term));
             BecomeFollower(_term, leader: null);
@@ -183,7 +183,7 @@ public sealed partial class RaftNode
 
         foreach (var peer in _peers)
         {
-            if (!peer.Counts && !RaftMutants.LearnerCounts)
+            if (!peer.Counts)
             {
                 continue;
             }
@@ -208,11 +208,6 @@ public sealed partial class RaftNode
         if (request.From == _leader && request.Term >= _term)
         {
             SetLeader(null); // A leader does not campaign: it lost its role, perhaps by a restart.
-        }
-
-        if (RaftMutants.PreVoteRaisesTerm && request.IsPreVote && request.Term > _term)
-        {
-            BecomeFollower(request.Term, leader: null);
         }
 
         if (!request.IsTransfer && HearsLeader(request))
@@ -307,8 +302,7 @@ public sealed partial class RaftNode
     /// </summary>
     private bool CanVoteFor(RequestVote request) =>
         _mayVote && IsTrusted(request)
-        && (RaftMutants.VoteWithoutLogCheck || (RaftMutants.TransferVoteWithoutLogCheck && request.IsTransfer)
-            || request.LastEntry.IsAtLeastAsUpToDateAs(_log.Last));
+        && request.LastEntry.IsAtLeastAsUpToDateAs(_log.Last);
 
     /// <summary>
     /// A candidate whose directory was replaced may miss what it had acknowledged, so its log proves nothing, unless its
@@ -327,9 +321,6 @@ public sealed partial class RaftNode
     /// </summary>
     private void Refuse(RequestVote request)
     {
-#if MUTANTS
-        _electionElapsed = RaftMutants.TimerResetOnDenial ? 0 : _electionElapsed;
-#endif
         var refusal = new VoteReply(_options.Group, _options.Node, request.From, _term, request.IsPreVote, Granted: false);
         if (request.IsPreVote)
         {
@@ -351,9 +342,7 @@ public sealed partial class RaftNode
             return; // A late answer to a campaign that is over.
         }
 
-        var bit = RaftMutants.DuplicateVotesCount
-            ? 1U << BitOperations.PopCount(_granted | _refused)
-            : 1U << Array.FindIndex(_peers, peer => peer.Node == reply.From);
+        var bit = 1U << Array.FindIndex(_peers, peer => peer.Node == reply.From);
         if (((_granted | _refused) & bit) != 0)
         {
             return; // Votes are a set: the first answer stands.
@@ -382,21 +371,14 @@ public sealed partial class RaftNode
         for (var i = 0; i < _peers.Length; i++)
         {
             var peer = _peers[i];
-            if (peer.Counts || RaftMutants.LearnerCounts)
+            if (peer.Counts)
             {
                 Note(
-                    peer.IsIncoming || RaftMutants.LearnerCounts, peer.IsOutgoing,
+                    peer.IsIncoming, peer.IsOutgoing,
                     ((_granted >> i) & 1) != 0, ((_refused >> i) & 1) != 0);
             }
         }
 
-#if MUTANTS
-        if (RaftMutants.JointAsUnion || RaftMutants.LearnerCounts)
-        {
-            var others = _peers.Count(peer => peer.IsVoter || RaftMutants.LearnerCounts);
-            incoming.Voters = others + (_membership.IsVoter(_options.Node) ? 1 : 0);
-        }
-#endif
         switch (JointQuorum.Result(incoming, outgoing))
         {
             // Without the own vote on disk even a majority of others is not enough: this replica could forget the term
@@ -421,13 +403,13 @@ public sealed partial class RaftNode
         {
             var granted = isGranted ? 1 : 0;
             var refused = isRefused ? 1 : 0;
-            if (isIncoming || (isOutgoing && RaftMutants.JointAsUnion))
+            if (isIncoming)
             {
                 incoming.Granted += granted;
                 incoming.Refused += refused;
             }
 
-            if (isOutgoing && !RaftMutants.JointAsUnion)
+            if (isOutgoing)
             {
                 outgoing.Granted += granted;
                 outgoing.Refused += refused;
@@ -487,11 +469,7 @@ public sealed partial class RaftNode
             ResetElectionTimer();
         }
 
-#if MUTANTS
-        _electionElapsed = RaftMutants.TimerResetOnDenial ? _electionElapsed : 0;
-#else
         _electionElapsed = 0;
-#endif
         StopHurrying();
     }
 

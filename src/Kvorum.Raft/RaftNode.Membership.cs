@@ -155,7 +155,7 @@ public sealed partial class RaftNode
     /// the same membership to two whose majorities do not meet (thesis §4.1, and the correction of 2015).
     /// </summary>
     private bool CanChange(LeaderState lead) =>
-        (!_memberships.IsChanging && _commit >= lead.TermStart) || RaftMutants.OverlappingChanges;
+        !_memberships.IsChanging && _commit >= lead.TermStart;
 
     /// <summary>What a leader changes by itself: it leaves a joint membership, demotes, promotes, and goes.</summary>
     private void TendMembership(LeaderState lead)
@@ -195,7 +195,7 @@ public sealed partial class RaftNode
                 && _membership.IsLearner(peer.Node) && CanBePromoted(peer.Node))
             {
                 var next = _membership.WithPromoted(peer.Node, FindStanding(peer.Node)?.Incarnation ?? 0);
-                return RaftMutants.PromotionInOneStep ? next.LeaveJoint() : next;
+                return next;
             }
         }
 
@@ -434,8 +434,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        if (peer.Match < peer.RoundTarget && _now - peer.RoundStartedAt < (ulong)_options.ElectionTicks
-            && !RaftMutants.CatchUpWithinHeartbeat)
+        if (peer.Match < peer.RoundTarget && _now - peer.RoundStartedAt < (ulong)_options.ElectionTicks)
         {
             return;
         }
@@ -490,13 +489,13 @@ public sealed partial class RaftNode
         Span<ulong> incoming = stackalloc ulong[Membership.NodesMax + 1];
         Span<ulong> outgoing = stackalloc ulong[Membership.NodesMax + 1];
         var values = new JointValues(incoming, outgoing);
-        var isIncoming = _membership.IsIncoming(_options.Node) || RaftMutants.RemovedLeaderCounts;
+        var isIncoming = _membership.IsIncoming(_options.Node);
         values.Add(isIncoming, _membership.IsOutgoing(_options.Node), _mayVote ? own : 0);
         foreach (var peer in lead.Peers)
         {
-            var counts = peer.Peer.Counts || RaftMutants.LearnerCounts;
+            var counts = peer.Peer.Counts;
             values.Add(
-                peer.Peer.IsIncoming || RaftMutants.LearnerCounts, peer.Peer.IsOutgoing, counts ? valueOf(peer) : 0);
+                peer.Peer.IsIncoming, peer.Peer.IsOutgoing, counts ? valueOf(peer) : 0);
         }
 
         return values.Reached();

@@ -72,7 +72,7 @@ public sealed partial class RaftNode
     {
         // Until an entry of its own term is committed a leader does not know what is committed (thesis §6.4, step 1).
         if (lead.Gathering.Count == 0 || lead.Rounds.Count >= ReadRoundsMax
-            || (_commit < lead.TermStart && !RaftMutants.ReadBeforeOwnCommit))
+            || _commit < lead.TermStart)
         {
             return;
         }
@@ -100,9 +100,7 @@ public sealed partial class RaftNode
 
     private void CompleteReadRounds(LeaderState lead)
     {
-        var confirmed = RaftMutants.ReadWithoutRound || (RaftMutants.LeaseRead && HearsQuorum(lead))
-            ? _lastReadRound
-            : ConfirmedRound(lead);
+        var confirmed = ConfirmedRound(lead);
         while (lead.Rounds.Count > 0 && lead.Rounds.Peek().Number <= confirmed)
         {
             var round = lead.Rounds.Dequeue();
@@ -189,7 +187,7 @@ public sealed partial class RaftNode
     private void RetryFollowerReads()
     {
         var resendTicks = 2UL * (ulong)_options.HeartbeatTicks;
-        var timeoutTicks = RaftMutants.ReadTimesOutEarly ? resendTicks : 2UL * (ulong)_options.ElectionTicks;
+        var timeoutTicks = 2UL * (ulong)_options.ElectionTicks;
         var old = 0;
         while (old < _followerReads.Count && _now - _followerReads[old].AskedAt >= timeoutTicks)
         {

@@ -213,7 +213,7 @@ public sealed partial class RaftNode
         var previous = append.Previous;
 
         // What is committed here is in every later leader's log (paper §5.4.3), so it needs no comparing.
-        if ((previous.Index > _commit || RaftMutants.PurgedPreviousIsConflict) && !_log.Contains(previous))
+        if (previous.Index > _commit && !_log.Contains(previous))
         {
             var hint = _log.LastAtMost(previous.Index, previous.Term);
             _effects.AddSend(new AppendReply(
@@ -223,16 +223,16 @@ public sealed partial class RaftNode
 
         var last = previous.Index.Plus((ulong)append.Entries.Length);
         var isNew = AcceptEntries(previous.Index, append.Entries.Span);
-        AdvanceCommit(LogIndex.Min(append.Commit, RaftMutants.FollowerCommitsOwnTail ? _log.Last.Index : last));
+        AdvanceCommit(LogIndex.Min(append.Commit, last));
 
         var match = LogIndex.Max(last, _commit);
-        if (isNew && !RaftMutants.AckBeforeSync)
+        if (isNew)
         {
             _effects.AddSendAfterSync(Accept(append.From, match));
         }
         else
         {
-            var durable = LogIndex.Min(match, RaftMutants.AckBeforeSync ? match : _writes.Durable);
+            var durable = LogIndex.Min(match, _writes.Durable);
             _effects.AddSend(Accept(append.From, durable));
         }
     }
@@ -250,7 +250,7 @@ public sealed partial class RaftNode
         {
             known = (int)Math.Min(_commit.CountSince(previous), (ulong)entries.Length);
             while (known < entries.Length && entries[known].Index <= _log.Last.Index
-                && _log.TermOf(entries[known].Index) == entries[known].Term && !RaftMutants.TruncateOnAnyAppend)
+                && _log.TermOf(entries[known].Index) == entries[known].Term)
             {
                 known++;
             }
@@ -407,10 +407,10 @@ public sealed partial class RaftNode
         }
 
         peer.Resend.OnHeartbeatReply(reply.ReadRound, _now);
-        if (reply.ReadRound > peer.ReadRound || RaftMutants.StaleRoundConfirms)
+        if (reply.ReadRound > peer.ReadRound)
         {
             Invariant.Holds(reply.ReadRound <= _lastReadRound, "Only rounds that began are confirmed.");
-            peer.ReadRound = RaftMutants.StaleRoundConfirms ? _lastReadRound : reply.ReadRound;
+            peer.ReadRound = reply.ReadRound;
             CompleteReadRounds(lead);
         }
 
@@ -457,9 +457,8 @@ public sealed partial class RaftNode
     /// <summary>Commits what a majority has made durable, if it is of the own term (paper §5.3, §5.4.2).</summary>
     private void CommitByCounting(LeaderState lead)
     {
-        var own = RaftMutants.LeaderCountsUnsynced ? _log.Last.Index : _writes.Durable;
-        var reached = new LogIndex(ReachedByVoters(lead, own.Value, static peer => peer.Match.Value));
-        if (reached > _commit && (reached >= lead.TermStart || RaftMutants.CommitPriorTermByCounting))
+        var reached = new LogIndex(ReachedByVoters(lead, _writes.Durable.Value, static peer => peer.Match.Value));
+        if (reached > _commit && reached >= lead.TermStart)
         {
             AdvanceCommit(reached);
         }
@@ -467,7 +466,7 @@ public sealed partial class RaftNode
 
     private void AdvanceCommit(LogIndex commit)
     {
-        if (commit > _commit || RaftMutants.CommitGoesBack)
+        if (commit > _commit)
         {
             Invariant.Holds(commit <= _log.Last.Index, "Only entries of the log are committed.");
             _commit = commit;

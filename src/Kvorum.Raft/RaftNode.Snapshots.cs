@@ -143,9 +143,6 @@ public sealed partial class RaftNode
 
     private void FinishSnapshot(LeaderState lead, PeerProgress peer, LogIndex installed)
     {
-#if MUTANTS
-        installed = RaftMutants.EndOfOlderTransferCounts ? peer.Snapshot?.LastIncluded.Index ?? installed : installed;
-#endif
         Invariant.Holds(installed <= _log.Last.Index, "A snapshot holds only committed entries, and a leader has them all.");
         lead.MayCommit |= peer.Acknowledge(installed, _now);
         if (peer.Snapshot is not null)
@@ -196,7 +193,7 @@ public sealed partial class RaftNode
             return; // The host is at work; the leader notices what is missing and sends it again.
         }
 
-        if ((last.Index <= _commit || _log.Contains(last)) && !RaftMutants.OlderSnapshotInstalled)
+        if (last.Index <= _commit || _log.Contains(last))
         {
             if (_installing is not null)
             {
@@ -254,8 +251,7 @@ public sealed partial class RaftNode
         _installing = null;
         _chunksAtHost = 0; // What is left there belongs to a file that is complete.
         _snapshot = installed.Snapshot;
-        if ((!_log.Contains(last) && !(RaftMutants.TailKeptAfterInstall && last.Index < _log.Last.Index))
-            || RaftMutants.OlderSnapshotInstalled)
+        if (!_log.Contains(last))
         {
             _log.Reset(last);
             _writes.Reset(last.Index);
@@ -266,7 +262,7 @@ public sealed partial class RaftNode
         _commit = LogIndex.Max(_commit, last.Index);
         _handedOut = last.Index;
         OnApplied(last.Index);
-        var membership = RaftMutants.StaleMembershipAfterInstall ? _membership : installed.Snapshot.Membership;
+        var membership = installed.Snapshot.Membership;
         _memberships.Install(last.Index, membership, isLogReplaced: _log.Last == last);
         _memberships.Commit(_commit);
         OnMembershipMoved();

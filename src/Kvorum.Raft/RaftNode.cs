@@ -44,7 +44,7 @@ public sealed partial class RaftNode
         _ownMayVote = recovered.MayVote && !recovered.NonVoters.Contains(options.Node);
         _standings.AddRange(recovered.Standings);
         _standings.AddRange(recovered.NonVoters.Select(static node => new Standing(node, MayVote: false)));
-        _term = RaftMutants.TermResetOnRestart ? Term.Zero : recovered.HardState.Term;
+        _term = recovered.HardState.Term;
         _votedFor = recovered.HardState.VotedFor;
         _snapshot = recovered.Snapshot;
         (_log, _memberships) = RecoverLog(recovered);
@@ -233,9 +233,7 @@ public sealed partial class RaftNode
         }
 
         if (message.Term < _term
-            && message is not (ForwardProposals or ReadIndexRequest or ChangeRequest or TransferRequest)
-            && !(RaftMutants.VoteOfAnotherTerm && message is VoteReply)
-            && !(RaftMutants.OldReplyMovesMatch && message is AppendReply))
+            && message is not (ForwardProposals or ReadIndexRequest or ChangeRequest or TransferRequest))
         {
             RefuseStale(message);
             return;
@@ -318,7 +316,7 @@ public sealed partial class RaftNode
         foreach (var entry in recovered.Entries)
         {
             log.Append(entry);
-            log.Trim(entry.Index, RaftMutants.RecoversIntoMemory ? long.MaxValue : _options.CacheBytesMax);
+            log.Trim(entry.Index, _options.CacheBytesMax);
             if (entry.Kind is EntryKind.Membership && entry.Index > recovered.Applied)
             {
                 memberships.Append(entry.Index, Decode(entry));
@@ -377,7 +375,7 @@ public sealed partial class RaftNode
 
     private void SaveHardState()
     {
-        _effects.HardState = new HardState(_term, RaftMutants.VoteNotPersisted ? null : _votedFor);
+        _effects.HardState = new HardState(_term, _votedFor);
         RequestWrite();
     }
 

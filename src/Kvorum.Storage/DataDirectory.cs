@@ -378,10 +378,7 @@ public sealed class DataDirectory : IDisposable
         }
 
         _disk.Rename(Combine(TemporaryIdentityName), Combine(IdentityName));
-        if (!StorageMutants.RenameWithoutDirectorySync)
-        {
-            _disk.SyncDirectory(Path);
-        }
+        _disk.SyncDirectory(Path);
     }
 
     private string Combine(string name) => System.IO.Path.Combine(Path, name);

@@ -9,10 +9,25 @@ public sealed class MutantTests
 
     [Theory]
     [MemberData(nameof(Assemblies))]
-    public void An_ordinary_build_has_nothing_of_the_mutants_but_constants_that_are_false(string assembly) =>
+    public void An_ordinary_build_has_nothing_of_the_mutants(string assembly) =>
         Findings.MustBeEmpty(
             BuiltAssembly.LiveMutants(assembly),
             $"{assembly}.dll was built with -p:Mutants=true, or a mutant is left in:");
+
+    [Fact]
+    public void Every_patch_applies_to_one_source_file()
+    {
+        var sources = Repository.SourceFiles();
+        var patches = Repository.Files("*.cs.patch");
+        Assert.NotEmpty(patches);
+        Assert.All(patches, patch =>
+        {
+            var source = Repository.Read(Assert.Single(sources, path =>
+                path.StartsWith($"src/{patch.Split('/')[2]}/", StringComparison.Ordinal)
+                && Path.GetFileName(path) == Path.GetFileNameWithoutExtension(patch)));
+            Assert.NotEqual(source, Mutants.MutantPatch.Apply(source, Repository.Read(patch)));
+        });
+    }
 
     [Fact]
     public void Every_mutant_has_one_number_in_the_whole_house()

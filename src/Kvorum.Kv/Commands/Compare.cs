@@ -73,14 +73,6 @@ public sealed record Compare(ReadOnlyMemory<byte> Key, CompareTarget Target, Com
     /// <summary>Whether the condition holds on the state as it is now.</summary>
     internal bool Holds(KvState kv)
     {
-#if MUTANTS
-        if (KvMutants.CompareOnStaleValue && RangeEnd.IsEmpty && kv is KvTransaction transaction)
-        {
-            using var view = transaction.OpenPublished();
-            return view.TryGet(Key.Span, view.Revision, out var stale) ? HoldsFor(stale) : HoldsForNothing();
-        }
-
-#endif
         if (RangeEnd.IsEmpty)
         {
             return kv.TryGet(Key.Span, out var row) ? HoldsFor(row) : HoldsForNothing();

@@ -28,7 +28,7 @@ public sealed record LeaseExpire(long Id, ulong RenewedAt, ulong Term) : Command
     internal override CommandResult Apply(KvTransaction kv)
     {
         if (kv.FindLease(Id) is not { } lease
-            || (!KvMutants.LeaseEndUnchecked && (lease.RenewedAt != RenewedAt || kv.Term != Term)))
+            || lease.RenewedAt != RenewedAt || kv.Term != Term)
         {
             return new CommandResult(CommandStatus.LeaseNotFound, kv.Revision);
         }

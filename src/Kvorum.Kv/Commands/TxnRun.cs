@@ -53,19 +53,6 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
         var holds = _path[_pathPosition++];
         var branch = holds ? txn.Then : txn.Else;
         var results = new object[branch.Count];
-#if MUTANTS
-        if (KvMutants.NonDeterministicApply && writer is not null
-            && branch.All(static operation => operation.Txn is null))
-        {
-            foreach (var place in writer.InTableOrder(branch))
-            {
-                results[place] = Execute(branch[place]);
-            }
-
-            return new CommandResult(CommandStatus.Ok, kv.Revision, 0, new TxnResult(holds, results));
-        }
-
-#endif
         for (var i = 0; i < results.Length; i++)
         {
             results[i] = Execute(branch[i]);
@@ -104,12 +91,7 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
                 return CommandStatus.FutureRevision;
             }
 
-#if MUTANTS
-            var isByReaders = KvMutants.CompactedAsPublished && writer is not null;
-            if (range.AtRevision < (isByReaders ? writer!.PublishedCompacted : kv.CompactedRevision))
-#else
             if (range.AtRevision < kv.CompactedRevision)
-#endif
             {
                 return CommandStatus.Compacted;
             }

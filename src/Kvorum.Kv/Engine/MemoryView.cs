@@ -145,7 +145,7 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         {
             ref var head = ref store.Rows.Head(row);
             var isLast = head.Main <= open.Compacted;
-            var isDropped = head.Main < open.Compacted || (KvMutants.CompactionDropsDelete && isLast);
+            var isDropped = head.Main < open.Compacted;
             if (isDropped && head.Kind == RowKind.Tombstone)
             {
                 break;

@@ -7,7 +7,7 @@ internal static class Ranges
     public static KeyRange Of(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) =>
         IsOpen(rangeEnd)
             ? KeyRange.From(key)
-            : KeyRange.Between(key, KvMutants.RangeEndOffByOne ? (byte[])[.. rangeEnd, 0] : rangeEnd);
+            : KeyRange.Between(key, rangeEnd);
 
     /// <summary>Whether <paramref name="candidate"/> lies in the range; an empty end means the one key.</summary>
     public static bool Contains(

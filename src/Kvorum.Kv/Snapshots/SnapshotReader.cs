@@ -139,9 +139,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
             Check(slot is not null, "sessions are out of order, doubled, or more than this replica may keep");
             for (var j = 0u; j < answers; j++)
             {
-                var isInWindow = KvMutants.SessionsForgottenOnRestore
-                    ? ReadAnswer() is { Sequence: > 0 }
-                    : sessions.TryLoad(slot!.Value, ReadAnswer());
+                var isInWindow = sessions.TryLoad(slot!.Value, ReadAnswer());
                 Check(isInWindow, "an answer is out of its session's window");
             }
         }

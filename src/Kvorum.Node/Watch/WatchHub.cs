@@ -183,7 +183,7 @@ internal sealed class WatchHub
         var applied = _engine.Revision;
         var watcher = new Watcher(this, options, onReady, applied)
         {
-            Next = options.StartRevision > 0 && !(NodeMutants.FutureWatchTellsOld && options.StartRevision > applied)
+            Next = options.StartRevision > 0
                 ? options.StartRevision
                 : applied + 1,
         };
@@ -288,7 +288,7 @@ internal sealed class WatchHub
 
         watcher.Queued = null;
         return new WatchProgress(
-            NodeMutants.ProgressAhead ? _publishedRevision : _matchedRevision, IsCurrent: true, 0);
+            _matchedRevision, IsCurrent: true, 0);
     }
 
     /// <summary>
@@ -434,8 +434,7 @@ internal sealed class WatchHub
     private void FallBehind(Watcher watcher)
     {
         var first = watcher.Queued is { Count: > 0 } queued ? queued.Peek().Revision : _matchedRevision + 1;
-        first = NodeMutants.SlowWatcherLoses ? _matchedRevision + 1 : first;
-        watcher.Next = NodeMutants.WatchRepeats ? first - 1 : Math.Max(watcher.Next, first);
+        watcher.Next = Math.Max(watcher.Next, first);
         DropQueue(watcher);
         watcher.IsSynced = false;
         _index.Remove(watcher);

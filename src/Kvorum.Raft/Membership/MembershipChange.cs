@@ -42,7 +42,7 @@ public sealed record MembershipChange(
     {
         ArgumentNullException.ThrowIfNull(now);
         ArgumentNullException.ThrowIfNull(peers);
-        if (now.IsJoint && !RaftMutants.OverlappingChanges)
+        if (now.IsJoint)
         {
             return MembershipPlan.Busy("another change of the membership is under way.");
         }

@@ -15,7 +15,7 @@ internal sealed class MembershipHistory
 
     public LogIndex CommittedIndex => _known[0].Index;
 
-    public Membership InForce => RaftMutants.MembershipAtCommit ? Committed : _known[^1].Membership;
+    public Membership InForce => _known[^1].Membership;
 
     /// <summary>Where the newest one of the log stands.</summary>
     public LogIndex LastIndex => _known[^1].Index;

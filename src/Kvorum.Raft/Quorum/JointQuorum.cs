@@ -42,12 +42,12 @@ internal ref struct JointValues(Span<ulong> incoming, Span<ulong> outgoing)
 
     public void Add(bool isIncoming, bool isOutgoing, ulong value)
     {
-        if (isIncoming || (isOutgoing && RaftMutants.JointAsUnion))
+        if (isIncoming)
         {
             _incoming[_incomingCount++] = value;
         }
 
-        if (isOutgoing && !RaftMutants.JointAsUnion)
+        if (isOutgoing)
         {
             _outgoing[_outgoingCount++] = value;
         }

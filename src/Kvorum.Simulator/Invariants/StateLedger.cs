@@ -56,7 +56,7 @@ internal sealed class StateLedger
     /// <summary>R11: the running hash after an entry is the same everywhere.</summary>
     public string? Hashed(int node, LogIndex index, ulong hash)
     {
-        var place = SimulatorMutants.HashCheckWrongIndex ? index.Value + ((ulong)node << 48) : index.Value;
+        var place = index.Value;
         if (_hashes.TryAdd(place, (hash, node)))
         {
             return null;

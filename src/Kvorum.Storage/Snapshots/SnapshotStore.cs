@@ -36,10 +36,7 @@ public sealed class SnapshotStore
         _writingPath = PathOf(prefix + ".writing.tmp");
         disk.CreateDirectory(directory);
         disk.Delete(_writingPath);
-        if (!StorageMutants.SnapshotNameNotSynced)
-        {
-            disk.SyncDirectory(directory); // A process may have been killed between a rename and its sync.
-        }
+        disk.SyncDirectory(directory); // A process may have been killed between a rename and its sync.
 
         FindNewest();
         _reception = new SnapshotReception(disk, PathOf(prefix + ".received"), group);
@@ -211,10 +208,7 @@ public sealed class SnapshotStore
     internal void Publish(string from, SnapshotDescriptor snapshot)
     {
         Disk.Rename(from, PathOf(snapshot));
-        if (!StorageMutants.RenameWithoutDirectorySync)
-        {
-            Disk.SyncDirectory(_directory);
-        }
+        Disk.SyncDirectory(_directory);
 
         lock (_gate)
         {

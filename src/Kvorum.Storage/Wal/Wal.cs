@@ -62,9 +62,6 @@ public sealed partial class Wal : IDisposable
     private bool _isPartlyWritten;
     private bool _isDisposed;
     private volatile Exception? _failure;
-#if MUTANTS
-    private readonly List<(GroupId Group, HardState State)> _late = [];
-#endif
 
     private Wal(WalOptions options, WalFiles files, WalRecovery recovery, bool wasCreated)
     {
@@ -153,13 +150,6 @@ public sealed partial class Wal : IDisposable
     public void Append(GroupId group, HardState state)
     {
         ThrowIfUnusable();
-#if MUTANTS
-        if (StorageMutants.StateAheadOfLog)
-        {
-            _late.Add((group, state)); // Mutant 30.
-            return;
-        }
-#endif
         WalBodies.Write(_batch.Begin(WalBodies.HardStateBytes), state);
         _batch.Finish(WalRecordType.HardState, group, WalBodies.HardStateBytes);
         GroupOf(group).HardState = state;
@@ -227,8 +217,7 @@ public sealed partial class Wal : IDisposable
 
             DeleteBelow(_deletable);
         }
-        catch (Exception e) when (e is not IOException full || !DiskErrors.IsFull(full)
-            || (StorageMutants.NoSpaceIsPermanent && _isPartlyWritten))
+        catch (Exception e) when (e is not IOException full || !DiskErrors.IsFull(full))
         {
             _failure = e; // What is on the medium is unknown now; only the next start can tell.
             throw;
@@ -372,16 +361,6 @@ public sealed partial class Wal : IDisposable
         Publish();
         (_isPartlyWritten, _isClosedInOrder) = (false, false);
         _batch.Restart();
-#if MUTANTS
-        foreach (var (group, state) in _late)
-        {
-            WalBodies.Write(_batch.Begin(WalBodies.HardStateBytes), state);
-            _batch.Finish(WalRecordType.HardState, group, WalBodies.HardStateBytes);
-            GroupOf(group).HardState = state;
-        }
-
-        _late.Clear();
-#endif
     }
 
     private void Write(WalPart part)
@@ -398,17 +377,6 @@ public sealed partial class Wal : IDisposable
 
         var file = _segments[^1].File;
         file.Write(_batch.BytesOf(part), part.FileOffset);
-#if MUTANTS
-        try
-        {
-            file.Sync();
-            return;
-        }
-        catch (SyncFailedException) when (StorageMutants.FailedSyncRetried)
-        {
-            // Mutant 32: asks again.
-        }
-#endif
         file.Sync();
     }
 

@@ -117,7 +117,7 @@ internal sealed class WalBatch
     public static uint Seal(Span<byte> record, WalRecordHeader header, uint salt)
     {
         header.Write(record);
-        header = header with { Checksum = Crc32C.Of(StorageMutants.RecordsAreNotTied ? 0 : salt, record[4..]) };
+        header = header with { Checksum = Crc32C.Of(salt, record[4..]) };
         header.Write(record);
         return header.Checksum;
     }

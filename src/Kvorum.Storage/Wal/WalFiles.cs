@@ -35,7 +35,7 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
         {
             lock (_gate)
             {
-                return !_hasSpare && !_isPreparing && !StorageMutants.SegmentReusedUncleared;
+                return !_hasSpare && !_isPreparing;
             }
         }
     }
@@ -146,10 +146,7 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
             _ready[ready] = (name, sequence, header.Size);
         }
 
-        if (!StorageMutants.RenameWithoutDirectorySync)
-        {
-            disk.SyncDirectory(directory);
-        }
+        disk.SyncDirectory(directory);
 
         var segment = new WalSegment(disk.Open(PathOf(name), create: false), sequence, header.Size, salt);
         _ready.RemoveAll(file => file.Sequence <= sequence);
@@ -159,13 +156,6 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
     /// <summary>Deletes segment files, lowest first, and makes that durable.</summary>
     public void Delete(IReadOnlyList<ulong> sequences)
     {
-#if MUTANTS
-        if (StorageMutants.SegmentReusedUncleared && sequences.Count > 0 && !_hasSpare)
-        {
-            disk.Rename(PathOf(WalSegment.NameOf(sequences[0])), PathOf(SpareName)); // Mutant 37.
-            _hasSpare = true;
-        }
-#endif
         foreach (var sequence in sequences)
         {
             disk.Delete(PathOf(WalSegment.NameOf(sequence)));

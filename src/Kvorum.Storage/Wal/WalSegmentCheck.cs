@@ -16,12 +16,6 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
     public void Run()
     {
         Walk();
-#if MUTANTS
-        if (StorageMutants.TruncateAtDamage)
-        {
-            return; // Mutant 33; WalRecovery drops the segments behind the first that ends early.
-        }
-#endif
         if (next is { } header)
         {
             CheckAgainst(header);
@@ -45,7 +39,7 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
     {
         while (scan.TryReadAt(scan.End, out var record) && scan.IsWhole(record))
         {
-            if (record.Previous != scan.Chain && !StorageMutants.RecordsAreNotTied)
+            if (record.Previous != scan.Chain)
             {
                 throw new WalCorruptException(
                     Path, scan.End, $"a record that follows {scan.Chain:x8}", $"one that follows {record.Previous:x8}");
@@ -85,12 +79,6 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
     /// </summary>
     private void SearchForProof()
     {
-#if MUTANTS
-        if (StorageMutants.SegmentReusedUncleared)
-        {
-            return; // Mutant 37: what is left of the old segment would be taken for a proof each time.
-        }
-#endif
         var written = scan.FindWritten();
         var budget = SearchFactorMax * scan.Segment.Size;
         for (var offset = scan.End + 8; offset < written; offset += 8)

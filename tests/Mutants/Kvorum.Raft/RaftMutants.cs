@@ -2,10 +2,9 @@ namespace Kvorum.Raft;
 
 /// <summary>
 /// Seeded bugs of this project, one of which a build made with -p:Mutants=true can switch on, so that the simulator can
-/// prove it finds them. In an ordinary build each is the constant false, and the compiler leaves nothing of it.
+/// prove it finds them.
 /// </summary>
 /// <remarks>The numbers are those of docs/simulator.md, "Mutants". They stay, whatever is added.</remarks>
-#if MUTANTS
 public static class RaftMutants
 {
     /// <summary>The number of the mutant that is switched on in this process; 0 for none.</summary>
@@ -113,42 +112,3 @@ public static class RaftMutants
     /// <summary>71: promotes only a learner that catches up within a heartbeat (thesis §4.2.1).</summary>
     internal static bool CatchUpWithinHeartbeat => Active == 71;
 }
-#else
-internal static class RaftMutants
-{
-    internal const bool CommitPriorTermByCounting = false;
-    internal const bool VoteNotPersisted = false;
-    internal const bool TermResetOnRestart = false;
-    internal const bool VoteWithoutLogCheck = false;
-    internal const bool LogLengthBeforeTerm = false;
-    internal const bool TruncateOnAnyAppend = false;
-    internal const bool FollowerCommitsOwnTail = false;
-    internal const bool DuplicateVotesCount = false;
-    internal const bool VoteOfAnotherTerm = false;
-    internal const bool OldReplyMovesMatch = false;
-    internal const bool CommitGoesBack = false;
-    internal const bool AckBeforeSync = false;
-    internal const bool LeaderCountsUnsynced = false;
-    internal const bool ReadWithoutRound = false;
-    internal const bool ReadBeforeOwnCommit = false;
-    internal const bool StaleRoundConfirms = false;
-    internal const bool LeaseRead = false;
-    internal const bool MembershipAtCommit = false;
-    internal const bool OverlappingChanges = false;
-    internal const bool JointAsUnion = false;
-    internal const bool LearnerCounts = false;
-    internal const bool RemovedLeaderCounts = false;
-    internal const bool TimerResetOnDenial = false;
-    internal const bool PreVoteRaisesTerm = false;
-    internal const bool OlderSnapshotInstalled = false;
-    internal const bool TailKeptAfterInstall = false;
-    internal const bool StaleMembershipAfterInstall = false;
-    internal const bool PurgedPreviousIsConflict = false;
-    internal const bool TransferVoteWithoutLogCheck = false;
-    internal const bool EndOfOlderTransferCounts = false;
-    internal const bool PromotionInOneStep = false;
-    internal const bool RecoversIntoMemory = false;
-    internal const bool ReadTimesOutEarly = false;
-    internal const bool CatchUpWithinHeartbeat = false;
-}
-#endif

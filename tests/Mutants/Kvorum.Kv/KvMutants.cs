@@ -2,10 +2,9 @@ namespace Kvorum.Kv;
 
 /// <summary>
 /// Seeded bugs of this project, one of which a build made with -p:Mutants=true can switch on, so that the simulator can
-/// prove it finds them. In an ordinary build each is the constant false, and the compiler leaves nothing of it.
+/// prove it finds them.
 /// </summary>
 /// <remarks>The numbers are those of docs/simulator.md, "Mutants". They stay, whatever is added.</remarks>
-#if MUTANTS
 internal static class KvMutants
 {
     /// <summary>36: leaves client sessions out of snapshots (etcd #14571).</summary>
@@ -40,18 +39,3 @@ internal static class KvMutants
     /// <summary>56: answers an append with the length before it.</summary>
     internal static bool AppendWrongLength => Raft.RaftMutants.Active == 56;
 }
-#else
-internal static class KvMutants
-{
-    internal const bool SnapshotWithoutSessions = false;
-    internal const bool SessionsForgottenOnRestore = false;
-    internal const bool NonDeterministicApply = false;
-    internal const bool RevisionReused = false;
-    internal const bool CompactionDropsDelete = false;
-    internal const bool CompactedAsPublished = false;
-    internal const bool LeaseEndUnchecked = false;
-    internal const bool RangeEndOffByOne = false;
-    internal const bool CompareOnStaleValue = false;
-    internal const bool AppendWrongLength = false;
-}
-#endif

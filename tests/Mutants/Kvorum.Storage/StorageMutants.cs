@@ -2,10 +2,9 @@ namespace Kvorum.Storage;
 
 /// <summary>
 /// Seeded bugs of this project, one of which a build made with -p:Mutants=true can switch on, so that the simulator can
-/// prove it finds them. In an ordinary build each is the constant false, and the compiler leaves nothing of it.
+/// prove it finds them.
 /// </summary>
 /// <remarks>The numbers are those of docs/simulator.md, "Mutants". They stay, whatever is added.</remarks>
-#if MUTANTS
 internal static class StorageMutants
 {
     /// <summary>30: writes term and vote after the entries that need them (PySyncObj #197).</summary>
@@ -44,17 +43,3 @@ internal static class StorageMutants
     /// </summary>
     internal static bool RecordsAreNotTied => ChecksumWithoutPlace || SegmentReusedUncleared;
 }
-#else
-internal static class StorageMutants
-{
-    internal const bool StateAheadOfLog = false;
-    internal const bool RenameWithoutDirectorySync = false;
-    internal const bool FailedSyncRetried = false;
-    internal const bool TruncateAtDamage = false;
-    internal const bool ChecksumWithoutPlace = false;
-    internal const bool SegmentReusedUncleared = false;
-    internal const bool SnapshotNameNotSynced = false;
-    internal const bool NoSpaceIsPermanent = false;
-    internal const bool RecordsAreNotTied = false;
-}
-#endif

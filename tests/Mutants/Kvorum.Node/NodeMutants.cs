@@ -2,10 +2,9 @@ namespace Kvorum.Node;
 
 /// <summary>
 /// Seeded bugs of this project, one of which a build made with -p:Mutants=true can switch on, so that the simulator can
-/// prove it finds them. In an ordinary build each is the constant false, and the compiler leaves nothing of it.
+/// prove it finds them.
 /// </summary>
 /// <remarks>The numbers are those of docs/simulator.md, "Mutants". They stay, whatever is added.</remarks>
-#if MUTANTS
 internal static class NodeMutants
 {
     /// <summary>28: installs a snapshot while entries before it are still being applied (openraft).</summary>
@@ -44,20 +43,3 @@ internal static class NodeMutants
     /// <summary>64: votes with what is left of a damaged log, without having it mended.</summary>
     internal static bool VotesUnmended => Raft.RaftMutants.Active == 64;
 }
-#else
-internal static class NodeMutants
-{
-    internal const bool InstallDuringApply = false;
-    internal const bool AmnesiacVotes = false;
-    internal const bool DuplicateAfterLeaderChange = false;
-    internal const bool WatchRepeats = false;
-    internal const bool ProgressAhead = false;
-    internal const bool SlowWatcherLoses = false;
-    internal const bool FutureWatchTellsOld = false;
-    internal const bool LeaseRevivedByElection = false;
-    internal const bool TransactionSplit = false;
-    internal const bool LocalReadAsLinearizable = false;
-    internal const bool TimeoutCalledFailed = false;
-    internal const bool VotesUnmended = false;
-}
-#endif
