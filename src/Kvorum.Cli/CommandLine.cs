@@ -39,7 +39,7 @@ internal static class CommandLine
         {
             var unavailable = e is KvorumUnavailableException ? "Unavailable. " : "";
             Report(unavailable + e.Message);
-            return CodeOf(e);
+            return ExitCode.Of(e);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -54,15 +54,6 @@ internal static class CommandLine
             return ExitCode.Broken;
         }
     }
-
-    /// <summary>What a failure of the client library means to a shell.</summary>
-    public static int CodeOf(KvorumClientException failure) => failure switch
-    {
-        KvorumUnavailableException => ExitCode.Unavailable,
-        KvorumOutcomeUnknownException => ExitCode.OutcomeUnknown,
-        KvorumRefusedException { Reason: "NotFound" } => ExitCode.NotFound, // A lease that has ended.
-        _ => ExitCode.Failed,
-    };
 
     /// <summary>Messages repeat what was typed, where an invisible character is often the cause.</summary>
     private static void Report(string message)
@@ -129,13 +120,4 @@ internal static class CommandLine
             return result;
         }
     }
-}
-
-/// <summary>The user asked for something that cannot be understood; nothing was tried.</summary>
-internal sealed class UsageException(string message) : Exception(message);
-
-/// <summary>A command that ends with a message and a code of <see cref="ExitCode"/>.</summary>
-internal sealed class CommandFailedException(int code, string message) : Exception(message)
-{
-    public int Code { get; } = code;
 }

@@ -67,7 +67,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _time = time;
         _logger = logger;
         _ticksPerSecond = Math.Max(1, TimeSpan.TicksPerSecond / options.TickInterval.Ticks);
-        Gate = new PeerGate(this);
+        Gate = new PeerGate(HelloTo, hello => Judge(hello), OnConnection, OnFrame);
 
         _readable = new ReadableEngine(recovery.Machine.Engine)
         {
@@ -76,7 +76,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         };
         _proposalGate = new ProposalGate(recovery.Machine, options);
         recovery.Machine.ResultBytesMax = options.Memory.ResultBytes;
-        _raftOptions = options.ToRaft(seed);
+        _raftOptions = options.ToRaft(NodeRecovery.Group, seed);
         _inbox = new ReplicaInbox(
             options.InboxMax, Math.Min(options.InboxBytesMax, options.Memory.ProposalBytes),
             options.Memory.MessageBytes);

@@ -243,7 +243,7 @@ public sealed class ReplicaRecorderTests
 
     private static string Words(EntryKind kind, ReadOnlyMemory<byte> payload)
     {
-        var names = new NodeNames(new NodeOptions { Name = "n1", Node = 1, ClusterId = 1, DataPath = "x" });
+        var names = new NodeNames(1, "n1", []);
         var words = EntryWords.Of(new LogEntry(new EntryId(new Term(1), new LogIndex(1)), kind, payload), names);
         Assert.InRange(words.Length, 1, EntryWords.CharactersMax);
         return words;

@@ -58,7 +58,7 @@ internal sealed class ShellSession(ShellCluster cluster)
         }
         catch (KvorumClientException e)
         {
-            return Fail(CommandLine.CodeOf(e), e.Message);
+            return Fail(ExitCode.Of(e), e.Message);
         }
         catch (OperationCanceledException) when (cancel.IsCancellationRequested)
         {

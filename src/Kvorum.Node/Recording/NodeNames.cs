@@ -3,21 +3,19 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>What people call the nodes: by the membership, else by this node's options, else "n" and the id.</summary>
-internal sealed class NodeNames(NodeOptions options)
+internal sealed class NodeNames(ulong ownNode, string ownName, IReadOnlyList<MemberAddress> initial)
 {
-    private readonly IReadOnlyList<MemberAddress> _initial = options.Initial;
-
     /// <summary>The one in force.</summary>
     public Membership Membership { get; set; } = Membership.Empty;
 
     /// <summary>Whether this node is meant.</summary>
-    public bool IsOwn(NodeId node) => node.Value == options.Node;
+    public bool IsOwn(NodeId node) => node.Value == ownNode;
 
     public string Of(NodeId node)
     {
         if (IsOwn(node))
         {
-            return options.Name;
+            return ownName;
         }
 
         if (Membership.Find(node) is { Name.Length: > 0 } member)
@@ -25,11 +23,11 @@ internal sealed class NodeNames(NodeOptions options)
             return member.Name;
         }
 
-        for (var i = 0; i < _initial.Count; i++)
+        for (var i = 0; i < initial.Count; i++)
         {
-            if (_initial[i].Node == node.Value && _initial[i].Name.Length > 0)
+            if (initial[i].Node == node.Value && initial[i].Name.Length > 0)
             {
-                return _initial[i].Name;
+                return initial[i].Name;
             }
         }
 

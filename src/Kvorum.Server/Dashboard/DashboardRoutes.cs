@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>The dashboard: its page, and what it is told.</summary>
-internal sealed class DashboardRoutes(ServerContext context)
+internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
 {
     /// <summary>Nothing but this node's own files, and nobody may frame them.</summary>
     private const string ContentSecurityPolicy =
@@ -78,7 +78,7 @@ internal sealed class DashboardRoutes(ServerContext context)
     private Task GetStreamAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        return context.Pages.ServeAsync(http);
+        return pages.ServeAsync(http);
     }
 
     /// <summary>Everything recorded, as a file: of this node, or of all that answer.</summary>
@@ -111,7 +111,7 @@ internal sealed class DashboardRoutes(ServerContext context)
             json.WriteStartObject();
             json.WriteString("node"u8, context.Self.Name);
             json.WriteString("version"u8, context.Version);
-            json.WriteBoolean("lab"u8, context.Lab is not null);
+            json.WriteBoolean("lab"u8, context.Options.Lab is not null);
             json.WriteStartArray("nodes"u8);
             foreach (var member in context.Kvorum.Status.Members)
             {

@@ -70,7 +70,7 @@ internal sealed class EmbeddedNode : IHostedLifecycleService, IAsyncDisposable
         }
 
         _server = server;
-        _routes = RouteTable.Build(_services, server.Context);
+        _routes = server.BuildRoutes(_services);
         Kvorum.RequestTimeout = settings.RequestTimeout;
         Kvorum.Begin(server.Node);
         _watching = WatchAsync(server, settings.Name);

@@ -13,11 +13,12 @@ internal static class EtcdApi
     public static void UseEtcd(this IApplicationBuilder app, ServerContext context, ILogger logger)
     {
         var methods = Methods(context);
-        context.GrpcCalls.Register(methods);
+        context.GrpcCalls.Register(
+            methods.Select(one => new CountedMethod(one.Path, one.Service, one.Name, one.Kind)));
         var host = new GrpcHost(methods, context, logger);
         var gateway = new JsonGateway(methods, context, logger);
         app.UseWhen(
-            http => JsonGateway.IsUpgrade(http.Request),
+            http => EtcdPaths.IsUpgrade(http.Request),
             upgrades => upgrades.UseWebSockets(new WebSocketOptions
             {
                 KeepAliveInterval = ServerLimits.WebSocketPingInterval,
@@ -25,7 +26,7 @@ internal static class EtcdApi
             }));
         app.Use(next => http =>
             GrpcHost.IsCall(http.Request) ? host.HandleAsync(http)
-            : JsonGateway.IsCall(http.Request) ? gateway.HandleAsync(http)
+            : EtcdPaths.IsGateway(http.Request.Path.Value) ? gateway.HandleAsync(http)
             : next(http));
     }
 

@@ -4,6 +4,7 @@ using Kvorum.Server.Dashboard;
 using Kvorum.Server.Lab;
 using Kvorum.Server.Mirror;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -12,6 +13,7 @@ namespace Kvorum.Server;
 public sealed class KvorumServer : IAsyncDisposable
 {
     private readonly NodeHost _host;
+    private readonly OpenPages _pages;
     private readonly ServerContext _context;
     private readonly WebApplication? _clients;
     private readonly MembershipWatch _watch;
@@ -27,6 +29,7 @@ public sealed class KvorumServer : IAsyncDisposable
         ILogger logger)
     {
         _host = host;
+        _pages = new OpenPages(context);
         _context = context;
         _clients = clients;
         _watch = watch;
@@ -43,13 +46,15 @@ public sealed class KvorumServer : IAsyncDisposable
     /// <summary>The same for peers.</summary>
     internal IReadOnlyList<Uri> PeerUrls => _host.PeerUrls;
 
+    internal FaultLab? Lab => _host.Lab;
+
     /// <summary>What routes need that serve clients elsewhere.</summary>
     internal ServerContext Context => _context;
 
     /// <summary>
     /// Ends when the node stopped by itself, with the exception that says why; not when a lab made it stop.
     /// </summary>
-    public Task Stopped => _context.Lab?.Node.Stopped ?? Node.Stopped;
+    public Task Stopped => _host.Lab?.Node.Stopped ?? Node.Stopped;
 
     /// <summary>
     /// Ends when this node was removed from its cluster, with a message that says so and what to do; the server still
@@ -78,6 +83,7 @@ public sealed class KvorumServer : IAsyncDisposable
         ServerOptions options, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
         options = OptionCheck.Resolve(options);
+        RestoreTarget.RefuseIncomplete(options.DataPath);
         DataPathCheck.BeforeStart(options, loggers.CreateLogger<KvorumServer>());
         Listeners.RequireFree("listen-client-urls", options.ListenClientUrls);
         Listeners.RequireFree("listen-peer-urls", options.ListenPeerUrls);
@@ -156,6 +162,9 @@ public sealed class KvorumServer : IAsyncDisposable
         };
     }
 
+    internal RequestDelegate BuildRoutes(IServiceProvider services) =>
+        RouteTable.Build(services, _context, _pages, Lab);
+
     private static async Task<KvorumServer> StartAsync(
         ServerOptions options, ServerTls tls, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
@@ -181,7 +190,6 @@ public sealed class KvorumServer : IAsyncDisposable
             Recording = recording,
             NewMemberClient = () => JoinQuestion.NewClient(tls),
             BytesSent = () => host.Transport.BytesSent,
-            Lab = lab,
         };
         lab?.Begin(context, host);
         var mirror = RedisMirror.Of(context, loggers);
@@ -197,7 +205,7 @@ public sealed class KvorumServer : IAsyncDisposable
             await host.ListenAsync(cancel).ConfigureAwait(false);
             if (clients is not null)
             {
-                RouteTable.Map(clients, context);
+                clients.Run(server.BuildRoutes(clients.Services));
                 await Listeners.StartAsync(clients, "listen-client-urls", options.ListenClientUrls, cancel)
                     .ConfigureAwait(false);
             }
@@ -234,7 +242,7 @@ public sealed class KvorumServer : IAsyncDisposable
 
         try
         {
-            if (_context.Lab is not { } lab || await lab.Node.LeaveAsync().ConfigureAwait(false))
+            if (_host.Lab is not { } lab || await lab.Node.LeaveAsync().ConfigureAwait(false))
             {
                 await _host.CloseAsync(ServerLimits.HandOverTimeout).ConfigureAwait(false);
             }
@@ -252,7 +260,7 @@ public sealed class KvorumServer : IAsyncDisposable
             await _clients.DisposeAsync().ConfigureAwait(false);
         }
 
-        _context.Lab?.Dispose();
+        _host.Lab?.Dispose();
         _tls.Dispose();
         _watchStop.Dispose();
         _context.Dispose();

@@ -10,7 +10,7 @@ namespace Kvorum.Server;
 /// closes it and opens it again from its directory.
 /// </summary>
 internal sealed class NodeHost(
-    ServerOptions options, MemberNote note, ServerTls tls, ILoggerFactory loggers, TimeProvider time)
+    ServerOptions options, MemberNote note, ServerTls tls, ILoggerFactory loggers, TimeProvider time) : INodeHost
 {
     private volatile Parts? _parts;
 

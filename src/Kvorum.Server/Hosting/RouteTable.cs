@@ -14,38 +14,24 @@ namespace Kvorum.Server;
 /// <summary>The one list of everything a node answers to clients, on a port of its own or in another program.</summary>
 internal static class RouteTable
 {
-    private static readonly string[] FixedMethods = [HttpMethods.Get, HttpMethods.Head];
-
     /// <summary>An HTTP/1.1 caller that takes its answer more slowly is cut off.</summary>
     private static readonly MinDataRate SlowestReader = new(bytesPerSecond: 240, TimeSpan.FromSeconds(5));
-
-    /// <summary>Maps every route; called once, before the port opens.</summary>
-    public static void Map(WebApplication app, ServerContext context)
-    {
-        UseFirst(app, context, app.Logger);
-        app.UseRouting();
-        foreach (var route in FixedRoutes(context))
-        {
-            app.MapMethods(route.Path, FixedMethods, route.Answer);
-        }
-
-        app.UseRest(context);
-    }
 
     /// <summary>
     /// Every route as one function of a request whose path begins at the node's root. It uses no routing of its
     /// surroundings: there a route was chosen already, the one that led here.
     /// </summary>
-    public static RequestDelegate Build(IServiceProvider services, ServerContext context)
+    public static RequestDelegate Build(
+        IServiceProvider services, ServerContext context, Dashboard.OpenPages pages, Lab.FaultLab? lab)
     {
         var loggers = services.GetRequiredService<ILoggerFactory>();
         var app = new ApplicationBuilder(services);
         UseFirst(app, context, loggers.CreateLogger(typeof(RouteTable)));
         var fixedRoutes = FixedRoutes(context).ToFrozenDictionary(
             route => route.Path, route => route.Answer, StringComparer.OrdinalIgnoreCase);
-        var rest = new RestApi(context, loggers);
+        var rest = new RestApi(context, pages, lab, loggers);
         app.Run(http => IsFixedMethod(http.Request.Method)
-            && fixedRoutes.TryGetValue(http.Request.Path.Value ?? "", out var answer)
+            && fixedRoutes.TryGetValue(WithoutSlash(http.Request.Path.Value ?? ""), out var answer)
                 ? answer(http)
                 : rest.HandleAsync(http));
         return app.Build();
@@ -74,6 +60,8 @@ internal static class RouteTable
             await ProblemWriter.WriteAsync(http, Problem.Overloaded, e.Message).ConfigureAwait(false);
         }
     }
+
+    private static string WithoutSlash(string path) => path is [_, .., '/'] ? path[..^1] : path;
 
     private static bool IsFixedMethod(string method) => HttpMethods.IsGet(method) || HttpMethods.IsHead(method);
 

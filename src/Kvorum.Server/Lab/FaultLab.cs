@@ -84,7 +84,7 @@ internal sealed class FaultLab : IDisposable
     public ITransport Around(ITransport transport) => _transport = new FaultyTransport(transport, this, _time);
 
     /// <summary>The node is open, and others can be asked.</summary>
-    public void Begin(ServerContext context, NodeHost host)
+    public void Begin(ServerContext context, INodeHost host)
     {
         _node = new LabNode(this, host, context, _logger);
         _context = context;

@@ -11,7 +11,7 @@ namespace Kvorum.Server.Lab;
 internal sealed class LabNode : IDisposable
 {
     private readonly FaultLab _lab;
-    private readonly NodeHost _host;
+    private readonly INodeHost _host;
     private readonly ServerContext _context;
     private readonly ILogger _logger;
     private readonly SemaphoreSlim _turn = new(1);
@@ -19,7 +19,7 @@ internal sealed class LabNode : IDisposable
     private volatile bool _isClosed;
 
     /// <param name="host">Its node is open.</param>
-    public LabNode(FaultLab lab, NodeHost host, ServerContext context, ILogger logger)
+    public LabNode(FaultLab lab, INodeHost host, ServerContext context, ILogger logger)
     {
         _lab = lab;
         _host = host;

@@ -71,10 +71,10 @@ public sealed class DashboardStreamTests
             {
                 host.Context.Recording.Add("note", json => json.WriteString("text", "hello"));
                 await page.UntilAsync(found => found.GetProperty("k").GetString() == "note");
-                Assert.Equal(1, host.Context.Pages.Count);
+                Assert.Equal(1, host.Pages.Count);
             }
 
-            await UntilAsync(() => host.Context.Pages.Count == 0);
+            await UntilAsync(() => host.Pages.Count == 0);
         }
     }
 
@@ -130,13 +130,13 @@ public sealed class DashboardStreamTests
         await tcp.ConnectAsync(host.Url.Host, host.Url.Port, RestHost.Cancel);
         var request = "GET /dashboard/stream HTTP/1.1\r\nHost: node\r\n\r\n";
         await tcp.GetStream().WriteAsync(Encoding.ASCII.GetBytes(request), RestHost.Cancel);
-        await UntilAsync(() => host.Context.Pages.Count == 1);
+        await UntilAsync(() => host.Pages.Count == 1);
 
         var text = new string('x', 32 * 1024);
         await UntilAsync(() =>
         {
             host.Context.Recording.Add("note", json => json.WriteString("text", text));
-            return host.Context.Pages.Count == 0;
+            return host.Pages.Count == 0;
         });
 
         using var again = await EventReader.OpenAsync(host.Client, new Uri(host.Url, "/dashboard/stream"));

@@ -31,6 +31,8 @@ internal sealed class RestHost : IAsyncDisposable
 
     public Uri Url { get; }
 
+    public required Server.Dashboard.OpenPages Pages { get; init; }
+
     /// <summary>Follows no redirects.</summary>
     public HttpClient Client { get; }
 
@@ -50,9 +52,10 @@ internal sealed class RestHost : IAsyncDisposable
         var kvorum = new MachineKvorum();
         var app = builder.Build();
         var context = ContextOf(kvorum, leaderUrl);
-        RouteTable.Map(app, context);
+        var pages = new Server.Dashboard.OpenPages(context);
+        app.Run(RouteTable.Build(app.Services, context, pages, lab: null));
         await app.StartAsync(Cancel);
-        return new RestHost(app, context, kvorum, new Uri(app.Urls.Single()));
+        return new RestHost(app, context, kvorum, new Uri(app.Urls.Single())) { Pages = pages };
     }
 
     /// <summary>Sends a request whose target is not touched on the way.</summary>

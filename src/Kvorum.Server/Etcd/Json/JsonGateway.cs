@@ -16,8 +16,6 @@ internal sealed class JsonGateway
     /// <summary>Browsers can send no token but as a protocol, and want to hear that it is spoken.</summary>
     private const string TokenProtocol = "Bearer";
 
-    private static readonly string[] Prefixes = ["/v3/", "/v3beta/", "/v3alpha/"];
-
     private static readonly (string Path, string Method)[] Paths =
     [
         ("kv/range", "/etcdserverpb.KV/Range"),
@@ -82,7 +80,7 @@ internal sealed class JsonGateway
         IReadOnlyCollection<GrpcMethod> methods, ServerContext context, ILogger logger)
     {
         var byPath = methods.ToDictionary(method => method.Path, StringComparer.Ordinal);
-        _methods = Prefixes
+        _methods = EtcdPaths.GatewayPrefixes
             .SelectMany(prefix => Paths.Select(pair => (Path: prefix + pair.Path, pair.Method)))
             .Where(pair => byPath.ContainsKey(pair.Method))
             .ToFrozenDictionary(pair => pair.Path, pair => byPath[pair.Method], StringComparer.Ordinal);
@@ -90,32 +88,16 @@ internal sealed class JsonGateway
         _logger = logger;
     }
 
-    /// <summary>Whether a path belongs to the gateway, served or not.</summary>
-    public static bool IsCall(HttpRequest request) => IsPath(request.Path.Value);
-
-    public static bool IsPath(ReadOnlySpan<char> path)
-    {
-        foreach (var prefix in Prefixes)
-        {
-            if (path.StartsWith(prefix, StringComparison.Ordinal))
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
-
     public async Task HandleAsync(HttpContext http)
     {
-        RestApi.ForbidSniffing(http.Response);
+        ProblemWriter.ForbidSniffing(http.Response);
         if (!_methods.TryGetValue(http.Request.Path.Value ?? "", out var method))
         {
             await FailAsync(http, GrpcStatusCode.NotFound, "Not Found", isStream: false).ConfigureAwait(false);
             return;
         }
 
-        if (IsUpgrade(http.Request) && http.WebSockets.IsWebSocketRequest)
+        if (EtcdPaths.IsUpgrade(http.Request) && http.WebSockets.IsWebSocketRequest)
         {
             await HandleSocketAsync(http, method).ConfigureAwait(false);
             return;
@@ -164,16 +146,8 @@ internal sealed class JsonGateway
             call?.Dispose();
         }
 
-        _context.GrpcCalls.Count(method, code);
+        _context.GrpcCalls.Count(method.Path, code);
     }
-
-    /// <summary>
-    /// Whether it may want to become a WebSocket: by an upgrade in HTTP/1.1, by CONNECT in HTTP/2 (RFC 8441).
-    /// </summary>
-    public static bool IsUpgrade(HttpRequest request) =>
-        ((HttpMethods.IsGet(request.Method) && request.Headers.ContainsKey("Upgrade"))
-            || HttpMethods.IsConnect(request.Method))
-        && IsCall(request);
 
     /// <summary>A call whose messages are those of a WebSocket.</summary>
     private async Task HandleSocketAsync(HttpContext http, GrpcMethod method)
@@ -221,7 +195,7 @@ internal sealed class JsonGateway
             await pipe.EndAsync(code, detail).ConfigureAwait(false);
         }
 
-        _context.GrpcCalls.Count(method, code);
+        _context.GrpcCalls.Count(method.Path, code);
     }
 
     /// <summary>The HTTP status of a failed call.</summary>
@@ -248,7 +222,7 @@ internal sealed class JsonGateway
         if (!response.HasStarted)
         {
             response.Clear();
-            RestApi.ForbidSniffing(response);
+            ProblemWriter.ForbidSniffing(response);
             response.StatusCode = StatusOf(code);
             response.ContentType = "application/json";
             response.Headers.RetryAfter = code is GrpcStatusCode.ResourceExhausted ? "1" : default;

@@ -1,5 +1,3 @@
-using Kvorum.Server.Etcd.Json;
-using Kvorum.Server.Grpc;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
@@ -52,7 +50,7 @@ internal sealed class RequestCounters
             _ when text.StartsWith("/livez/") || text.StartsWith("/readyz/") => 3,
             "/" or "/openapi.json" => 2,
             _ when text.StartsWith("/admin/") => 2,
-            _ when JsonGateway.IsPath(text) || GrpcHost.IsPath(text) => 6,
+            _ when EtcdPaths.IsGateway(text) || EtcdPaths.IsGrpc(text) => 6,
             _ => 5,
         };
     }

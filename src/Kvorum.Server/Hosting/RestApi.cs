@@ -36,7 +36,7 @@ internal sealed class RestApi
     /// <summary>Null on a node without a lab.</summary>
     private readonly LabRoutes? _labRoutes;
 
-    public RestApi(ServerContext context, ILoggerFactory loggers)
+    public RestApi(ServerContext context, OpenPages pages, FaultLab? lab, ILoggerFactory loggers)
     {
         _logger = loggers.CreateLogger("Kvorum.Server.Rest");
         _budget = context.Budget;
@@ -49,18 +49,15 @@ internal sealed class RestApi
         _mirrorRoutes = new MirrorRoutes(context);
         _statusRoutes = new StatusRoutes(context);
         _shortFormRoutes = new ShortFormRoutes(context);
-        _dashboardRoutes = new DashboardRoutes(context);
-        _labRoutes = context.Lab is { } lab
+        _dashboardRoutes = new DashboardRoutes(context, pages);
+        _labRoutes = lab is not null
             ? new LabRoutes(lab, new Origins(context.Options), context.NewMemberClient())
             : null;
     }
 
-    /// <summary>Keeps browsers from taking a stored value for a page or a script.</summary>
-    public static void ForbidSniffing(HttpResponse response) => response.Headers.XContentTypeOptions = "nosniff";
-
     public async Task HandleAsync(HttpContext http)
     {
-        ForbidSniffing(http.Response);
+        ProblemWriter.ForbidSniffing(http.Response);
         try
         {
             using var memory = new RequestMemory(_budget, http, MemoryUse.Requests);

@@ -42,7 +42,7 @@ internal sealed class ReplicaRecorder
     public ReplicaRecorder(NodeOptions options, Recording recording, bool tellsAllMessages = false)
     {
         _recording = recording;
-        _names = new NodeNames(options);
+        _names = new NodeNames(options.Node, options.Name, options.Initial);
         _tickMicros = (long)options.TickInterval.TotalMicroseconds;
         _stateTicks = Math.Max(1, StateInterval.Ticks / options.TickInterval.Ticks);
         _messageMicros = tellsAllMessages ? 0 : (long)MessageInterval.TotalMicroseconds;

@@ -1,6 +1,5 @@
 using System.Collections.Frozen;
 using System.Net;
-using Kvorum.Server.Etcd.Json;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -17,15 +16,13 @@ namespace Kvorum.Server;
 /// </summary>
 internal sealed class Origins(ServerOptions options)
 {
-    /// <summary>Stands for every origin.</summary>
-    public const string Any = "*";
-
     private const string Methods = "POST, GET, OPTIONS, PUT, DELETE";
     private const string RequestHeaders = "accept, authorization, content-type, grpc-timeout, idempotency-key, "
         + "if-match, if-none-match, kvorum-sequence, kvorum-session";
 
     private readonly FrozenSet<string> _ownNames = options.AdvertiseClientUrls.Concat(options.ListenClientUrls)
-        .Concat(options.AllowedOrigins.Where(origin => origin != Any).Select(origin => new Uri(origin)))
+        .Concat(options.AllowedOrigins.Where(origin => origin != OptionCheck.AnyOrigin)
+            .Select(origin => new Uri(origin)))
         .Select(url => url.Host).Concat(["localhost", Environment.MachineName, Dns.GetHostName()])
         .ToFrozenSet(StringComparer.OrdinalIgnoreCase);
 
@@ -78,7 +75,7 @@ internal sealed class Origins(ServerOptions options)
             return asksFirst ? Task.CompletedTask : next(http);
         }
 
-        var changesNothing = !JsonGateway.IsUpgrade(request) && (HttpMethods.IsGet(request.Method)
+        var changesNothing = !EtcdPaths.IsUpgrade(request) && (HttpMethods.IsGet(request.Method)
             || HttpMethods.IsHead(request.Method) || HttpMethods.IsOptions(request.Method));
         return changesNothing || IsOwn(request)
             ? next(http)
@@ -89,7 +86,7 @@ internal sealed class Origins(ServerOptions options)
         http, Problem.PageRefused, $"{OptionNames.For(options, expected)}{Problem.Quote(found)}.");
 
     private bool IsNamed(string? origin) => options.AllowedOrigins.Any(
-        one => one == Any || string.Equals(one, origin, StringComparison.OrdinalIgnoreCase));
+        one => one == OptionCheck.AnyOrigin || string.Equals(one, origin, StringComparison.OrdinalIgnoreCase));
 
     private static Task Mark(HttpContext http)
     {
@@ -97,7 +94,7 @@ internal sealed class Origins(ServerOptions options)
         headers.AccessControlAllowOrigin = http.Request.Headers.Origin;
         headers.AccessControlAllowMethods = Methods;
         headers.AccessControlAllowHeaders = RequestHeaders;
-        headers.AccessControlExposeHeaders = Any;
+        headers.AccessControlExposeHeaders = "*";
         headers.Append("Vary", "Origin");
         return Task.CompletedTask;
     }

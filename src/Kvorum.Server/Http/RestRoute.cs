@@ -64,7 +64,7 @@ internal sealed record RestRoute(string Template, string Allow)
     public static readonly RestRoute Start = new("/start", "GET, POST, OPTIONS");
 
     /// <summary>For other nodes only.</summary>
-    public static readonly RestRoute LabNews = new(Lab.LabNews.Path, "POST, OPTIONS");
+    public static readonly RestRoute LabNews = new("/lab/news", "POST, OPTIONS");
 
     /// <summary>What the host's own endpoints answer; only other methods come here.</summary>
     public static readonly RestRoute HostPath = new("/health, /livez, /readyz, /metrics", "GET, HEAD, OPTIONS");
@@ -204,7 +204,7 @@ internal sealed record RestRoute(string Template, string Allow)
         "/lab/heal" => LabHeal,
         "/lab/requests" => LabRequests,
         "/lab/nodes" => LabNodes,
-        Lab.LabNews.Path => LabNews,
+        "/lab/news" => LabNews,
         _ when path.StartsWith(LabFaultPrefix, StringComparison.Ordinal)
             && path.Length > LabFaultPrefix.Length => LabFault,
         _ when path.StartsWith(LabNodePrefix, StringComparison.Ordinal)

@@ -7,6 +7,9 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class OptionCheck
 {
+    /// <summary>Stands for every origin.</summary>
+    public const string AnyOrigin = "*";
+
     /// <summary>The validated options, with each path replaced by the one that was meant.</summary>
     /// <exception cref="ArgumentException">An option is wrong.</exception>
     public static ServerOptions Resolve(ServerOptions options)
@@ -63,7 +66,7 @@ internal static class OptionCheck
     }
 
     /// <summary>As browsers write one: scheme, name and unusual port, and nothing behind them.</summary>
-    private static bool IsOrigin(string text) => text == Origins.Any
+    private static bool IsOrigin(string text) => text == AnyOrigin
         || (Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Scheme is "http" or "https"
             && url.GetLeftPart(UriPartial.Authority) == text);
 

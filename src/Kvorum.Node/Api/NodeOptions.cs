@@ -177,10 +177,10 @@ public sealed record NodeOptions
         ? InitialMembers
         : [.. Voters.Select(node => new MemberAddress(node, "", "", []))];
 
-    internal Raft.RaftOptions ToRaft(ulong seed) => new()
+    internal Raft.RaftOptions ToRaft(Raft.GroupId group, ulong seed) => new()
     {
         Node = new Raft.NodeId(Node),
-        Group = NodeRecovery.Group,
+        Group = group,
         Seed = seed,
         IsJoining = IsJoining,
         PeerUrl = PeerUrl,

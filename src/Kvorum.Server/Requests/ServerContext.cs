@@ -32,7 +32,6 @@ internal sealed class ServerContext : IDisposable
         Connections = new ConnectionBudget(Budget);
         Self = members.Single(member => member.Name == options.Name);
         Draining = _draining.Token;
-        Pages = new Dashboard.OpenPages(this);
         _nodeStreams = CancellationTokenSource.CreateLinkedTokenSource(Draining);
         NodeStreamsEnd = _nodeStreams.Token;
         _clientUrlOf = clientUrlOf;
@@ -80,12 +79,6 @@ internal sealed class ServerContext : IDisposable
 
     /// <summary>Bytes sent to peers since the process started.</summary>
     public Func<long> BytesSent { get; init; } = () => 0;
-
-    /// <summary>Who looks at the dashboard of this node.</summary>
-    public Dashboard.OpenPages Pages { get; }
-
-    /// <summary>Null on a node without a lab.</summary>
-    public Lab.FaultLab? Lab { get; init; }
 
     /// <summary>What the node's mirror tells; null on a node without one.</summary>
     public Mirror.MirrorBoard? Mirror { get; set; }

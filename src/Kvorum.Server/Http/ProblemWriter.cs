@@ -12,6 +12,9 @@ internal static class ProblemWriter
     /// <summary>Seconds after which a transient failure is worth another try.</summary>
     private const string RetryAfterSeconds = "1";
 
+    /// <summary>Keeps browsers from taking a stored value for a page or a script.</summary>
+    public static void ForbidSniffing(HttpResponse response) => response.Headers.XContentTypeOptions = "nosniff";
+
     /// <summary>The problem an expected failure of the node is.</summary>
     public static Problem Of(KvorumException failure) => failure switch
     {
@@ -93,7 +96,7 @@ internal static class ProblemWriter
 
         http.Features.Set<RequestMemory>(null); // It is released, and a failure must not be refused in turn.
         response.Clear();
-        RestApi.ForbidSniffing(response);
+        ForbidSniffing(response);
         if (problem.IsTransient)
         {
             response.Headers.RetryAfter = RetryAfterSeconds;

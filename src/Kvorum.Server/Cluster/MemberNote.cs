@@ -13,7 +13,7 @@ namespace Kvorum.Server;
 internal sealed record MemberNote(
     string Name, ulong Node, ulong ClusterId, string? Token, IReadOnlyList<ServerMember> Members)
 {
-    public const string FileName = "member.json";
+    public const string FileName = DataPathCheck.MemberFileName;
 
     /// <summary>
     /// SHA-256 of the etcd snapshot that the cluster began with, in hexadecimal; behind it a plus sign and by how much

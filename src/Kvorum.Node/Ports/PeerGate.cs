@@ -13,11 +13,6 @@ public sealed class PeerGate
     private readonly Action<ulong, bool> _onConnection;
     private readonly Func<ulong, ReadOnlyMemory<byte>, bool> _onFrame;
 
-    internal PeerGate(KvorumNode node)
-        : this(node.HelloTo, hello => node.Judge(hello), node.OnConnection, node.OnFrame)
-    {
-    }
-
     /// <summary>The node in four functions, so that a transport can be tested without one.</summary>
     internal PeerGate(
         Func<ulong, PeerHello> helloTo,

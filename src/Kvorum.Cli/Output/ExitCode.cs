@@ -1,3 +1,5 @@
+using Kvorum.Client;
+
 namespace Kvorum.Cli;
 
 /// <summary>What the process ends with; docs/cli.md has the same table.</summary>
@@ -23,4 +25,22 @@ internal static class ExitCode
 
     /// <summary>The node stopped by itself (a failed sync, a broken invariant), or a bug in this program.</summary>
     public const int Broken = 70;
+
+    /// <summary>What a failure of the client library means to a shell.</summary>
+    public static int Of(KvorumClientException failure) => failure switch
+    {
+        KvorumUnavailableException => Unavailable,
+        KvorumOutcomeUnknownException => OutcomeUnknown,
+        KvorumRefusedException { Reason: "NotFound" } => NotFound, // A lease that has ended.
+        _ => Failed,
+    };
+}
+
+/// <summary>The user asked for something that cannot be understood; nothing was tried.</summary>
+internal sealed class UsageException(string message) : Exception(message);
+
+/// <summary>A command that ends with a message and a code of <see cref="ExitCode"/>.</summary>
+internal sealed class CommandFailedException(int code, string message) : Exception(message)
+{
+    public int Code { get; } = code;
 }

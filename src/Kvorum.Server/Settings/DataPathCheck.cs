@@ -5,8 +5,10 @@ namespace Kvorum.Server;
 /// <summary>Keeps a node from starting an empty store in a directory that the operator did not mean.</summary>
 internal static class DataPathCheck
 {
+    public const string MemberFileName = "member.json";
+
     public static bool HoldsNode(string path) =>
-        File.Exists(Path.Combine(path, MemberNote.FileName)) || File.Exists(Path.Combine(path, "identity"));
+        File.Exists(Path.Combine(path, MemberFileName)) || File.Exists(Path.Combine(path, "identity"));
 
     /// <summary>The full path of the directory that was meant; one that holds a node is taken as typed.</summary>
     /// <exception cref="ArgumentException">The meaning is unclear.</exception>
@@ -42,7 +44,6 @@ internal static class DataPathCheck
         var path = options.DataPath;
         var shown = TypedText.Quote(path);
         var holdsNode = HoldsNode(path);
-        RestoreTarget.RefuseIncomplete(path);
         if (EtcdDatabaseIn(path) is { } database)
         {
             if (!holdsNode)

@@ -2,37 +2,40 @@ using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Server.Grpc;
 
+/// <summary>The labels of a method in the metrics.</summary>
+internal sealed record CountedMethod(string Path, string Service, string Name, string Kind);
+
 /// <summary>How many calls of each method ended how. Thread-safe once all methods are registered.</summary>
 internal sealed class GrpcCounters
 {
     private const int Codes = (int)GrpcStatusCode.Unauthenticated + 1;
 
     private readonly Lock _lock = new();
-    private readonly SortedList<string, (GrpcMethod Method, long[] Counts)> _methods = new(StringComparer.Ordinal);
-    private readonly Dictionary<GrpcMethod, long[]> _countsOf = [];
+    private readonly SortedList<string, (CountedMethod Method, long[] Counts)> _methods = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, long[]> _countsOf = [];
 
-    public void Register(IEnumerable<GrpcMethod> methods)
+    public void Register(IEnumerable<CountedMethod> methods)
     {
         lock (_lock)
         {
             foreach (var method in methods)
             {
-                var counts = _countsOf[method] = new long[Codes];
+                var counts = _countsOf[method.Path] = new long[Codes];
                 _methods[method.Path] = (method, counts);
             }
         }
     }
 
-    public void Count(GrpcMethod method, GrpcStatusCode code)
+    public void Count(string path, GrpcStatusCode code)
     {
-        if (_countsOf.TryGetValue(method, out var counts))
+        if (_countsOf.TryGetValue(path, out var counts))
         {
             Interlocked.Increment(ref counts[(int)code]);
         }
     }
 
     /// <summary>Each method with a count above 0, by path and code.</summary>
-    public IEnumerable<(GrpcMethod Method, GrpcStatusCode Code, long Count)> Read()
+    public IEnumerable<(CountedMethod Method, GrpcStatusCode Code, long Count)> Read()
     {
         foreach (var (method, counts) in _methods.Values)
         {

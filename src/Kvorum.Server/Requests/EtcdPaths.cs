@@ -1,0 +1,38 @@
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server;
+
+/// <summary>Recognizes the request paths of etcd's API.</summary>
+internal static class EtcdPaths
+{
+    public static readonly string[] GatewayPrefixes = ["/v3/", "/v3beta/", "/v3alpha/"];
+
+    /// <summary>Whether a path belongs to the JSON gateway, served or not.</summary>
+    public static bool IsGateway(ReadOnlySpan<char> path)
+    {
+        foreach (var prefix in GatewayPrefixes)
+        {
+            if (path.StartsWith(prefix, StringComparison.Ordinal))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>
+    /// Whether it may want to become a WebSocket: by an upgrade in HTTP/1.1, by CONNECT in HTTP/2 (RFC 8441).
+    /// </summary>
+    public static bool IsUpgrade(HttpRequest request) =>
+        ((HttpMethods.IsGet(request.Method) && request.Headers.ContainsKey("Upgrade"))
+            || HttpMethods.IsConnect(request.Method))
+        && IsGateway(request.Path.Value);
+
+    /// <summary>A service with its package, and a method; a key of the short form may look the same.</summary>
+    public static bool IsGrpc(ReadOnlySpan<char> path) =>
+        path.StartsWith("/etcdserverpb.", StringComparison.Ordinal)
+        || path.StartsWith("/v3lockpb.", StringComparison.Ordinal)
+        || path.StartsWith("/v3electionpb.", StringComparison.Ordinal)
+        || path.StartsWith("/grpc.", StringComparison.Ordinal);
+}
