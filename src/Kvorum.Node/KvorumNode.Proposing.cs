@@ -68,7 +68,9 @@ public sealed partial class KvorumNode
                 throw new OverloadedException("the memory for the state and for responses");
             }
 
-            await Task.Delay(_options.TickInterval, _time, cancel).ConfigureAwait(false);
+            await Stopped.WaitAsync(_options.TickInterval, _time, cancel)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancel.ThrowIfCancellationRequested();
         }
         finally
         {
@@ -98,7 +100,7 @@ public sealed partial class KvorumNode
         };
         if (ProposalGate.IsReserved(cost))
         {
-            ReleaseAfter(pending.Task, cost);
+            ReleaseAfter(pending.Task, cost, outgrowsEntry: cost.TombstoneBytes > 0 || CommandCost.NeedsView(command));
         }
 
         try
@@ -115,7 +117,21 @@ public sealed partial class KvorumNode
         return cancel.CanBeCanceled ? Cancellable(pending, cancel) : pending.Task;
     }
 
-    private void ReleaseAfter(Task proposal, CommandCost cost) => _ = proposal.ContinueWith(
-        _ => _proposalGate.Release(cost), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously,
-        TaskScheduler.Default);
+    /// <param name="outgrowsEntry">
+    /// The log's limits do not bound the command's effect, which may still come after its caller has given up.
+    /// </param>
+    private void ReleaseAfter(Task end, CommandCost cost, bool outgrowsEntry) => _ = end.ContinueWith(
+        _ =>
+        {
+            if (end.IsCompletedSuccessfully || !outgrowsEntry)
+            {
+                _proposalGate.Release(cost);
+                return;
+            }
+
+            var last = Status.LastLogIndex;
+            var applied = WaitForAsync(status => status.AppliedIndex >= Math.Min(last, status.LastLogIndex));
+            ReleaseAfter(applied, cost, outgrowsEntry: false);
+        },
+        CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 }

@@ -25,6 +25,11 @@ public class ProposalGateTests
         Assert.Contains(results, result => result.Status is CommandStatus.SpaceExceeded);
         Assert.Single(await cluster[1].AlarmsAsync(TestCluster.Patience, Cancel));
         Assert.Equal(first, await ProposeAsync(cluster, once));
+
+        var opening = once with { Session = new SessionStamp(2, 1) };
+        Assert.Equal(CommandStatus.SpaceExceeded, (await ProposeAsync(cluster, opening)).Status);
+        var next = new DeleteRange(once.Key, default) { Session = new SessionStamp(2, 2) };
+        Assert.Equal(CommandStatus.Ok, (await ProposeAsync(cluster, next)).Status);
     }
 
     [Fact]
@@ -75,6 +80,19 @@ public class ProposalGateTests
 
         var part = await ProposeAsync(cluster, delete with { RangeEnd = Bytes("k1") });
         Assert.Equal(100, Assert.IsType<KeyValue[]>(part.Detail).Length);
+    }
+
+    [Fact]
+    public async Task Deletes_that_fit_one_by_one_are_not_all_taken_at_once()
+    {
+        await using var cluster = await TestCluster.StartAsync(
+            1, options => options with { MemoryBytesMax = 32 * MiB, EngineBytesMax = 18 * MiB });
+        await ProposeAsync(cluster, 400, i => new Put(Bytes($"k{i:D3}".PadRight(30_000)), default));
+
+        var results = await ProposeAsync(cluster, 4, i => new DeleteRange(Bytes($"k{i}"), Bytes($"k{i + 1}")));
+
+        Assert.Equal(CommandStatus.Ok, results[0].Status);
+        Assert.Contains(results, result => result.Status is CommandStatus.DeleteTooLarge);
     }
 
     private static byte[] Bytes(string text) => Encoding.UTF8.GetBytes(text);

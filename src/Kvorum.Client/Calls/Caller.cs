@@ -174,7 +174,11 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
                     _sessions.Return(stamp);
                 }
 
-                throw Refusal(attempt.Code, attempt.Problem);
+                // One node's lack of room says nothing about an earlier attempt that another node has taken.
+                throw call is { IsWrite: true, Failover.MayBeApplied: true }
+                    && attempt.Code is GrpcStatusCode.ResourceExhausted
+                    ? call.Unknown()
+                    : Refusal(attempt.Code, attempt.Problem);
             }
         }
     }

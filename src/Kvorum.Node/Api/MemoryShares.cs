@@ -4,7 +4,7 @@ namespace Kvorum.Node;
 /// The byte limits of a node's queues and caches, as shares of its memory limit. Each has a ceiling above which more
 /// memory gains nothing, and each queue takes one item of any size while it is empty.
 /// </summary>
-internal readonly record struct MemoryShares(long BytesMax)
+internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes)
 {
     private const long MiB = 1024 * 1024;
 
@@ -36,7 +36,8 @@ internal readonly record struct MemoryShares(long BytesMax)
     public long ReplacedStateBytes => BytesMax / 8;
 
     /// <summary>Above this, an engine in memory gives back what it can before more entries are applied.</summary>
-    public long StateBytes => BytesMax / 16 * 9;
+    public long StateBytes =>
+        (QuotaBytes < long.MaxValue ? Math.Clamp(QuotaBytes, BytesMax / 2, BytesMax) : BytesMax) + (BytesMax / 16);
 
     /// <summary>What a state in memory may grow to by the tombstones of a large delete.</summary>
     public long DeletingStateBytes => BytesMax / 16 * 11;
@@ -51,7 +52,7 @@ internal readonly record struct MemoryShares(long BytesMax)
     public long LeaseBytes => Math.Max(BytesMax / 4, MiB);
 
     /// <summary>Client sessions with their results. The floor holds 100,000 with one small result each.</summary>
-    public long SessionBytes => Math.Max(BytesMax / 16, 22 * MiB);
+    public long SessionBytes => Math.Max(BytesMax / 8, 22 * MiB);
 
     /// <summary>Above this, idle sessions expire early and large results are not taken.</summary>
     public long SessionPressureBytes => SessionBytes / 4 * 3;

@@ -170,7 +170,7 @@ public sealed record NodeOptions
     /// <summary>Sees what the replica does, for the simulator's invariants; null in a live node.</summary>
     internal ReplicaObserver? Observer { get; init; }
 
-    internal MemoryShares Memory => new(MemoryBytesMax);
+    internal MemoryShares Memory => new(MemoryBytesMax, EngineBytesMax);
 
     /// <summary>The initial cluster, or the contacts of a joining node.</summary>
     internal IReadOnlyList<MemberAddress> Initial => InitialMembers.Count > 0

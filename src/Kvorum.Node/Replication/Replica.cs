@@ -42,6 +42,10 @@ internal sealed class Replica
     private readonly ILogger _logger;
     private readonly ReplicaObserver? _observer;
     private readonly ReplicaRecorder? _events;
+
+    /// <summary>No snapshot is begun while the log is replayed from disk, whose reads would wait behind it.</summary>
+    private readonly LogIndex _replayEnd;
+
     private List<Input> _inputs = [];
     private List<PendingRead> _newReads = [];
     private IReadOnlyList<MemberRecord>? _reachable;
@@ -54,6 +58,7 @@ internal sealed class Replica
     public Replica(ReplicaParts parts)
     {
         _raft = parts.Raft;
+        _replayEnd = _raft.RecoveredLogBytes > parts.Options.Memory.LogCacheBytes ? _raft.LastEntry.Index : default;
         _inbox = parts.Inbox;
         _outbox = parts.Outbox;
         _writer = parts.Writer;
@@ -376,7 +381,8 @@ internal sealed class Replica
                 _writerWorker.Wake();
                 break;
             default:
-                if (effects.Append.Count > 0 && _compactor.OnAppended(effects.Append))
+                if (effects.Append.Count > 0 && _raft.AppliedIndex >= _replayEnd
+                    && _compactor.OnAppended(effects.Append))
                 {
                     _applier.RequestCapture(TakeSnapshot);
                     _applierWorker.Wake();

@@ -18,15 +18,18 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
     private readonly MemoryShares _memory = options.Memory;
     private long _growthBytes;
     private long _responseBytes;
+    private long _tombstoneBytes;
 
     /// <summary>A delete adds a tombstone for each key, which can double a state that is in memory.</summary>
     public bool CountsTombstones => !machine.Engine.KeepsRecords && options.EngineBytesMax < _memory.DeletingStateBytes
         && machine.BytesUsed > _memory.DeletingStateBytes / 2;
 
+    private long TombstoneRoom => Math.Max(_memory.DeletingStateBytes - machine.BytesUsed, KvLimits.CommandBytesMax);
+
     private bool HasQuota => options.EngineBytesMax != long.MaxValue;
 
     public static bool IsReserved(in CommandCost cost) =>
-        Math.Max(cost.GrowthBytes, cost.ResponseBytes) >= ReservedBytesMin;
+        Math.Max(cost.GrowthBytes + cost.TombstoneBytes, cost.ResponseBytes) >= ReservedBytesMin;
 
     public bool HasSessionRoom(Command command, in CommandCost cost) => command.Session is null || machine.SessionBytes
         <= (cost.ResponseBytes >= ReservedBytesMin ? _memory.SessionPressureBytes : _memory.SessionBytes);
@@ -42,7 +45,7 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
             return CommandStatus.ResponseTooLarge;
         }
 
-        if (cost.TombstoneBytes > Math.Max(_memory.DeletingStateBytes - machine.BytesUsed, KvLimits.CommandBytesMax))
+        if (cost.TombstoneBytes > TombstoneRoom)
         {
             return CommandStatus.DeleteTooLarge;
         }
@@ -57,10 +60,17 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
         var room = HasQuota && cost.GrowthBytes > 0 ? options.EngineBytesMax - machine.BytesUsed : long.MaxValue;
         if (room < 0)
         {
-            // Soon either the engine gives memory back or StateUpkeep raises the alarm.
-            return machine.Alarms.Any(static alarm => alarm.Kind is AlarmKind.SpaceExceeded)
-                ? CommandStatus.SpaceExceeded
-                : null;
+            if (!machine.Alarms.Any(static alarm => alarm.Kind is AlarmKind.SpaceExceeded))
+            {
+                return null; // Soon either the engine gives memory back or StateUpkeep raises the alarm.
+            }
+
+            if (command.Session is not { Sequence: 1 })
+            {
+                return CommandStatus.SpaceExceeded;
+            }
+
+            room = 0; // Applying it refuses it too, and opens the session for the delete that may follow.
         }
 
         // The last command may pass the quota, which raises the alarm, but not by rewriting many stored values.
@@ -78,6 +88,7 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
         {
             _growthBytes -= cost.GrowthBytes;
             _responseBytes -= cost.ResponseBytes;
+            _tombstoneBytes -= cost.TombstoneBytes;
         }
     }
 
@@ -87,13 +98,15 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
         var growthMax = room == long.MaxValue ? room : Math.Min(room / RoomDivisor, _memory.ProposalBytes / 2);
         lock (_lock)
         {
-            if (_growthBytes > growthMax || _responseBytes + cost.ResponseBytes > _memory.ResponseBytes)
+            if (_growthBytes > growthMax || _responseBytes + cost.ResponseBytes > _memory.ResponseBytes
+                || (cost.TombstoneBytes > 0 && _tombstoneBytes + cost.TombstoneBytes > TombstoneRoom))
             {
                 return false;
             }
 
             _growthBytes += cost.GrowthBytes;
             _responseBytes += cost.ResponseBytes;
+            _tombstoneBytes += cost.TombstoneBytes;
             return true;
         }
     }

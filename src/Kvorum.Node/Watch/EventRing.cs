@@ -30,10 +30,7 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
             (low, high) = this[middle].Revision < revision ? (middle + 1, high) : (low, middle);
         }
 
-        while (low < Count)
-        {
-            yield return this[low++];
-        }
+        return Enumerable.Range(low, Count - low).Select(index => this[index]);
     }
 
     public void Add(KeyEvent happened)

@@ -69,6 +69,8 @@ internal static class BudgetedReads
             bytes += copies * Math.Min(ResponseBytesOf(kvorum, command), memory.Budget.ReservationBytesMax / 2);
         }
 
+        // A retry may be owed a recorded result, which only the node knows: it must not be refused for good here.
+        bytes = command.Session is null ? bytes : Math.Min(bytes, memory.Budget.ReservationBytesMax);
         return bytes <= MemoryCosts.IncludedBytes ? default : memory.Response.GrowAsync(bytes, waitingBytes, cancel);
     }
 

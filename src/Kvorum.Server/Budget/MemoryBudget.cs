@@ -128,7 +128,7 @@ internal sealed class MemoryBudget
         {
             var used = Volatile.Read(ref account.Bytes);
             var isIdle = used - heldBytes <= account.IdleBytes;
-            if (!isIdle && (used + bytes > account.BytesMax || TotalBytes() + bytes > BytesMax))
+            if (!isIdle && (used + bytes > account.BytesMax || TotalBytes(account.Use) + bytes > BytesMax))
             {
                 return false;
             }
@@ -140,12 +140,15 @@ internal sealed class MemoryBudget
         }
     }
 
-    private long TotalBytes()
+    /// <summary>Clients take a refused stream or connection as final, so a passing peak does not count there.</summary>
+    private long TotalBytes(MemoryUse use)
     {
+        var isLasting = use is MemoryUse.Connections or MemoryUse.Streams or MemoryUse.Renewals;
         var total = 0L;
         foreach (var account in _accounts)
         {
-            total += Volatile.Read(ref account.Bytes);
+            var isPeak = account.Use is MemoryUse.Bodies or MemoryUse.Responses or MemoryUse.Waiting;
+            total += isLasting && isPeak ? 0 : Volatile.Read(ref account.Bytes);
         }
 
         return total;
@@ -169,6 +172,7 @@ internal sealed class MemoryBudget
 
     private sealed class Account(MemoryUse use, long bytesMax)
     {
+        public readonly MemoryUse Use = use;
         public readonly long BytesMax = bytesMax;
 
         /// <summary>Nearly idle up to here. For requests it is more than can wait, so small ones get in.</summary>

@@ -39,7 +39,7 @@ internal sealed class LockQueue(EtcdNode node)
             call).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         var done = (TxnResult)result.Detail!; // What a transaction answers that went well.
-        call.Memory.Keep(call.Memory.Response.Bytes); // The row stays in memory for the whole wait.
+        call.Memory.Overdraw(call.Memory.Response.Bytes); // The row stays in memory for the whole wait.
         call.Memory.ReleaseResponse();
         return (((RangeResult)done.Results[^1]).Rows[0], !done.Succeeded);
     }

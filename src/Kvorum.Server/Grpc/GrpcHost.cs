@@ -87,7 +87,7 @@ internal sealed class GrpcHost
             }
 
             Fail(http, code, detail);
-            if (failure is KvorumException expected)
+            if (failure is KvorumException expected and not ExceedsBudgetException) // That one is final.
             {
                 var headers = response.HasStarted ? Trailers(http) : response.Headers;
                 headers[KvorumMetadata.Effect] = expected.IsSafeToRetry && call is not { IsApplied: true }

@@ -20,6 +20,7 @@ internal sealed class RestoreTarget : IDisposable
     private static readonly string[] OwnFiles = ["lock", "identity", "identity.tmp", MemberNote.FileName + ".tmp"];
 
     private readonly string _path;
+    private readonly string _source;
 
     /// <summary>Directories that did not exist, innermost first.</summary>
     private readonly List<string> _created = [];
@@ -32,7 +33,8 @@ internal sealed class RestoreTarget : IDisposable
     public RestoreTarget(string path, string source)
     {
         _path = Path.TrimEndingDirectorySeparator(path);
-        RequireVacant(Path.GetFullPath(source));
+        _source = Path.GetFullPath(source);
+        RequireVacant();
         _created.AddRange(Subdirectories.Select(At).Where(directory => !Path.Exists(directory)));
         for (var missing = _path; missing is not null && !Path.Exists(missing);)
         {
@@ -137,13 +139,14 @@ internal sealed class RestoreTarget : IDisposable
     private string[] OwnPaths() =>
     [
         .. OwnFiles.Select(At),
-        .. EntriesOf(At("snap")).Where(file => Path.GetExtension(file) is ".snap" or ".tmp"),
+        .. EntriesOf(At("snap")).Where(file => file != _source && Path.GetFileName(file) is var name
+            && (name.EndsWith(".tmp", StringComparison.Ordinal) || name.StartsWith("0000", StringComparison.Ordinal))),
     ];
 
-    private void RequireVacant(string source)
+    private void RequireVacant()
     {
         string[] directories = [.. Subdirectories.Select(At).Where(Directory.Exists)];
-        string[] allowed = [source, At(MarkerName), .. directories, .. IsIncomplete(_path) ? OwnPaths() : []];
+        string[] allowed = [_source, At(MarkerName), .. directories, .. IsIncomplete(_path) ? OwnPaths() : []];
         if (directories.Prepend(_path).SelectMany(EntriesOf).Except(allowed).FirstOrDefault() is { } entry)
         {
             var found = DataPathCheck.HoldsNode(_path) ? "the data of a node"

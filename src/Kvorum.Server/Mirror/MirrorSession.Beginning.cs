@@ -95,8 +95,8 @@ internal sealed partial class MirrorSession
                     + "With takeover=true in the URL that mirror is deleted");
         }
 
-        if (found.Cluster is null && !await IsRemnantAsync(found, self, cancel).ConfigureAwait(false)
-            && await FindForeignAsync(cancel).ConfigureAwait(false) is { } key)
+        if (found.Cluster is null && (found.Node ?? found.Alive) != self
+            && await FindForeignAsync(found, cancel).ConfigureAwait(false) is { } key)
         {
             var place = _keys.HasPrefix
                 ? $"keys that begin with '{_target.Prefix}'"
@@ -107,14 +107,6 @@ internal sealed partial class MirrorSession
                     + "database (/1) or an unused ?prefix=; with takeover=true in the URL those keys are deleted");
         }
     }
-
-    /// <summary>Whether what is there is this node's mirror, although the key that names the cluster is gone.</summary>
-    private async Task<bool> IsRemnantAsync(Found found, string self, CancellationToken cancel) =>
-        (found.Node ?? found.Alive) is { } writer
-            ? writer == self
-            : found.Session is not null || found.Revision > 0
-                || (_claim.IsMade()
-                    && (await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)).HasEvicted);
 
     /// <summary>Warns of a server that would drop keys of the mirror instead of refusing new ones.</summary>
     private async Task LookForEvictionAsync(CancellationToken cancel)
@@ -129,8 +121,16 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>A key in the mirror's place that this node cannot have written; null when there is none.</summary>
-    private async Task<string?> FindForeignAsync(CancellationToken cancel)
+    /// <remarks>
+    /// A mirror whose notes were evicted may hold keys that were deleted since; most of its keys are still the store's.
+    /// </remarks>
+    private async Task<string?> FindForeignAsync(Found found, CancellationToken cancel)
     {
+        var isClaimed = _claim.IsMade();
+        var mayBeRemnant = (found.Node ?? found.Alive) is null && (found.Session is not null || found.Revision > 0
+            || (isClaimed && (await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)).HasEvicted));
+        string? foreign = null;
+        var knownSurplus = 0L;
         var cursor = Words.Number(0);
         do
         {
@@ -139,7 +139,11 @@ internal sealed partial class MirrorSession
             foreach (var name in names)
             {
                 var bytes = name.Bytes.Span;
-                if (!_claim.IsMade() || !(_keys.IsOwn(bytes) || view.TryGet(_keys.KeyOf(bytes), view.Revision, out _)))
+                var isNote = _keys.IsOwn(bytes);
+                var isKnown = isNote || view.TryGet(_keys.KeyOf(bytes), view.Revision, out _);
+                knownSurplus += isNote ? 0 : isKnown ? 1 : -1;
+                foreign ??= isKnown ? null : name.Text;
+                if (!mayBeRemnant && !(isClaimed && isKnown))
                 {
                     return name.Text;
                 }
@@ -147,7 +151,7 @@ internal sealed partial class MirrorSession
         }
         while (cursor is not [(byte)'0']);
 
-        return null;
+        return knownSurplus > 0 ? null : foreign;
     }
 
     /// <summary>Whether what stands in Redis is a moment of this cluster from which history leads to now.</summary>

@@ -33,6 +33,9 @@ public sealed class RedisSettingsTests
 
         Assert.Equal(0, (await cluster.CaughtUpAsync()).Failures);
         Assert.Null(await redis.GetAsync("deleted meanwhile"));
+
+        await redis.AskAsync("EVAL", "redis.call('FLUSHALL') redis.call('SET', 'precious', '1')", "0");
+        await RefusedAsync(cluster, "such as 'precious'");
     }
 
     [Fact]

@@ -39,6 +39,16 @@ public sealed class RestoreTests : IDisposable
     }
 
     [Fact]
+    public void A_backup_inside_the_target_is_kept()
+    {
+        var backup = Path.Combine(Directory.CreateDirectory($"{Volume}/snap").FullName, "backup.snap");
+        File.Copy(Snapshot, backup);
+
+        Assert.Equal(ReleasedData.KeyCount, EtcdImport.Run(Options(Volume), backup, new()).KeyCount);
+        Assert.True(File.Exists(backup));
+    }
+
+    [Fact]
     public void An_unusable_source_is_named_and_no_directory_remains()
     {
         var etcd = EtcdDirectory();

@@ -23,7 +23,7 @@ internal sealed record ProjectRule(
     [
         new("Kvorum.Raft", "Kvorum.Raft", [], [], PureFrameworks),
         new("Kvorum.Kv", "Kvorum.Kv", ["Kvorum.Raft"], [], PureFrameworks),
-        new("Kvorum.RocksDb", "Kvorum.RocksDb", ["Kvorum.Kv", "Kvorum.Raft"], []),
+        new("Kvorum.RocksDb", "Kvorum.RocksDb", ["Kvorum.Kv", "Kvorum.Raft"], ["RocksDB"]),
         new("Kvorum.Storage", "Kvorum.Storage", ["Kvorum.Raft"], []),
         new("Kvorum.Node", "Kvorum.Node",
             ["Kvorum.Raft", "Kvorum.Kv", "Kvorum.Storage"], ["Microsoft.Extensions.Logging.Abstractions"]),
