@@ -118,7 +118,8 @@ bool Run(string script)
 {
     var prelude = $"""
         SEED=$((16#$(git rev-parse --short=10 HEAD 2> /dev/null || echo 0)))
-        export KVORUM_ETCD_SEED=$((SEED % 1000000000)) KVORUM_FUZZ_SEED=$SEED {(isLong ? "KVORUM_LONG=1" : "")}
+        export KVORUM_ETCD_SEED=$((SEED % 1000000000)) KVORUM_FUZZ_SEED=$SEED
+        export {(isLong ? "KVORUM_LONG=1 KVORUM_KILLS=220 KVORUM_FUZZ_INPUTS=125000" : "KVORUM_ETCD_REQUESTS=3000")}
         """;
     var start = new ProcessStartInfo("bash", ["-c", $"{prelude}\n{script}"]);
     start.Environment["RESULTS"] = results.FullName;

@@ -4,6 +4,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.Client.Tests;
 
 /// <summary>Lists, sets, queues and counters while leaders are killed: nothing is lost, nothing is doubled.</summary>
+[Trait("Campaign", "sample")]
 public sealed class CollectionFailoverTests
 {
     private const int Programs = 4;

@@ -5,6 +5,7 @@ namespace Kvorum.Client.Tests;
 /// <summary>
 /// Nodes are killed and paused under dictionaries: no update is lost, and every copy comes back by itself.
 /// </summary>
+[Trait("Campaign", "sample")]
 public sealed class DictionaryFailoverTests
 {
     [Fact]

@@ -5,6 +5,7 @@ namespace Kvorum.Client.Tests;
 /// <summary>
 /// Real nodes are killed and paused under a client: no write is lost, none is doubled, no change is missed.
 /// </summary>
+[Trait("Campaign", "sample")]
 public sealed class FailoverTests
 {
     private const int Writes = 400;

@@ -4,6 +4,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.Client.Tests;
 
 /// <summary>Locks while leaders are killed, and while their holders are cut off.</summary>
+[Trait("Campaign", "sample")]
 public sealed class LockFailoverTests
 {
     private const int Holders = 3;

@@ -4,6 +4,7 @@ namespace Kvorum.Deploy.Tests;
 public sealed class ContainerTests(ContainerImage image) : IClassFixture<ContainerImage>
 {
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_guide_is_right_about_three_nodes()
     {
         using var sandbox = await image.StartAsync();
@@ -11,6 +12,7 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
     }
 
     [Fact]
+    [Trait("Campaign", "long")]
     public async Task The_guide_is_right_about_a_cluster_that_breaks_in_two()
     {
         using var sandbox = await image.StartAsync();
@@ -22,6 +24,7 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
 
     /// <summary>A guard that is too strict shows only when the program runs behind it.</summary>
     [Fact]
+    [Trait("Campaign", "long")]
     public async Task The_service_runs_under_systemd_with_all_its_guards()
     {
         Assert.SkipUnless(File.Exists("/lib/systemd/systemd"), "There is no systemd on this machine.");

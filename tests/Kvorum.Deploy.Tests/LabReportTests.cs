@@ -3,6 +3,7 @@ namespace Kvorum.Deploy.Tests;
 /// <summary>
 /// The eleven experiments of 'kvorum lab report', with packets that are really dropped and processes that die.
 /// </summary>
+[Trait("Campaign", "long")]
 public sealed class LabReportTests
 {
     /// <summary>Where the report stays, for people; gone with the test when it is not set.</summary>

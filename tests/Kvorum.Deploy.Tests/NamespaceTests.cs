@@ -4,6 +4,7 @@ namespace Kvorum.Deploy.Tests;
 public sealed class NamespaceTests
 {
     [Fact]
+    [Trait("Campaign", "long")]
     public async Task The_guide_is_right_about_the_lab_without_containers()
     {
         Tool.Require("nft", "nftables");
@@ -18,6 +19,7 @@ public sealed class NamespaceTests
     }
 
     [Fact]
+    [Trait("Campaign", "long")]
     public async Task The_scripts_say_what_is_wrong_and_change_nothing()
     {
         Tool.Require("nft", "nftables");
@@ -48,6 +50,7 @@ public sealed class NamespaceTests
 
     /// <summary>The system holds what nobody acknowledges, and sends it again when the network works.</summary>
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_write_whose_caller_was_told_that_the_leader_is_lost_does_not_arrive_later()
     {
         Tool.Require("nft", "nftables");

@@ -7,6 +7,7 @@ using Kvorum.Testing;
 namespace Kvorum.Embedding.Tests;
 
 /// <summary>samples/ShopConfig does what its README says.</summary>
+[Trait("Campaign", "sample")]
 public sealed class SampleTests
 {
     [Fact]

@@ -4,12 +4,12 @@ namespace Kvorum.Fuzz;
 
 /// <summary>
 /// No bytes from outside do harm: each reader takes them, or refuses them in the way it promises, with memory in
-/// proportion to their length. 1,000,000 inputs in all; KVORUM_FUZZ_SEED gives others, KVORUM_FUZZ_INPUTS more for each
+/// proportion to their length. 250,000 inputs in all; KVORUM_FUZZ_SEED gives others, KVORUM_FUZZ_INPUTS more for each
 /// reader.
 /// </summary>
 public sealed class FuzzTests
 {
-    private const int InputsPerTarget = 125_000;
+    private const int InputsPerTarget = 25_000;
 
     private static readonly SortedList<string, Func<FuzzTarget>> Targets = new(StringComparer.Ordinal)
     {

@@ -5,6 +5,7 @@ namespace Kvorum.Package.Tests;
 
 /// <summary>All C# in pages for users is compiled with the packages they would install.</summary>
 [Collection(PackageCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed partial class ExampleTests(PackageFeed feed)
 {
     /// <summary>Pages on nodes inside of programs; all others are about clients.</summary>

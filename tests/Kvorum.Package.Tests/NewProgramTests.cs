@@ -10,6 +10,7 @@ namespace Kvorum.Package.Tests;
 /// A stranger's first program: made outside of the repository, with the packages, from the README alone.
 /// </summary>
 [Collection(PackageCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class NewProgramTests(PackageFeed feed)
 {
     [Fact]

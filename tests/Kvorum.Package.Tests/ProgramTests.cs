@@ -5,6 +5,7 @@ namespace Kvorum.Package.Tests;
 
 /// <summary>The program as users get it: as a .NET tool, and as one file without a runtime.</summary>
 [Collection(PackageCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class ProgramTests(PackageFeed feed)
 {
     [Fact]

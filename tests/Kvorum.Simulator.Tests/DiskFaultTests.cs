@@ -2,6 +2,7 @@ namespace Kvorum.Simulator.Tests;
 
 /// <summary>One kind of disk fault at a time, on a log that rolls and is cut often.</summary>
 [Collection(nameof(OneMutant))]
+[Trait("Build", "mutants")]
 public sealed class DiskFaultTests
 {
     [Theory]

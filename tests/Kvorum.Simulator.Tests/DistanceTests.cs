@@ -2,6 +2,7 @@ namespace Kvorum.Simulator.Tests;
 
 /// <summary>A node joins a busy cluster whose members are far apart.</summary>
 [Collection(nameof(OneMutant))]
+[Trait("Build", "mutants")]
 public class DistanceTests
 {
     [Theory]

@@ -6,6 +6,7 @@ public class OneMutant;
 
 /// <summary>What went wrong elsewhere goes right here, and is seen when it goes wrong.</summary>
 [Collection(nameof(OneMutant))]
+[Trait("Build", "mutants")]
 public class MuseumTests
 {
     public static TheoryData<string> Names => [.. Museum.Names];

@@ -4,6 +4,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>The load generator: its calls really happen, and those that fail are told.</summary>
+[Trait("Campaign", "long")]
 public sealed class BenchCommandTests
 {
     [Fact]

@@ -10,6 +10,7 @@ namespace Kvorum.SystemTests;
 /// Three unprivileged nodes on root-owned volumes, with the heap limit of a 1 GiB container and 150 ms in each
 /// direction between them.
 /// </summary>
+[Trait("Campaign", "sample")]
 public sealed class DistantClusterTests
 {
     private const int User = 1654;

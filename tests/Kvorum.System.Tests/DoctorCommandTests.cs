@@ -7,6 +7,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>What 'kvorum doctor' and 'kvorum check consistency' say of real clusters.</summary>
+[Trait("Campaign", "sample")]
 public sealed class DoctorCommandTests
 {
     /// <summary>On a busy machine a disk may well be slow: that is for the doctor to say, and no matter here.</summary>

@@ -6,6 +6,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>Nodes that keep their rows in files, as real processes.</summary>
+[Trait("Campaign", "sample")]
 public sealed class EngineTests
 {
     /// <summary>How often a node is killed; KVORUM_KILLS asks for more than a test run has time for.</summary>

@@ -3,6 +3,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>etcd's own command line, at work when the leader is killed.</summary>
+[Trait("Campaign", "sample")]
 public sealed class EtcdCtlTests
 {
     private const string Renewed = "keepalived with TTL(6)";

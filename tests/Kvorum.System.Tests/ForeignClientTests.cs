@@ -10,6 +10,7 @@ public sealed class ForeignClientTests
     private const string Python = "/usr/bin/python3";
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Etcd_13_3_the_python_client_works_through_a_follower()
     {
         Assert.SkipUnless(await HasPythonClientAsync(), "python3-etcd3 (a Debian package) is not installed.");
@@ -30,6 +31,7 @@ public sealed class ForeignClientTests
     /// machine.
     /// </summary>
     [Fact]
+    [Trait("Campaign", "long")]
     public async Task Etcd_13_2_the_performance_check_keeps_its_pace()
     {
         EtcdCtl.Require();
@@ -46,6 +48,7 @@ public sealed class ForeignClientTests
     /// The tokens that live for two seconds in this line of the list belong to users, which are not there yet.
     /// </summary>
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Etcd_13_6_a_member_that_never_comes_is_added_updated_and_removed_while_another_is_paused()
     {
         EtcdCtl.Require();
@@ -81,6 +84,7 @@ public sealed class ForeignClientTests
 
     /// <summary>etcdctl is the Go client with a command line.</summary>
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Etcd_13_7_the_go_client_finds_all_nodes_mirrors_keeps_alive_and_never_sees_time_go_back()
     {
         EtcdCtl.Require();

@@ -7,6 +7,7 @@ namespace Kvorum.SystemTests;
 /// Programs that choose a leader among themselves over etcd's JSON interface alone: a lease, a transaction that creates
 /// a key under it, renewals.
 /// </summary>
+[Trait("Campaign", "long")]
 public sealed class JsonLeaderTests
 {
     private const string Key = "bGVhZGVy"; // "leader"

@@ -26,6 +26,7 @@ public sealed class KillTests
     });
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public Task Killing_a_follower_under_load_loses_nothing_and_it_catches_up() => Cluster.RunAsync(3, async cluster =>
     {
         var leader = await cluster.LeaderAsync();
@@ -45,6 +46,7 @@ public sealed class KillTests
     });
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public Task Killing_all_three_at_once_under_load_loses_nothing() => Cluster.RunAsync(3, async cluster =>
     {
         await cluster.LeaderAsync();
@@ -63,6 +65,7 @@ public sealed class KillTests
     });
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public Task Stopping_and_starting_all_nodes_keeps_data_and_term() => Cluster.RunAsync(3, async cluster =>
     {
         await cluster.LeaderAsync();
@@ -88,6 +91,7 @@ public sealed class KillTests
     });
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public Task A_leader_that_is_stopped_hands_over_without_an_election_timeout() => Cluster.RunAsync(3, async cluster =>
     {
         var leader = await cluster.LeaderAsync();
@@ -104,6 +108,7 @@ public sealed class KillTests
     });
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public Task Five_killed_leaders_are_each_replaced_within_three_seconds() => Cluster.RunAsync(3, async cluster =>
     {
         const int Kills = 5;

@@ -5,6 +5,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>Disks that are emptied or full.</summary>
+[Trait("Campaign", "sample")]
 public sealed class LostDiskTests
 {
     [Fact]

@@ -4,6 +4,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>Members come and go while writers run: no failed write, no lost write, no copy that differs.</summary>
+[Trait("Campaign", "sample")]
 public sealed class MemberTests
 {
     private const int Some = 100;

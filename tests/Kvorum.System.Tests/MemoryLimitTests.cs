@@ -5,6 +5,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>Nodes under the heap limit that .NET derives from a container's: three quarters of it.</summary>
+[Trait("Campaign", "sample")]
 public sealed class MemoryLimitTests
 {
     private const int MiB = 1 << 20;

@@ -8,6 +8,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>The guide's first minute with Redis: 'kvorum up --mirror-each', and what is there after kill -9.</summary>
+[Trait("Campaign", "sample")]
 public sealed class MirrorTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

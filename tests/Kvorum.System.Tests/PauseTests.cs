@@ -8,6 +8,7 @@ namespace Kvorum.SystemTests;
 /// <summary>
 /// SIGSTOP: a node that neither answers nor breaks its connections, and then wakes up as if nothing had been.
 /// </summary>
+[Trait("Campaign", "sample")]
 public sealed class PauseTests
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(10);

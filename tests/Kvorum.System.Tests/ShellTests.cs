@@ -4,6 +4,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>'kvorum shell' as a person and as a script have it.</summary>
+[Trait("Campaign", "sample")]
 public sealed class ShellTests
 {
     private const int Columns = 100;

@@ -6,6 +6,7 @@ namespace Kvorum.SystemTests;
 public sealed class SimCommandTests
 {
     [Fact]
+    [Trait("Campaign", "long")]
     public async Task Ctrl_C_ends_a_sweep_with_the_summary_so_far()
     {
         using var sweep = KvorumProcess.Start("sim", "--seed", "1", "--seeds", "1000000", "--workers", "1");

@@ -4,6 +4,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>A node that was away for longer than the log reaches back.</summary>
+[Trait("Campaign", "sample")]
 public sealed class SnapshotTests
 {
     private static readonly string[] SmallLog =

@@ -9,6 +9,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>'serve' and the client commands over TLS, as real processes.</summary>
+[Trait("Campaign", "sample")]
 public sealed class TlsTests
 {
     [Fact]

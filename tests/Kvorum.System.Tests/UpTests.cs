@@ -6,6 +6,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>The first minute: 'kvorum up' from start to Ctrl-C.</summary>
+[Trait("Campaign", "sample")]
 public sealed class UpTests : IDisposable
 {
     private static readonly Dictionary<string, string> SmallSegments = new() { ["KVORUM_WAL_SEGMENT_BYTES"] = "4MiB" };

@@ -6,6 +6,7 @@ namespace Kvorum.SystemTests;
 
 /// <summary>Data directories as container platforms provide them.</summary>
 [SupportedOSPlatform("linux")]
+[Trait("Campaign", "sample")]
 public sealed class VolumeTests
 {
     [Fact]

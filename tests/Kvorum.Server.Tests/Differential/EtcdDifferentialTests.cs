@@ -9,6 +9,7 @@ namespace Kvorum.Server.Tests.Differential;
 /// <summary>
 /// etcd itself and Kvorum get the same random requests: their answers are equal, field by field.
 /// </summary>
+[Trait("Campaign", "sample")]
 public sealed class EtcdDifferentialTests : IDisposable
 {
     private const int SequenceLength = 100;

@@ -4,6 +4,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests.Commands;
 
 /// <summary>What 'member' and 'leader' tell programs, on a cluster whose members really change.</summary>
+[Trait("Campaign", "sample")]
 public sealed class MemberCommandTests
 {
     [Fact]

@@ -4,6 +4,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests.Lab;
 
 /// <summary>'kvorum up --lab' and 'kvorum lab': real processes, broken on purpose.</summary>
+[Trait("Campaign", "long")]
 public sealed class LabCommandTests(LabCluster cluster) : IClassFixture<LabCluster>
 {
     [Fact]
