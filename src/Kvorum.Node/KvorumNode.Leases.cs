@@ -101,7 +101,7 @@ public sealed partial class KvorumNode
     });
 
     /// <summary>Completes when this node has applied all that was committed when it was asked.</summary>
-    private Task ConfirmAsync(TimeSpan timeout, CancellationToken cancel) =>
+    private Task<RangeResult> ConfirmAsync(TimeSpan timeout, CancellationToken cancel) =>
         ReadAsync(PendingRead.Confirmation(DeadlineTick(timeout)), cancel);
 
     /// <summary>A view for callers, unless an alarm says that it may be wrong.</summary>

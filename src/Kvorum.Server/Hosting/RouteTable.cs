@@ -37,7 +37,7 @@ internal static class RouteTable
         return app.Build();
     }
 
-    private static void UseFirst(IApplicationBuilder app, ServerContext context, ILogger logger)
+    private static void UseFirst(ApplicationBuilder app, ServerContext context, ILogger logger)
     {
         app.Use(next => request => CountAsync(request, next, context.Requests));
         new Origins(context.Options).Use(app);

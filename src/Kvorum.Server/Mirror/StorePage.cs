@@ -16,7 +16,7 @@ internal sealed record StorePage(IReadOnlyList<KeyValue> Rows, byte[]? Next)
     }
 
     public static KeyValue CopyOf(in Row row) => new(
-        row.Key.ToArray(), LargeArray.Copy(row.Value), row.Header.CreateRevision, row.Header.Mod.Main, row.Header.Version,
+        row.Key.ToArray(), row.Value.ToArray(), row.Header.CreateRevision, row.Header.Mod.Main, row.Header.Version,
         row.Header.Lease);
 
     private struct Visitor(bool onlyLeased) : IRowVisitor
