@@ -145,6 +145,13 @@ internal sealed class RestoreTarget : IDisposable
 
     private void RequireVacant()
     {
+        if (Path.GetDirectoryName(_source) == At("snap") && Path.GetExtension(_source) == ".snap")
+        {
+            throw new IOException(
+                $"{_source}: a node would take this file for one of its own snapshots. Nothing was changed: move the "
+                + "backup out of that directory.");
+        }
+
         string[] directories = [.. Subdirectories.Select(At).Where(Directory.Exists)];
         string[] allowed = [_source, At(MarkerName), .. directories, .. IsIncomplete(_path) ? OwnPaths() : []];
         if (directories.Prepend(_path).SelectMany(EntriesOf).Except(allowed).FirstOrDefault() is { } entry)

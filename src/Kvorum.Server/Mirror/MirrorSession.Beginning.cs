@@ -129,6 +129,11 @@ internal sealed partial class MirrorSession
         var isClaimed = _claim.IsMade();
         var mayBeRemnant = (found.Node ?? found.Alive) is null && (found.Session is not null || found.Revision > 0
             || (isClaimed && (await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)).HasEvicted));
+        if (mayBeRemnant)
+        {
+            await CatchUpAsync(cancel).ConfigureAwait(false); // A node that still replays its log lacks its own keys.
+        }
+
         string? foreign = null;
         var knownSurplus = 0L;
         var cursor = Words.Number(0);
@@ -168,10 +173,11 @@ internal sealed partial class MirrorSession
         }
 
         // This node has just started and is behind; or the cluster began anew, and never was there.
-        var newest = await _kvorum.ReadAsync(
-            new RangeQuery(new byte[1], default), Consistency.Linearizable, ConfirmMax, cancel).ConfigureAwait(false);
-        return found.Revision <= newest.Revision;
+        return found.Revision <= (await CatchUpAsync(cancel).ConfigureAwait(false)).Revision;
     }
+
+    private Task<RangeResult> CatchUpAsync(CancellationToken cancel) =>
+        _kvorum.ReadAsync(new RangeQuery(new byte[1], default), Consistency.Linearizable, ConfirmMax, cancel);
 
     /// <summary>
     /// Goes on where the mirror was. While nobody put it off, Redis may have ended keys whose leases live: without

@@ -43,7 +43,10 @@ public sealed class RestoreTests : IDisposable
     {
         var backup = Path.Combine(Directory.CreateDirectory($"{Volume}/snap").FullName, "backup.snap");
         File.Copy(Snapshot, backup);
+        var refused = Assert.Throws<IOException>(() => EtcdImport.Run(Options(Volume), backup, new()));
+        Assert.Contains("move the backup", refused.Message, StringComparison.Ordinal);
 
+        File.Move(backup, backup += ".tmp");
         Assert.Equal(ReleasedData.KeyCount, EtcdImport.Run(Options(Volume), backup, new()).KeyCount);
         Assert.True(File.Exists(backup));
     }
