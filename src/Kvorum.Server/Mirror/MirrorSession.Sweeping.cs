@@ -299,10 +299,10 @@ internal sealed partial class MirrorSession
     private async Task<(byte[] Cursor, IReadOnlyList<RespValue> Names)> ScanAsync(
         byte[] cursor, CancellationToken cancel)
     {
-        _requests.Clear();
-        _requests.Add(
+        var requests = new RedisRequests(); // The session's own may have to be sent again.
+        requests.Add(
             Words.Scan, cursor, Words.Match, _keys.Pattern, Words.Count, Words.Number(MirrorLimits.ScanKeys));
-        var answer = (await _connection.AskAsync(_requests, cancel).ConfigureAwait(false))[0];
+        var answer = (await _connection.AskAsync(requests, cancel).ConfigureAwait(false))[0];
         return answer is { Kind: RespKind.Array, Items: [var next, var names] }
             ? (next.Bytes.ToArray(), names.Items)
             : throw RefusalOf(answer.Text);

@@ -356,7 +356,26 @@ internal sealed partial class MirrorSession : IDisposable
     private async Task<bool> WasEvictedAsync(RespValue session, CancellationToken cancel) => session.IsNull
         && await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)
             is { HasEvicted: true, EvictionPolicy: not null } report
-        && report.HasKeys(_target.Database);
+        && report.HasKeys(_target.Database) && await HoldsOwnKeyAsync(cancel).ConfigureAwait(false);
+
+    /// <summary>False for a database that was flushed and is used by somebody else.</summary>
+    private async Task<bool> HoldsOwnKeyAsync(CancellationToken cancel)
+    {
+        var cursor = Words.Number(0);
+        do
+        {
+            (cursor, var names) = await ScanAsync(cursor, cancel).ConfigureAwait(false);
+            using var view = _kvorum.OpenView();
+            if (names.Any(name =>
+                _keys.IsOwn(name.Bytes.Span) || view.TryGet(_keys.KeyOf(name.Bytes.Span), view.Revision, out _)))
+            {
+                return true;
+            }
+        }
+        while (cursor is not [(byte)'0']);
+
+        return false;
+    }
 
     private void Note()
     {
