@@ -1,6 +1,8 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
+using Kvorum.Cli.Backup;
+using Kvorum.Cli.Commands;
 using Kvorum.Client;
 using Kvorum.Server;
 
@@ -9,8 +11,40 @@ namespace Kvorum.Cli;
 /// <summary>How every command is parsed, helped, run and ended.</summary>
 internal static class CommandLine
 {
-    public static async Task<int> RunAsync(RootCommand root, string[] args)
+    public static RootCommand Root() => new("Kvorum: a distributed, linearizable key-value store on Raft.")
     {
+        UpCommand.Create(),
+        ServeCommand.Create(),
+        RestoreRun.Import(),
+        PutCommand.Create(),
+        GetCommand.Create(),
+        AppendCommand.Create(),
+        DelCommand.Create(),
+        WatchCommand.Create(),
+        TxnCommand.Create(),
+        LeaseCommand.Create(),
+        CompactCommand.Create(),
+        ShellCommand.Create(),
+        StatusCommand.Create(),
+        HealthCommand.Create(),
+        CheckCommand.Create(),
+        DoctorCommand.Create(),
+        MemberCommand.Create(),
+        LeaderCommand.Create(),
+        LabCommand.Create(),
+        LockCommand.Create(),
+        ElectCommand.Create(),
+        SnapshotCommand.Create(),
+        EngineCommand.Create(),
+        BenchCommand.Create(),
+        SimCommand.Create(),
+        VerifyCommand.Create(),
+        CompletionCommand.Create(),
+    };
+
+    public static async Task<int> RunAsync(string[] args)
+    {
+        var root = Root();
         ShowExamplesInHelp(root);
         // Values may start with '@': no response files. Nothing asked for is a question what there is.
         var parsed = root.Parse(args.Length == 0 ? ["--help"] : args, new ParserConfiguration { ResponseFileTokenReplacer = null });
@@ -71,16 +105,10 @@ internal static class CommandLine
             Report(message);
         }
 
-        var command = parsed.CommandResult.Command;
-        var path = PathOf(command);
+        var path = Help.PathOf(parsed.CommandResult.Command);
         Console.Error.WriteLine($"Try '{path} --help'.");
         return ExitCode.Usage;
     }
-
-    private static string PathOf(Command command) =>
-        command.Parents.OfType<Command>().FirstOrDefault() is { } parent && command is not RootCommand
-            ? $"{PathOf(parent)} {command.Name}"
-            : "kvorum";
 
     private static void ShowExamplesInHelp(RootCommand root)
     {
@@ -105,12 +133,12 @@ internal static class CommandLine
         {
             var result = inner.Invoke(parseResult);
             var output = parseResult.InvocationConfiguration.Output;
-            if (Help.ExamplesOf(parseResult.CommandResult.Command) is { } examples)
+            if (Help.ExamplesOf(parseResult.CommandResult.Command) is [_, ..] examples)
             {
                 output.WriteLine("Examples:");
                 foreach (var example in examples)
                 {
-                    output.WriteLine($"  {example}");
+                    output.WriteLine($"  {example.ReplaceLineEndings(Environment.NewLine + "  ")}");
                 }
 
                 output.WriteLine();

@@ -75,6 +75,15 @@ public sealed partial class KvorumClient
         throw new KvorumUnavailableException($"No endpoint sent a snapshot. {string.Join(' ', problems)}");
     }
 
+    /// <summary>Calls the HTTP API with failover.</summary>
+    internal Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel) =>
+        _caller.SendAsync(request, cancel);
+
+    /// <summary>Calls the HTTP API of one node, once. The node need not be among the endpoints.</summary>
+    internal Task<Attempt<RestResponse>> SendToAsync(
+        Uri node, RestRequest request, TimeSpan limit, CancellationToken cancel) =>
+        _caller.Pool.At(node).SendAsync(request, limit, cancel);
+
     private static async Task<long> CopyAsync(
         MessageReader<V3.SnapshotResponse> reader, Stream output, Action<SnapshotProgress> onProgress,
         CancellationToken cancel)

@@ -82,25 +82,14 @@ public sealed partial class KvorumClient : IDisposable
             Timeout = options?.Timeout,
             Consistency = options?.Consistency ?? default,
             AtRevision = options?.AtRevision,
-            Limit = ScanPageMax,
             SkipsCount = true,
         };
-        while (true)
+        await foreach (var found in PagesAsync(range, page, cancel).ConfigureAwait(false))
         {
-            var found = await ListAsync(range, page, cancel).ConfigureAwait(false);
             foreach (var item in found.Items)
             {
                 yield return item;
             }
-
-            if (!found.HasMore || found.Items.Count == 0)
-            {
-                yield break;
-            }
-
-            byte[] next = [.. found.Items[^1].Key.Span, 0]; // The first key that can come after it.
-            range = range with { From = next };
-            page = page with { AtRevision = found.Revision, Consistency = ReadConsistency.AtLeast(found.Revision) };
         }
     }
 
@@ -177,6 +166,29 @@ public sealed partial class KvorumClient : IDisposable
 
     /// <summary>Closes all connections; calls and watches under way end.</summary>
     public void Dispose() => _caller.Dispose();
+
+    /// <summary>Reads a range in key order at one revision, in one or more pages; only the first has a count.</summary>
+    internal async IAsyncEnumerable<KeyPage> PagesAsync(
+        KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken cancel)
+    {
+        var left = options.Limit ?? long.MaxValue;
+        while (true)
+        {
+            var page = await ListAsync(range, options with { Limit = Math.Min(left, ScanPageMax) }, cancel)
+                .ConfigureAwait(false);
+            yield return page;
+            left -= page.Items.Count;
+            if (!page.HasMore || left <= 0 || page.Items.Count == 0)
+            {
+                yield break;
+            }
+
+            byte[] next = [.. page.Items[^1].Key.Span, 0]; // The first key that can come after it.
+            range = range with { From = next };
+            var consistency = ReadConsistency.AtLeast(page.Revision);
+            options = options with { AtRevision = page.Revision, Consistency = consistency, SkipsCount = true };
+        }
+    }
 
     private static Bytes Required(Bytes key) =>
         key.IsEmpty ? throw new ArgumentException("Key: expected at least one byte, found none.") : key;

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Kvorum.Cli.Client;
 using Kvorum.Client;
 using Kvorum.Server;
 using Kvorum.Server.Tests.Security;
@@ -42,11 +41,14 @@ public sealed class TlsTests
 
         using var unshown = await KvorumProcess.RunAsync(["get", "a", .. tls]);
         Assert.Equal(4, unshown.ExitCode);
-        using var trusting = new ClusterClient(
-            [new Uri(url)], Wait.Usual, TlsClient.Open(new TlsFiles { TrustedCaPath = ours.RootPath }));
-        var attempt = await trusting.TryAsync(
-            new Uri(url), new Call(HttpMethod.Get, "/", IsWrite: false), "", Wait.Usual, CancellationToken.None);
-        Assert.Contains("--cert and --key show one", attempt.Problem, StringComparison.Ordinal);
+        using var trusting = new KvorumClient(new KvorumClientOptions
+        {
+            Endpoints = [new Uri(url)],
+            Tls = TlsClient.Open(new TlsFiles { TrustedCaPath = ours.RootPath }),
+        });
+        var attempt = await trusting.SendToAsync(
+            new Uri(url), RestRequest.Get("/"), Wait.Usual, CancellationToken.None);
+        Assert.Contains("client certificate (--cert and --key)", attempt.Problem, StringComparison.Ordinal);
         using var untrusting = await KvorumProcess.RunAsync(["put", "a", "c", "--endpoints", url]);
         Assert.Equal(4, untrusting.ExitCode); // Refused before anything was sent.
         Assert.Contains("for whom this system does not vouch", untrusting.Errors, StringComparison.Ordinal);
@@ -62,13 +64,12 @@ public sealed class TlsTests
         using var silent = new TcpListener(IPAddress.Loopback, 0);
         silent.Start();
         var url = new Uri($"https://127.0.0.1:{((IPEndPoint)silent.LocalEndpoint).Port}");
-        using var client = new ClusterClient([url], Wait.Usual);
+        using var client = new KvorumClient(url.ToString());
 
-        var attempt = await client.TryAsync(
-            url, new Call(HttpMethod.Put, "/v1/kv/a", IsWrite: true), "key", TimeSpan.FromSeconds(1),
-            CancellationToken.None);
+        var attempt = await client.SendToAsync(
+            url, RestRequest.Write(HttpMethod.Put, "/v1/kv/a", null), TimeSpan.FromSeconds(1), CancellationToken.None);
 
-        Assert.False(attempt.MayBeApplied);
+        Assert.Equal(AttemptOutcome.NoEffect, attempt.Outcome);
         Assert.Equal("no connection within 1.0 s", attempt.Problem);
     }
 

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Members;
 using Kvorum.Cli.Serve;
 using Kvorum.Cli.Sim;
@@ -28,10 +29,7 @@ internal sealed class RestoreRun
 
     private readonly Argument<string> _file = SnapshotArgument.Create();
 
-    private readonly Option<bool> _mayLackHash = new("--skip-hash-check")
-    {
-        Description = "Take a file that was copied from etcd's data directory (member/snap/db), too.",
-    };
+    private readonly Option<bool> _mayLackHash = SnapshotArgument.SkipHashCheck();
 
     private readonly Option<long?> _bump = Commands.Numbers.Option(
         "--bump-revision", 0, EtcdImportOptions.RevisionIncreaseMax);
@@ -54,18 +52,11 @@ internal sealed class RestoreRun
             + "since, so that no client sees a revision a second time. 0 keeps revisions and history. "
             + $"[default: {Text(bumpDefault)}]";
         _bump.HelpName = "N";
-        foreach (var symbol in (Symbol[])[_file, _mayLackHash, _bump, _markCompacted, _output])
-        {
-            if (symbol is Argument argument)
-            {
-                command.Add(argument);
-            }
-            else
-            {
-                command.Add((Option)symbol);
-            }
-        }
-
+        command.Add(_file);
+        command.Add(_mayLackHash);
+        command.Add(_bump);
+        command.Add(_markCompacted);
+        command.Add(_output);
         _settings = new SettingOptions(command, setting => Shown.Contains(setting.Name));
         command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(stop => Task.FromResult(Run(parsed, stop))));
     }
@@ -100,7 +91,7 @@ internal sealed class RestoreRun
         }
 
         var bump = parsed.GetValue(_bump) ?? _bumpDefault;
-        var progress = new ReadProgress();
+        var progress = new BackupProgress();
         var import = new EtcdImportOptions
         {
             MayLackHash = parsed.GetValue(_mayLackHash),
@@ -136,7 +127,7 @@ internal sealed class RestoreRun
     }
 
     private EtcdImportResult Import(
-        ServeSettings settings, string file, EtcdImportOptions import, ReadProgress progress)
+        ServeSettings settings, string file, EtcdImportOptions import, BackupProgress progress)
     {
         try
         {
@@ -174,16 +165,14 @@ internal sealed class RestoreRun
         }
         else
         {
-            OutputFormat.Print(format, OutputFormat.Document(json =>
+            OutputFormat.Print(format, OutputFormat.Document(new JsonObject
             {
-                json.WriteStartObject();
-                json.WriteString("data_dir", dataDir);
-                json.WriteNumber("revision", result.Revision);
-                json.WriteNumber("keys", result.KeyCount);
-                json.WriteNumber("leases", result.LeaseCount);
-                json.WriteNumber("detached_keys", result.DetachedKeys);
-                json.WriteNumber("users_left_out", result.UserCount);
-                json.WriteEndObject();
+                ["data_dir"] = dataDir,
+                ["revision"] = result.Revision,
+                ["keys"] = result.KeyCount,
+                ["leases"] = result.LeaseCount,
+                ["detached_keys"] = result.DetachedKeys,
+                ["users_left_out"] = result.UserCount,
             }));
         }
 

@@ -11,6 +11,11 @@ internal static class SnapshotArgument
             + "of a stopped etcd.",
     };
 
+    public static Option<bool> SkipHashCheck() => new("--skip-hash-check")
+    {
+        Description = "Accept a file without a trailing hash, such as etcd's member/snap/db.",
+    };
+
     public static string Read(ParseResult parsed, Argument<string> file)
     {
         var path = PathArgument.Read(file.Name, parsed.GetRequiredValue(file), Path.Exists);

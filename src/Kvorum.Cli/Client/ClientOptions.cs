@@ -46,35 +46,13 @@ internal sealed class ClientOptions
             (null, { Length: > 0 }) => (variable, $"from environment {EndpointsVariable}"),
             _ => (usual, "default"),
         };
-        return Read("--endpoints", text, source, list => SettingText.Endpoints(list, _tls.IsGiven(parsed)));
+        return OptionText.Read(
+            "--endpoints", text, list => SettingText.Endpoints(TypedText.Clean(list), _tls.IsGiven(parsed)), source);
     }
 
     public TimeSpan Timeout(ParseResult parsed) =>
-        Read("--timeout", parsed.GetValue(_timeout) ?? "10s", "from the command line",
-            text =>
-            {
-                RequireUnit(text);
-                return SettingText.Duration(text, 1, 3_600_000);
-            });
+        OptionText.Duration("--timeout", TypedText.Clean(parsed.GetValue(_timeout) ?? "10s"), 1, 3_600_000);
 
-    /// <summary>Etcd's flags mean seconds where its settings mean milliseconds: nobody shall have to guess.</summary>
-    /// <exception cref="FormatException">A bare number, other than 0.</exception>
-    public static void RequireUnit(string text)
-    {
-        if (text != "0" && text.Length > 0 && text.All(char.IsAsciiDigit))
-        {
-            throw new FormatException($"a time with its unit, such as {text}s or {text}ms");
-        }
-    }
-
-    /// <summary>For what only Kvorum's HTTP interface has: members, lists, a node's own picture of itself.</summary>
-    public ClusterClient Connect(ParseResult parsed) => Connect(parsed, Endpoints(parsed), Timeout(parsed));
-
-    /// <summary>The same, for endpoints that were found out.</summary>
-    public ClusterClient Connect(ParseResult parsed, IReadOnlyList<Uri> endpoints, TimeSpan timeout) =>
-        new(endpoints, timeout, _tls.Read(parsed));
-
-    /// <summary>For everything else: the client library.</summary>
     public KvorumClient Open(ParseResult parsed) => Open(parsed, Endpoints(parsed), Timeout(parsed));
 
     /// <summary>The same, for endpoints that were found out.</summary>
@@ -88,21 +66,9 @@ internal sealed class ClientOptions
     public async Task<KvorumClient> OpenAllAsync(ParseResult parsed, CancellationToken cancel)
     {
         var given = Endpoints(parsed);
-        using var http = Connect(parsed, given, SurveyTimeout);
+        using var http = Open(parsed, given, SurveyTimeout);
         var view = await ClusterView.AskAsync(http, given, SurveyTimeout, cancel).ConfigureAwait(false);
         var found = view.Answered.Select(node => node.Endpoint).OfType<Uri>();
         return Open(parsed, [.. given.Concat(found).DistinctBy(url => url.Authority)], Timeout(parsed));
-    }
-
-    private static T Read<T>(string flag, string text, string source, Func<string, T> read)
-    {
-        try
-        {
-            return read(TypedText.Clean(text));
-        }
-        catch (FormatException e)
-        {
-            throw new UsageException($"{flag}: expected {e.Message}, found {SettingText.Shown(text)} ({source})");
-        }
     }
 }

@@ -1,3 +1,4 @@
+using Kvorum.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Client;
@@ -23,7 +24,7 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
     /// <summary>Asks the endpoints, and then whoever belongs to the same cluster.</summary>
     /// <param name="timeout">For each answer; nodes are asked side by side.</param>
     public static async Task<ClusterView> AskAsync(
-        ClusterClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout, CancellationToken cancel)
+        KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout, CancellationToken cancel)
     {
         var survey = new Survey(client, timeout, cancel);
         await survey.AskAsync(endpoints.Select(endpoint => (new[] { endpoint }, (MemberReport?)null)))
@@ -42,7 +43,7 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
         return survey.View();
     }
 
-    private sealed class Survey(ClusterClient client, TimeSpan timeout, CancellationToken cancel)
+    private sealed class Survey(KvorumClient client, TimeSpan timeout, CancellationToken cancel)
     {
         private readonly List<NodeReport> _nodes = [];
         private readonly List<(NodeReport Node, MembersReport Members)> _memberships = [];
@@ -161,8 +162,8 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
 
         private async Task<MembersReport?> AskMembersAsync(Uri endpoint)
         {
-            var call = new Call(HttpMethod.Get, "/v1/members?consistency=local", IsWrite: false);
-            var attempt = await client.TryAsync(endpoint, call, "", timeout, cancel).ConfigureAwait(false);
+            var call = RestRequest.Get("/v1/members?consistency=local");
+            var attempt = await client.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
             try
             {
                 return attempt.Answer is { IsSuccess: true } answer ? MembersReport.Parse(answer.Body) : null;

@@ -1,5 +1,3 @@
-using System.Text.Json;
-using Kvorum.Cli.Client;
 using Kvorum.Client;
 
 namespace Kvorum.Cli.Commands;
@@ -20,7 +18,7 @@ internal static class KeyCalls
     public static CommandFailedException NotFound() => new(ExitCode.NotFound, "The key does not exist.");
 
     /// <summary>Ends the command unless the node did as asked.</summary>
-    public static void Demand(Answer answer)
+    public static void Demand(RestResponse answer)
     {
         if (answer.Status == NotFoundStatus)
         {
@@ -29,16 +27,7 @@ internal static class KeyCalls
 
         if (!answer.IsSuccess)
         {
-            throw new CommandFailedException(ExitCode.Failed, ClusterClient.TextOf(answer));
+            throw new CommandFailedException(ExitCode.Failed, answer.Error);
         }
     }
-
-    /// <summary>A write is done: a word for people, one document for programs.</summary>
-    public static void PrintDone(string format, string text, Action<Utf8JsonWriter> members) =>
-        Console.WriteLine(format != OutputFormat.Json ? text : OutputFormat.Document(json =>
-        {
-            json.WriteStartObject();
-            members(json);
-            json.WriteEndObject();
-        }));
 }

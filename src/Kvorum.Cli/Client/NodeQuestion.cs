@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Kvorum.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Client;
@@ -8,18 +9,13 @@ internal static class NodeQuestion
 {
     /// <summary>Asks one node, once.</summary>
     public static async Task<NodeReport> AskAsync(
-        ClusterClient client, Uri endpoint, TimeSpan timeout, CancellationToken cancel)
+        KvorumClient client, Uri endpoint, TimeSpan timeout, CancellationToken cancel)
     {
-        var call = new Call(HttpMethod.Get, "/", IsWrite: false);
+        var call = RestRequest.Get("/");
         var clock = Stopwatch.StartNew();
-        var attempt = await client.TryAsync(endpoint, call, "", timeout, cancel).ConfigureAwait(false);
-        var roundTrip = clock.Elapsed;
-        return attempt.Answer switch
-        {
-            null => new NodeReport { Endpoint = endpoint, Problem = attempt.Problem },
-            { IsSuccess: false } answer =>
-                new NodeReport { Endpoint = endpoint, Problem = ClusterClient.TextOf(answer) },
-            var answer => NodeReport.Parse(endpoint, answer.Body, DateTimeOffset.UtcNow, roundTrip),
-        };
+        var attempt = await client.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
+        return attempt.Answer is { IsSuccess: true } answer
+            ? NodeReport.Parse(endpoint, answer.Body, DateTimeOffset.UtcNow, clock.Elapsed)
+            : new NodeReport { Endpoint = endpoint, Problem = attempt.Problem };
     }
 }

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Doctor;
 using Kvorum.Cli.Members;
@@ -13,29 +13,25 @@ internal static class CheckCommand
 
     private static Command Consistency()
     {
-        var output = OutputFormat.Option();
         var mirrors = new Option<bool>("--mirrors")
         {
             Description = "Let each node compare its Redis mirror with its data, too. What differs is repaired.",
         };
-        var client = new ClientOptions();
         var command = new Command(
             "consistency",
             "Compare the data of all nodes. Exit code 0 when it is equal, 1 when a node differs, 4 when a node could "
-                + "not be compared.") { mirrors, output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+                + "not be compared.") { mirrors };
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            using var cluster = client.Connect(parsed);
-            var check = new ConsistencyCheck(cluster, client.Endpoints(parsed), client.Timeout(parsed));
+            var check = new ConsistencyCheck(cluster, cluster.Options.Endpoints, cluster.Options.Timeout);
             var result = await check.RunAsync(cancel).ConfigureAwait(false);
             if (parsed.GetValue(mirrors))
             {
-                var mirrorCheck = new MirrorCheck(cluster, client.Endpoints(parsed), client.Timeout(parsed));
+                var mirrorCheck = new MirrorCheck(cluster, cluster.Options.Endpoints, cluster.Options.Timeout);
                 result = result with { Mirrors = await mirrorCheck.RunAsync(cancel).ConfigureAwait(false) };
             }
 
-            if (parsed.GetRequiredValue(output) is not OutputFormat.Table and var format)
+            if (parsed.Format() is not OutputFormat.Table and var format)
             {
                 OutputFormat.Print(format, Json(result));
             }
@@ -51,7 +47,6 @@ internal static class CheckCommand
                 null => ExitCode.Unavailable,
             };
         });
-        return command;
     }
 
     private static void Print(ConsistencyResult result)
@@ -118,78 +113,30 @@ internal static class CheckCommand
                 + $"{string.Join(", ", comparison.Hashes.Select(one => $"{one.Node} {one.Hash}"))}.");
     }
 
-    private static string Json(ConsistencyResult result) => OutputFormat.Document(json =>
+    private static string Json(ConsistencyResult result)
     {
-        json.WriteStartObject();
-        json.WritePropertyName("consistent");
-        if (result.IsConsistent is { } isConsistent)
+        var json = new JsonObject
         {
-            json.WriteBooleanValue(isConsistent);
-        }
-        else
-        {
-            json.WriteNullValue();
-        }
-
-        WriteOne(json, "state", "log_index", result.State);
-        WriteOne(json, "keys", "revision", result.Keys);
-        if (result.Mirrors is { } mirrors)
-        {
-            WriteMirrors(json, mirrors);
-        }
-
-        json.WriteStartObject("missing");
-        foreach (var (node, why) in result.Missing)
-        {
-            json.WriteString(node, why);
-        }
-
-        json.WriteEndObject();
-        json.WriteEndObject();
-    });
-
-    private static void WriteMirrors(Utf8JsonWriter json, IReadOnlyList<MirrorResult> mirrors)
-    {
-        json.WriteStartArray("mirrors");
-        foreach (var (node, url, found, problem) in mirrors)
-        {
-            json.WriteStartObject();
-            json.WriteString("node", node);
-            json.WriteString("url", url);
-            json.WriteString("problem", problem);
-            if (found is not null)
-            {
-                json.WriteBoolean("equal", found.IsEqual);
-                json.WriteNumber("revision", found.Revision);
-                json.WriteNumber("keys", found.Keys);
-                json.WriteNumber("repaired_keys", found.Repaired);
-                json.WriteNumber("removed_keys", found.Removed);
-            }
-
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
+            ["consistent"] = result.IsConsistent,
+            ["state"] = Json("log_index", result.State),
+            ["keys"] = Json("revision", result.Keys),
+        }.WithOptional("mirrors", result.Mirrors?.Select(Json).ToJson());
+        json["missing"] = ByNode(result.Missing);
+        return OutputFormat.Document(json);
     }
 
-    private static void WriteOne(Utf8JsonWriter json, string what, string point, HashComparison? comparison)
-    {
-        if (comparison is null)
-        {
-            json.WriteNull(what);
-            return;
-        }
+    private static JsonObject Json(MirrorResult mirror) =>
+        new JsonObject { ["node"] = mirror.Node, ["url"] = mirror.Url, ["problem"] = mirror.Problem }
+            .WithOptional("equal", mirror.Found?.IsEqual)
+            .WithOptional("revision", mirror.Found?.Revision)
+            .WithOptional("keys", mirror.Found?.Keys)
+            .WithOptional("repaired_keys", mirror.Found?.Repaired)
+            .WithOptional("removed_keys", mirror.Found?.Removed);
 
-        json.WriteStartObject(what);
-        json.WriteNumber(point, comparison.At);
-        json.WriteBoolean("equal", comparison.IsEqual);
-        json.WriteStartObject("hashes");
-        foreach (var (node, hash) in comparison.Hashes)
-        {
-            json.WriteString(node, hash);
-        }
+    private static JsonObject? Json(string point, HashComparison? comparison) => comparison is null
+        ? null
+        : new() { [point] = comparison.At, ["equal"] = comparison.IsEqual, ["hashes"] = ByNode(comparison.Hashes) };
 
-        json.WriteEndObject();
-        json.WriteEndObject();
-    }
+    private static JsonObject ByNode(IEnumerable<(string Node, string Text)> items) =>
+        new(items.DistinctBy(item => item.Node).Select(item => KeyValuePair.Create(item.Node, (JsonNode?)item.Text)));
 }

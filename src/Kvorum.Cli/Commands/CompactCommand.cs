@@ -10,20 +10,15 @@ internal static class CompactCommand
     {
         var revision = Numbers.Argument("REVISION", 1, long.MaxValue);
         revision.Description = "The oldest revision that stays readable; 'kvorum put --output json' tells the newest.";
-        var output = OutputFormat.Option();
-        var client = new ClientOptions();
         var command = new Command(
-            "compact", "Forget old versions of keys, up to a revision. What is there now stays.") { revision, output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+            "compact", "Forget old versions of keys, up to a revision. What is there now stays.") { revision };
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var oldest = parsed.GetRequiredValue(revision);
-            using var cluster = client.Open(parsed);
             await cluster.CompactAsync(oldest, cancel: cancel).ConfigureAwait(false);
-            KeyCalls.PrintDone(
-                parsed.GetRequiredValue(output), "OK", json => json.WriteNumber("compacted_revision", oldest));
+            OutputFormat.PrintDone(
+                parsed.Format(), "OK", new() { ["compacted_revision"] = oldest });
             return ExitCode.Done;
         });
-        return command;
     }
 }

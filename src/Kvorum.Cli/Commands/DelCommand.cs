@@ -12,15 +12,11 @@ internal static class DelCommand
     {
         var key = new Argument<string>("KEY") { Description = "The key, or with --prefix what keys begin with." };
         var prefix = new Option<bool>("--prefix") { Description = "Delete every key that begins so; prints how many." };
-        var output = OutputFormat.Option();
-        var client = new ClientOptions();
-        var command = new Command("del", "Delete a key. Exit code 3 when it does not exist.") { key, prefix, output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        var command = new Command("del", "Delete a key. Exit code 3 when it does not exist.") { key, prefix };
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var isPrefix = parsed.GetValue(prefix);
             var range = KeyCalls.RangeOf(parsed.GetRequiredValue(key), isPrefix);
-            using var cluster = client.Open(parsed);
 
             // A transaction, because its answer has the revision and the number.
             var done = await cluster.CommitAsync(new Transaction().Then(Step.Delete(range)), cancel: cancel)
@@ -31,16 +27,11 @@ internal static class DelCommand
                 throw KeyCalls.NotFound();
             }
 
-            KeyCalls.PrintDone(
-                parsed.GetRequiredValue(output),
+            OutputFormat.PrintDone(
+                parsed.Format(),
                 isPrefix ? deleted.ToString(CultureInfo.InvariantCulture) : "OK",
-                json =>
-                {
-                    json.WriteNumber("revision", done.Revision);
-                    json.WriteNumber("deleted", deleted);
-                });
+                new() { ["revision"] = done.Revision, ["deleted"] = deleted });
             return ExitCode.Done;
         });
-        return command;
     }
 }

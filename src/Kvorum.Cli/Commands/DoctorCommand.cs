@@ -1,5 +1,5 @@
 using System.CommandLine;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Doctor;
 using Kvorum.Server.Doctor;
@@ -15,22 +15,18 @@ internal static class DoctorCommand
 
     public static Command Create()
     {
-        var output = OutputFormat.Option();
-        var client = new ClientOptions();
         var command = new Command(
             "doctor",
             "Say what is wrong with a cluster and what to do, the worst first. Exit code 0 when nothing is, 1 when "
-                + "something is, 4 when no node answers.") { output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+                + "something is, 4 when no node answers.");
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            using var cluster = client.Connect(parsed);
-            var timeout = client.Timeout(parsed);
+            var timeout = cluster.Options.Timeout;
             var examination = new Examination(
-                cluster, client.Endpoints(parsed), timeout < AnswerMax ? timeout : AnswerMax);
+                cluster, cluster.Options.Endpoints, timeout < AnswerMax ? timeout : AnswerMax);
             var checkup = await examination.RunAsync(cancel).ConfigureAwait(false);
             var findings = Diagnosis.Of(checkup);
-            if (parsed.GetRequiredValue(output) is not OutputFormat.Table and var format)
+            if (parsed.Format() is not OutputFormat.Table and var format)
             {
                 OutputFormat.Print(format, Json(checkup, findings));
             }
@@ -43,7 +39,6 @@ internal static class DoctorCommand
                 : checkup.Answered.Any() ? ExitCode.Failed
                 : ExitCode.Unavailable;
         });
-        return command;
     }
 
     private static void Print(Checkup checkup, IReadOnlyList<Finding> findings)
@@ -77,34 +72,16 @@ internal static class DoctorCommand
         _ => "ADVICE",
     };
 
-    private static string Json(Checkup checkup, IReadOnlyList<Finding> findings) => OutputFormat.Document(json =>
+    private static string Json(Checkup checkup, IReadOnlyList<Finding> findings) => OutputFormat.Document(new JsonObject
     {
-        json.WriteStartObject();
-        json.WriteStartArray("findings");
-        foreach (var finding in findings)
+        ["findings"] = findings.Select(finding => new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteString("severity", WordOf(finding.Severity).ToLowerInvariant());
-            json.WriteString("code", finding.Code);
-            json.WriteString("what", finding.What);
-            json.WriteString("to_do", finding.ToDo);
-            WriteNames(json, "nodes", finding.Nodes);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        WriteNames(json, "answered", checkup.Answered.Select(node => node.Name));
-        json.WriteEndObject();
+            ["severity"] = WordOf(finding.Severity).ToLowerInvariant(),
+            ["code"] = finding.Code,
+            ["what"] = finding.What,
+            ["to_do"] = finding.ToDo,
+            ["nodes"] = finding.Nodes.ToJson(),
+        }).ToJson(),
+        ["answered"] = checkup.Answered.Select(node => node.Name).ToJson(),
     });
-
-    private static void WriteNames(Utf8JsonWriter json, string property, IEnumerable<string> names)
-    {
-        json.WriteStartArray(property);
-        foreach (var name in names)
-        {
-            json.WriteStringValue(name);
-        }
-
-        json.WriteEndArray();
-    }
 }

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Serve;
 using Kvorum.Cli.Up;
 using Kvorum.Kv;
@@ -42,7 +43,7 @@ internal static class EngineCommand
                 Path.GetFullPath(
                     PathArgument.Read("--data-dir", parsed.GetRequiredValue(dataDir), DataPathCheck.HoldsNode)),
                 SettingText.OneOf<EngineKind>(parsed.GetRequiredValue(to)));
-            KeyCalls.PrintDone(
+            OutputFormat.PrintDone(
                 parsed.GetRequiredValue(output),
                 result.Applied == 0
                     ? "OK: nothing to move. The log has everything, and fills the engine when the node starts."
@@ -50,12 +51,12 @@ internal static class EngineCommand
                         CultureInfo.InvariantCulture,
                         $"OK: {result.KeyCount} keys at revision {result.Revision}, state hash {result.StateHash:x16}: "
                             + $"all up to entry {result.Applied}. The log has what came later."),
-                json =>
+                new JsonObject
                 {
-                    json.WriteNumber("keys", result.KeyCount);
-                    json.WriteNumber("revision", result.Revision);
-                    json.WriteNumber("applied", result.Applied);
-                    json.WriteString("state_hash", result.StateHash.ToString("x16", CultureInfo.InvariantCulture));
+                    ["keys"] = result.KeyCount,
+                    ["revision"] = result.Revision,
+                    ["applied"] = result.Applied,
+                    ["state_hash"] = result.StateHash.ToString("x16", CultureInfo.InvariantCulture),
                 });
             return ExitCode.Done;
         });

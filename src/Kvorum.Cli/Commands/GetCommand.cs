@@ -26,14 +26,11 @@ internal static class GetCommand
         {
             Description = "Read what the first endpoint has, which may be old; works without a quorum.",
         };
-        var output = OutputFormat.Option();
-        var client = new ClientOptions();
         var command = new Command("get", "Read a key: every write acknowledged before is seen, on any node.")
         {
-            key, prefix, limit, keysOnly, at, local, output,
+            key, prefix, limit, keysOnly, at, local,
         };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var isPrefix = parsed.GetValue(prefix);
             var options = new ListOptions
@@ -49,8 +46,7 @@ internal static class GetCommand
             }
 
             var range = KeyCalls.RangeOf(parsed.GetRequiredValue(key), isPrefix);
-            var format = parsed.GetRequiredValue(output);
-            using var cluster = client.Open(parsed);
+            var format = parsed.Format();
             if (isPrefix)
             {
                 await new KeyList(cluster, range, options).PrintAsync(format, cancel).ConfigureAwait(false);
@@ -61,7 +57,7 @@ internal static class GetCommand
                 ?? throw KeyCalls.NotFound();
             if (format == OutputFormat.Json)
             {
-                Console.WriteLine(OutputFormat.Document(json => KeyJson.Write(json, item)));
+                Console.WriteLine(OutputFormat.Document(KeyJson.Of(item)));
             }
             else
             {
@@ -70,7 +66,6 @@ internal static class GetCommand
 
             return ExitCode.Done;
         });
-        return command;
     }
 
     private static async Task WriteAsync(ReadOnlyMemory<byte> value, CancellationToken cancel)

@@ -1,7 +1,8 @@
 using System.CommandLine;
-using System.Text;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Serve;
+using Kvorum.Client;
 
 namespace Kvorum.Cli.Commands;
 
@@ -17,32 +18,27 @@ internal static class HealthCommand
         {
             Description = "Only whether the process goes on living: a node without a quorum is alive, too.",
         };
-        var output = OutputFormat.Option();
-        var client = new ClientOptions();
         var command = new Command(
             "health",
             "Ask each endpoint whether it can serve requests. Exit code 0 when all can, 1 when some cannot, 4 when "
-                + "none answers.") { live, output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+                + "none answers.") { live };
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            using var cluster = client.Connect(parsed);
-            var (timeout, path) = (client.Timeout(parsed), parsed.GetValue(live) ? "/livez" : "/readyz");
-            var states = await Task.WhenAll(client.Endpoints(parsed).Select(
+            var (timeout, path) = (cluster.Options.Timeout, parsed.GetValue(live) ? "/livez" : "/readyz");
+            var states = await Task.WhenAll(cluster.Options.Endpoints.Select(
                 endpoint => AskAsync(cluster, endpoint, path, timeout, cancel))).ConfigureAwait(false);
-            Print(parsed.GetRequiredValue(output), states);
+            Print(parsed.Format(), states);
             return states.All(state => state.Failure is null) ? ExitCode.Done
                 : states.Any(state => state.HasAnswered) ? ExitCode.Failed : ExitCode.Unavailable;
         });
-        return command;
     }
 
     private static async Task<State> AskAsync(
-        ClusterClient cluster, Uri endpoint, string path, TimeSpan timeout, CancellationToken cancel)
+        KvorumClient cluster, Uri endpoint, string path, TimeSpan timeout, CancellationToken cancel)
     {
-        var call = new Call(HttpMethod.Get, $"{path}?verbose", IsWrite: false);
-        var attempt = await cluster.TryAsync(endpoint, call, "", timeout, cancel).ConfigureAwait(false);
-        return (attempt.Answer ?? attempt.Refused) switch
+        var call = RestRequest.Get($"{path}?verbose");
+        var attempt = await cluster.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
+        return attempt.Answer switch
         {
             { IsSuccess: true } => new State(endpoint, HasAnswered: true, Failure: null),
             { } refused => new State(endpoint, HasAnswered: true, FailuresOf(refused)),
@@ -51,13 +47,13 @@ internal static class HealthCommand
     }
 
     /// <summary>Of a list of checks those that failed; of anything else all of it.</summary>
-    private static string FailuresOf(Answer answer)
+    private static string FailuresOf(RestResponse answer)
     {
-        var failed = Encoding.UTF8.GetString(answer.Body).Split('\n')
+        var failed = answer.Text.Split('\n')
             .Where(line => line.StartsWith(FailedCheck, StringComparison.Ordinal) && line.Contains(Reason))
             .Select(line => line[(line.IndexOf(Reason, StringComparison.Ordinal) + Reason.Length)..])
             .ToArray();
-        return failed.Length > 0 ? string.Join("; ", failed) : ClusterClient.TextOf(answer);
+        return failed.Length > 0 ? string.Join("; ", failed) : answer.Error;
     }
 
     private static void Print(string format, State[] states)
@@ -75,20 +71,12 @@ internal static class HealthCommand
         }
     }
 
-    private static string Json(State[] states) => OutputFormat.Document(json =>
+    private static string Json(State[] states) => OutputFormat.Document(states.Select(state => new JsonObject
     {
-        json.WriteStartArray();
-        foreach (var state in states)
-        {
-            json.WriteStartObject();
-            json.WriteString("endpoint", ServeSettings.UrlText(state.Endpoint));
-            json.WriteBoolean("is_healthy", state.Failure is null);
-            json.WriteString("reason", state.Failure);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-    });
+        ["endpoint"] = ServeSettings.UrlText(state.Endpoint),
+        ["is_healthy"] = state.Failure is null,
+        ["reason"] = state.Failure,
+    }).ToJson());
 
     /// <param name="Failure">Null when it is well.</param>
     private sealed record State(Uri Endpoint, bool HasAnswered, string? Failure);

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Lab;
 
@@ -115,16 +116,13 @@ internal static class LabCommand
             var much = amount?.Of(parsed.GetRequiredValue(number!)); // There is one for each amount.
             var needsAll = sends == Everybody || hears == Everybody;
             var all = needsAll ? await NamesAsync(lab, cancel).ConfigureAwait(false) : [];
-            return await BeginAsync(lab, lasts, json =>
+            var wish = new JsonObject
             {
-                json.WriteString("kind", kind);
-                LabCalls.WriteNames(json, "from", sends == Everybody ? all : NamesOf(sends));
-                LabCalls.WriteNames(json, "to", hears == Everybody ? all : NamesOf(hears));
-                if (much is { } value)
-                {
-                    json.WriteNumber("amount", value);
-                }
-            }, cancel).ConfigureAwait(false);
+                ["kind"] = kind,
+                ["from"] = (sends == Everybody ? all : NamesOf(sends)).ToJson(),
+                ["to"] = (hears == Everybody ? all : NamesOf(hears)).ToJson(),
+            };
+            return await BeginAsync(lab, lasts, wish.WithOptional("amount", much), cancel).ConfigureAwait(false);
         });
     }
 
@@ -135,15 +133,8 @@ internal static class LabCommand
         return Fault(kind, description, [nodes, number], (parsed, lab, lasts, cancel) =>
         {
             var much = amount?.Of(parsed.GetRequiredValue(number!)); // There is one for each amount.
-            return BeginAsync(lab, lasts, json =>
-            {
-                json.WriteString("kind", kind);
-                LabCalls.WriteNames(json, "nodes", NamesOf(parsed.GetRequiredValue(nodes)));
-                if (much is { } value)
-                {
-                    json.WriteNumber("amount", value);
-                }
-            }, cancel);
+            var wish = new JsonObject { ["kind"] = kind, ["nodes"] = NamesOf(parsed.GetRequiredValue(nodes)).ToJson() };
+            return BeginAsync(lab, lasts, wish.WithOptional("amount", much), cancel);
         });
     }
 
@@ -187,7 +178,7 @@ internal static class LabCommand
     private static string[] NamesOf(string text) => text.Split(',', StringSplitOptions.TrimEntries);
 
     private static async Task<List<(string, byte[])>> BeginAsync(
-        LabCalls lab, TimeSpan? lasts, Action<Utf8JsonWriter> wish, CancellationToken cancel)
+        LabCalls lab, TimeSpan? lasts, JsonObject wish, CancellationToken cancel)
     {
         var answer = await lab.BeginAsync("/lab/faults", lasts, wish, cancel).ConfigureAwait(false);
         return [(LabOutput.Begun(answer), answer)];

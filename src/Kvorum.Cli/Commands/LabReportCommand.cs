@@ -42,7 +42,7 @@ internal static class LabReportCommand
                 PathArgument.Read("DIR", parsed.GetRequiredValue(directory)), chosen, scripts);
             var endpoints = common.Client.Endpoints(parsed, LabOptions.EndpointsUsual);
             var timeout = common.Client.Timeout(parsed);
-            var run = new ReportRun(settings, urls => common.Client.Connect(parsed, urls, timeout));
+            var run = new ReportRun(settings, urls => common.Client.Open(parsed, urls, timeout));
             var format = common.Format(parsed);
             return Interruption.RunAsync(async cancel =>
             {

@@ -1,8 +1,8 @@
 using System.CommandLine;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Members;
+using Kvorum.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Commands;
@@ -16,19 +16,14 @@ internal static class LeaderCommand
 
     private static Command Show()
     {
-        var output = OutputFormat.Option();
-        var client = new ClientOptions();
-        var command = new Command("show", "Print the leader's name. Exit code 4 when none is known.") { output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        var command = new Command("show", "Print the leader's name. Exit code 4 when none is known.");
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            using var cluster = client.Connect(parsed);
-            var answer = await cluster.SendAsync(new Call(HttpMethod.Get, Path, IsWrite: false), cancel)
+            var answer = await cluster.SendAsync(RestRequest.Get(Path), cancel)
                 .ConfigureAwait(false);
             MemberCalls.Demand(answer);
-            return Print(answer, parsed.GetRequiredValue(output), leader => leader);
+            return Print(answer, parsed.Format(), leader => leader);
         });
-        return command;
     }
 
     private static Command Move()
@@ -38,56 +33,48 @@ internal static class LeaderCommand
             Description = "The voter that shall lead; the most advanced one when left out.",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var output = OutputFormat.Option();
-        var client = new ClientOptions();
-        var command = new Command("move", "Hand leadership over; no write fails for it.") { to, output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        var command = new Command("move", "Hand leadership over; no write fails for it.") { to };
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            using var cluster = client.Connect(parsed);
-            var call = new Call(HttpMethod.Post, Path, IsWrite: true)
-            {
-                Body = BodyOf(parsed.GetValue(to)),
-                ContentType = "application/json",
-            };
-            Answer answer;
+            var body = new JsonObject().WithOptional("to", parsed.GetValue(to));
+            var call = RestRequest.Write(HttpMethod.Post, Path, body);
+            RestResponse answer;
             try
             {
                 answer = await cluster.SendAsync(call, cancel).ConfigureAwait(false);
             }
-            catch (CommandFailedException e) when (e.Code == ExitCode.OutcomeUnknown)
+            catch (KvorumOutcomeUnknownException)
             {
-                var calls = new MemberCalls(cluster, client.Endpoints(parsed), client.Timeout(parsed));
-                if (await NotMovedAsync(calls, parsed.GetValue(to), e, cancel).ConfigureAwait(false) is { } failure)
+                var calls = new MemberCalls(cluster);
+                if (await NotMovedAsync(calls, parsed.GetValue(to), cancel).ConfigureAwait(false) is { } failure)
                 {
                     throw failure;
                 }
 
-                answer = await cluster.SendAsync(new Call(HttpMethod.Get, Path, IsWrite: false), cancel)
+                answer = await cluster.SendAsync(RestRequest.Get(Path), cancel)
                     .ConfigureAwait(false);
             }
 
             MemberCalls.Demand(answer);
-            return Print(answer, parsed.GetRequiredValue(output), leader => $"{leader} leads.");
+            return Print(answer, parsed.Format(), leader => $"{leader} leads.");
         });
-        return command;
     }
 
     /// <summary>
     /// No answer came in time: what is so now, in the words of a hand-over rather than of a write; null when it moved.
     /// </summary>
     private static async Task<CommandFailedException?> NotMovedAsync(
-        MemberCalls calls, string? to, CommandFailedException unknown, CancellationToken cancel)
+        MemberCalls calls, string? to, CancellationToken cancel)
     {
         MembersReport report;
         try
         {
             (report, _) = await calls.ListAsync(cancel).ConfigureAwait(false);
         }
-        catch (CommandFailedException)
+        catch (Exception e) when (e is CommandFailedException or KvorumClientException)
         {
             return new CommandFailedException(
-                unknown.Code, "It is not known who leads: leadership was to move, and no endpoint tells the outcome.");
+                ExitCode.OutcomeUnknown, "It is not known who leads: leadership was to move, and no endpoint tells the outcome.");
         }
 
         if (to is not null && report.Leader == to)
@@ -104,24 +91,7 @@ internal static class LeaderCommand
         return new CommandFailedException(ExitCode.Failed, $"{what}. {leads}");
     }
 
-    private static byte[] BodyOf(string? to)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer))
-        {
-            json.WriteStartObject();
-            if (to is not null)
-            {
-                json.WriteString("to", to);
-            }
-
-            json.WriteEndObject();
-        }
-
-        return buffer.ToArray();
-    }
-
-    private static int Print(Answer answer, string format, Func<string, string> text)
+    private static int Print(RestResponse answer, string format, Func<string, string> text)
     {
         var document = JsonNode.Parse(answer.Body)!.AsObject(); // A node's answer is an object.
         var leader = (string?)document["leader"];

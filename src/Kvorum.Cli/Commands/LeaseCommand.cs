@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Keys;
 using Kvorum.Client;
@@ -32,72 +32,53 @@ internal static class LeaseCommand
     {
         var ttl = Numbers.Argument("TTL", 1, Kv.LeaseGrant.TtlSecondsMax);
         ttl.Description = "Seconds after which its keys end unless it is renewed; the cluster may give a little more.";
-        var (output, client) = (OutputFormat.Option(), new ClientOptions());
         var command = new Command("grant", "Make a lease and print its id; 'kvorum put --lease ID' puts keys on it.")
         {
-            ttl, output,
+            ttl,
         };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            using var cluster = client.Open(parsed);
             var id = await cluster.GrantFixedLeaseAsync(
                 TimeSpan.FromSeconds(parsed.GetRequiredValue(ttl)), cancel: cancel).ConfigureAwait(false);
-            if (parsed.GetRequiredValue(output) != OutputFormat.Json)
+            if (parsed.Format() != OutputFormat.Json)
             {
                 Console.WriteLine(LeaseText.Of(id)); // Before anything else can go wrong: nobody else knows the id.
                 return ExitCode.Done;
             }
 
             var lease = await FindAsync(cluster, id, cancel).ConfigureAwait(false);
-            KeyCalls.PrintDone(OutputFormat.Json, LeaseText.Of(id), json => WriteMembers(json, lease));
+            Print(OutputFormat.Json, lease);
             return ExitCode.Done;
         });
-        return command;
     }
 
     private static Command Revoke()
     {
-        var (id, output, client) = (LeaseText.Argument(), OutputFormat.Option(), new ClientOptions());
-        var command = new Command("revoke", "End a lease now and delete its keys.") { id, output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        var id = LeaseText.Argument();
+        var command = new Command("revoke", "End a lease now and delete its keys.") { id };
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var lease = LeaseText.Parse("ID", parsed.GetRequiredValue(id));
-            using var cluster = client.Open(parsed);
             if (!await cluster.RevokeLeaseAsync(lease, cancel: cancel).ConfigureAwait(false))
             {
                 throw NotFound(lease);
             }
 
-            KeyCalls.PrintDone(
-                parsed.GetRequiredValue(output), "OK", json => json.WriteString("lease", LeaseText.Of(lease)));
+            OutputFormat.PrintDone(
+                parsed.Format(), "OK", new() { ["lease"] = LeaseText.Of(lease) });
             return ExitCode.Done;
         });
-        return command;
     }
 
     private static Command List()
     {
-        var (output, client) = (OutputFormat.Option(), new ClientOptions());
-        var command = new Command("list", "Print the id of every lease.") { output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        var command = new Command("list", "Print the id of every lease.");
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            using var cluster = client.Open(parsed);
             var leases = await cluster.ListLeasesAsync(cancel: cancel).ConfigureAwait(false);
-            if (parsed.GetRequiredValue(output) == OutputFormat.Json)
+            if (parsed.Format() == OutputFormat.Json)
             {
-                Console.WriteLine(OutputFormat.Document(json =>
-                {
-                    json.WriteStartArray();
-                    foreach (var lease in leases)
-                    {
-                        json.WriteStringValue(LeaseText.Of(lease));
-                    }
-
-                    json.WriteEndArray();
-                }));
+                Console.WriteLine(OutputFormat.Document(leases.Select(LeaseText.Of).ToJson()));
                 return ExitCode.Done;
             }
 
@@ -108,23 +89,19 @@ internal static class LeaseCommand
 
             return ExitCode.Done;
         });
-        return command;
     }
 
     private static Command Show()
     {
-        var (id, output, client) = (LeaseText.Argument(), OutputFormat.Option(), new ClientOptions());
-        var command = new Command("show", "Show how long a lease still lasts, and its keys.") { id, output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        var id = LeaseText.Argument();
+        var command = new Command("show", "Show how long a lease still lasts, and its keys.") { id };
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var wanted = LeaseText.Parse("ID", parsed.GetRequiredValue(id));
-            using var cluster = client.Open(parsed);
             var lease = await FindAsync(cluster, wanted, cancel).ConfigureAwait(false);
-            Print(parsed.GetRequiredValue(output), lease);
+            Print(parsed.Format(), lease);
             return ExitCode.Done;
         });
-        return command;
     }
 
     private static Command KeepAlive()
@@ -168,13 +145,7 @@ internal static class LeaseCommand
             renewed = asked;
             var seconds = Seconds(left);
             Console.WriteLine(format == OutputFormat.Json
-                ? OutputFormat.Line(json =>
-                {
-                    json.WriteStartObject();
-                    json.WriteString("lease", LeaseText.Of(lease));
-                    json.WriteNumber("seconds_left", seconds);
-                    json.WriteEndObject();
-                })
+                ? OutputFormat.Line(new JsonObject { ["lease"] = LeaseText.Of(lease), ["seconds_left"] = seconds })
                 : $"{LeaseText.Of(lease)}, {seconds}");
             if (isOnce)
             {
@@ -197,11 +168,12 @@ internal static class LeaseCommand
         switch (format)
         {
             case OutputFormat.Json:
-                Console.WriteLine(OutputFormat.Document(json =>
+                Console.WriteLine(OutputFormat.Document(new JsonObject
                 {
-                    json.WriteStartObject();
-                    WriteMembers(json, lease);
-                    json.WriteEndObject();
+                    ["lease"] = LeaseText.Of(lease.Id),
+                    ["ttl_seconds"] = Seconds(lease.Ttl),
+                    ["seconds_left"] = Seconds(lease.Left),
+                    ["keys"] = lease.Keys.Select(key => new JsonObject().With("key", key)).ToJson(),
                 }));
                 break;
             case OutputFormat.Simple:
@@ -223,22 +195,6 @@ internal static class LeaseCommand
                 Terminal.Output().Write(table);
                 break;
         }
-    }
-
-    private static void WriteMembers(Utf8JsonWriter json, LeaseState lease)
-    {
-        json.WriteString("lease", LeaseText.Of(lease.Id));
-        json.WriteNumber("ttl_seconds", Seconds(lease.Ttl));
-        json.WriteNumber("seconds_left", Seconds(lease.Left));
-        json.WriteStartArray("keys");
-        foreach (var key in lease.Keys)
-        {
-            json.WriteStartObject();
-            ByteText.Write(json, "key", key);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
     }
 
     private static long Seconds(TimeSpan time) => (long)time.TotalSeconds;

@@ -34,7 +34,7 @@ internal static class LockCommand
         command.SetAction(async (parsed, cancel) =>
         {
             var patience = parsed.GetValue(wait) is { } text
-                ? LockOptions.Duration("--wait", text, 0, WaitMillisecondsMax)
+                ? OptionText.Duration("--wait", text, 0, WaitMillisecondsMax)
                 : Timeout.InfiniteTimeSpan;
             var wanted = KeyCalls.Required(parsed.GetRequiredValue(name), "NAME");
             using var cluster = await client.OpenAllAsync(parsed, cancel).ConfigureAwait(false);

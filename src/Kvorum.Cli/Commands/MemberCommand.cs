@@ -1,6 +1,8 @@
 using System.CommandLine;
+using Kvorum.Cli.Client;
 using Kvorum.Cli.Members;
 using Kvorum.Cli.Serve;
+using Kvorum.Client;
 using Kvorum.Server.Doctor;
 using Spectre.Console;
 
@@ -22,20 +24,17 @@ internal static class MemberCommand
 
     private static Command List()
     {
-        var common = new MemberOptions();
         var command = new Command("list", "Show every member, its addresses, and how far it is.");
-        common.AddTo(command, isChange: false);
-        command.SetAction(async (parsed, cancel) =>
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            using var cluster = common.Client.Connect(parsed);
-            var calls = common.Calls(parsed, cluster);
+            var calls = new MemberCalls(cluster);
             MembersReport report;
             byte[] body;
             try
             {
                 (report, body) = await calls.ListAsync(cancel).ConfigureAwait(false);
             }
-            catch (CommandFailedException e) when (e.Code == ExitCode.Unavailable)
+            catch (KvorumUnavailableException)
             {
                 if (await calls.ListLocallyAsync(cancel).ConfigureAwait(false) is not { } local)
                 {
@@ -47,10 +46,9 @@ internal static class MemberCommand
                     $"No quorum confirms it: this is what {report.Node} knows, it may be old.").ConfigureAwait(false);
             }
 
-            Print(common.Format(parsed), report, body);
+            Print(parsed.Format(), report, body);
             return ExitCode.Done;
         });
-        return command;
     }
 
     private static Command Add()
@@ -65,14 +63,11 @@ internal static class MemberCommand
         var command = new Command("add", "Add a node: a learner first, a voter once it is in sync.") { name };
         place.AddTo(command);
         command.Add(staysLearner);
-        common.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        return common.Bind(command, async (parsed, calls, cancel) =>
         {
             var (node, peerUrl) = (MemberName(parsed, name), place.PeerUrl(parsed));
             var isLearner = parsed.GetValue(staysLearner);
             var body = MemberCalls.WishBody(node, peerUrl, place.ClientUrls(parsed), isLearner);
-            using var cluster = common.Client.Connect(parsed);
-            var calls = common.Calls(parsed, cluster);
             var answer = await calls.ChangeAsync(HttpMethod.Post, "/v1/members", common.IsDryRun(parsed), body, cancel)
                 .ConfigureAwait(false);
             if (!common.IsDryRun(parsed) && !ChangeText.VotedBefore(answer, node))
@@ -92,7 +87,6 @@ internal static class MemberCommand
                     : () => common.Wait(parsed, calls).ForVoterAsync(node, inPlaceOf: null, cancel),
                 $"{node} is promoted: it votes.").ConfigureAwait(false);
         });
-        return command;
     }
 
     private static Command Remove()
@@ -100,12 +94,9 @@ internal static class MemberCommand
         var name = new Argument<string>("NAME") { Description = "The member to remove; it may be the leader." };
         var common = new MemberOptions();
         var command = new Command("remove", "Remove a member for ever; its process ends by itself.") { name };
-        common.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        return common.Bind(command, async (parsed, calls, cancel) =>
         {
             var node = MemberName(parsed, name);
-            using var cluster = common.Client.Connect(parsed);
-            var calls = common.Calls(parsed, cluster);
             var answer = await calls.ChangeAsync(
                 HttpMethod.Delete, MemberCalls.PathOf(node), common.IsDryRun(parsed), body: null, cancel)
                 .ConfigureAwait(false);
@@ -114,7 +105,6 @@ internal static class MemberCommand
                 () => common.Wait(parsed, calls).ForRemovalAsync(node, cancel), $"{node} is removed.")
                 .ConfigureAwait(false);
         });
-        return command;
     }
 
     private static Command Promote()
@@ -122,12 +112,9 @@ internal static class MemberCommand
         var name = new Argument<string>("NAME") { Description = "A learner that is in sync." };
         var common = new MemberOptions();
         var command = new Command("promote", "Make a learner a voter; nodes that join need not be told.") { name };
-        common.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        return common.Bind(command, async (parsed, calls, cancel) =>
         {
             var node = MemberName(parsed, name);
-            using var cluster = common.Client.Connect(parsed);
-            var calls = common.Calls(parsed, cluster);
             var answer = await calls.ChangeAsync(
                 HttpMethod.Post, MemberCalls.PathOf(node, "promote"), common.IsDryRun(parsed), body: null, cancel)
                 .ConfigureAwait(false);
@@ -137,7 +124,6 @@ internal static class MemberCommand
                 isVoter ? null : () => common.Wait(parsed, calls).ForVoterAsync(node, inPlaceOf: null, cancel),
                 $"{node} is promoted: it votes.").ConfigureAwait(false);
         });
-        return command;
     }
 
     private static Command Replace()
@@ -149,13 +135,10 @@ internal static class MemberCommand
         var command = new Command(
             "replace", "Put a new node in the place of another, in one step once it is in sync.") { old, name };
         place.AddTo(command);
-        common.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        return common.Bind(command, async (parsed, calls, cancel) =>
         {
             var (gone, node, peerUrl) = (MemberName(parsed, old), MemberName(parsed, name), place.PeerUrl(parsed));
             var body = MemberCalls.WishBody(node, peerUrl, place.ClientUrls(parsed), staysLearner: false);
-            using var cluster = common.Client.Connect(parsed);
-            var calls = common.Calls(parsed, cluster);
             var answer = await calls.ChangeAsync(
                 HttpMethod.Post, MemberCalls.PathOf(gone, "replace"), common.IsDryRun(parsed), body, cancel)
                 .ConfigureAwait(false);
@@ -173,21 +156,10 @@ internal static class MemberCommand
                 isDone ? null : () => common.Wait(parsed, calls).ForVoterAsync(node, gone, cancel),
                 $"{node} has taken the place of {gone}.").ConfigureAwait(false);
         });
-        return command;
     }
 
-    private static string MemberName(ParseResult parsed, Argument<string> argument)
-    {
-        var text = parsed.GetRequiredValue(argument);
-        try
-        {
-            return SettingText.Name(text);
-        }
-        catch (FormatException e)
-        {
-            throw new UsageException($"{argument.Name}: expected {e.Message}, found '{text}'.");
-        }
-    }
+    private static string MemberName(ParseResult parsed, Argument<string> argument) =>
+        OptionText.Read(argument.Name, parsed.GetRequiredValue(argument), SettingText.Name);
 
     /// <summary>etcd's way: the node was added first and is told with its flags whom to ask.</summary>
     private static void SayHowToStart(MembersReport report, string name, Uri peerUrl)

@@ -17,25 +17,20 @@ internal static class PutCommand
             Description = "The key ends with this lease, as 'kvorum lease grant' printed it.",
             HelpName = "ID",
         };
-        var output = OutputFormat.Option();
-        var client = new ClientOptions();
         var command = new Command("put", "Write a key. Prints OK when a majority has it on disk.")
         {
-            key, value, lease, output,
+            key, value, lease,
         };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var name = KeyCalls.Required(parsed.GetRequiredValue(key));
             var leaseId = parsed.GetValue(lease) is { } id ? LeaseText.Parse("--lease", id) : 0;
             var bytes = await ValueInput.ReadAsync(parsed.GetRequiredValue(value), cancel).ConfigureAwait(false);
-            using var cluster = client.Open(parsed);
             var revision = await cluster.PutAsync(name, bytes, new PutOptions { LeaseId = leaseId }, cancel)
                 .ConfigureAwait(false);
-            KeyCalls.PrintDone(
-                parsed.GetRequiredValue(output), "OK", json => json.WriteNumber("revision", revision));
+            OutputFormat.PrintDone(
+                parsed.Format(), "OK", new() { ["revision"] = revision });
             return ExitCode.Done;
         });
-        return command;
     }
 }

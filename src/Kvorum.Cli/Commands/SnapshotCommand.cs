@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Backup;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Sim;
@@ -107,8 +108,8 @@ internal static class SnapshotCommand
     private static async Task<long> SaveAsync(KvorumClient cluster, Stream target, CancellationToken stop)
     {
         using var output = new BackupOutput(target);
-        var progress = new SaveProgress();
-        using (ProgressLine.Bar("saving", progress.Part, progress.Text))
+        var progress = new BackupProgress();
+        using (progress.Show("saving"))
         {
             return await cluster.SaveSnapshotAsync(output, progress, stop).ConfigureAwait(false);
         }
@@ -123,23 +124,18 @@ internal static class SnapshotCommand
             return;
         }
 
-        OutputFormat.Print(format, OutputFormat.Document(json =>
+        OutputFormat.Print(format, OutputFormat.Document(new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteString("file", path);
-            json.WriteNumber("revision", revision);
-            json.WriteNumber("bytes", bytes);
-            json.WriteEndObject();
+            ["file"] = path,
+            ["revision"] = revision,
+            ["bytes"] = bytes,
         }));
     }
 
     private static Command Inspect()
     {
         var file = SnapshotArgument.Create();
-        var mayLackHash = new Option<bool>("--skip-hash-check")
-        {
-            Description = "Take a file that was copied from etcd's data directory (member/snap/db), too.",
-        };
+        var mayLackHash = SnapshotArgument.SkipHashCheck();
         var output = OutputFormat.Option();
         var command = new Command(
             "inspect", "Check a snapshot to its last byte and tell what is in it; needs no cluster.")
@@ -149,7 +145,7 @@ internal static class SnapshotCommand
         command.SetAction(parsed =>
         {
             var path = SnapshotArgument.Read(parsed, file);
-            var progress = new ReadProgress();
+            var progress = new BackupProgress();
             EtcdSnapshot snapshot;
             try
             {
@@ -199,53 +195,24 @@ internal static class SnapshotCommand
         void Add(string name, string value) => table.AddRow(new Text(name), new Text(value));
     }
 
-    private static string Json(EtcdSnapshot snapshot) => OutputFormat.Document(json =>
+    private static string Json(EtcdSnapshot snapshot) => OutputFormat.Document(new JsonObject
     {
-        json.WriteStartObject();
-        json.WriteNumber("revision", snapshot.Revision);
-        json.WriteNumber("compacted_revision", snapshot.CompactedRevision);
-        json.WriteNumber("keys", snapshot.KeyCount);
-        json.WriteNumber("leases", snapshot.LeaseCount);
-        json.WriteNumber("users", snapshot.UserCount);
-        json.WriteNumber("bytes", snapshot.FileBytes);
-        json.WriteString("sha256", snapshot.Hash);
-        json.WriteBoolean("has_hash", snapshot.HasHash);
-        json.WriteStartArray("members");
-        foreach (var member in snapshot.Members)
+        ["revision"] = snapshot.Revision,
+        ["compacted_revision"] = snapshot.CompactedRevision,
+        ["keys"] = snapshot.KeyCount,
+        ["leases"] = snapshot.LeaseCount,
+        ["users"] = snapshot.UserCount,
+        ["bytes"] = snapshot.FileBytes,
+        ["sha256"] = snapshot.Hash,
+        ["has_hash"] = snapshot.HasHash,
+        ["members"] = snapshot.Members.Select(member => new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteString("id", Id(member));
-            json.WriteString("name", member.Name);
-            json.WriteString("kind", member.IsLearner ? "learner" : "voter");
-            json.WriteStartArray("peer_urls");
-            foreach (var url in member.PeerUrls)
-            {
-                json.WriteStringValue(url);
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        json.WriteEndObject();
+            ["id"] = Id(member),
+            ["name"] = member.Name,
+            ["kind"] = member.IsLearner ? "learner" : "voter",
+            ["peer_urls"] = member.PeerUrls.ToJson(),
+        }).ToJson(),
     });
 
     private static string Id(EtcdSnapshotMember member) => member.Id.ToString("x16", CultureInfo.InvariantCulture);
-
-    private sealed class SaveProgress : IProgress<SnapshotProgress>
-    {
-        private long _done;
-        private long _total = 1;
-
-        public void Report(SnapshotProgress value)
-        {
-            Volatile.Write(ref _total, Math.Max(1, value.BytesTotal));
-            Volatile.Write(ref _done, value.BytesDone);
-        }
-
-        public double Part() => (double)Volatile.Read(ref _done) / Volatile.Read(ref _total);
-
-        public string Text() => $"{SizeText.Of(Volatile.Read(ref _done))} of {SizeText.Of(Volatile.Read(ref _total))}";
-    }
 }

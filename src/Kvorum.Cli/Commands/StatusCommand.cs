@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Serve;
 using Kvorum.Server.Doctor;
@@ -13,22 +13,17 @@ internal static class StatusCommand
 {
     public static Command Create()
     {
-        var output = OutputFormat.Option();
-        var client = new ClientOptions();
         var command = new Command(
             "status",
             "Show every node of the cluster, found from any of them. Exit code 0 when all answered, 1 when some did not, "
-                + "4 when none did.") { output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+                + "4 when none did.");
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            using var cluster = client.Connect(parsed);
-            var view = await ClusterView.AskAsync(cluster, client.Endpoints(parsed), client.Timeout(parsed), cancel)
+            var view = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, cluster.Options.Timeout, cancel)
                 .ConfigureAwait(false);
-            Print(parsed.GetRequiredValue(output), view);
+            Print(parsed.Format(), view);
             return CodeOf(view);
         });
-        return command;
     }
 
     /// <summary>The nodes as a table for people; problems go to stderr.</summary>
@@ -78,7 +73,7 @@ internal static class StatusCommand
         switch (format)
         {
             case OutputFormat.Json:
-                Console.WriteLine(Json(view));
+                Console.WriteLine(OutputFormat.Document(view.Nodes.Select(report => Json(view, report)).ToJson()));
                 break;
             case OutputFormat.Simple:
                 foreach (var report in view.Nodes)
@@ -121,53 +116,37 @@ internal static class StatusCommand
     private static string Plain<T>(T number)
         where T : IFormattable => number.ToString(null, CultureInfo.InvariantCulture);
 
-    private static string Json(ClusterView view) => OutputFormat.Document(json =>
+    private static JsonObject Json(ClusterView view, NodeReport report)
     {
-        json.WriteStartArray();
-        foreach (var report in view.Nodes)
+        var json = new JsonObject
         {
-            WriteOne(json, view, report);
-        }
-
-        json.WriteEndArray();
-    });
-
-    private static void WriteOne(Utf8JsonWriter json, ClusterView view, NodeReport report)
-    {
-        json.WriteStartObject();
-        json.WriteString("endpoint", EndpointOf(report));
-        json.WriteString("name", report.Name.Length > 0 ? report.Name : null);
-        json.WriteString("health", report.Health);
-        if (report.Problem is not null)
+            ["endpoint"] = EndpointOf(report),
+            ["name"] = report.Name.Length > 0 ? report.Name : null,
+            ["health"] = report.Health,
+        };
+        if (report.Problem is null)
         {
-            json.WriteString("problem", report.Problem);
-        }
-        else
-        {
-            json.WriteString("role", report.State.ToLowerInvariant());
-            json.WriteBoolean("is_leader", report.IsLeader);
-            json.WriteString("leader", report.Leader);
-            json.WriteNumber("term", report.Term);
-            json.WriteNumber("commit_index", report.CommitIndex);
-            json.WriteNumber("applied_index", report.AppliedIndex);
-            json.WriteNumber("lag", view.LagOf(report));
-            json.WriteNumber("keys", report.KeyCount);
-            json.WriteNumber("db_bytes", report.StoreBytes);
-            if (report.Mirror is { } mirror)
+            json["role"] = report.State.ToLowerInvariant();
+            json["is_leader"] = report.IsLeader;
+            json["leader"] = report.Leader;
+            json["term"] = report.Term;
+            json["commit_index"] = report.CommitIndex;
+            json["applied_index"] = report.AppliedIndex;
+            json["lag"] = view.LagOf(report);
+            json["keys"] = report.KeyCount;
+            json["db_bytes"] = report.StoreBytes;
+            json.WithOptional("mirror", report.Mirror is not { } mirror ? null : new JsonObject
             {
-                json.WriteStartObject("mirror");
-                json.WriteString("url", mirror.Url);
-                json.WriteString("state", mirror.State);
-                json.WriteString("problem", mirror.Problem);
-                json.WriteNumber("revision", mirror.Revision);
-                json.WriteNumber("lag", mirror.Lag);
-                json.WriteEndObject();
-            }
-
-            json.WriteNumber("pid", report.Pid);
-            json.WriteString("version", report.Version);
+                ["url"] = mirror.Url,
+                ["state"] = mirror.State,
+                ["problem"] = mirror.Problem,
+                ["revision"] = mirror.Revision,
+                ["lag"] = mirror.Lag,
+            });
+            json["pid"] = report.Pid;
+            json["version"] = report.Version;
         }
 
-        json.WriteEndObject();
+        return json.WithOptional("problem", report.Problem);
     }
 }

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Keys;
 using Kvorum.Cli.Transactions;
@@ -15,31 +16,26 @@ internal static class TxnCommand
 {
     public static Command Create()
     {
-        var output = OutputFormat.Option();
-        var client = new ClientOptions();
         var command = new Command(
             "txn",
             "Run a transaction from stdin: conditions, steps if all hold, other steps if not; each part ends with a "
-                + "blank line. Or the same as JSON. Exit code 0 whichever steps were taken.") { output };
-        client.AddTo(command);
-        command.SetAction(async (parsed, cancel) =>
+                + "blank line. Or the same as JSON. Exit code 0 whichever steps were taken.");
+        return command.WithClient(async (parsed, cluster, cancel) =>
         {
             if (!Console.IsInputRedirected)
             {
                 await Console.Error.WriteLineAsync(
                     """
-                    Conditions such as mod("key") = "0", then a blank line; steps such as put key value, then a blank
-                    line; other steps for when a condition fails. Ctrl-D ends it.
+                    Enter conditions such as mod("key") = "0", success operations such as put key value, and failure
+                    operations. Separate the three parts with blank lines, and finish with Ctrl-D.
                     """).ConfigureAwait(false);
             }
 
             var plan = Read(await ValueInput.ReadAsync("-", cancel).ConfigureAwait(false));
-            using var cluster = client.Open(parsed);
             var result = await cluster.CommitAsync(plan.ToTransaction(), cancel: cancel).ConfigureAwait(false);
-            Print(parsed.GetRequiredValue(output), result, result.Succeeded ? plan.Then : plan.Else);
+            Print(parsed.Format(), result, result.Succeeded ? plan.Then : plan.Else);
             return ExitCode.Done;
         });
-        return command;
     }
 
     /// <summary>A brace or a comment at the beginning makes it JSON: no condition and no step begins so.</summary>
@@ -111,36 +107,17 @@ internal static class TxnCommand
         };
 
     private static string Json(TransactionResult result, (TxnStep Step, StepResult Answer)[] done) =>
-        OutputFormat.Document(json =>
+        OutputFormat.Document(new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteBoolean("succeeded", result.Succeeded);
-            json.WriteNumber("revision", result.Revision);
-            json.WriteStartArray("results");
-            foreach (var (step, answer) in done)
-            {
-                json.WriteStartObject();
-                json.WriteStartObject(step.Name);
-                if (step.Kind is TxnStepKind.Delete)
-                {
-                    json.WriteNumber("deleted", answer.DeletedCount);
-                }
-                else if (step.Kind is TxnStepKind.Get)
-                {
-                    json.WriteStartArray("items");
-                    foreach (var item in answer.Items)
-                    {
-                        KeyJson.Write(json, item, step.IsKeysOnly);
-                    }
-
-                    json.WriteEndArray();
-                }
-
-                json.WriteEndObject();
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
+            ["succeeded"] = result.Succeeded,
+            ["revision"] = result.Revision,
+            ["results"] = done.Select(one => new JsonObject { [one.Step.Name] = Json(one.Step, one.Answer) }).ToJson(),
         });
+
+    private static JsonObject Json(TxnStep step, StepResult done) => step.Kind switch
+    {
+        TxnStepKind.Delete => new() { ["deleted"] = done.DeletedCount },
+        TxnStepKind.Get => new() { ["items"] = done.Items.Select(item => KeyJson.Of(item, step.IsKeysOnly)).ToJson() },
+        _ => [],
+    };
 }

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Keys;
 using Kvorum.Client;
@@ -91,26 +92,10 @@ internal static class WatchCommand
         return change.Previous is { } previous ? $"{line}, before: {ByteText.Shown(previous.Value)}" : line;
     }
 
-    private static string Json(KeyChange change) => OutputFormat.Line(json =>
+    private static string Json(KeyChange change)
     {
-        json.WriteStartObject();
-        json.WriteNumber("revision", change.Revision);
-        json.WriteString("type", change.IsDelete ? "delete" : "put");
-        if (change.IsDelete)
-        {
-            ByteText.Write(json, "key", change.Key);
-        }
-        else
-        {
-            KeyJson.WriteMembers(json, change.Current);
-        }
-
-        if (change.Previous is { } previous)
-        {
-            json.WritePropertyName("previous");
-            KeyJson.Write(json, previous);
-        }
-
-        json.WriteEndObject();
-    });
+        var json = new JsonObject { ["revision"] = change.Revision, ["type"] = change.IsDelete ? "delete" : "put" };
+        json = change.IsDelete ? json.With("key", change.Key) : json.With(change.Current);
+        return OutputFormat.Line(json.WithOptional("previous", change.Previous is { } old ? KeyJson.Of(old) : null));
+    }
 }

@@ -1,8 +1,9 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
+using Kvorum.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Doctor;
@@ -30,7 +31,7 @@ internal sealed record ConsistencyResult(
 /// must be caught at one index, which a busy cluster rarely allows. The hash of all keys is computed anew from what
 /// each node has, at a revision that all have reached, and so works under any load.
 /// </summary>
-internal sealed class ConsistencyCheck(ClusterClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
+internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
 {
     /// <summary>Nodes that have not stood at one index by then are busy.</summary>
     public static readonly TimeSpan CommonIndexMax = TimeSpan.FromSeconds(2);
@@ -143,18 +144,13 @@ internal sealed class ConsistencyCheck(ClusterClient client, IReadOnlyList<Uri> 
     /// <summary>etcd v3 API, HashKVRequest, by its JSON gateway.</summary>
     private async Task<KeysHash> HashAsync(NodeReport node, long revision, CancellationToken cancel)
     {
-        var body = string.Create(CultureInfo.InvariantCulture, $$"""{"revision":"{{revision}}"}""");
-        var call = new Call(HttpMethod.Post, "/v3/maintenance/hashkv", IsWrite: false)
-        {
-            Body = Encoding.UTF8.GetBytes(body),
-            ContentType = "application/json",
-        };
+        var body = new JsonObject { ["revision"] = revision.ToString(CultureInfo.InvariantCulture) };
+        var call = new RestRequest(HttpMethod.Post, "/v3/maintenance/hashkv", body);
         var endpoint = node.Endpoint ?? endpoints[0]; // A node that has answered has one.
-        var attempt = await client.TryAsync(endpoint, call, "", Left, cancel).ConfigureAwait(false);
+        var attempt = await client.SendToAsync(endpoint, call, Left, cancel).ConfigureAwait(false);
         if (attempt.Answer is not { IsSuccess: true } answer)
         {
-            var why = attempt.Answer is { } refusal ? ClusterClient.TextOf(refusal) : attempt.Problem;
-            return new KeysHash(node.Name, "", "", why);
+            return new KeysHash(node.Name, "", "", attempt.Problem);
         }
 
         using var document = JsonDocument.Parse(answer.Body);

@@ -1,12 +1,12 @@
 using System.Diagnostics;
-using System.Text;
 using Kvorum.Cli.Client;
+using Kvorum.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Doctor;
 
 /// <summary>Asks every node for all it tells, twice: what grows or stays tells more than what is.</summary>
-internal sealed class Examination(ClusterClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
+internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
 {
     /// <summary>Between the two looks; longer than a usual election.</summary>
     public static readonly TimeSpan Pause = TimeSpan.FromSeconds(2);
@@ -33,7 +33,7 @@ internal sealed class Examination(ClusterClient client, IReadOnlyList<Uri> endpo
             var notReady = NotReadyAsync(node, cancel);
             var page = await GetAsync(node, "/metrics", cancel).ConfigureAwait(false);
             var syncs = page?.Answer is { IsSuccess: true } answer
-                ? SyncTimes.Parse(Encoding.UTF8.GetString(answer.Body))
+                ? SyncTimes.Parse(answer.Text)
                 : null;
             return new NodeLook(node, syncs, await notReady.ConfigureAwait(false));
         })).ConfigureAwait(false);
@@ -42,13 +42,14 @@ internal sealed class Examination(ClusterClient client, IReadOnlyList<Uri> endpo
 
     /// <summary>The checks that fail, of those a node makes of itself.</summary>
     private async Task<string?> NotReadyAsync(NodeReport node, CancellationToken cancel) =>
-        await GetAsync(node, "/readyz?verbose", cancel).ConfigureAwait(false) is { Refused: { } answer }
-            ? NodeLook.FailedChecks(Encoding.UTF8.GetString(answer.Body))
+        await GetAsync(node, "/readyz?verbose", cancel).ConfigureAwait(false)
+            is { Outcome: not AttemptOutcome.Answered, Answer: { } answer }
+            ? NodeLook.FailedChecks(answer.Text)
             : null;
 
-    private async Task<Attempt?> GetAsync(NodeReport node, string path, CancellationToken cancel) =>
+    private async Task<Attempt<RestResponse>?> GetAsync(NodeReport node, string path, CancellationToken cancel) =>
         node is { Problem: null, Endpoint: { } endpoint }
-            ? await client.TryAsync(endpoint, new Call(HttpMethod.Get, path, IsWrite: false), "", timeout, cancel)
+            ? await client.SendToAsync(endpoint, RestRequest.Get(path), timeout, cancel)
                 .ConfigureAwait(false)
             : null;
 }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Text.Json;
 using Kvorum.Cli.Client;
+using Kvorum.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Doctor;
@@ -14,7 +15,7 @@ internal sealed record MirrorResult(string Node, string Url, MirrorComparisonRep
 /// Lets every node compare its mirror with what it has, key by key. With the nodes equal among each other, all mirrors
 /// are equal to all nodes.
 /// </summary>
-internal sealed class MirrorCheck(ClusterClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
+internal sealed class MirrorCheck(KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
@@ -30,12 +31,11 @@ internal sealed class MirrorCheck(ClusterClient client, IReadOnlyList<Uri> endpo
     private async Task<MirrorResult> CompareAsync(NodeReport node, Uri endpoint, CancellationToken cancel)
     {
         var clock = Stopwatch.StartNew();
-        var call = new Call(HttpMethod.Post, "/v1/mirror/compare", IsWrite: false);
-        var attempt = await client.TryAsync(endpoint, call, "", timeout, cancel).ConfigureAwait(false);
+        var call = new RestRequest(HttpMethod.Post, "/v1/mirror/compare");
+        var attempt = await client.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
         if (attempt.Answer is not { IsSuccess: true } answer)
         {
-            var why = attempt.Answer is { } refusal ? ClusterClient.TextOf(refusal) : attempt.Problem;
-            return new MirrorResult(node.Name, node.Mirror?.Url ?? "", null, why ?? "it does not answer");
+            return new MirrorResult(node.Name, node.Mirror?.Url ?? "", null, attempt.Problem);
         }
 
         using var document = JsonDocument.Parse(answer.Body);

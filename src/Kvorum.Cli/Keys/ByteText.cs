@@ -1,5 +1,6 @@
 using System.Globalization;
-using System.Text.Json;
+using System.Text;
+using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using Kvorum.Cli.Shell;
 using Kvorum.Client;
@@ -39,15 +40,10 @@ internal static class ByteText
     }
 
     /// <summary>Text as it is; other bytes as base64, and a second member that says so.</summary>
-    public static void Write(Utf8JsonWriter json, string name, Bytes bytes)
+    public static JsonObject With(this JsonObject json, string name, Bytes bytes)
     {
-        if (Utf8.IsValid(bytes.Span))
-        {
-            json.WriteString(name, bytes.Span);
-            return;
-        }
-
-        json.WriteBase64String(name, bytes.Span);
-        json.WriteString($"{name}_encoding", "base64");
+        var isText = Utf8.IsValid(bytes.Span);
+        json[name] = isText ? Encoding.UTF8.GetString(bytes.Span) : Convert.ToBase64String(bytes.Span);
+        return json.WithOptional($"{name}_encoding", isText ? null : "base64");
     }
 }

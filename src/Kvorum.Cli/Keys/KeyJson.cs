@@ -1,4 +1,4 @@
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Client;
 
 namespace Kvorum.Cli.Keys;
@@ -6,27 +6,19 @@ namespace Kvorum.Cli.Keys;
 /// <summary>Keys in JSON, the same in every command.</summary>
 internal static class KeyJson
 {
-    public static void Write(Utf8JsonWriter json, KeyValue item, bool isKeyOnly = false)
-    {
-        json.WriteStartObject();
-        WriteMembers(json, item, isKeyOnly);
-        json.WriteEndObject();
-    }
+    public static JsonObject Of(KeyValue item, bool isKeyOnly = false) => new JsonObject().With(item, isKeyOnly);
 
-    public static void WriteMembers(Utf8JsonWriter json, KeyValue item, bool isKeyOnly = false)
+    public static JsonObject With(this JsonObject json, KeyValue item, bool isKeyOnly = false)
     {
-        ByteText.Write(json, "key", item.Key);
+        json.With("key", item.Key);
         if (!isKeyOnly)
         {
-            ByteText.Write(json, "value", item.Value);
+            json.With("value", item.Value);
         }
 
-        json.WriteNumber("create_revision", item.CreateRevision);
-        json.WriteNumber("mod_revision", item.ModRevision);
-        json.WriteNumber("version", item.Version);
-        if (item.LeaseId != 0)
-        {
-            json.WriteString("lease", LeaseText.Of(item.LeaseId));
-        }
+        json["create_revision"] = item.CreateRevision;
+        json["mod_revision"] = item.ModRevision;
+        json["version"] = item.Version;
+        return json.WithOptional("lease", item.LeaseId == 0 ? null : LeaseText.Of(item.LeaseId));
     }
 }

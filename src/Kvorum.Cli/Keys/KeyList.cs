@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Runtime.CompilerServices;
 using System.Text.Json;
 using Kvorum.Client;
 using Spectre.Console;
@@ -9,9 +8,6 @@ namespace Kvorum.Cli.Keys;
 /// <summary>Reads a range of keys page by page, all at one revision, and prints it.</summary>
 internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions options)
 {
-    /// <summary>Keys asked for at once.</summary>
-    private const int PageMax = 1_000;
-
     /// <summary>A table is for eyes: it has this many keys at most, unless more are asked for.</summary>
     private const int TableRowsMax = 1_000;
 
@@ -30,7 +26,7 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
         var json = new Utf8JsonWriter(output, OutputFormat.WriterOptions(isIndented: true));
         await using var ownsJson = json.ConfigureAwait(false);
         var (count, printed) = (-1L, 0L);
-        await foreach (var page in PagesAsync(options.Limit, cancel).ConfigureAwait(false))
+        await foreach (var page in client.PagesAsync(range, options, cancel).ConfigureAwait(false))
         {
             if (count < 0)
             {
@@ -43,7 +39,7 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
 
             foreach (var item in page.Items)
             {
-                KeyJson.Write(json, item, options.IsKeysOnly);
+                KeyJson.Of(item, options.IsKeysOnly).WriteTo(json);
             }
 
             printed += page.Items.Count;
@@ -59,7 +55,7 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
 
     private async Task PrintLinesAsync(CancellationToken cancel)
     {
-        await foreach (var page in PagesAsync(options.Limit, cancel).ConfigureAwait(false))
+        await foreach (var page in client.PagesAsync(range, options, cancel).ConfigureAwait(false))
         {
             foreach (var item in page.Items)
             {
@@ -75,7 +71,8 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
             ? Terminal.Table("KEY", "REVISION", "VERSION", "LEASE")
             : Terminal.Table("KEY", "VALUE", "REVISION", "VERSION", "LEASE");
         var (count, printed) = (0L, 0L);
-        await foreach (var page in PagesAsync(options.Limit ?? TableRowsMax, cancel).ConfigureAwait(false))
+        var limited = options with { Limit = options.Limit ?? TableRowsMax };
+        await foreach (var page in client.PagesAsync(range, limited, cancel).ConfigureAwait(false))
         {
             count = Math.Max(count, page.Count);
             printed += page.Items.Count;
@@ -105,32 +102,5 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
         yield return item.ModRevision.ToString(CultureInfo.InvariantCulture);
         yield return item.Version.ToString(CultureInfo.InvariantCulture);
         yield return item.LeaseId == 0 ? "-" : LeaseText.Of(item.LeaseId);
-    }
-
-    /// <summary>At least one page; the first one counts the whole range.</summary>
-    private async IAsyncEnumerable<KeyPage> PagesAsync(
-        long? limit, [EnumeratorCancellation] CancellationToken cancel)
-    {
-        var (left, rest, how) = (limit ?? long.MaxValue, range, options);
-        while (true)
-        {
-            var page = await client.ListAsync(rest, how with { Limit = Math.Min(left, PageMax) }, cancel)
-                .ConfigureAwait(false);
-            yield return page;
-            left -= page.Items.Count;
-            if (!page.HasMore || left <= 0 || page.Items.Count == 0)
-            {
-                yield break;
-            }
-
-            byte[] next = [.. page.Items[^1].Key.Span, 0]; // The first key that can come after it.
-            rest = rest with { From = next };
-            how = how with
-            {
-                AtRevision = page.Revision,
-                Consistency = ReadConsistency.AtLeast(page.Revision),
-                SkipsCount = true,
-            };
-        }
     }
 }

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using Kvorum.Cli.Client;
 using Kvorum.Cli.Serve;
 using Kvorum.Server.Lab;
 
@@ -16,7 +17,7 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
 
     public static readonly FaultAmount Time = new(
         "TIME", "Such as 200ms or 1s.",
-        text => LabOptions.Time("TIME", text, 1, MinuteMilliseconds).TotalMilliseconds);
+        text => OptionText.Duration("TIME", text, 1, MinuteMilliseconds).TotalMilliseconds);
 
     public static readonly FaultAmount Share = new(
         "SHARE", "Such as 30% or 0.3.",
@@ -61,17 +62,7 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
     }
 
     /// <exception cref="UsageException">It is no such number.</exception>
-    public double Of(string text)
-    {
-        try
-        {
-            return Read(text);
-        }
-        catch (FormatException e)
-        {
-            throw new UsageException($"{Name}: expected {e.Message}, found '{text}'.");
-        }
-    }
+    public double Of(string text) => OptionText.Read(Name, text, Read);
 
     private static double Number(string text, string expected) =>
         double.TryParse(text, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number)

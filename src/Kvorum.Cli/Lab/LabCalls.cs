@@ -1,10 +1,10 @@
-using System.Text.Json;
-using Kvorum.Cli.Client;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
 
 namespace Kvorum.Cli.Lab;
 
 /// <summary>The <c>/lab</c> interface of a cluster: any node takes any request.</summary>
-internal sealed class LabCalls(ClusterClient client)
+internal sealed class LabCalls(KvorumClient client)
 {
     /// <summary>Faults carry it, so that people in front of the dashboard know who did it.</summary>
     private const string Owner = "kvorum lab";
@@ -19,88 +19,35 @@ internal sealed class LabCalls(ClusterClient client)
     ];
 
     public Task<byte[]> StatusAsync(CancellationToken cancel) =>
-        SendAsync(new Call(HttpMethod.Get, "/lab/status", IsWrite: false), cancel);
+        SendAsync(RestRequest.Get("/lab/status"), cancel);
 
     /// <param name="wish">Writes what makes this fault, into an open object.</param>
     /// <param name="lasts">Null: until somebody ends it.</param>
-    public Task<byte[]> BeginAsync(
-        string path, TimeSpan? lasts, Action<Utf8JsonWriter> wish, CancellationToken cancel) =>
-        SendAsync(
-            new Call(HttpMethod.Post, path, IsWrite: false)
-            {
-                ContentType = "application/json",
-                Body = BodyOf(lasts, wish),
-            },
-            cancel);
+    public Task<byte[]> BeginAsync(string path, TimeSpan? lasts, JsonObject wish, CancellationToken cancel)
+    {
+        wish.WithOptional("seconds", lasts?.TotalSeconds)["owner"] = Owner;
+        return SendAsync(new RestRequest(HttpMethod.Post, path, wish), cancel);
+    }
 
     /// <summary>Nothing gets from one group to another.</summary>
     public Task<byte[]> PartitionAsync(
         IEnumerable<IEnumerable<string>> groups, TimeSpan? lasts, CancellationToken cancel) =>
-        BeginAsync(
-            "/lab/partition",
-            lasts,
-            json =>
-            {
-                json.WriteStartArray("groups");
-                foreach (var group in groups)
-                {
-                    json.WriteStartArray();
-                    foreach (var name in group)
-                    {
-                        json.WriteStringValue(name);
-                    }
-
-                    json.WriteEndArray();
-                }
-
-                json.WriteEndArray();
-            },
-            cancel);
+        BeginAsync("/lab/partition", lasts, new() { ["groups"] = groups.Select(OutputFormat.ToJson).ToJson() }, cancel);
 
     /// <summary>Does something to one node: "stop", "kill", ….</summary>
     public Task<byte[]> DoAsync(string node, string action, TimeSpan? lasts, CancellationToken cancel) =>
-        BeginAsync($"/lab/nodes/{ClusterClient.Segment(node)}/{action}", lasts, _ => { }, cancel);
+        BeginAsync($"/lab/nodes/{Uri.EscapeDataString(node)}/{action}", lasts, [], cancel);
 
     /// <summary>Starts one more node.</summary>
-    public Task<byte[]> AddAsync(CancellationToken cancel) => BeginAsync("/lab/nodes", lasts: null, _ => { }, cancel);
+    public Task<byte[]> AddAsync(CancellationToken cancel) => BeginAsync("/lab/nodes", lasts: null, [], cancel);
 
     public Task<byte[]> EndAsync(string fault, CancellationToken cancel) =>
-        SendAsync(new Call(HttpMethod.Delete, $"/lab/faults/{ClusterClient.Segment(fault)}", IsWrite: false), cancel);
+        SendAsync(new RestRequest(HttpMethod.Delete, $"/lab/faults/{Uri.EscapeDataString(fault)}"), cancel);
 
     public Task<byte[]> HealAsync(CancellationToken cancel) =>
-        SendAsync(new Call(HttpMethod.Post, "/lab/heal", IsWrite: false), cancel);
+        SendAsync(new RestRequest(HttpMethod.Post, "/lab/heal"), cancel);
 
-    public static void WriteNames(Utf8JsonWriter json, string property, IEnumerable<string> names)
-    {
-        json.WriteStartArray(property);
-        foreach (var name in names)
-        {
-            json.WriteStringValue(name);
-        }
-
-        json.WriteEndArray();
-    }
-
-    private static byte[] BodyOf(TimeSpan? lasts, Action<Utf8JsonWriter> wish)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer))
-        {
-            json.WriteStartObject();
-            wish(json);
-            if (lasts is { } time)
-            {
-                json.WriteNumber("seconds", time.TotalSeconds);
-            }
-
-            json.WriteString("owner", Owner);
-            json.WriteEndObject();
-        }
-
-        return buffer.ToArray();
-    }
-
-    private async Task<byte[]> SendAsync(Call call, CancellationToken cancel)
+    private async Task<byte[]> SendAsync(RestRequest call, CancellationToken cancel)
     {
         var answer = await client.SendAsync(call, cancel).ConfigureAwait(false);
         if (answer.IsSuccess)
@@ -108,7 +55,7 @@ internal sealed class LabCalls(ClusterClient client)
             return answer.Body;
         }
 
-        var text = ClusterClient.TextOf(answer);
+        var text = answer.Error;
         if (answer.Status == NotFoundStatus && text.Contains("--lab", StringComparison.Ordinal))
         {
             throw new CommandFailedException(

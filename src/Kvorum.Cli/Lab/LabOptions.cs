@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Kvorum.Cli.Client;
-using Kvorum.Cli.Serve;
+using Kvorum.Client;
 
 namespace Kvorum.Cli.Lab;
 
@@ -37,24 +37,10 @@ internal sealed class LabOptions
 
     public string Format(ParseResult parsed) => parsed.GetRequiredValue(_output);
 
-    public ClusterClient Connect(ParseResult parsed) =>
-        Client.Connect(parsed, Client.Endpoints(parsed, EndpointsUsual), Client.Timeout(parsed));
+    public KvorumClient Connect(ParseResult parsed) =>
+        Client.Open(parsed, Client.Endpoints(parsed, EndpointsUsual), Client.Timeout(parsed));
 
     /// <summary>Null: until somebody ends it.</summary>
     public TimeSpan? Lasts(ParseResult parsed) =>
-        parsed.GetValue(_lasts) is { } text ? Time("--for", text, 100, DayMilliseconds) : null;
-
-    /// <exception cref="UsageException">It is no time with a unit.</exception>
-    public static TimeSpan Time(string what, string text, long millisecondsMin, long millisecondsMax)
-    {
-        try
-        {
-            ClientOptions.RequireUnit(text);
-            return SettingText.Duration(text, millisecondsMin, millisecondsMax);
-        }
-        catch (FormatException e)
-        {
-            throw new UsageException($"{what}: expected {e.Message}, found '{text}'.");
-        }
-    }
+        parsed.GetValue(_lasts) is { } text ? OptionText.Duration("--for", text, 100, DayMilliseconds) : null;
 }

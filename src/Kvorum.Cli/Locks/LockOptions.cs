@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Globalization;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Keys;
-using Kvorum.Cli.Serve;
 using Kvorum.Client;
 
 namespace Kvorum.Cli.Locks;
@@ -31,38 +31,14 @@ internal sealed class LockOptions
     public string Output(ParseResult parsed) => parsed.GetRequiredValue(_output);
 
     public TimeSpan Ttl(ParseResult parsed) =>
-        Duration("--ttl", parsed.GetRequiredValue(_ttl), TtlMinMilliseconds, TtlMaxMilliseconds);
-
-    /// <exception cref="UsageException">It is no duration, or none in this range.</exception>
-    public static TimeSpan Duration(string flag, string text, long millisecondsMin, long millisecondsMax)
-    {
-        try
-        {
-            ClientOptions.RequireUnit(text);
-            return SettingText.Duration(text, millisecondsMin, millisecondsMax);
-        }
-        catch (FormatException e)
-        {
-            throw new UsageException($"{flag}: expected {e.Message}, found '{text}'");
-        }
-    }
+        OptionText.Duration("--ttl", parsed.GetRequiredValue(_ttl), TtlMinMilliseconds, TtlMaxMilliseconds);
 
     /// <summary>One line about who holds or leads.</summary>
     /// <param name="value">What a leader proclaimed; null for a lock.</param>
     public static string Line(string format, Bytes key, long token, string? value) => format switch
     {
-        OutputFormat.Json => OutputFormat.Line(json =>
-        {
-            json.WriteStartObject();
-            json.WriteString("key", key.ToString());
-            json.WriteNumber("token", token);
-            if (value is not null)
-            {
-                json.WriteString("value", value);
-            }
-
-            json.WriteEndObject();
-        }),
+        OutputFormat.Json => OutputFormat.Line(
+            new JsonObject { ["key"] = key.ToString(), ["token"] = token }.WithOptional("value", value)),
         OutputFormat.Simple => string.Create(
             CultureInfo.InvariantCulture, $"{ByteText.Shown(key)}, {token}{(value is null ? "" : ", ")}{Shown(value)}"),
         _ => string.Create(

@@ -1,23 +1,24 @@
 using System.Text.Json;
-using Kvorum.Cli.Client;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Members;
 
 /// <summary>Questions about members, and wishes to change them.</summary>
-internal sealed class MemberCalls(ClusterClient cluster, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
+internal sealed class MemberCalls(KvorumClient cluster)
 {
     private const string ListPath = "/v1/members";
 
     private static readonly TimeSpan AskLeaderMax = TimeSpan.FromSeconds(2);
 
     public static string PathOf(string name, string action = "") =>
-        $"{ListPath}/{ClusterClient.Segment(name)}{(action.Length > 0 ? $"/{action}" : "")}";
+        $"{ListPath}/{Uri.EscapeDataString(name)}{(action.Length > 0 ? $"/{action}" : "")}";
 
     /// <summary>The membership, confirmed by a quorum; body and all.</summary>
     public async Task<(MembersReport Report, byte[] Body)> ListAsync(CancellationToken cancel)
     {
-        var answer = await cluster.SendAsync(new Call(HttpMethod.Get, ListPath, IsWrite: false), cancel)
+        var answer = await cluster.SendAsync(RestRequest.Get(ListPath), cancel)
             .ConfigureAwait(false);
         Demand(answer);
         return await FromLeaderAsync(answer, cancel).ConfigureAwait(false);
@@ -26,9 +27,9 @@ internal sealed class MemberCalls(ClusterClient cluster, IReadOnlyList<Uri> endp
     /// <summary>What the first endpoint that answers knows, without a quorum; null when none answers.</summary>
     public async Task<(MembersReport Report, byte[] Body)?> ListLocallyAsync(CancellationToken cancel)
     {
-        foreach (var endpoint in endpoints)
+        foreach (var endpoint in cluster.Options.Endpoints)
         {
-            if (await AskOneAsync(endpoint, timeout, cancel).ConfigureAwait(false) is { } answer)
+            if (await AskOneAsync(endpoint, cluster.Options.Timeout, cancel).ConfigureAwait(false) is { } answer)
             {
                 return (MembersAnswer.Parse(answer.Body), answer.Body);
             }
@@ -40,13 +41,9 @@ internal sealed class MemberCalls(ClusterClient cluster, IReadOnlyList<Uri> endp
     /// <summary>Sends a change; the answer's body.</summary>
     /// <exception cref="CommandFailedException">It was refused, or its fate is not known.</exception>
     public async Task<byte[]> ChangeAsync(
-        HttpMethod method, string path, bool isDryRun, byte[]? body, CancellationToken cancel)
+        HttpMethod method, string path, bool isDryRun, JsonNode? body, CancellationToken cancel)
     {
-        var call = new Call(method, isDryRun ? $"{path}?dryRun=true" : path, IsWrite: !isDryRun)
-        {
-            Body = body,
-            ContentType = body is null ? null : "application/json",
-        };
+        var call = isDryRun ? new(method, $"{path}?dryRun=true", body) : RestRequest.Write(method, path, body);
         var answer = await cluster.SendAsync(call, cancel).ConfigureAwait(false);
         if (answer is { Status: 404, IsRepeated: true } && method == HttpMethod.Delete)
         {
@@ -58,44 +55,19 @@ internal sealed class MemberCalls(ClusterClient cluster, IReadOnlyList<Uri> endp
         return answer.Body;
     }
 
-    public static byte[] WishBody(string name, Uri peerUrl, IReadOnlyList<Uri>? clientUrls, bool staysLearner)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer))
-        {
-            json.WriteStartObject();
-            json.WriteString("name", name);
-            json.WriteString("peerUrl", UrlText(peerUrl));
-            if (clientUrls is not null)
-            {
-                json.WriteStartArray("clientUrls");
-                foreach (var url in clientUrls)
-                {
-                    json.WriteStringValue(UrlText(url));
-                }
-
-                json.WriteEndArray();
-            }
-
-            if (staysLearner)
-            {
-                json.WriteBoolean("learner", true);
-            }
-
-            json.WriteEndObject();
-        }
-
-        return buffer.ToArray();
-    }
+    public static JsonObject WishBody(string name, Uri peerUrl, IReadOnlyList<Uri>? clientUrls, bool staysLearner) =>
+        new JsonObject { ["name"] = name, ["peerUrl"] = UrlText(peerUrl) }
+            .WithOptional("clientUrls", clientUrls?.Select(UrlText).ToJson())
+            .WithOptional("learner", staysLearner ? true : null);
 
     public static string UrlText(Uri url) => $"{url.Scheme}://{url.Host}:{url.Port}";
 
     /// <summary>Ends the command unless it was done; a refusal tells the quorum it would have led to.</summary>
-    public static void Demand(Answer answer)
+    public static void Demand(RestResponse answer)
     {
         if (!answer.IsSuccess)
         {
-            throw new CommandFailedException(ExitCode.Failed, ClusterClient.TextOf(answer) + PlanOf(answer.Body));
+            throw new CommandFailedException(ExitCode.Failed, answer.Error + PlanOf(answer.Body));
         }
     }
 
@@ -117,7 +89,7 @@ internal sealed class MemberCalls(ClusterClient cluster, IReadOnlyList<Uri> endp
 
     /// <summary>Only the leader knows how far the others are; when it is silent, the first answer will do.</summary>
     private async Task<(MembersReport Report, byte[] Body)> FromLeaderAsync(
-        Answer answer, CancellationToken cancel)
+        RestResponse answer, CancellationToken cancel)
     {
         var report = MembersAnswer.Parse(answer.Body);
         var leader = report.Members.FirstOrDefault(member => member.IsLeader);
@@ -133,10 +105,10 @@ internal sealed class MemberCalls(ClusterClient cluster, IReadOnlyList<Uri> endp
         return (report, answer.Body);
     }
 
-    private async Task<Answer?> AskOneAsync(Uri endpoint, TimeSpan limit, CancellationToken cancel)
+    private async Task<RestResponse?> AskOneAsync(Uri endpoint, TimeSpan limit, CancellationToken cancel)
     {
-        var call = new Call(HttpMethod.Get, $"{ListPath}?consistency=local", IsWrite: false);
-        var attempt = await cluster.TryAsync(endpoint, call, "", limit, cancel).ConfigureAwait(false);
+        var call = RestRequest.Get($"{ListPath}?consistency=local");
+        var attempt = await cluster.SendToAsync(endpoint, call, limit, cancel).ConfigureAwait(false);
         return attempt.Answer is { IsSuccess: true } answer ? answer : null;
     }
 }

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
 using Kvorum.Cli.Client;
-using Kvorum.Cli.Serve;
 
 namespace Kvorum.Cli.Members;
 
@@ -25,48 +24,25 @@ internal sealed class MemberOptions
         HelpName = "TIME",
     };
 
-    private readonly Option<string> _output = OutputFormat.Option();
-
-    public ClientOptions Client { get; } = new();
-
-    public void AddTo(Command command, bool isChange = true)
+    /// <summary>Adds the options, and validates them before the change is sent.</summary>
+    public Command Bind(Command command, Func<ParseResult, MemberCalls, CancellationToken, Task<int>> change)
     {
-        if (isChange)
+        command.Add(_dryRun);
+        command.Add(_wait);
+        command.Add(_waitTimeout);
+        return command.WithClient((parsed, cluster, cancel) =>
         {
-            command.Add(_dryRun);
-            command.Add(_wait);
-            command.Add(_waitTimeout);
-        }
-
-        command.Add(_output);
-        Client.AddTo(command);
+            WaitLimit(parsed);
+            return change(parsed, new MemberCalls(cluster), cancel);
+        });
     }
-
-    public string Format(ParseResult parsed) => parsed.GetRequiredValue(_output);
 
     public bool IsDryRun(ParseResult parsed) => parsed.GetValue(_dryRun);
 
-    public MemberCalls Calls(ParseResult parsed, ClusterClient cluster)
-    {
-        WaitLimit(parsed); // A wrong one is told before anything is changed.
-        return new(cluster, Client.Endpoints(parsed), Client.Timeout(parsed));
-    }
-
     public MemberWait Wait(ParseResult parsed, MemberCalls calls) => new(calls, WaitLimit(parsed));
 
-    private TimeSpan WaitLimit(ParseResult parsed)
-    {
-        var text = parsed.GetValue(_waitTimeout) ?? "60s";
-        try
-        {
-            ClientOptions.RequireUnit(text);
-            return SettingText.Duration(text, 1, 86_400_000);
-        }
-        catch (FormatException e)
-        {
-            throw new UsageException($"--wait-timeout: expected {e.Message}, found '{text}'.");
-        }
-    }
+    private TimeSpan WaitLimit(ParseResult parsed) =>
+        OptionText.Duration("--wait-timeout", parsed.GetValue(_waitTimeout) ?? "60s", 1, 86_400_000);
 
     /// <summary>Waits when asked to, and prints what came of it.</summary>
     /// <param name="wait">The membership afterwards; null when there is nothing to wait for.</param>
@@ -79,13 +55,13 @@ internal sealed class MemberOptions
         }
 
         var isWaiting = wait is not null && parsed.GetValue(_wait);
-        if (isWaiting && Format(parsed) == OutputFormat.Table)
+        if (isWaiting && parsed.Format() == OutputFormat.Table)
         {
             await Console.Error.WriteLineAsync(accepted).ConfigureAwait(false);
         }
 
         var after = isWaiting && wait is not null ? await wait().ConfigureAwait(false) : null;
-        if (Format(parsed) is not OutputFormat.Table and var format)
+        if (parsed.Format() is not OutputFormat.Table and var format)
         {
             OutputFormat.Print(format, ChangeText.Json(answer, after));
             return ExitCode.Done;
@@ -101,7 +77,7 @@ internal sealed class MemberOptions
         using var document = JsonDocument.Parse(answer);
         var root = document.RootElement;
         var refusal = root.TryGetProperty("refusal", out var text) ? text.GetString() : null;
-        if (Format(parsed) is not OutputFormat.Table and var format)
+        if (parsed.Format() is not OutputFormat.Table and var format)
         {
             OutputFormat.Print(format, ChangeText.Json(answer, membersAfter: null));
         }

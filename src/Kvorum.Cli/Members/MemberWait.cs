@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Kvorum.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Members;
@@ -58,7 +59,7 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
 
                 state = stateOf(report);
             }
-            catch (CommandFailedException e) when (e.Code == ExitCode.Unavailable)
+            catch (KvorumUnavailableException)
             {
                 state = "no endpoint answers at the moment"; // Such as while a leader is elected.
             }

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Kvorum.Cli.Client;
 using Kvorum.Cli.Serve;
 
 namespace Kvorum.Cli.Members;
@@ -32,15 +33,5 @@ internal sealed class PlaceOptions
     public IReadOnlyList<Uri>? ClientUrls(ParseResult parsed) =>
         parsed.GetValue(_clientUrls) is { } text ? Read("--client-urls", text) : null;
 
-    private static IReadOnlyList<Uri> Read(string flag, string text)
-    {
-        try
-        {
-            return SettingText.Urls(text);
-        }
-        catch (FormatException e)
-        {
-            throw new UsageException($"{flag}: expected {e.Message}, found '{text}'.");
-        }
-    }
+    private static IReadOnlyList<Uri> Read(string flag, string text) => OptionText.Read(flag, text, SettingText.Urls);
 }

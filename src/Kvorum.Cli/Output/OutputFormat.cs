@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 
 namespace Kvorum.Cli;
 
@@ -24,11 +25,34 @@ internal static class OutputFormat
         return output;
     }
 
+    public static string Format(this ParseResult parsed) => parsed.GetRequiredValue<string>("--output");
+
+    public static JsonArray ToJson(this IEnumerable<JsonNode?> items) => new([.. items]);
+
+    public static JsonArray ToJson(this IEnumerable<string> items) => items.Select(item => (JsonNode?)item).ToJson();
+
+    /// <summary>Adds a member unless its value is null.</summary>
+    public static JsonObject WithOptional(this JsonObject json, string name, JsonNode? value)
+    {
+        if (value is not null)
+        {
+            json[name] = value;
+        }
+
+        return json;
+    }
+
+    /// <summary>Prints the result of a write: the text, or the document for --output json.</summary>
+    public static void PrintDone(string format, string text, JsonObject result) =>
+        Console.WriteLine(format == Json ? Document(result) : text);
+
+    public static string Document(JsonNode node) => Document(json => node.WriteTo(json));
+
     /// <summary>One JSON document, indented.</summary>
     public static string Document(Action<Utf8JsonWriter> write) => Text(write, isIndented: true);
 
     /// <summary>One JSON value on one line, for commands that print as long as they run.</summary>
-    public static string Line(Action<Utf8JsonWriter> write) => Text(write, isIndented: false);
+    public static string Line(JsonNode node) => Text(json => node.WriteTo(json), isIndented: false);
 
     /// <summary>Text as it is, not escaped for web pages.</summary>
     public static JsonWriterOptions WriterOptions(bool isIndented) =>

@@ -5,16 +5,6 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Shell;
 
-/// <summary>Connections to some nodes, by both interfaces.</summary>
-internal sealed record ShellLink(KvorumClient Keys, ClusterClient Rest) : IDisposable
-{
-    public void Dispose()
-    {
-        Keys.Dispose();
-        Rest.Dispose();
-    }
-}
-
 /// <summary>
 /// The nodes as the shell knows them. It learns of all from those it was told, so that a call finds another one when
 /// one dies, and looks again when none answers.
@@ -28,9 +18,9 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     private static readonly TimeSpan UsedNodeMax = TimeSpan.FromSeconds(3);
 
     private readonly IReadOnlyList<Uri> _given = options.Endpoints(parsed);
-    private readonly Dictionary<string, ShellLink> _alone = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, KvorumClient> _alone = new(StringComparer.Ordinal);
     private Uri[] _endpoints = [];
-    private ShellLink? _all;
+    private KvorumClient? _all;
 
     /// <summary>As it was when it was last asked for.</summary>
     public ClusterView View { get; private set; } = new([], null);
@@ -42,7 +32,7 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     public async Task<ClusterView> FindAsync(CancellationToken cancel)
     {
         var known = _endpoints.Length > 0 ? _endpoints : _given;
-        using var client = options.Connect(parsed, known, AskMax);
+        using var client = options.Open(parsed, known, AskMax);
         var view = await ClusterView.AskAsync(client, known, AskMax, cancel).ConfigureAwait(false);
         var found = view.Answered.Select(node => node.Endpoint).OfType<Uri>();
         Uri[] endpoints = [.. known.Concat(found).DistinctBy(url => url.Authority)];
@@ -74,7 +64,7 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     /// Makes a call. When surely nothing was changed because nobody could serve it, it is made again: by all nodes
     /// instead of the one in use, or by those that were found meanwhile.
     /// </summary>
-    public async Task<T> CallAsync<T>(Func<ShellLink, Task<T>> call, CancellationToken cancel)
+    public async Task<T> CallAsync<T>(Func<KvorumClient, Task<T>> call, CancellationToken cancel)
     {
         if (Used is { } name && View.Answered.FirstOrDefault(node => node.Name == name) is { } node)
         {
@@ -82,7 +72,7 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
             {
                 return await call(Alone(node)).ConfigureAwait(false);
             }
-            catch (Exception e) when (IsUnavailable(e))
+            catch (KvorumUnavailableException)
             {
                 Used = null;
                 await Console.Error.WriteLineAsync($"{name} does not serve now: going on with any node.")
@@ -94,7 +84,7 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
         {
             return await call(All()).ConfigureAwait(false);
         }
-        catch (Exception e) when (IsUnavailable(e))
+        catch (KvorumUnavailableException)
         {
             var known = _endpoints.Length;
             await FindAsync(cancel).ConfigureAwait(false);
@@ -108,15 +98,16 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     }
 
     /// <summary>Connections to all nodes; each call finds one that serves it.</summary>
-    public ShellLink All() => _all ??= Open(_endpoints.Length > 0 ? _endpoints : _given, options.Timeout(parsed));
+    public KvorumClient All() =>
+        _all ??= options.Open(parsed, _endpoints.Length > 0 ? _endpoints : _given, options.Timeout(parsed));
 
     /// <summary>Connections to one node only.</summary>
-    public ShellLink Alone(NodeReport node)
+    public KvorumClient Alone(NodeReport node)
     {
         var endpoint = node.Endpoint ?? throw new ArgumentException("Expected a node with a client URL.", nameof(node));
         if (!_alone.TryGetValue(endpoint.Authority, out var link))
         {
-            link = Open([endpoint], UsedNodeMax);
+            link = options.Open(parsed, [endpoint], UsedNodeMax);
             _alone.Add(endpoint.Authority, link);
         }
 
@@ -131,10 +122,4 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
             link.Dispose();
         }
     }
-
-    private static bool IsUnavailable(Exception e) =>
-        e is KvorumUnavailableException or CommandFailedException { Code: ExitCode.Unavailable };
-
-    private ShellLink Open(IReadOnlyList<Uri> endpoints, TimeSpan timeout) =>
-        new(options.Open(parsed, endpoints, timeout), options.Connect(parsed, endpoints, timeout));
 }

@@ -109,7 +109,7 @@ internal sealed class ShellRun(ShellCluster cluster)
         };
         try
         {
-            var keys = cluster.All().Keys;
+            var keys = cluster.All();
             var first = await keys.ListAsync(KeyRange.Prefix(prefix), options).ConfigureAwait(false);
             var last = first.HasMore
                 ? await keys.ListAsync(KeyRange.Prefix(prefix), options with { Limit = 1, IsDescending = true })

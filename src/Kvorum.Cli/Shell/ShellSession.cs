@@ -86,14 +86,14 @@ internal sealed class ShellSession(ShellCluster cluster)
     private async Task<int> InsertAsync(string key, string value, CancellationToken cancel)
     {
         KeyCalls.Required(key);
-        await cluster.CallAsync(link => link.Keys.PutAsync(key, value, cancel: cancel), cancel).ConfigureAwait(false);
+        await cluster.CallAsync(link => link.PutAsync(key, value, cancel: cancel), cancel).ConfigureAwait(false);
         return Say($"Value {Brief(value)} inserted to {Shown(key)} successfully");
     }
 
     private async Task<int> GetAsync(string key, CancellationToken cancel)
     {
         KeyCalls.Required(key);
-        var found = await cluster.CallAsync(link => link.Keys.GetAsync(key, cancel: cancel), cancel)
+        var found = await cluster.CallAsync(link => link.GetAsync(key, cancel: cancel), cancel)
             .ConfigureAwait(false);
         return found is null ? Missing(key) : Say($"Value \"{Shown(found.Value)}\" found in store");
     }
@@ -101,7 +101,7 @@ internal sealed class ShellSession(ShellCluster cluster)
     private async Task<int> AppendAsync(string key, string value, CancellationToken cancel)
     {
         var call = AppendCommand.CallOf(KeyCalls.Required(key), Encoding.UTF8.GetBytes(value));
-        var answer = await cluster.CallAsync(link => link.Rest.SendAsync(call, cancel), cancel).ConfigureAwait(false);
+        var answer = await cluster.CallAsync(link => link.SendAsync(call, cancel), cancel).ConfigureAwait(false);
         KeyCalls.Demand(answer);
         return Say($"Value {Brief(value)} appended to {Shown(key)} successfully");
     }
@@ -109,7 +109,7 @@ internal sealed class ShellSession(ShellCluster cluster)
     private async Task<int> DeleteAsync(string key, CancellationToken cancel)
     {
         KeyCalls.Required(key);
-        return await cluster.CallAsync(link => link.Keys.DeleteAsync(key, cancel: cancel), cancel).ConfigureAwait(false)
+        return await cluster.CallAsync(link => link.DeleteAsync(key, cancel: cancel), cancel).ConfigureAwait(false)
             ? Say($"Key {Shown(key)} deleted from store")
             : Missing(key);
     }
@@ -123,7 +123,7 @@ internal sealed class ShellSession(ShellCluster cluster)
         {
             try
             {
-                return new NodeCopy(node.Name, await cluster.Alone(node).Keys
+                return new NodeCopy(node.Name, await cluster.Alone(node)
                     .ListAsync(KeyRange.Prefix(prefix), list, cancel).ConfigureAwait(false));
             }
             catch (KvorumClientException e)
@@ -203,7 +203,7 @@ internal sealed class ShellSession(ShellCluster cluster)
         }
 
         var isStanding = false;
-        var changes = cluster.All().Keys.Watch(KeyRange.Prefix(prefix), new WatchOptions { TellsProgress = true });
+        var changes = cluster.All().Watch(KeyRange.Prefix(prefix), new WatchOptions { TellsProgress = true });
         try
         {
             await foreach (var told in changes.WithCancellation(cancel).ConfigureAwait(false))

@@ -1,6 +1,5 @@
 using System.Globalization;
-using System.Text;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Server.Doctor;
 using Spectre.Console;
 
@@ -199,60 +198,28 @@ internal sealed class UpOutput(string format, bool isLab)
         }
     }
 
-    private string Json(
-        IReadOnlyList<LocalNode> nodes, NodeReport[] reports, string dataDir, ClusterFile cluster)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = true }))
+    private string Json(IReadOnlyList<LocalNode> nodes, NodeReport[] reports, string dataDir, ClusterFile cluster) =>
+        OutputFormat.Document(new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteString("data_dir", Path.GetFullPath(dataDir));
-            json.WriteString("token", cluster.Token);
-            json.WriteString("dashboard", DashboardOf(nodes));
-            json.WriteBoolean("lab", isLab);
-            json.WriteStartArray("nodes");
-            for (var i = 0; i < nodes.Count; i++)
-            {
-                WriteNode(json, nodes[i], reports[i]);
-            }
+            ["data_dir"] = Path.GetFullPath(dataDir),
+            ["token"] = cluster.Token,
+            ["dashboard"] = DashboardOf(nodes),
+            ["lab"] = isLab,
+            ["nodes"] = nodes.Zip(reports, Json).ToJson(),
+            ["examples"] = Examples(nodes).ToJson(),
+            ["join_line"] = JoinLine(nodes),
+        });
 
-            json.WriteEndArray();
-            WriteList(json, "examples", Examples(nodes));
-            json.WriteString("join_line", JoinLine(nodes));
-            json.WriteEndObject();
-        }
-
-        return Encoding.UTF8.GetString(buffer.ToArray());
-    }
-
-    private static void WriteNode(Utf8JsonWriter json, LocalNode node, NodeReport report)
+    private static JsonObject Json(LocalNode node, NodeReport report) => new JsonObject
     {
-        json.WriteStartObject();
-        json.WriteString("name", node.Name);
-        json.WriteNumber("pid", node.Pid);
-        json.WriteString("role", RoleOf(report));
-        json.WriteString("client_url", LocalNode.UrlText(node.ClientUrl));
-        json.WriteString("peer_url", LocalNode.UrlText(node.PeerUrl));
-        if (node.MirrorUrl is not null)
-        {
-            json.WriteString("mirror", node.MirrorUrl);
-        }
-
-        json.WriteString("data_dir", Path.GetFullPath(node.DataDir));
-        json.WriteString("log", Path.GetFullPath(node.LogPath));
-        WriteList(json, "serve", node.Command);
-        json.WriteString("serve_line", node.CommandLine);
-        json.WriteEndObject();
-    }
-
-    private static void WriteList(Utf8JsonWriter json, string name, IEnumerable<string> items)
-    {
-        json.WriteStartArray(name);
-        foreach (var item in items)
-        {
-            json.WriteStringValue(item);
-        }
-
-        json.WriteEndArray();
-    }
+        ["name"] = node.Name,
+        ["pid"] = node.Pid,
+        ["role"] = RoleOf(report),
+        ["client_url"] = LocalNode.UrlText(node.ClientUrl),
+        ["peer_url"] = LocalNode.UrlText(node.PeerUrl),
+        ["data_dir"] = Path.GetFullPath(node.DataDir),
+        ["log"] = Path.GetFullPath(node.LogPath),
+        ["serve"] = node.Command.ToJson(),
+        ["serve_line"] = node.CommandLine,
+    }.WithOptional("mirror", node.MirrorUrl);
 }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
 using Kvorum.Cli.Client;
+using Kvorum.Client;
 using Kvorum.Server;
 using Kvorum.Server.Doctor;
 
@@ -115,7 +116,7 @@ internal static class UpRun
     /// <param name="nodes">Those that turn out to be no members any more are taken out.</param>
     private static async Task<NodeReport[]?> WaitForLeaderAsync(List<LocalNode> nodes, UpOutput output, Task stop)
     {
-        using var client = new ClusterClient([.. nodes.Select(node => node.ClientUrl)], AskMax);
+        using var client = new KvorumClient(new KvorumClientOptions { Endpoints = [nodes[0].ClientUrl] });
         var clock = Stopwatch.StartNew();
         TimeSpan? leaderSince = null;
         while (!stop.IsCompleted)

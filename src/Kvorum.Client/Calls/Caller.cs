@@ -49,6 +49,26 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         where TResponse : class, IMessage<TResponse> =>
         RunAsync(method, request, isWrite: true, isStamped: false, timeout, cancel);
 
+    /// <summary>Returns the first final response, which may be an error.</summary>
+    public async Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel)
+    {
+        var name = $"{request.Method} {request.PathAndQuery}";
+        var call = new Call(name, request.IdempotencyKey is not null, options.Timeout, Time.GetTimestamp(), cancel);
+        call.Begin(await Pool.EndpointsAsync(cancel).ConfigureAwait(false), Pool.Preferred);
+        while (true)
+        {
+            var step = await NextAsync(call).ConfigureAwait(false);
+            var attempt = await call.Endpoints[step.Endpoint].SendAsync(request, step.Limit, cancel)
+                .ConfigureAwait(false);
+            if (attempt is { Outcome: AttemptOutcome.Answered, Answer: { } response })
+            {
+                return response with { IsRepeated = call.Failover.MayBeApplied };
+            }
+
+            Failed(call, step.Endpoint, attempt.Outcome, attempt.Problem);
+        }
+    }
+
     public void Dispose()
     {
         _closing.Cancel(); // Not disposed: watches and leases may still look at it.
@@ -125,18 +145,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         call.Begin(endpoints, Pool.Preferred);
         while (true)
         {
-            var step = call.Failover.Next(Time.GetElapsedTime(call.BeganAt));
-            if (step.Action is FailoverAction.Pause)
-            {
-                await Task.Delay(step.Limit, Time, call.Cancel).ConfigureAwait(false);
-                continue;
-            }
-
-            if (step.Action is not FailoverAction.Ask)
-            {
-                throw call.GaveUp();
-            }
-
+            var step = await NextAsync(call).ConfigureAwait(false);
             var endpoint = endpoints[step.Endpoint];
             string? leader = null;
             var attempt = await endpoint
@@ -153,9 +162,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
             if (attempt.Outcome is not AttemptOutcome.Answered)
             {
-                Logger.AttemptFailed(endpoint.Name, method.Name, attempt.Problem);
-                Pool.Failed(endpoint);
-                call.Failed(step.Endpoint, attempt.Outcome, attempt.Problem);
+                Failed(call, step.Endpoint, attempt.Outcome, attempt.Problem);
             }
             else if (attempt.Problem.StartsWith(KvorumMetadata.UnknownSession, StringComparison.Ordinal))
             {
@@ -183,11 +190,31 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         }
     }
 
+    /// <summary>The next attempt, after any pause; throws once the call has timed out.</summary>
+    private async ValueTask<FailoverStep> NextAsync(Call call)
+    {
+        FailoverStep step;
+        while ((step = call.Failover.Next(Time.GetElapsedTime(call.BeganAt))).Action is FailoverAction.Pause)
+        {
+            await Task.Delay(step.Limit, Time, call.Cancel).ConfigureAwait(false);
+        }
+
+        return step.Action is FailoverAction.Ask ? step : throw call.GaveUp();
+    }
+
+    private void Failed(Call call, int endpoint, AttemptOutcome outcome, string problem)
+    {
+        Logger.AttemptFailed(call.Endpoints[endpoint].Name, call.Name, problem);
+        Pool.Failed(call.Endpoints[endpoint]);
+        call.Failed(endpoint, outcome, problem);
+    }
+
     /// <summary>One call on its way from endpoint to endpoint.</summary>
     private sealed class Call(string name, bool isWrite, TimeSpan limit, long beganAt, CancellationToken cancel)
     {
-        private Endpoint[] _endpoints = [];
         private string?[] _problems = [];
+
+        public Endpoint[] Endpoints { get; private set; } = [];
 
         public string Name => name;
 
@@ -207,7 +234,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
         public void Begin(Endpoint[] endpoints, int preferred)
         {
-            _endpoints = endpoints;
+            Endpoints = endpoints;
             _problems = new string?[endpoints.Length];
             Failover = new Failover(endpoints.Length, limit, preferred % endpoints.Length) { LeavesTime = true };
         }
@@ -227,7 +254,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             $"{name}: it was sent and may or may not be applied; read before you write again.{Problems()}");
 
         private string Problems() => string.Concat(
-            _endpoints.Zip(_problems, (endpoint, problem) => problem is null
+            Endpoints.Zip(_problems, (endpoint, problem) => problem is null
                 ? ""
                 : $" {endpoint.Name}: {problem.TrimEnd('.')}."));
     }

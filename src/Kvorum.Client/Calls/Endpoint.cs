@@ -66,14 +66,10 @@ internal sealed class Endpoint : IDisposable
     /// <param name="limit">How long this attempt may take.</param>
     /// <param name="onLeader">Is told of the leader's URL when that is another node.</param>
     /// <exception cref="OperationCanceledException">The caller gave up; a write may be applied.</exception>
-    public async Task<Attempt<TResponse>> AskAsync<TResponse>(
+    public Task<Attempt<TResponse>> AskAsync<TResponse>(
         GrpcMethod<TResponse> method, byte[] body, SessionStamp? stamp, TimeSpan limit, Action<string> onLeader,
         CancellationToken cancel)
-        where TResponse : class, IMessage<TResponse>
-    {
-        using var timeout = new CancellationTokenSource(limit, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancel);
-        try
+        where TResponse : class, IMessage<TResponse> => AttemptAsync(limit, async token =>
         {
             using var request = Request(method.Path, new ByteArrayContent(body));
             request.Content!.Headers.ContentType = new MediaTypeHeaderValue(GrpcText.ContentType);
@@ -91,11 +87,11 @@ internal sealed class Endpoint : IDisposable
                     KvorumMetadata.Sequence, once.Sequence.ToString(CultureInfo.InvariantCulture));
             }
 
-            using var response = await _http.SendAsync(request, either.Token).ConfigureAwait(false);
-            var stream = await response.Content.ReadAsStreamAsync(either.Token).ConfigureAwait(false);
+            using var response = await _http.SendAsync(request, token).ConfigureAwait(false);
+            var stream = await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false);
             var reader = new MessageReader<TResponse>(response, stream, method.Parser);
-            var answer = await reader.ReadAsync(either.Token).ConfigureAwait(false);
-            while (await reader.ReadAsync(either.Token).ConfigureAwait(false) is not null)
+            var answer = await reader.ReadAsync(token).ConfigureAwait(false);
+            while (await reader.ReadAsync(token).ConfigureAwait(false) is not null)
             {
                 // The status comes after the last message.
             }
@@ -106,21 +102,20 @@ internal sealed class Endpoint : IDisposable
             }
 
             return Judge(response, reader, answer);
-        }
-        catch (HttpRequestException e)
+        }, cancel);
+
+    /// <summary>Sends a request once. The attempt holds any response, and its error message as the problem.</summary>
+    public Task<Attempt<RestResponse>> SendAsync(RestRequest request, TimeSpan limit, CancellationToken cancel) =>
+        AttemptAsync(limit, async token =>
         {
-            return Attempt<TResponse>.Failed(hadNoEffect: !WasSent(e), ReasonOf(e));
-        }
-        catch (Exception e) when (e is IOException or GrpcException)
-        {
-            return Attempt<TResponse>.Failed(hadNoEffect: false, e.Message);
-        }
-        catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
-        {
-            var what = _wasReached ? "answer" : "connection";
-            return Attempt<TResponse>.Failed(!_wasReached, $"no {what} within {limit.TotalSeconds:0.0} s");
-        }
-    }
+            using var message = request.ToMessage(Url);
+            using var http = await _http.SendAsync(message, token).ConfigureAwait(false);
+            await http.Content.LoadIntoBufferAsync(RestResponse.BytesMax, token).ConfigureAwait(false);
+            var body = await http.Content.ReadAsByteArrayAsync(token).ConfigureAwait(false);
+            var response = new RestResponse((int)http.StatusCode, body);
+            return new Attempt<RestResponse>(
+                response.Outcome, response, GrpcStatusCode.Ok, response.IsSuccess ? "" : response.Error);
+        }, cancel);
 
     /// <summary>Opens a call that lasts; its messages are written to <paramref name="requests"/>.</summary>
     /// <exception cref="HttpRequestException">There is no connection.</exception>
@@ -135,6 +130,35 @@ internal sealed class Endpoint : IDisposable
 
     /// <summary>What an exception of the framework's HTTP client is about.</summary>
     public static string ReasonOf(HttpRequestException e) => e.GetBaseException().Message;
+
+    /// <summary>Turns transport failures and the timeout into failed attempts.</summary>
+    private async Task<Attempt<TResponse>> AttemptAsync<TResponse>(
+        TimeSpan limit, Func<CancellationToken, Task<Attempt<TResponse>>> send, CancellationToken cancel)
+    {
+        using var timeout = new CancellationTokenSource(limit, _time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancel);
+        try
+        {
+            return await send(either.Token).ConfigureAwait(false);
+        }
+        catch (HttpRequestException e)
+        {
+            // In TLS 1.3 a server rejects a client certificate only after the client has finished its handshake.
+            var hint = WasSent(e) && Url.Scheme == Uri.UriSchemeHttps
+                ? " The node may require a client certificate (--cert and --key); see its log."
+                : "";
+            return Attempt<TResponse>.Failed(hadNoEffect: !WasSent(e), ReasonOf(e) + hint);
+        }
+        catch (Exception e) when (e is IOException or GrpcException)
+        {
+            return Attempt<TResponse>.Failed(hadNoEffect: false, e.Message);
+        }
+        catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
+        {
+            var what = _wasReached ? "response" : "connection";
+            return Attempt<TResponse>.Failed(!_wasReached, $"no {what} within {limit.TotalSeconds:0.0} s");
+        }
+    }
 
     private static bool WasSent(HttpRequestException e) => e.HttpRequestError is not (
         HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net.Sockets;
 
 namespace Kvorum.Client;
@@ -14,6 +15,7 @@ internal sealed class EndpointPool : IDisposable
     private readonly KvorumClientOptions _options;
     private readonly SemaphoreSlim _lookup = new(1);
     private readonly List<Endpoint> _retired = [];
+    private readonly ConcurrentDictionary<Uri, Endpoint> _direct = new();
     private volatile Endpoint[] _endpoints = [];
     private volatile int _preferred;
     private volatile bool _isStale = true;
@@ -28,6 +30,10 @@ internal sealed class EndpointPool : IDisposable
     /// <exception cref="KvorumUnavailableException">No name resolves, and none did before.</exception>
     public ValueTask<Endpoint[]> EndpointsAsync(CancellationToken cancel) =>
         _isStale ? LookUpAsync(cancel) : ValueTask.FromResult(_endpoints);
+
+    /// <summary>Any member, outside failover: only the limit of a request bounds the time to connect.</summary>
+    public Endpoint At(Uri url) => _direct.GetOrAdd(
+        url, _ => new Endpoint(url, address: null, _options with { PingInterval = Timeout.InfiniteTimeSpan }));
 
     /// <summary>This one has answered.</summary>
     public void Prefer(int endpoint) => _preferred = endpoint;
@@ -64,7 +70,7 @@ internal sealed class EndpointPool : IDisposable
 
     public void Dispose()
     {
-        foreach (var endpoint in _endpoints.Concat(_retired))
+        foreach (var endpoint in _endpoints.Concat(_retired).Concat(_direct.Values))
         {
             endpoint.Dispose();
         }

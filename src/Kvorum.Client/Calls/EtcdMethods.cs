@@ -44,10 +44,6 @@ internal static class EtcdMethods
     public static readonly GrpcMethod<MemberListResponse> MemberList =
         new(Cluster, "MemberList", MemberListResponse.Parser);
 
-    public static readonly GrpcMethod<StatusResponse> Status = new(Maintenance, "Status", StatusResponse.Parser);
-
-    public static readonly GrpcMethod<HashKVResponse> HashKv = new(Maintenance, "HashKV", HashKVResponse.Parser);
-
     public static readonly GrpcMethod<SnapshotResponse> Snapshot =
         new(Maintenance, "Snapshot", SnapshotResponse.Parser);
 }

@@ -1,6 +1,6 @@
-using Kvorum.Cli.Client;
 using Kvorum.Cli.Lab.Report;
 using Kvorum.Cli.Up;
+using Kvorum.Client;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Lab;
@@ -95,7 +95,7 @@ public sealed class ReportPartsTests
     public async Task An_interrupted_experiment_leaves_nothing_broken()
     {
         var nobody = new Uri($"http://127.0.0.1:{FreePorts.Block(1)}");
-        using var client = new ClusterClient([nobody], TimeSpan.FromSeconds(1));
+        using var client = new KvorumClient(nobody.ToString());
         var cluster = new TestCluster(client, new Dictionary<string, Uri> { ["n1"] = nobody, ["n2"] = nobody });
         var faults = new NotedFaults();
         await using var trial = new Trial(cluster, faults, "test/", CancellationToken.None);

@@ -1,5 +1,6 @@
 using System.Text;
 using Kvorum.Cli.Serve;
+using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Settings;
 
@@ -10,23 +11,8 @@ public sealed class SettingsPageTests
     private const string End = "<!-- settings: end -->\n";
 
     [Fact]
-    public void The_guide_lists_every_setting_with_its_default()
-    {
-        var path = Path.Combine(FindRoot(), "docs", "guide", "server.md");
-        var page = File.ReadAllText(path);
-        var from = page.IndexOf(Begin, StringComparison.Ordinal) + Begin.Length;
-        var until = page.IndexOf(End, StringComparison.Ordinal);
-        Assert.True(from >= Begin.Length && until >= from, $"{path}: expected the two marks around the table.");
-        var written = page[..from] + Table() + page[until..];
-        if (Environment.GetEnvironmentVariable("KVORUM_REWRITE") == "1")
-        {
-            File.WriteAllText(path, written);
-        }
-
-        Assert.True(
-            written == File.ReadAllText(path),
-            "docs/guide/server.md does not list the settings as they are: run this test with KVORUM_REWRITE=1.");
-    }
+    public void The_guide_lists_every_setting_with_its_default() =>
+        GeneratedPage.AssertCurrent("docs/guide/server.md", Begin, End, Table());
 
     private static string Table()
     {
@@ -39,18 +25,5 @@ public sealed class SettingsPageTests
         }
 
         return table.Append('\n').ToString();
-    }
-
-    private static string FindRoot()
-    {
-        for (var folder = new DirectoryInfo(AppContext.BaseDirectory); folder is not null; folder = folder.Parent)
-        {
-            if (File.Exists(Path.Combine(folder.FullName, "Kvorum.slnx")))
-            {
-                return folder.FullName;
-            }
-        }
-
-        throw new InvalidOperationException($"No Kvorum.slnx in any folder above {AppContext.BaseDirectory}.");
     }
 }

@@ -1,11 +1,11 @@
 using System.Diagnostics;
-using Kvorum.Cli.Client;
+using Kvorum.Client;
 
 namespace Kvorum.Cli.Lab.Report;
 
 /// <summary>Faults made by the cluster's own lab.</summary>
 /// <param name="client">For all nodes: some of them may be down.</param>
-internal sealed class LabFaults(ClusterClient client) : IFaultDriver
+internal sealed class LabFaults(KvorumClient client) : IFaultDriver
 {
     /// <summary>
     /// When all were killed, 'kvorum up' brings them back by itself; only who is not back so long after the first one
@@ -54,7 +54,7 @@ internal sealed class LabFaults(ClusterClient client) : IFaultDriver
             {
                 await _lab.DoAsync(node, "kill", lasts: null, cancel).ConfigureAwait(false);
             }
-            catch (CommandFailedException e) when (e.Code is ExitCode.Unavailable)
+            catch (KvorumUnavailableException)
             {
                 // The last one dies before it can answer, and nobody else is there.
             }
@@ -100,7 +100,7 @@ internal sealed class LabFaults(ClusterClient client) : IFaultDriver
             var view = LabView.Parse(await _lab.StatusAsync(cancel).ConfigureAwait(false));
             return [.. view.Nodes.Where(node => !node.IsUp && nodes.Contains(node.Name)).Select(node => node.Name)];
         }
-        catch (CommandFailedException e) when (e.Code is ExitCode.Unavailable)
+        catch (KvorumUnavailableException)
         {
             return null;
         }

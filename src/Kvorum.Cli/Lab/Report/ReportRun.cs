@@ -1,6 +1,7 @@
 using System.Globalization;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Up;
+using Kvorum.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Lab.Report;
@@ -10,7 +11,7 @@ namespace Kvorum.Cli.Lab.Report;
 internal sealed record ReportSettings(string Directory, IReadOnlyList<Experiment> Experiments, FaultScripts Scripts);
 
 /// <summary>Finds the cluster, runs the experiments one after another, and writes the report.</summary>
-internal sealed class ReportRun(ReportSettings settings, Func<IReadOnlyList<Uri>, ClusterClient> connect)
+internal sealed class ReportRun(ReportSettings settings, Func<IReadOnlyList<Uri>, KvorumClient> connect)
 {
     public const string FileName = "report.md";
 
@@ -84,7 +85,7 @@ internal sealed class ReportRun(ReportSettings settings, Func<IReadOnlyList<Uri>
             + "go on. 'kvorum up --lab --nodes 5' starts one.");
     }
 
-    private async Task<IFaultDriver> FaultsAsync(ClusterClient client, CancellationToken cancel)
+    private async Task<IFaultDriver> FaultsAsync(KvorumClient client, CancellationToken cancel)
     {
         var lab = new LabFaults(client);
         if (!settings.Scripts.IsComplete)

@@ -1,6 +1,7 @@
-using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
+using Kvorum.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Lab.Report;
@@ -23,7 +24,7 @@ internal enum WriteOutcome
 internal readonly record struct WriteAnswer(WriteOutcome Outcome, string Reason);
 
 /// <summary>The nodes under test, asked one by one: nothing here goes to another node by itself.</summary>
-internal sealed class TestCluster(ClusterClient client, IReadOnlyDictionary<string, Uri> urls)
+internal sealed class TestCluster(KvorumClient client, IReadOnlyDictionary<string, Uri> urls)
 {
     /// <summary>More than a node takes to give up a request (request-timeout, 5 s unless set otherwise).</summary>
     public static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(8);
@@ -43,59 +44,44 @@ internal sealed class TestCluster(ClusterClient client, IReadOnlyDictionary<stri
     /// <exception cref="TrialEndedException">It does not answer.</exception>
     public async Task<AdminStatus> StatusAsync(string node, CancellationToken cancel)
     {
-        var attempt = await SendAsync(node, HttpMethod.Get, "/admin/status", null, "", cancel).ConfigureAwait(false);
+        var attempt = await SendAsync(node, HttpMethod.Get, "/admin/status", null, null, cancel).ConfigureAwait(false);
         return attempt.Answer is { IsSuccess: true } answer
-            ? AdminStatus.Parse(Encoding.UTF8.GetString(answer.Body))
+            ? AdminStatus.Parse(answer.Text)
             : throw new TrialEndedException($"GET /admin/status of {node}", attempt.Problem);
     }
 
     /// <summary>Puts a list of one text under a key.</summary>
     public Task<WriteAnswer> PutAsync(string node, string key, string value, CancellationToken cancel) =>
-        WriteAsync(node, key, "PUT", json =>
-        {
-            json.WriteStartArray("value");
-            json.WriteStringValue(value);
-            json.WriteEndArray();
-        }, idempotencyKey: null, cancel);
+        WriteAsync(node, key, "PUT", new JsonArray((JsonNode)value), idempotencyKey: null, cancel);
 
     /// <summary>Adds a text to the list under a key.</summary>
     /// <param name="idempotencyKey">With it the same write can be sent again and takes effect once.</param>
     public Task<WriteAnswer> AppendAsync(
         string node, string key, string item, string? idempotencyKey, CancellationToken cancel) =>
-        WriteAsync(node, key, "APPEND", json => json.WriteString("value", item), idempotencyKey, cancel);
+        WriteAsync(node, key, "APPEND", item, idempotencyKey, cancel);
 
     /// <summary>The list under a key; null when there is none.</summary>
     /// <param name="isLocal">What this node has itself, without asking the others.</param>
     /// <exception cref="TrialEndedException">It cannot be read.</exception>
     public async Task<IReadOnlyList<string>?> ReadAsync(string node, string key, bool isLocal, CancellationToken cancel)
     {
-        var path = $"/v1/kv/{ClusterClient.Segment(key)}{(isLocal ? "?consistency=local" : "")}";
-        var attempt = await SendAsync(node, HttpMethod.Get, path, null, "", cancel).ConfigureAwait(false);
+        var path = $"/v1/kv/{Uri.EscapeDataString(key)}{(isLocal ? "?consistency=local" : "")}";
+        var attempt = await SendAsync(node, HttpMethod.Get, path, null, null, cancel).ConfigureAwait(false);
         return attempt.Answer switch
         {
             { Status: NotFoundStatus } => null,
             { IsSuccess: true } answer => ListIn(answer.Body),
-            var answer => throw new TrialEndedException(
-                $"a read of {key} on {node}", answer is null ? attempt.Problem : ClusterClient.TextOf(answer)),
+            _ => throw new TrialEndedException(
+                $"a read of {key} on {node}", attempt.Problem),
         };
     }
 
     /// <summary>Takes away what the experiments wrote, as far as that is possible now.</summary>
     public async Task ForgetAsync(string prefix, CancellationToken cancel)
     {
-        var body = OutputFormat.Line(json =>
-        {
-            json.WriteStartObject();
-            json.WriteStartArray("then");
-            json.WriteStartObject();
-            json.WriteStartObject("delete");
-            json.WriteString("prefix", prefix);
-            json.WriteEndObject();
-            json.WriteEndObject();
-            json.WriteEndArray();
-            json.WriteEndObject();
-        });
-        await SendAsync(Names[0], HttpMethod.Post, "/v1/txn", body, "", cancel).ConfigureAwait(false);
+        var step = new JsonObject { ["delete"] = new JsonObject { ["prefix"] = prefix } };
+        var body = new JsonObject { ["then"] = new JsonArray(step) };
+        await SendAsync(Names[0], HttpMethod.Post, "/v1/txn", body, null, cancel).ConfigureAwait(false);
     }
 
     private static string[] ListIn(byte[] value)
@@ -105,39 +91,23 @@ internal sealed class TestCluster(ClusterClient client, IReadOnlyDictionary<stri
     }
 
     private async Task<WriteAnswer> WriteAsync(
-        string node,
-        string key,
-        string type,
-        Action<Utf8JsonWriter> value,
-        string? idempotencyKey,
-        CancellationToken cancel)
+        string node, string key, string type, JsonNode value, string? idempotencyKey, CancellationToken cancel)
     {
-        var body = OutputFormat.Line(json =>
-        {
-            json.WriteStartObject();
-            json.WriteString("type", type);
-            value(json);
-            json.WriteEndObject();
-        });
-        var path = $"/keys/{ClusterClient.Segment(key)}";
+        var body = new JsonObject { ["type"] = type, ["value"] = value };
+        var path = $"/keys/{Uri.EscapeDataString(key)}";
         var attempt = await SendAsync(node, HttpMethod.Post, path, body, idempotencyKey, cancel).ConfigureAwait(false);
         return attempt switch
         {
             { Answer: { IsSuccess: true } } => new WriteAnswer(WriteOutcome.Acknowledged, ""),
-            { Answer: { } answer } => new WriteAnswer(WriteOutcome.Refused, ClusterClient.TextOf(answer)),
-            { MayBeApplied: false } => new WriteAnswer(WriteOutcome.Refused, attempt.Problem),
+            { Outcome: not AttemptOutcome.Unknown } => new WriteAnswer(WriteOutcome.Refused, attempt.Problem),
             _ => new WriteAnswer(WriteOutcome.Unknown, attempt.Problem),
         };
     }
 
-    private Task<Attempt> SendAsync(
-        string node, HttpMethod method, string path, string? body, string? idempotencyKey, CancellationToken cancel)
+    private Task<Attempt<RestResponse>> SendAsync(
+        string node, HttpMethod method, string path, JsonNode? body, string? idempotencyKey, CancellationToken cancel)
     {
-        var call = new Call(method, path, IsWrite: idempotencyKey is { Length: > 0 })
-        {
-            Body = body is null ? null : Encoding.UTF8.GetBytes(body),
-            ContentType = "application/json",
-        };
-        return client.TryAsync(urls[node], call, idempotencyKey ?? "", AnswerMax, cancel);
+        var call = new RestRequest(method, path, body) { IdempotencyKey = idempotencyKey };
+        return client.SendToAsync(urls[node], call, AnswerMax, cancel);
     }
 }

@@ -1,3 +1,5 @@
+using Kvorum.Client;
+
 namespace Kvorum.Cli.Lab.Report;
 
 /// <summary>What is left of an experiment: all that the report tells.</summary>
@@ -32,7 +34,7 @@ internal sealed record TrialResult
         {
             return await ToEndAsync(experiment, trial).ConfigureAwait(false);
         }
-        catch (Exception e) when (e is OperationCanceledException or CommandFailedException)
+        catch (Exception e) when (e is OperationCanceledException or CommandFailedException or KvorumClientException)
         {
             await trial.HealAsync().ConfigureAwait(false);
             throw;

@@ -1,0 +1,48 @@
+using System.Text;
+using System.Text.Json;
+
+namespace Kvorum.Client;
+
+/// <summary>A response of Kvorum's HTTP API, with any status.</summary>
+internal sealed record RestResponse(int Status, byte[] Body)
+{
+    public const int BytesMax = 8 * 1024 * 1024;
+
+    private const int PlainErrorBytesMax = 400;
+
+    /// <summary>An earlier attempt of the same write may have been applied.</summary>
+    public bool IsRepeated { get; init; }
+
+    public bool IsSuccess => Status is >= 200 and <= 299;
+
+    public string Text => Encoding.UTF8.GetString(Body);
+
+    /// <summary>The message of an error response: from its problem details (RFC 9457), or its short body.</summary>
+    public string Error =>
+        (Field("detail") ?? Field("title") ?? (Body.Length <= PlainErrorBytesMax ? Text.Trim() : "")) is [_, ..] text
+            ? text
+            : $"HTTP status {Status}";
+
+    /// <summary>Whether the response is final and, if not, whether the request may have had an effect.</summary>
+    public AttemptOutcome Outcome => Status is not (429 or 500 or 502 or 503 or 504 or 507)
+        ? AttemptOutcome.Answered
+        : Field("outcome") switch
+        {
+            "no-effect" when Status == 507 => AttemptOutcome.Answered, // The quota is the same on every node.
+            "no-effect" or "not-proposed" => AttemptOutcome.NoEffect,
+            _ => AttemptOutcome.Unknown,
+        };
+
+    private string? Field(string name)
+    {
+        try
+        {
+            using var document = JsonDocument.Parse(Body);
+            return document.RootElement.TryGetProperty(name, out var value) ? value.GetString() : null;
+        }
+        catch (Exception e) when (e is JsonException or InvalidOperationException)
+        {
+            return null;
+        }
+    }
+}

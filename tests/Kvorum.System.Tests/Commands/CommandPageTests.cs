@@ -1,0 +1,70 @@
+using System.CommandLine;
+using System.Text.RegularExpressions;
+using Kvorum.Cli;
+using Kvorum.Cli.Serve;
+using Kvorum.SystemTests.Running;
+
+namespace Kvorum.SystemTests.Commands;
+
+/// <summary>The manual and the examples of --help agree with the command tree.</summary>
+public sealed partial class CommandPageTests
+{
+    private readonly Command[] _commands = [.. Leaves(CommandLine.Root())];
+
+    [Fact]
+    public void The_manual_lists_every_command_and_option()
+    {
+        var options = _commands
+            .SelectMany(command => command.Options.Where(IsListed), (command, option) => (command, option))
+            .GroupBy(use => $"`{Usage(use.option)}` | {Cell(use.option.Description)}", use => use.command)
+            .Select(group => (Users: Users([.. group]), Row: group.Key))
+            .GroupBy(option => option.Users)
+            .SelectMany(group => group.Select((option, i) => $"| {(i == 0 ? group.Key : "")} | {option.Row} |"));
+        string[] lines =
+        [
+            "", "| Command | Purpose |", "|---|---|",
+            .. _commands.Select(command => $"| `{Usage(command)}` | {Cell(command.Description)} |"),
+            "", "| Commands | Option | Meaning |", "|---|---|---|", .. options, "", "",
+        ];
+
+        GeneratedPage.AssertCurrent(
+            "docs/cli.md",
+            "<!-- commands: written by CommandPageTests -->\n",
+            "<!-- commands: end -->\n",
+            string.Join('\n', lines));
+    }
+
+    [Fact]
+    public void Every_example_parses()
+    {
+        var lines = _commands.SelectMany(Help.ExamplesOf)
+            .Where(example => !example.Contains('$', StringComparison.Ordinal))
+            .Select(example => Arguments().Match(example.Replace("\\\n", "", StringComparison.Ordinal)).Value)
+            .ToList();
+
+        Assert.NotEmpty(lines);
+        Assert.All(lines, line => Assert.Empty(CommandLine.Root().Parse(line).Errors));
+    }
+
+    private static IEnumerable<Command> Leaves(Command command) =>
+        command.Subcommands.Count == 0 ? [command] : command.Subcommands.Where(one => !one.Hidden).SelectMany(Leaves);
+
+    /// <summary>The settings of a node have their own page.</summary>
+    private static bool IsListed(Option option) => !option.Hidden
+        && !ServeSettingsTable.All.Any(one => option.Description == $"{one.Summary} [default: {one.DefaultText}]");
+
+    private static string Name(Command command) => Help.PathOf(command)["kvorum ".Length..];
+
+    private static string Usage(Command command) => Name(command) + string.Concat(command.Arguments.Select(
+        argument => argument.Arity.MinimumNumberOfValues == 0 ? $" [{argument.Name}]" : $" {argument.Name}"));
+
+    private static string Usage(Option option) => Cell($"{option.Name} {option.HelpName}".TrimEnd());
+
+    private static string Cell(string? text) => (text ?? "").Replace("|", "\\|", StringComparison.Ordinal);
+
+    private string Users(Command[] users) =>
+        users.Length > _commands.Length / 2 ? "most" : string.Join(", ", users.Select(user => $"`{Name(user)}`"));
+
+    [GeneratedRegex("(?<=kvorum )[^#<>|]*")]
+    private static partial Regex Arguments();
+}
