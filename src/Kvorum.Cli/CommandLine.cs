@@ -77,14 +77,14 @@ internal static class CommandLine
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            Report($"Reading or writing failed: {e.Message}");
+            Report($"I/O error: {e.Message}");
             return ExitCode.Failed;
         }
 #pragma warning disable CA1031 // The outermost edge: whatever comes here is a bug, and has a code of its own.
         catch (Exception e)
 #pragma warning restore CA1031
         {
-            await Console.Error.WriteLineAsync($"kvorum: a bug, please report it: {e}").ConfigureAwait(false);
+            await Console.Error.WriteLineAsync($"kvorum: internal error, please report it: {e}").ConfigureAwait(false);
             return ExitCode.Broken;
         }
     }

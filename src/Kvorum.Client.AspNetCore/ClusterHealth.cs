@@ -17,7 +17,7 @@ internal sealed class ClusterHealth(KvorumClient client, TimeSpan? timeout) : IH
         try
         {
             var read = await client.ListAsync(AnyKey, _options, cancellationToken).ConfigureAwait(false);
-            return HealthCheckResult.Healthy($"The cluster answers at revision {read.Revision}.");
+            return HealthCheckResult.Healthy($"The cluster is available at revision {read.Revision}.");
         }
         catch (KvorumClientException e)
         {

@@ -65,8 +65,8 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         catch (KvorumClientException e)
         {
             throw new InvalidOperationException(
-                $"Settings '{_prefix}/': expected a cluster that answers, found none. With optional: true the program "
-                    + $"starts without them and takes them later. {e.Message}",
+                $"Settings '{_prefix}/': the cluster is unavailable. Pass optional: true to start without them and "
+                + $"load them later. {e.Message}",
                 e);
         }
 

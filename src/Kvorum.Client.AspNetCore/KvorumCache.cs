@@ -43,7 +43,7 @@ internal sealed class KvorumCache(
         if (end <= now)
         {
             throw new ArgumentOutOfRangeException(
-                nameof(options), end, $"Expiration: expected a time after now ({now:O}), found an earlier one.");
+                nameof(options), end, $"Expiration: expected a time after {now:O}, found an earlier one.");
         }
 
         var sliding = options.SlidingExpiration ?? (end is null ? defaultSliding : TimeSpan.Zero);

@@ -63,7 +63,7 @@ public sealed partial class KvorumClient
                 if (done > 0)
                 {
                     throw new KvorumUnavailableException(
-                        $"The snapshot broke off after {done} bytes. {problems[^1]}", e);
+                        $"The snapshot transfer failed after {done} bytes. {problems[^1]}", e);
                 }
             }
             catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
@@ -125,7 +125,7 @@ public sealed partial class KvorumClient
         return last is not null && last.Blob.Span.SequenceEqual(hash.GetHashAndReset())
             ? revision
             : throw new InvalidDataException(
-                $"Snapshot: expected {done} bytes that fit their SHA-256, found damaged ones. Save it again.");
+                $"Snapshot: the {done} bytes received do not match their SHA-256. Save it again.");
     }
 
     /// <summary>The stream that the copy goes to failed.</summary>

@@ -218,7 +218,7 @@ public sealed partial class KvorumClient : IDisposable
             ? newest
             : throw new KvorumRefusedException(
                 nameof(GrpcStatusCode.OutOfRange),
-                $"Expected a revision that exists, found {options?.Consistency.RevisionMin}; the newest is "
-                    + $"{newest.Header.Revision}. Was the store restored from a backup?");
+                $"Revision {options?.Consistency.RevisionMin} does not exist; the newest is {newest.Header.Revision}. "
+                + "Was the store restored from a backup?");
     }
 }

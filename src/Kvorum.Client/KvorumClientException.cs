@@ -40,8 +40,8 @@ public sealed class KvorumRefusedException(string reason, string message, Except
 public sealed class KvorumCompactedException(long? compactedRevision, Exception? inner = null)
     : KvorumClientException(
         compactedRevision is { } revision
-            ? $"Expected a revision that is still known, found one that is compacted; the oldest is {revision}."
-            : "Expected a revision that is still known, found one that is compacted.",
+            ? $"The requested revision is compacted; the oldest is {revision}."
+            : "The requested revision is compacted.",
         inner)
 {
     /// <summary>The oldest revision that is still known; null when nobody told.</summary>

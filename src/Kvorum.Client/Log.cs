@@ -5,38 +5,38 @@ namespace Kvorum.Client;
 /// <summary>Everything the client logs. Ids 4000–4179, never reused.</summary>
 internal static partial class Log
 {
-    [LoggerMessage(4000, LogLevel.Warning, "{Endpoint} did not serve {Method}: {Problem}. Asking another one.")]
+    [LoggerMessage(4000, LogLevel.Warning, "{Endpoint} failed to serve {Method}: {Problem}. Retrying.")]
     public static partial void AttemptFailed(this ILogger logger, string endpoint, string method, string problem);
 
     [LoggerMessage(4001, LogLevel.Warning,
-        "The watch of {Range} broke: {Problem}. It goes on from revision {Revision}.")]
+        "The watch of {Range} disconnected: {Problem}. Resuming from revision {Revision}.")]
     public static partial void WatchBroke(this ILogger logger, string range, string problem, long revision);
 
-    [LoggerMessage(4002, LogLevel.Warning, "Lease {Lease} was not renewed: {Problem}. It ends in {Left} unless it is.")]
+    [LoggerMessage(4002, LogLevel.Warning, "Lease {Lease} was not renewed: {Problem}. It expires in {Left}.")]
     public static partial void RenewalFailed(this ILogger logger, string lease, string problem, TimeSpan left);
 
-    [LoggerMessage(4003, LogLevel.Error, "Lease {Lease} is lost: {Reason}.")]
+    [LoggerMessage(4003, LogLevel.Error, "Lease {Lease} was lost: {Reason}.")]
     public static partial void LeaseLost(this ILogger logger, string lease, string reason);
 
     [LoggerMessage(4150, LogLevel.Warning,
-        "Key {Key} (revision {Revision}) holds no value of its dictionary and is left out: {Problem}")]
+        "Skipped key {Key} (revision {Revision}), which cannot be deserialized: {Problem}")]
     public static partial void ValueUnreadable(this ILogger logger, string key, long revision, string problem);
 
-    [LoggerMessage(4151, LogLevel.Warning, "Dictionary {Name} has {Count} more keys without a value it can read.")]
+    [LoggerMessage(4151, LogLevel.Warning, "Dictionary {Name} has {Count} more unreadable values.")]
     public static partial void MoreUnreadable(this ILogger logger, string name, int count);
 
     [LoggerMessage(4152, LogLevel.Information,
-        "What came after revision {Revision} is compacted: the copy of dictionary {Name} is read anew.")]
+        "Changes after revision {Revision} are compacted; reloading dictionary {Name}.")]
     public static partial void CopyReadAnew(this ILogger logger, string name, long revision);
 
     [LoggerMessage(4153, LogLevel.Warning,
-        "The copy of dictionary {Name} stays at revision {Revision} for now and tries again: {Problem}")]
+        "Dictionary {Name} cannot update past revision {Revision}; will retry: {Problem}")]
     public static partial void CopyBroke(this ILogger logger, string name, string problem, long revision);
 
-    [LoggerMessage(4154, LogLevel.Error, "The copy of dictionary {Name} ends at revision {Revision}.")]
+    [LoggerMessage(4154, LogLevel.Error, "Dictionary {Name} stopped updating at revision {Revision}.")]
     public static partial void CopyEnded(this ILogger logger, Exception reason, string name, long revision);
 
     [LoggerMessage(4155, LogLevel.Warning,
-        "Revision {Revision} is written, but the copy of dictionary {Name} does not show it yet: no node tells of it.")]
+        "Revision {Revision} is committed but has not reached the local copy of dictionary {Name}.")]
     public static partial void WriteNotShown(this ILogger logger, string name, long revision);
 }

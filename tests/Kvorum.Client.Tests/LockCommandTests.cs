@@ -13,7 +13,7 @@ public sealed class LockCommandTests(ClusterFixture nodes)
         await WritesAsync(first, "\"key\":\"cli/held/");
         using var impatient = Start("lock", "cli/held", "--wait", "100ms");
         Assert.Equal(1, await impatient.WaitForExitAsync(Wait.Usual));
-        Assert.Equal("Others hold the lock; it was not waited longer.", impatient.Errors);
+        Assert.Equal("Timed out waiting for the lock.", impatient.Errors);
         using var second = Start("lock", "cli/held", "--output", "simple");
         await QueueIsAsync("cli/held/", 2);
         Assert.Equal("", second.Output);
@@ -55,7 +55,7 @@ public sealed class LockCommandTests(ClusterFixture nodes)
 
         Assert.Equal(1, await paused.WaitForExitAsync(Wait.Usual));
         Assert.Equal("runs\nstopped", paused.Output);
-        Assert.Contains("Somebody else may hold it now.", paused.Errors, StringComparison.Ordinal);
+        Assert.Contains("Another client may hold it.", paused.Errors, StringComparison.Ordinal);
         Assert.False(held.Lost.IsCancellationRequested);
     }
 

@@ -52,7 +52,7 @@ public sealed class EngineTests
             node.Start();
             Assert.Equal(1, await node.Process.WaitForExitAsync(Wait.Usual));
             Assert.Contains("move the node's whole data directory away", node.Log, StringComparison.Ordinal);
-            Assert.DoesNotContain("a bug", node.Log, StringComparison.Ordinal);
+            Assert.DoesNotContain("internal error", node.Log, StringComparison.Ordinal);
         });
 
     [Fact]

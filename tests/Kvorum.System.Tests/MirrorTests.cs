@@ -31,7 +31,7 @@ public sealed class MirrorTests : IDisposable
             string[] check = ["check", "consistency", "--mirrors", "--endpoints", $"http://127.0.0.1:{port}"];
             using var found = await KvorumProcess.RunAsync(check);
             Assert.Equal(1, found.ExitCode);
-            Assert.Contains("Mirror of n2: keys that differed: 1", found.Output, StringComparison.Ordinal);
+            Assert.Contains("Mirror of n2: differing keys repaired: 1", found.Output, StringComparison.Ordinal);
             using var repaired = await KvorumProcess.RunAsync(check);
             Assert.True(repaired.ExitCode == 0, repaired.Output + repaired.Errors);
             await KillAllAsync(up, ports);

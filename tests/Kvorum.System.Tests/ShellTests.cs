@@ -15,7 +15,7 @@ public sealed class ShellTests
         var leader = await cluster.LeaderAsync();
         using var home = new TemporaryDirectory();
         using var terminal = Start(home, leader);
-        await terminal.ShowsAsync($"3 of 3 nodes answer; {leader.Name} leads.");
+        await terminal.ShowsAsync($"3 of 3 nodes reachable; {leader.Name} is the leader.");
         await terminal.TypeAsync("insert greeting \"hello world\"\r");
         await terminal.ShowsAsync("Value hello world inserted to greeting successfully");
 
@@ -25,7 +25,7 @@ public sealed class ShellTests
         await terminal.TypeAsync("get greet\t\r");
         await terminal.ShowsAsync("Value \"again\" found in store");
         await terminal.TypeAsync("dump\r");
-        await terminal.ShowsAsync($"{leader.Name} does not answer");
+        await terminal.ShowsAsync($"{leader.Name} did not respond");
         await terminal.ShowsAsync("1 key, the same on n");
 
         await terminal.TypeAsync("\u001b[200~insert pasted \"a\tb\"\u001b[201~\r");
@@ -33,7 +33,7 @@ public sealed class ShellTests
         await terminal.TypeAsync("insert greeting\r");
         await terminal.ShowsAsync("insert expected 2 args, got 1.");
         await terminal.TypeAsync("insert greeting \"no end\r");
-        await terminal.ShowsAsync("The quote (\") that begins at column 17 does not end.");
+        await terminal.ShowsAsync("The quote (\") at column 17 is not closed.");
         await terminal.TypeAsync($"{PseudoTerminal.Up}\"\r");
         await terminal.ShowsAsync("Value no end inserted to greeting successfully");
         await terminal.TypeAsync("quit\r");
@@ -75,7 +75,7 @@ public sealed class ShellTests
             [
                 "Value {\"b\": 1} inserted to a successfully", "Value x appended to list successfully",
                 "Value \"{\"b\": 1}\" found in store", "Key a deleted from store",
-                "What follows goes to n2; 'use all' goes back to any.", "Value \"[\"x\"]\" found in store",
+                "Using n2; 'use all' switches back to any node.", "Value \"[\"x\"]\" found in store",
             ],
             well.Output.Split('\n'));
 
@@ -83,7 +83,7 @@ public sealed class ShellTests
             shell, Encoding.UTF8.GetBytes("get missing\ninsert a \"no end\nbogus\ninsert a 2\nquit\ninsert a 3\n"));
         Assert.Equal(3, failing.ExitCode);
         Assert.Equal("Key missing not found in store\nValue 2 inserted to a successfully", failing.Output);
-        Assert.Contains("column 10 does not end", failing.Errors, StringComparison.Ordinal);
+        Assert.Contains("column 10 is not closed", failing.Errors, StringComparison.Ordinal);
         Assert.Equal("2", await cluster.Nodes[0].GetAsync("a"));
     });
 
@@ -97,7 +97,7 @@ public sealed class ShellTests
         await terminal.ShowsAsync($"[{used.Name}] >>");
         used.Kill();
         await terminal.TypeAsync("insert a 1\r");
-        await terminal.ShowsAsync($"{used.Name} does not serve now: going on with any node.");
+        await terminal.ShowsAsync($"{used.Name} is unavailable; using any node.");
         await terminal.ShowsAsync("Value 1 inserted to a successfully");
         await terminal.TypeAsync("x\r");
         Assert.Equal(0, await terminal.WaitForExitAsync());

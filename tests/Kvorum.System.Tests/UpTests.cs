@@ -63,7 +63,7 @@ public sealed class UpTests : IDisposable
 
         var line = leader.GetProperty("serve_line").GetString() ?? "";
         await Wait.UntilAsync("word of the killed node", Wait.Usual, () =>
-            up.Errors.Contains($"(pid {pid}) ended: killed by signal 9", StringComparison.Ordinal)
+            up.Errors.Contains($"(pid {pid}) exited: killed by signal 9", StringComparison.Ordinal)
             && up.Errors.Contains(line, StringComparison.Ordinal));
 
         using var byHand = KvorumProcess.Start("/bin/sh", ["-c", $"exec {line}"], SmallSegments);
@@ -173,14 +173,14 @@ public sealed class UpTests : IDisposable
         using var kill = await KvorumProcess.RunAsync(["lab", "kill", "n1", .. at]);
         await Wait.UntilAsync(
             "another process", Wait.Usual, async () => await PidAtAsync(port) is { } now && now != pid);
-        Assert.Contains("all are brought back", up.Errors, StringComparison.Ordinal);
+        Assert.Contains("restarting all nodes", up.Errors, StringComparison.Ordinal);
 
         using var pause = KvorumProcess.Start(["lab", "pause", "n1", .. at]);
         await Wait.UntilAsync(
             "the pause", Wait.Usual, () => up.Errors.Contains("was paused", StringComparison.Ordinal));
         up.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await up.WaitForExitAsync(Wait.Usual));
-        Assert.DoesNotContain("Killing what did not stop", up.Errors, StringComparison.Ordinal);
+        Assert.DoesNotContain("Killing nodes that did not stop", up.Errors, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -36,7 +36,7 @@ internal sealed class RestoreRun
 
     private readonly Option<bool> _markCompacted = new("--mark-compacted")
     {
-        Description = "Leave out the history; who watches from an older revision is told to read anew.",
+        Description = "Discard history; watches from older revisions fail as compacted.",
     };
 
     private readonly Option<string> _output = OutputFormat.Option();
@@ -48,9 +48,8 @@ internal sealed class RestoreRun
     {
         _name = name;
         _bumpDefault = bumpDefault;
-        _bump.Description = "Go on this far above the snapshot's revision, without its history: more than were made "
-            + "since, so that no client sees a revision a second time. 0 keeps revisions and history. "
-            + $"[default: {Text(bumpDefault)}]";
+        _bump.Description = "Add N to the revision and discard history, so clients never see a revision twice. N must "
+            + $"exceed the writes since the snapshot; 0 keeps revisions and history. [default: {Text(bumpDefault)}]";
         _bump.HelpName = "N";
         command.Add(_file);
         command.Add(_mayLackHash);
@@ -72,8 +71,8 @@ internal sealed class RestoreRun
     {
         var command = new Command(
             name.Split(' ')[^1],
-            "Make the data directory of a node that begins with a snapshot, of Kvorum or of etcd. Do it for every node "
-                + "of a new cluster, with the settings of its 'serve', before the first one starts.");
+            "Create a data directory from a Kvorum or etcd snapshot. Run it for each new node, with its 'serve' "
+            + "settings, before starting any.");
         _ = new RestoreRun(command, $"kvorum {name}", bumpDefault);
         return command;
     }
@@ -86,8 +85,8 @@ internal sealed class RestoreRun
         if (settings.Join.Count > 0 || settings.InitialClusterState is ClusterState.Existing)
         {
             throw new UsageException(
-                $"{_name}: expected a new cluster, found --join or --initial-cluster-state existing. A running "
-                + "cluster keeps its keys.");
+                $"{_name}: expected a new cluster, found --join or --initial-cluster-state existing. A snapshot cannot "
+                + "be restored into a running cluster.");
         }
 
         var bump = parsed.GetValue(_bump) ?? _bumpDefault;
@@ -113,13 +112,12 @@ internal sealed class RestoreRun
         if (bump > 0)
         {
             Console.Error.WriteLine(
-                "To restore this file once more later, give another --initial-cluster-token and a larger "
-                + "--bump-revision.");
+                "To restore this file again, use another --initial-cluster-token and a larger --bump-revision.");
         }
         else
         {
             Console.Error.WriteLine(
-                $"Revisions go on from {Text(result.Revision)}. Where clients may have seen later ones, begin again "
+                $"Revisions continue from {Text(result.Revision)}. If clients may have seen later ones, restore again "
                 + "with --bump-revision.");
         }
 
@@ -179,13 +177,13 @@ internal sealed class RestoreRun
         if (result.DetachedKeys > 0)
         {
             Console.Error.WriteLine(
-                $"Keys on leases that do not exist: {Text(result.DetachedKeys)}. They are on none now.");
+                $"Keys detached from missing leases: {Text(result.DetachedKeys)}.");
         }
 
         if (result.UserCount > 0)
         {
             Console.Error.WriteLine(
-                $"Users left out, with all roles: {Text(result.UserCount)}. Every client may do everything.");
+                $"Users dropped, with all roles: {Text(result.UserCount)}. Every client has full access.");
         }
     }
 

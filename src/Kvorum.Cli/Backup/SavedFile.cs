@@ -25,7 +25,7 @@ internal sealed class SavedFile : IDisposable
         _directory = Path.GetDirectoryName(_path) ?? "/";
         if (_path.Split('/') is ["", "proc", ..] or ["", "dev", not "shm", ..])
         {
-            throw new UsageException($"FILE: expected a place for a file, found {_path}; '-' writes to stdout.");
+            throw new UsageException($"FILE: expected a regular file path, found {_path}; '-' writes to stdout.");
         }
 
         if (Directory.Exists(_path) || !Directory.Exists(_directory))

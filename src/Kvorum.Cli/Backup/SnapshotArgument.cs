@@ -7,8 +7,8 @@ internal static class SnapshotArgument
 {
     public static Argument<string> Create() => new("FILE")
     {
-        Description = "A snapshot of Kvorum or etcd, also in gzip, zip or tar; '-' for stdin; or the data directory "
-            + "of a stopped etcd.",
+        Description =
+            "A Kvorum or etcd snapshot (plain, gzip, zip or tar), '-' for stdin, or a stopped etcd's data directory.",
     };
 
     public static Option<bool> SkipHashCheck() => new("--skip-hash-check")

@@ -16,14 +16,14 @@ internal sealed class ClientOptions
 
     private readonly Option<string?> _endpoints = new("--endpoints")
     {
-        Description = "Client URLs or HOST:PORT of the nodes, separated by commas; tried in this order. "
-            + $"[environment: {EndpointsVariable}] [default: {EndpointUsual}]",
+        Description = $"Comma-separated client URLs or HOST:PORT, tried in order. [environment: {EndpointsVariable}] "
+            + $"[default: {EndpointUsual}]",
         HelpName = "URLS",
     };
 
     private readonly Option<string?> _timeout = new("--timeout")
     {
-        Description = "Give up after this long, such as 500ms or 10s. [default: 10s]",
+        Description = "Request timeout, such as 500ms or 10s. [default: 10s]",
         HelpName = "TIME",
     };
 

@@ -98,7 +98,7 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
                         Endpoint = null,
                         Name = member.Name,
                         NodeId = member.Id,
-                        Problem = "no node that answers knows its client URL: it has not been heard yet",
+                        Problem = "its client URL is unknown: it has not contacted any reachable node",
                     });
                 }
             }
@@ -155,7 +155,7 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
                 Endpoint = report.Endpoint,
                 Name = member.Name,
                 NodeId = member.Id,
-                Problem = $"another node answers at its client URL: {report.Name}",
+                Problem = $"another node responds at its client URL: {report.Name}",
             },
             _ => report,
         };

@@ -7,11 +7,12 @@ namespace Kvorum.Cli.Client;
 /// <summary>What a client needs for https:// endpoints; names as etcdctl has them.</summary>
 internal sealed class TlsOptions
 {
-    private readonly Option<string?> _trustedCa = Of("--cacert", "Who vouches for the nodes at https:// URLs (PEM).");
+    private readonly Option<string?> _trustedCa = Of("--cacert",
+        "Trusted CA certificates (PEM), instead of the system's.");
 
-    private readonly Option<string?> _certificate = Of("--cert", "The certificate to show to them (PEM).");
+    private readonly Option<string?> _certificate = Of("--cert", "Client certificate (PEM).");
 
-    private readonly Option<string?> _key = Of("--key", "Its private key (PEM).");
+    private readonly Option<string?> _key = Of("--key", "Client private key (PEM).");
 
     public void AddTo(Command command)
     {

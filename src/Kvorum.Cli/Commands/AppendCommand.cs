@@ -14,7 +14,7 @@ internal static class AppendCommand
     {
         var key = new Argument<string>("KEY") { Description = "The key." };
         var item = new Argument<string>("ITEM") { Description = "The text to add; '-' reads it from stdin." };
-        var command = new Command("append", "Add an item to the list of a key; a missing key becomes a list of one.")
+        var command = new Command("append", "Append a string to a key's JSON list, creating it if necessary.")
         {
             key, item,
         };

@@ -15,12 +15,11 @@ internal static class CheckCommand
     {
         var mirrors = new Option<bool>("--mirrors")
         {
-            Description = "Let each node compare its Redis mirror with its data, too. What differs is repaired.",
+            Description = "Also compare and repair each node's Redis mirror.",
         };
         var command = new Command(
             "consistency",
-            "Compare the data of all nodes. Exit code 0 when it is equal, 1 when a node differs, 4 when a node could "
-                + "not be compared.") { mirrors };
+            "Compare the data of all nodes. Exits with 1 on a difference, 4 if inconclusive.") { mirrors };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var check = new ConsistencyCheck(cluster, cluster.Options.Endpoints, cluster.Options.Timeout);
@@ -58,8 +57,8 @@ internal static class CheckCommand
         else
         {
             Console.WriteLine(
-                "State: not compared. The cluster is busy, and its nodes were never seen at one log index; the keys "
-                    + "decide.");
+                "State: not compared, because the busy nodes were never at the same log index. The result is based on "
+                + "the keys.");
         }
 
         if (result.Keys is { } keys)
@@ -76,10 +75,10 @@ internal static class CheckCommand
         Console.WriteLine(result.IsConsistent switch
         {
             true => "Consistent.",
-            false when result.AreNodesEqual => "The nodes are consistent. Mirrors were NOT, and are again.",
-            false => "NOT CONSISTENT. Keep the directory of the node that differs for a report of the bug, and let "
-                + "the node begin anew with an empty one.",
-            null => "Not decided: no difference was found, and not all nodes were compared.",
+            false when result.AreNodesEqual => "The nodes are consistent. Mirrors differed and were repaired.",
+            false => "NOT CONSISTENT. Keep the differing node's directory for a bug report, and restart the node with "
+                + "an empty one.",
+            null => "Inconclusive: no difference was found, but not all nodes were compared.",
         });
     }
 
@@ -92,14 +91,14 @@ internal static class CheckCommand
                 null => $"Mirror of {node}: not compared: {problem}.",
                 { IsEqual: true } =>
                     $"Mirror of {node}: equal at revision {found.Revision}, {found.Keys} keys ({url}).",
-                _ => $"Mirror of {node}: keys that differed: {found.Repaired}; that did not belong there: "
-                    + $"{found.Removed}. All are repaired ({url}).",
+                _ => $"Mirror of {node}: differing keys repaired: {found.Repaired}; extra keys removed: "
+                    + $"{found.Removed} ({url}).",
             });
         }
 
         if (mirrors is { Count: 0 })
         {
-            Console.Error.WriteLine("No node has a mirror: 'kvorum serve --mirror URL' gives it one.");
+            Console.Error.WriteLine("No node has a mirror; configure one with 'kvorum serve --mirror URL'.");
         }
     }
 

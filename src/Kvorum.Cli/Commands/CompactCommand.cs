@@ -9,9 +9,9 @@ internal static class CompactCommand
     public static Command Create()
     {
         var revision = Numbers.Argument("REVISION", 1, long.MaxValue);
-        revision.Description = "The oldest revision that stays readable; 'kvorum put --output json' tells the newest.";
+        revision.Description = "The oldest revision to keep; 'kvorum put --output json' prints the current one.";
         var command = new Command(
-            "compact", "Forget old versions of keys, up to a revision. What is there now stays.") { revision };
+            "compact", "Discard history before a revision. Current values are kept.") { revision };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var oldest = parsed.GetRequiredValue(revision);

@@ -11,7 +11,7 @@ internal static class CompletionCommand
         var shell = new Argument<string>("SHELL") { Description = "bash, zsh, fish or pwsh." };
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish", "pwsh");
         var command = new Command(
-            "completion", "Print a script for a shell; with it the tab key completes commands and options.") { shell };
+            "completion", "Print a shell completion script.") { shell };
         command.SetAction(parsed =>
         {
             Console.WriteLine(parsed.GetRequiredValue(shell) switch

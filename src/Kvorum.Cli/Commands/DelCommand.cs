@@ -10,9 +10,10 @@ internal static class DelCommand
 {
     public static Command Create()
     {
-        var key = new Argument<string>("KEY") { Description = "The key, or with --prefix what keys begin with." };
-        var prefix = new Option<bool>("--prefix") { Description = "Delete every key that begins so; prints how many." };
-        var command = new Command("del", "Delete a key. Exit code 3 when it does not exist.") { key, prefix };
+        var key = new Argument<string>("KEY") { Description = "The key, or the prefix with --prefix." };
+        var prefix = new Option<bool>("--prefix") { Description =
+            "Delete all keys with this prefix and print the count." };
+        var command = new Command("del", "Delete a key. Exits with 3 if it does not exist.") { key, prefix };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var isPrefix = parsed.GetValue(prefix);

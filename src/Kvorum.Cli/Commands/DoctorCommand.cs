@@ -17,8 +17,7 @@ internal static class DoctorCommand
     {
         var command = new Command(
             "doctor",
-            "Say what is wrong with a cluster and what to do, the worst first. Exit code 0 when nothing is, 1 when "
-                + "something is, 4 when no node answers.");
+            "List cluster problems and remedies, most severe first. Exits with 1 on a problem, 4 if no node responds.");
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var timeout = cluster.Options.Timeout;
@@ -60,9 +59,9 @@ internal static class DoctorCommand
 
         var names = string.Join(", ", checkup.Answered.Select(node => node.Name));
         Console.WriteLine(findings.Count == 0
-            ? $"Nothing is wrong: {names} answer, {checkup.Answered.First().Now.Leader} leads."
+            ? $"No problems found: {names} responded; {checkup.Answered.First().Now.Leader} is the leader."
             : $"{(findings.Count == 1 ? "1 finding" : $"{findings.Count} findings")}; "
-                + $"{(names.Length > 0 ? names : "no node")} answered.");
+                + $"{(names.Length > 0 ? names : "no node")} responded.");
     }
 
     private static string WordOf(Severity severity) => severity switch

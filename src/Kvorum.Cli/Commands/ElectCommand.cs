@@ -11,19 +11,19 @@ internal static class ElectCommand
 {
     public static Command Create()
     {
-        var name = new Argument<string>("NAME") { Description = "The election; the same as that of 'etcdctl elect'." };
+        var name = new Argument<string>("NAME") { Description = "The election name; compatible with 'etcdctl elect'." };
         var value = new Argument<string?>("VALUE")
         {
-            Description = "What the others see when this one leads, such as its address.",
+            Description = "The value to publish as leader, such as an address.",
             Arity = ArgumentArity.ZeroOrOne,
         };
         var listen = new Option<bool>("--listen")
         {
-            Description = "Do not stand for election; tell who leads, now and whenever that changes.",
+            Description = "Print the leader and each change instead of campaigning.",
         };
         var locks = new LockOptions();
         var client = new ClientOptions();
-        var command = new Command("elect", "Lead until Ctrl-C, once elected, or tell who leads.")
+        var command = new Command("elect", "Campaign in an election and lead until Ctrl-C.")
         {
             name, value, listen,
         };
@@ -62,7 +62,7 @@ internal static class ElectCommand
         }
         catch (OperationCanceledException)
         {
-            throw new CommandFailedException(ExitCode.Failed, "Stopped while another one led; never elected.");
+            throw new CommandFailedException(ExitCode.Failed, "Interrupted before being elected.");
         }
     }
 
@@ -80,6 +80,6 @@ internal static class ElectCommand
     {
         OutputFormat.Json => "null",
         OutputFormat.Simple => "",
-        _ => "Nobody leads.",
+        _ => "No leader.",
     };
 }

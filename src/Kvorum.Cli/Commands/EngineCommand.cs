@@ -21,19 +21,19 @@ internal static class EngineCommand
     {
         var dataDir = new Option<string>("--data-dir")
         {
-            Description = "The directory of a node that does not run.",
+            Description = "The data directory of a stopped node.",
             HelpName = "DIR",
             Required = true,
         };
         var to = new Option<string>("--to")
         {
-            Description = "The engine it is to have: memory or rocksdb.",
+            Description = "The target engine: memory or rocksdb.",
             HelpName = "ENGINE",
             Required = true,
         };
         to.AcceptOnlyFromAmong(StorageEngine.Memory, EngineChoice.RocksDbName);
         var output = OutputFormat.Option();
-        var convert = new Command("convert", "Move a stopped node's rows to the other engine, and compare the two.")
+        var convert = new Command("convert", "Convert a stopped node's data to the other engine and verify it.")
         {
             dataDir, to, output,
         };
@@ -46,11 +46,11 @@ internal static class EngineCommand
             OutputFormat.PrintDone(
                 parsed.GetRequiredValue(output),
                 result.Applied == 0
-                    ? "OK: nothing to move. The log has everything, and fills the engine when the node starts."
+                    ? "OK: nothing to convert. The node rebuilds its state from the log at startup."
                     : string.Create(
                         CultureInfo.InvariantCulture,
-                        $"OK: {result.KeyCount} keys at revision {result.Revision}, state hash {result.StateHash:x16}: "
-                            + $"all up to entry {result.Applied}. The log has what came later."),
+                        $"OK: {result.KeyCount} keys at revision {result.Revision}, state hash {result.StateHash:x16}, "
+                        + $"up to entry {result.Applied}. Later entries are replayed from the log."),
                 new JsonObject
                 {
                     ["keys"] = result.KeyCount,
@@ -60,7 +60,7 @@ internal static class EngineCommand
                 });
             return ExitCode.Done;
         });
-        return new Command("engine", "How a node keeps its rows: in memory, or in files.") { convert };
+        return new Command("engine", "Manage a node's storage engine.") { convert };
     }
 
     private static ConversionResult Convert(string dataDir, EngineKind to)
@@ -75,8 +75,7 @@ internal static class EngineCommand
         if (Directory.Exists(path) != to is EngineKind.Memory)
         {
             throw new UsageException(
-                $"--to: expected the engine that the node in '{dataDir}' does not have, found "
-                + $"'{EngineChoice.NameOf(to)}'.");
+                $"--to: the node in '{dataDir}' already uses '{EngineChoice.NameOf(to)}'.");
         }
 
         try

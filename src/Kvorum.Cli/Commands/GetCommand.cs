@@ -10,23 +10,23 @@ internal static class GetCommand
 {
     public static Command Create()
     {
-        var key = new Argument<string>("KEY") { Description = "The key, or with --prefix what keys begin with." };
+        var key = new Argument<string>("KEY") { Description = "The key, or the prefix with --prefix." };
         var prefix = new Option<bool>("--prefix")
         {
-            Description = "List every key that begins so, all as they were at one revision; '' for all keys.",
+            Description = "List all keys with this prefix at one revision; '' for all keys.",
         };
         var limit = Numbers.Option("--limit", 1, long.MaxValue);
-        limit.Description = "With --prefix: the most keys to list. [default: all; 1000 in a table]";
+        limit.Description = "With --prefix: maximum number of keys. [default: all; 1000 in a table]";
         limit.HelpName = "N";
-        var keysOnly = new Option<bool>("--keys-only") { Description = "With --prefix: leave the values out." };
+        var keysOnly = new Option<bool>("--keys-only") { Description = "With --prefix: omit values." };
         var at = Numbers.Option("--at", 1, long.MaxValue);
-        at.Description = "Read as of this older revision.";
+        at.Description = "Read at this revision.";
         at.HelpName = "REVISION";
         var local = new Option<bool>("--local")
         {
-            Description = "Read what the first endpoint has, which may be old; works without a quorum.",
+            Description = "Read without a quorum; the result may be stale.",
         };
-        var command = new Command("get", "Read a key: every write acknowledged before is seen, on any node.")
+        var command = new Command("get", "Read a key. Reads are linearizable by default.")
         {
             key, prefix, limit, keysOnly, at, local,
         };
@@ -42,7 +42,7 @@ internal static class GetCommand
             };
             if (!isPrefix && (options.Limit is not null || options.IsKeysOnly))
             {
-                throw new UsageException("--limit, --keys-only: expected --prefix with them, found a single key.");
+                throw new UsageException("--limit and --keys-only require --prefix.");
             }
 
             var range = KeyCalls.RangeOf(parsed.GetRequiredValue(key), isPrefix);

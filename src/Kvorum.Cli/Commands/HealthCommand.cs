@@ -16,12 +16,11 @@ internal static class HealthCommand
     {
         var live = new Option<bool>("--live")
         {
-            Description = "Only whether the process goes on living: a node without a quorum is alive, too.",
+            Description = "Check liveness only, which needs no quorum.",
         };
         var command = new Command(
             "health",
-            "Ask each endpoint whether it can serve requests. Exit code 0 when all can, 1 when some cannot, 4 when "
-                + "none answers.") { live };
+            "Check each endpoint's readiness. Exits with 1 if any is not ready, 4 if none responds.") { live };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var (timeout, path) = (cluster.Options.Timeout, parsed.GetValue(live) ? "/livez" : "/readyz");

@@ -13,35 +13,35 @@ internal static class LabCommand
 
     private static readonly TimeSpan AskMax = TimeSpan.FromSeconds(1);
 
-    public static Command Create() => new("lab", "Break a cluster of 'kvorum up --lab' on purpose, and watch it heal.")
+    public static Command Create() => new("lab", "Inject faults into a cluster started with --lab.")
     {
         Status(),
         Partition(),
         Heal(),
         End(),
-        OnNodes("isolate", "Cut a node off from all others."),
-        OnLinks("cut", "Lose every message from FROM to TO; the other direction stays."),
-        OnLinks("delay", "Let messages from FROM to TO take longer.", FaultAmount.Time),
-        OnLinks("drop", "Lose a share of the messages from FROM to TO.", FaultAmount.Share),
-        OnLinks("drop-next", "Lose the next message from FROM to TO.", FaultAmount.Count),
-        OnLinks("bandwidth", "Limit what gets through from FROM to TO.", FaultAmount.BytesPerSecond),
-        OnNodes("slow-disk", "Let each sync of a node's log take longer.", FaultAmount.Time),
-        OnNodes("failing-disk", "Let the next sync of a node's log fail: it must stop by itself."),
-        OnNodes("clock", "Let the clock that counts to the next election run faster or slower.", FaultAmount.Factor),
-        Do("stop", "Stop Raft on a node; HTTP goes on.", "{0} is stopped.", isFault: true),
+        OnNodes("isolate", "Disconnect a node from all others."),
+        OnLinks("cut", "Drop all messages in one direction."),
+        OnLinks("delay", "Add latency in one direction.", FaultAmount.Time),
+        OnLinks("drop", "Drop a fraction of the messages in one direction.", FaultAmount.Share),
+        OnLinks("drop-next", "Drop the next messages in one direction.", FaultAmount.Count),
+        OnLinks("bandwidth", "Limit bandwidth in one direction.", FaultAmount.BytesPerSecond),
+        OnNodes("slow-disk", "Delay each log sync.", FaultAmount.Time),
+        OnNodes("failing-disk", "Fail the next log sync, which stops the node."),
+        OnNodes("clock", "Change the speed of the election timer.", FaultAmount.Factor),
+        Do("stop", "Stop Raft on a node; HTTP keeps running.", "{0} is stopped.", isFault: true),
         Do("start", "Start Raft again.", "{0} is started."),
-        Do("pause", "Give a process no time (SIGSTOP).", "{0} is paused.", isFault: true),
-        Do("resume", "Let a paused process go on.", "{0} goes on."),
-        Do("kill", "Kill a process (kill -9).", "{0} is killed.", isFault: true),
-        Do("restart", "Start a process that has ended; one that runs is killed first.", "{0} is started again."),
-        Do("campaign", "Let a node's election timer run out now.", "{0} stands for election."),
-        Do("candidate", "Let a node ask for votes in a new term at once, without a pre-vote.", "{0} is a candidate."),
-        Other("add", "Start one more node; it joins the cluster.", [], async (_, lab, cancel) =>
+        Do("pause", "Pause a process (SIGSTOP).", "{0} is paused.", isFault: true),
+        Do("resume", "Resume a paused process.", "{0} was resumed."),
+        Do("kill", "Kill a process (kill -9).", "{0} was killed.", isFault: true),
+        Do("restart", "Restart a process, killing it first if necessary.", "{0} was restarted."),
+        Do("campaign", "Expire a node's election timer.", "{0} is campaigning."),
+        Do("candidate", "Start an election without a pre-vote.", "{0} is a candidate."),
+        Other("add", "Start a new node that joins the cluster.", [], async (_, lab, cancel) =>
         {
             var answer = await lab.AddAsync(cancel).ConfigureAwait(false);
             using var document = JsonDocument.Parse(answer);
             var name = document.RootElement.GetProperty("node").GetString();
-            return [($"{name} is started and joins. 'kvorum member remove {name}' takes it away.", answer)];
+            return [($"{name} started and is joining. Remove it with 'kvorum member remove {name}'.", answer)];
         }),
         LabReportCommand.Create(),
     };
@@ -49,7 +49,7 @@ internal static class LabCommand
     private static Command Status()
     {
         var common = new LabOptions();
-        var command = new Command("status", "Show the nodes, and what is broken on purpose.");
+        var command = new Command("status", "Show the nodes and active faults.");
         common.AddTo(command, isFault: false);
         command.SetAction(async (parsed, cancel) =>
         {
@@ -68,11 +68,11 @@ internal static class LabCommand
     {
         var groups = new Argument<string[]>("GROUP")
         {
-            Description = "Two or more groups of nodes, such as n1,n2 n3,n4,n5; nothing gets from one to another.",
+            Description = "Two or more groups to separate, such as n1,n2 n3,n4,n5.",
             Arity = ArgumentArity.OneOrMore,
         };
         return Fault(
-            "partition", "Split the cluster into groups; a former partition ends.", [groups],
+            "partition", "Partition the cluster, replacing any existing partition.", [groups],
             async (parsed, lab, lasts, cancel) =>
             {
                 var names = parsed.GetRequiredValue(groups).Select(NamesOf).ToArray();
@@ -89,26 +89,27 @@ internal static class LabCommand
     }
 
     private static Command Heal() => Other(
-        "heal", "End all faults: links and disks are well again, every node runs.", [], async (_, lab, cancel) =>
+        "heal", "Clear all faults and restart stopped nodes.", [], async (_, lab, cancel) =>
         {
             var answer = await lab.HealAsync(cancel).ConfigureAwait(false);
-            return [("All faults are ended.", answer)];
+            return [("All faults were cleared.", answer)];
         });
 
     private static Command End()
     {
-        var fault = new Argument<string>("FAULT") { Description = "As 'kvorum lab status' calls it, such as n1-7." };
-        return Other("end", "End one fault.", [fault], async (parsed, lab, cancel) =>
+        var fault = new Argument<string>("FAULT") { Description =
+            "A fault id from 'kvorum lab status', such as n1-7." };
+        return Other("end", "Clear one fault.", [fault], async (parsed, lab, cancel) =>
         {
             var id = parsed.GetRequiredValue(fault);
-            return [($"{id} is ended.", await lab.EndAsync(id, cancel).ConfigureAwait(false))];
+            return [($"{id} was cleared.", await lab.EndAsync(id, cancel).ConfigureAwait(false))];
         });
     }
 
     private static Command OnLinks(string kind, string description, FaultAmount? amount = null)
     {
-        var from = new Argument<string>("FROM") { Description = "A node, several as n1,n2, or all." };
-        var to = new Argument<string>("TO") { Description = "The same." };
+        var from = new Argument<string>("FROM") { Description = "Sending nodes, such as n1,n2, or 'all'." };
+        var to = new Argument<string>("TO") { Description = "Receiving nodes, such as n1,n2, or 'all'." };
         var number = amount?.Argument();
         return Fault(kind, description, [from, to, number], async (parsed, lab, lasts, cancel) =>
         {
@@ -128,7 +129,7 @@ internal static class LabCommand
 
     private static Command OnNodes(string kind, string description, FaultAmount? amount = null)
     {
-        var nodes = new Argument<string>("NODE") { Description = "A node, or several as n1,n2." };
+        var nodes = new Argument<string>("NODE") { Description = "One or more nodes, such as n1,n2." };
         var number = amount?.Argument();
         return Fault(kind, description, [nodes, number], (parsed, lab, lasts, cancel) =>
         {
@@ -141,7 +142,7 @@ internal static class LabCommand
     /// <param name="done">What is told afterwards; {0} is the node.</param>
     private static Command Do(string action, string description, string done, bool isFault = false)
     {
-        var nodes = new Argument<string>("NODE") { Description = "A node, or several as n1,n2." };
+        var nodes = new Argument<string>("NODE") { Description = "One or more nodes, such as n1,n2." };
         return isFault
             ? Fault(action, description, [nodes], DoAsync)
             : Other(action, description, [nodes], (parsed, lab, cancel) => DoAsync(parsed, lab, null, cancel));

@@ -14,20 +14,20 @@ internal static class LabReportCommand
     {
         var directory = new Argument<string>("DIR")
         {
-            Description = "Where report.md and its pictures go; what is there of them is replaced.",
+            Description = "Directory for report.md and its charts; existing files are replaced.",
             DefaultValueFactory = _ => "lab-report",
         };
         var only = new Option<string?>("--only")
         {
-            Description = "Some of the experiments, such as 5,8. [default: all eleven]",
+            Description = "Experiments to run, such as 5,8. [default: all]",
             HelpName = "NUMBERS",
         };
-        var partition = Script("--partition-with", "Splits the network; called as: SCRIPT \"n1 n2\" \"n3 n4 n5\".");
-        var reconnect = Script("--reconnect-with", "Makes it whole again; called without arguments.");
-        var stop = Script("--stop-with", "Ends nodes, kill -9 or gently; called as: SCRIPT n1 n2.");
-        var start = Script("--start-with", "Starts them again.");
+        var partition = Script("--partition-with", "Partitions the network: SCRIPT \"n1 n2\" \"n3 n4 n5\".");
+        var reconnect = Script("--reconnect-with", "Restores the network; takes no arguments.");
+        var stop = Script("--stop-with", "Stops or kills nodes: SCRIPT n1 n2.");
+        var start = Script("--start-with", "Starts nodes: SCRIPT n1 n2.");
         var common = new LabOptions();
-        var command = new Command("report", "Run eleven experiments and write a report with pictures.")
+        var command = new Command("report", "Run eleven experiments and write a report with charts.")
         {
             directory, only, partition, reconnect, stop, start,
         };
@@ -53,7 +53,7 @@ internal static class LabReportCommand
                 catch (OperationCanceledException) when (cancel.IsCancellationRequested)
                 {
                     throw new CommandFailedException(
-                        ExitCode.Failed, "Interrupted: there is no report. What was broken is healed.");
+                        ExitCode.Failed, "Interrupted: no report was written. All injected faults were cleared.");
                 }
             });
         });
@@ -75,7 +75,7 @@ internal static class LabReportCommand
         if (format == OutputFormat.Table)
         {
             PrintTable(results);
-            Console.WriteLine($"The report: {path}");
+            Console.WriteLine($"Report: {path}");
         }
         else
         {
@@ -86,7 +86,7 @@ internal static class LabReportCommand
     }
 
     private static Option<string?> Script(string name, string description) =>
-        new(name) { Description = $"{description} [default: the cluster's own lab]", HelpName = "SCRIPT" };
+        new(name) { Description = $"{description} [default: the lab API]", HelpName = "SCRIPT" };
 
     private static void RequirePairs(FaultScripts scripts)
     {

@@ -12,11 +12,11 @@ internal static class LeaderCommand
 {
     private const string Path = "/v1/leader";
 
-    public static Command Create() => new("leader", "Show the leader, or hand leadership over.") { Show(), Move() };
+    public static Command Create() => new("leader", "Show or transfer leadership.") { Show(), Move() };
 
     private static Command Show()
     {
-        var command = new Command("show", "Print the leader's name. Exit code 4 when none is known.");
+        var command = new Command("show", "Print the leader's name. Exits with 4 if none is known.");
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var answer = await cluster.SendAsync(RestRequest.Get(Path), cancel)
@@ -30,10 +30,10 @@ internal static class LeaderCommand
     {
         var to = new Argument<string?>("TO")
         {
-            Description = "The voter that shall lead; the most advanced one when left out.",
+            Description = "The new leader. [default: the most up-to-date voter]",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var command = new Command("move", "Hand leadership over; no write fails for it.") { to };
+        var command = new Command("move", "Transfer leadership without failing writes.") { to };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var body = new JsonObject().WithOptional("to", parsed.GetValue(to));
@@ -56,7 +56,7 @@ internal static class LeaderCommand
             }
 
             MemberCalls.Demand(answer);
-            return Print(answer, parsed.Format(), leader => $"{leader} leads.");
+            return Print(answer, parsed.Format(), leader => $"{leader} is the leader.");
         });
     }
 
@@ -74,7 +74,7 @@ internal static class LeaderCommand
         catch (Exception e) when (e is CommandFailedException or KvorumClientException)
         {
             return new CommandFailedException(
-                ExitCode.OutcomeUnknown, "It is not known who leads: leadership was to move, and no endpoint tells the outcome.");
+                ExitCode.OutcomeUnknown, "No endpoint confirmed the transfer; the leader is unknown.");
         }
 
         if (to is not null && report.Leader == to)
@@ -86,8 +86,8 @@ internal static class LeaderCommand
         var behind = target?.EntriesBehind is > 0 and { } entries
             ? $"; it is {ChangeText.Number(entries)} entries behind"
             : target is { IsConnected: false } ? "; it is not connected" : "";
-        var leads = report.Leader is { } leader ? $"{leader} leads." : "No leader is known.";
-        var what = to is null ? "No node said in time that it took over" : $"{to} did not take over in time{behind}";
+        var leads = report.Leader is { } leader ? $"{leader} is the leader." : "No leader is known.";
+        var what = to is null ? "No node confirmed the transfer in time" : $"{to} did not take over in time{behind}";
         return new CommandFailedException(ExitCode.Failed, $"{what}. {leads}");
     }
 

@@ -19,7 +19,7 @@ internal static class LeaseCommand
     /// <summary>Between two tries when no node answers.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500);
 
-    public static Command Create() => new("lease", "Make, renew, end and show leases, with which keys end.")
+    public static Command Create() => new("lease", "Manage leases, which make keys expire.")
     {
         Grant(),
         Revoke(),
@@ -31,8 +31,8 @@ internal static class LeaseCommand
     private static Command Grant()
     {
         var ttl = Numbers.Argument("TTL", 1, Kv.LeaseGrant.TtlSecondsMax);
-        ttl.Description = "Seconds after which its keys end unless it is renewed; the cluster may give a little more.";
-        var command = new Command("grant", "Make a lease and print its id; 'kvorum put --lease ID' puts keys on it.")
+        ttl.Description = "Time to live in seconds; the cluster may raise it to its minimum.";
+        var command = new Command("grant", "Create a lease and print its id, for 'kvorum put --lease'.")
         {
             ttl,
         };
@@ -55,7 +55,7 @@ internal static class LeaseCommand
     private static Command Revoke()
     {
         var id = LeaseText.Argument();
-        var command = new Command("revoke", "End a lease now and delete its keys.") { id };
+        var command = new Command("revoke", "Revoke a lease and delete its keys.") { id };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var lease = LeaseText.Parse("ID", parsed.GetRequiredValue(id));
@@ -94,7 +94,7 @@ internal static class LeaseCommand
     private static Command Show()
     {
         var id = LeaseText.Argument();
-        var command = new Command("show", "Show how long a lease still lasts, and its keys.") { id };
+        var command = new Command("show", "Show a lease's remaining time and keys.") { id };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var wanted = LeaseText.Parse("ID", parsed.GetRequiredValue(id));
@@ -107,8 +107,8 @@ internal static class LeaseCommand
     private static Command KeepAlive()
     {
         var (id, output, client) = (LeaseText.Argument(), OutputFormat.Option(), new ClientOptions());
-        var once = new Option<bool>("--once") { Description = "Renew it once and return." };
-        var command = new Command("keep-alive", "Renew a lease until Ctrl-C. Exit code 3 when it has ended.")
+        var once = new Option<bool>("--once") { Description = "Renew once and exit." };
+        var command = new Command("keep-alive", "Renew a lease until Ctrl-C. Exits with 3 if it has expired.")
         {
             id, once, output,
         };
@@ -137,7 +137,7 @@ internal static class LeaseCommand
             }
             catch (KvorumClientException e) when (e is not KvorumRefusedException && renewed.Elapsed < left)
             {
-                await Console.Error.WriteLineAsync($"Not renewed yet: {e.Message}").ConfigureAwait(false);
+                await Console.Error.WriteLineAsync($"Renewal failed; retrying: {e.Message}").ConfigureAwait(false);
                 await Task.Delay(RetryPause, stop).ConfigureAwait(false);
                 continue; // The lease has not ended yet.
             }
@@ -161,7 +161,7 @@ internal static class LeaseCommand
         await cluster.FindLeaseAsync(id, cancel: cancel).ConfigureAwait(false) ?? throw NotFound(id);
 
     private static CommandFailedException NotFound(long id) =>
-        new(ExitCode.NotFound, $"There is no lease {LeaseText.Of(id)}: it has ended, or never was.");
+        new(ExitCode.NotFound, $"Lease {LeaseText.Of(id)} was not found; it may have expired.");
 
     private static void Print(string format, LeaseState lease)
     {

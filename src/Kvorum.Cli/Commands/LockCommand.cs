@@ -14,21 +14,20 @@ internal static class LockCommand
 
     public static Command Create()
     {
-        var name = new Argument<string>("NAME") { Description = "The lock; the same as that of 'etcdctl lock'." };
+        var name = new Argument<string>("NAME") { Description = "The lock name; compatible with 'etcdctl lock'." };
         var run = new Argument<string[]>("COMMAND")
         {
-            Description = "Run while the lock is held, after '--'. Left out, the lock is held until Ctrl-C.",
+            Description = "The command to run under the lock, after '--'. Without one, the lock is held until Ctrl-C.",
             Arity = ArgumentArity.ZeroOrMore,
         };
         var wait = new Option<string?>("--wait")
         {
-            Description = "Give up with exit code 1 when others hold the lock for so long; 0 does not wait at all. "
-                + "[default: without end]",
+            Description = "Exit with 1 if the lock is not acquired in this time; 0 does not wait. [default: no limit]",
             HelpName = "TIME",
         };
         var locks = new LockOptions();
         var client = new ClientOptions();
-        var command = new Command("lock", "Hold a lock, alone or while a command runs.") { name, run, wait };
+        var command = new Command("lock", "Hold a lock until Ctrl-C or while a command runs.") { name, run, wait };
         locks.AddTo(command);
         client.AddTo(command);
         command.SetAction(async (parsed, cancel) =>
@@ -74,11 +73,11 @@ internal static class LockCommand
         try
         {
             return await asked.TryAcquireAsync(patience, stop).ConfigureAwait(false)
-                ?? throw new CommandFailedException(ExitCode.Failed, "Others hold the lock; it was not waited longer.");
+                ?? throw new CommandFailedException(ExitCode.Failed, "Timed out waiting for the lock.");
         }
         catch (OperationCanceledException)
         {
-            throw new CommandFailedException(ExitCode.Failed, "Stopped while others held the lock; it was never held.");
+            throw new CommandFailedException(ExitCode.Failed, "Interrupted before the lock was acquired.");
         }
     }
 }

@@ -24,7 +24,7 @@ internal static class MemberCommand
 
     private static Command List()
     {
-        var command = new Command("list", "Show every member, its addresses, and how far it is.");
+        var command = new Command("list", "List the members with their addresses and lag.");
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var calls = new MemberCalls(cluster);
@@ -43,7 +43,7 @@ internal static class MemberCommand
 
                 (report, body) = local;
                 await Console.Error.WriteLineAsync(
-                    $"No quorum confirms it: this is what {report.Node} knows, it may be old.").ConfigureAwait(false);
+                    $"No quorum: this list comes from {report.Node} alone and may be stale.").ConfigureAwait(false);
             }
 
             Print(parsed.Format(), report, body);
@@ -56,11 +56,11 @@ internal static class MemberCommand
         var name = new Argument<string>("NAME") { Description = "The new node's name." };
         var staysLearner = new Option<bool>("--learner")
         {
-            Description = "It stays a learner: it has all data and never votes, until 'member promote'.",
+            Description = "Keep it a non-voting learner until 'member promote'.",
         };
         var place = new PlaceOptions();
         var common = new MemberOptions();
-        var command = new Command("add", "Add a node: a learner first, a voter once it is in sync.") { name };
+        var command = new Command("add", "Add a node as a learner and promote it once it catches up.") { name };
         place.AddTo(command);
         command.Add(staysLearner);
         return common.Bind(command, async (parsed, calls, cancel) =>
@@ -76,16 +76,16 @@ internal static class MemberCommand
             }
 
             var stays = isLearner || MembersAnswer.Parse(answer).Find(node) is { Kind: "learner" };
-            var accepted = ChangeText.VotedBefore(answer, node) ? $"{node} is a voter already."
+            var accepted = ChangeText.VotedBefore(answer, node) ? $"{node} is already a voter."
                 : isLearner ? $"{node} is a learner."
-                : stays ? $"{node} is a learner already and stays one: 'kvorum member promote {node}' makes it a voter."
+                : stays ? $"{node} is already a learner; promote it with 'kvorum member promote {node}'."
                 : $"{node} is a learner and will be promoted.";
             return await common.FinishAsync(
                 parsed, answer, accepted,
                 stays || ChangeText.VotedBefore(answer, node)
                     ? null
                     : () => common.Wait(parsed, calls).ForVoterAsync(node, inPlaceOf: null, cancel),
-                $"{node} is promoted: it votes.").ConfigureAwait(false);
+                $"{node} was promoted to voter.").ConfigureAwait(false);
         });
     }
 
@@ -93,7 +93,7 @@ internal static class MemberCommand
     {
         var name = new Argument<string>("NAME") { Description = "The member to remove; it may be the leader." };
         var common = new MemberOptions();
-        var command = new Command("remove", "Remove a member for ever; its process ends by itself.") { name };
+        var command = new Command("remove", "Remove a member permanently; its process exits.") { name };
         return common.Bind(command, async (parsed, calls, cancel) =>
         {
             var node = MemberName(parsed, name);
@@ -101,17 +101,17 @@ internal static class MemberCommand
                 HttpMethod.Delete, MemberCalls.PathOf(node), common.IsDryRun(parsed), body: null, cancel)
                 .ConfigureAwait(false);
             return await common.FinishAsync(
-                parsed, answer, $"{node} leaves.",
-                () => common.Wait(parsed, calls).ForRemovalAsync(node, cancel), $"{node} is removed.")
+                parsed, answer, $"{node} is leaving.",
+                () => common.Wait(parsed, calls).ForRemovalAsync(node, cancel), $"{node} was removed.")
                 .ConfigureAwait(false);
         });
     }
 
     private static Command Promote()
     {
-        var name = new Argument<string>("NAME") { Description = "A learner that is in sync." };
+        var name = new Argument<string>("NAME") { Description = "A learner that has caught up." };
         var common = new MemberOptions();
-        var command = new Command("promote", "Make a learner a voter; nodes that join need not be told.") { name };
+        var command = new Command("promote", "Promote a learner to voter.") { name };
         return common.Bind(command, async (parsed, calls, cancel) =>
         {
             var node = MemberName(parsed, name);
@@ -120,20 +120,20 @@ internal static class MemberCommand
                 .ConfigureAwait(false);
             var isVoter = ChangeText.VotedBefore(answer, node);
             return await common.FinishAsync(
-                parsed, answer, isVoter ? $"{node} votes already." : $"{node} is being promoted.",
+                parsed, answer, isVoter ? $"{node} is already a voter." : $"{node} is being promoted.",
                 isVoter ? null : () => common.Wait(parsed, calls).ForVoterAsync(node, inPlaceOf: null, cancel),
-                $"{node} is promoted: it votes.").ConfigureAwait(false);
+                $"{node} was promoted to voter.").ConfigureAwait(false);
         });
     }
 
     private static Command Replace()
     {
-        var old = new Argument<string>("OLD") { Description = "The member that goes; it may be dead." };
+        var old = new Argument<string>("OLD") { Description = "The member to replace; it may be down." };
         var name = new Argument<string>("NEW") { Description = "The new node's name." };
         var place = new PlaceOptions();
         var common = new MemberOptions();
         var command = new Command(
-            "replace", "Put a new node in the place of another, in one step once it is in sync.") { old, name };
+            "replace", "Replace a member atomically once the new node catches up.") { old, name };
         place.AddTo(command);
         return common.Bind(command, async (parsed, calls, cancel) =>
         {
@@ -151,10 +151,10 @@ internal static class MemberCommand
             return await common.FinishAsync(
                 parsed, answer,
                 isDone
-                    ? $"{node} votes already and {gone} is no member."
-                    : $"{node} is a learner and will take the place of {gone}.",
+                    ? $"{node} is already a voter and {gone} is not a member."
+                    : $"{node} is a learner and will replace {gone}.",
                 isDone ? null : () => common.Wait(parsed, calls).ForVoterAsync(node, gone, cancel),
-                $"{node} has taken the place of {gone}.").ConfigureAwait(false);
+                $"{node} has replaced {gone}.").ConfigureAwait(false);
         });
     }
 
@@ -169,7 +169,7 @@ internal static class MemberCommand
             .Where(member => member.PeerUrl is not null && member.Name != name)
             .Select(member => $"{member.Name}={member.PeerUrl}")
             .Append($"{name}={own}");
-        Console.Error.WriteLine($"If {name} does not run yet, start it there:");
+        Console.Error.WriteLine($"If {name} is not running yet, start it with:");
         Console.Error.WriteLine(
             $"  kvorum serve --name {name} --listen-client-urls {peerUrl.Scheme}://HOST:PORT --listen-peer-urls {own} "
             + $"--initial-cluster-state existing --initial-cluster {string.Join(',', members)}");
@@ -206,7 +206,7 @@ internal static class MemberCommand
         }
 
         Terminal.Output().Write(table);
-        Console.WriteLine($"As {report.Node} tells: {ChangeText.Voters(report)}.");
+        Console.WriteLine($"According to {report.Node}: {ChangeText.Voters(report)}.");
     }
 
     private static string[] CellsOf(MemberReport member) =>

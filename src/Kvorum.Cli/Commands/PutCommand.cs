@@ -14,7 +14,7 @@ internal static class PutCommand
         var value = new Argument<string>("VALUE") { Description = "The value; '-' reads it from stdin, byte for byte." };
         var lease = new Option<string?>("--lease")
         {
-            Description = "The key ends with this lease, as 'kvorum lease grant' printed it.",
+            Description = "Attach the key to this lease.",
             HelpName = "ID",
         };
         var command = new Command("put", "Write a key. Prints OK when a majority has it on disk.")

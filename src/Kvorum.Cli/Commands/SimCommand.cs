@@ -12,18 +12,17 @@ internal static class SimCommand
     private const int RateMax = 1000;
 
     private static readonly Option<string?> Scenario = SimOptions.Optional(
-        "--scenario", "NAME", "Run this scenario instead of seeds: a name of 'kvorum sim --list', or a file.");
+        "--scenario", "NAME", "Run a scenario instead of seeds: a name from --list, or a file.");
 
     private static readonly Option<string?> Nodes = SimOptions.Optional(
-        "--nodes", "N", $"Voters of every cluster, 1 to {SimSettings.VotersMax}. Default: drawn from the seed.");
+        "--nodes", "N", $"Voters per cluster, 1 to {SimSettings.VotersMax}. [default: from the seed]");
 
     private static readonly Option<string?> Rate = SimOptions.Optional(
-        "--rate", "N", $"Client operations per simulated second, 1 to {RateMax}. Default: drawn from the seed.");
+        "--rate", "N", $"Client operations per simulated second, 1 to {RateMax}. [default: from the seed]");
 
     private static readonly Option<string?> Trace = SimOptions.Optional(
         "--trace", "FILE",
-        "Write a recording of one seed or scenario, to play in the dashboard's Time view; plain text when FILE ends in "
-            + ".txt.");
+        "Record one seed or scenario for the dashboard's Time view; plain text if FILE ends in .txt.");
 
     private static readonly Option<bool> Hashes = new("--hashes")
     {
@@ -31,14 +30,14 @@ internal static class SimCommand
         Hidden = true,
     };
 
-    private static readonly Option<bool> List = new("--list") { Description = "List the scenarios that come along." };
+    private static readonly Option<bool> List = new("--list") { Description = "List the built-in scenarios." };
 
     private static readonly Option<string?> FailuresMax = SimOptions.Optional(
-        "--failures-max", "N", "End after so many failing seeds. Default: 1.");
+        "--failures-max", "N", "Stop after this many failing seeds. [default: 1]");
 
     private static readonly Option<bool> KeepLarge = new("--no-shrink")
     {
-        Description = "Leave a failing seed as it is.",
+        Description = "Do not shrink a failing seed.",
     };
 
     public static Command Create()
@@ -46,8 +45,7 @@ internal static class SimCommand
         var options = new SimOptions();
         var command = new Command(
             "sim",
-            "Run the real consensus, storage and node code in a simulated world with faults, and judge what clients "
-                + "saw. Exit code 1 when something was violated.");
+            "Run the production code under simulated faults and check client histories. Exits with 1 on a violation.");
         options.AddTo(command);
         foreach (var option in (Option[])[Scenario, Nodes, Rate, Trace, List, FailuresMax, KeepLarge, Hashes])
         {

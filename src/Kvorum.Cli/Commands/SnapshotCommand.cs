@@ -15,7 +15,7 @@ namespace Kvorum.Cli.Commands;
 internal static class SnapshotCommand
 {
     public static Command Create() => new(
-        "snapshot", "Save a running cluster to a file, look into it, begin a new one with it.")
+        "snapshot", "Save, inspect and restore backups.")
     {
         Save(),
         Inspect(),
@@ -26,11 +26,11 @@ internal static class SnapshotCommand
     {
         var file = new Argument<string>("FILE")
         {
-            Description = "Where to; '-' for stdout. It appears when it is whole.",
+            Description = "The output file, created atomically; '-' for stdout.",
         };
         var (output, client) = (OutputFormat.Option(), new ClientOptions());
         var command = new Command(
-            "save", "Copy all keys, leases and history as they are at one moment; the cluster goes on meanwhile.")
+            "save", "Save a consistent copy of a running cluster's keys, leases and history.")
         {
             file, output,
         };
@@ -138,7 +138,7 @@ internal static class SnapshotCommand
         var mayLackHash = SnapshotArgument.SkipHashCheck();
         var output = OutputFormat.Option();
         var command = new Command(
-            "inspect", "Check a snapshot to its last byte and tell what is in it; needs no cluster.")
+            "inspect", "Verify a snapshot offline and summarize it.")
         {
             file, mayLackHash, output,
         };

@@ -15,8 +15,7 @@ internal static class StatusCommand
     {
         var command = new Command(
             "status",
-            "Show every node of the cluster, found from any of them. Exit code 0 when all answered, 1 when some did not, "
-                + "4 when none did.");
+            "Discover and show all nodes. Exits with 1 if any is unreachable, 4 if all are.");
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var view = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, cluster.Options.Timeout, cancel)
@@ -57,7 +56,7 @@ internal static class StatusCommand
                 Console.WriteLine(
                     $"Mirror of {report.Name} at {mirror.Url}: {mirror.State}, "
                         + (mirror.Problem ?? $"revision {Plain(mirror.Revision)}, {Plain(mirror.Lag)} behind")
-                        + (mirror.EvictionPolicy is null ? "" : "; keys may vanish ('kvorum doctor' says why)"));
+                        + (mirror.EvictionPolicy is null ? "" : "; keys may be evicted (see 'kvorum doctor')"));
             }
         }
     }

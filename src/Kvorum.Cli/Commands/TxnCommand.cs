@@ -18,8 +18,7 @@ internal static class TxnCommand
     {
         var command = new Command(
             "txn",
-            "Run a transaction from stdin: conditions, steps if all hold, other steps if not; each part ends with a "
-                + "blank line. Or the same as JSON. Exit code 0 whichever steps were taken.");
+            "Run a transaction from stdin, in etcdctl's format or JSON. Exits with 0 whichever branch runs.");
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             if (!Console.IsInputRedirected)
@@ -57,7 +56,7 @@ internal static class TxnCommand
         return plan.Then.Count + plan.Else.Count > 0
             ? plan
             : throw new UsageException(
-                "stdin: expected at least one step behind the conditions and a blank line, found none.");
+                "stdin: expected at least one operation after the conditions and a blank line, found none.");
     }
 
     private static void Print(string format, TransactionResult result, IReadOnlyList<TxnStep> steps)

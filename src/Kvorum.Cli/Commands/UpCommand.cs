@@ -11,30 +11,29 @@ internal static class UpCommand
     public static Command Create()
     {
         var nodes = Numbers.Option("--nodes", 1, ClusterFile.NodesMax);
-        nodes.Description = $"How many nodes, 1 to {ClusterFile.NodesMax}. [default: as the directory has, or 3]";
+        nodes.Description = $"Number of nodes, 1 to {ClusterFile.NodesMax}. [default: unchanged, or 3]";
         nodes.HelpName = "N";
         var dataDir = new Option<string>("--data-dir")
         {
-            Description = "Where all nodes keep their data and logs; an existing cluster there continues.",
+            Description = "Directory for data and logs; an existing cluster resumes.",
             HelpName = "DIR",
             DefaultValueFactory = _ => "kvorum-data",
         };
         var port = Numbers.Option("--port", 1, ClusterFile.PortMax);
-        port.Description = "Client port of the first node; node i has PORT+10*(i-1), its peer port is one above. "
-            + "[default: as the directory has, or 2379]";
+        port.Description =
+            "First client port. Nodes are 10 apart; peer ports are 1 higher. [default: unchanged, or 2379]";
         port.HelpName = "PORT";
         var lab = new Option<bool>("--lab")
         {
-            Description = "Nodes and links can be broken on purpose, by 'kvorum lab' and in the dashboard.",
+            Description = "Enable fault injection through 'kvorum lab' and the dashboard.",
         };
         var mirrors = new Option<bool?>("--mirror-each")
         {
-            Description = "Start a redis-server beside each node and keep it equal to the node's data. [default: as "
-                + "before]",
+            Description = "Start a redis-server as each node's mirror. [default: unchanged]",
         };
         var engine = new Option<string>("--engine")
         {
-            Description = "Where new nodes keep their rows: memory or rocksdb. [default: as others have, or memory]",
+            Description = "Storage engine of new nodes: memory or rocksdb. [default: unchanged, or memory]",
             HelpName = "ENGINE",
         };
         engine.AcceptOnlyFromAmong(StorageEngine.Memory, EngineChoice.RocksDbName);

@@ -14,8 +14,7 @@ internal static class VerifyCommand
     public static Command Create() =>
         new(
             "verify",
-            "Earn a published claim anew: simulation, determinism, mutants, judges, shrinking. Exit code 1 when it "
-                + "fails.")
+            "Reproduce the published test results. Exits with 1 on a failure.")
         {
             CreateSimulation(),
             CreateDeterminism(),
@@ -29,7 +28,7 @@ internal static class VerifyCommand
     {
         var options = new SimOptions();
         var command = new Command(
-            "simulation", "Run seeds, each twice: no violation, equal trace hashes. Default: 2000 seeds.");
+            "simulation", "Run each seed twice, checking for violations and equal trace hashes. [default: 2000 seeds]");
         options.AddTo(command);
         command.SetAction((parsed, _) => Interruption.RunAsync(async stop =>
         {
@@ -54,8 +53,8 @@ internal static class VerifyCommand
         if (missed.Count > 0)
         {
             Console.Error.WriteLine(
-                $"{SimProgress.Text(totals.Seeds)} seeds should reach all {ExpectedMarks.All.Count} marks, and did not "
-                + $"reach: {string.Join(", ", missed)}. Something is not tried any more.");
+                $"{SimProgress.Text(totals.Seeds)} seeds should reach all {ExpectedMarks.All.Count} coverage marks, "
+                + $"but missed: {string.Join(", ", missed)}.");
         }
 
         return missed.Count == 0;
@@ -66,11 +65,10 @@ internal static class VerifyCommand
     {
         var options = new SimOptions();
         var other = SimOptions.Optional(
-            "--other", "DLL", "Compare with this build's kvorum.dll, too: for example Debug with Release.");
+            "--other", "DLL", "Also compare with this kvorum.dll, such as a Debug build.");
         var command = new Command(
             "determinism",
-            "Run seeds here and in fresh processes, with and without tiered compilation: equal trace hashes. Default: "
-                + "100 seeds.");
+            "Compare trace hashes across processes, with and without tiered compilation. [default: 100 seeds]");
         options.AddSeedsTo(command);
         command.Add(other);
         command.SetAction((parsed, _) => Interruption.RunAsync(async stop =>
@@ -88,9 +86,9 @@ internal static class VerifyCommand
     private static Command CreateMutants()
     {
         var options = new SimOptions();
-        var only = SimOptions.Optional("--mutants", "LIST", "Only these, for example 1-24,31. Default: all.");
+        var only = SimOptions.Optional("--mutants", "LIST", "Seeded bugs to run, such as 1-24,31. [default: all]");
         var command = new Command(
-            "mutants", "Switch on one seeded bug after the other and count the seeds until it is found.");
+            "mutants", "Enable each seeded bug in turn and count the seeds needed to find it.");
         options.AddHuntTo(command);
         command.Add(only);
         command.SetAction((parsed, _) => Interruption.RunAsync(stop => new MutantRun(
@@ -104,11 +102,10 @@ internal static class VerifyCommand
     {
         var options = new SimOptions();
         var histories = SimOptions.Optional(
-            "--histories", "N", "Small histories for each judge. Default: 100000.");
+            "--histories", "N", "Small histories per checker. [default: 100000]");
         var command = new Command(
             "judges",
-            "Compare every judge with brute force on small random histories, and on larger ones with a planted "
-                + "anomaly, which it must name.");
+            "Test each history checker against brute force and planted anomalies.");
         options.AddSeedTo(command);
         command.Add(histories);
         command.SetAction((parsed, _) => Interruption.RunAsync(stop => new JudgeRun(
@@ -121,12 +118,12 @@ internal static class VerifyCommand
     private static Command CreateShrinking()
     {
         var options = new SimOptions();
-        var only = SimOptions.Optional("--mutants", "LIST", "Only these, for example 1-24,31. Default: all.");
-        var seconds = SimOptions.Optional("--seconds", "N", "The most time for each. Default: 60.");
-        var scenarios = SimOptions.Optional("--scenarios", "DIR", "Write the small plans there.");
+        var only = SimOptions.Optional("--mutants", "LIST", "Seeded bugs to run, such as 1-24,31. [default: all]");
+        var seconds = SimOptions.Optional("--seconds", "N", "Time limit per seeded bug. [default: 60]");
+        var scenarios = SimOptions.Optional("--scenarios", "DIR", "Directory for the shrunk plans.");
         var forMuseum = new Option<bool>("--for-museum")
         {
-            Description = "Only plans under which the shipped code shows nothing; one run at a time.",
+            Description = "Accept only plans that pass without the seeded bug; runs serially.",
         };
         var command = new Command(
             "shrinking", "Shrink the first failing seed of each seeded bug to at most 10 faults and 20 operations.");

@@ -15,16 +15,16 @@ internal static class WatchCommand
 
     public static Command Create()
     {
-        var key = new Argument<string>("KEY") { Description = "The key, or with --prefix what keys begin with." };
-        var prefix = new Option<bool>("--prefix") { Description = "Watch every key that begins so; '' for all keys." };
+        var key = new Argument<string>("KEY") { Description = "The key, or the prefix with --prefix." };
+        var prefix = new Option<bool>("--prefix") { Description = "Watch all keys with this prefix; '' for all keys." };
         var from = Numbers.Option("--from", 1, long.MaxValue);
-        from.Description = "Begin with the changes of this revision. [default: those made from now on]";
+        from.Description = "Start at this revision. [default: the next]";
         from.HelpName = "REVISION";
-        var previous = new Option<bool>("--previous") { Description = "Also tell what a key was before." };
+        var previous = new Option<bool>("--previous") { Description = "Also show the previous value." };
         var output = OutputFormat.Option();
         var client = new ClientOptions();
         var command = new Command(
-            "watch", "Print each change of a key once and in order, until Ctrl-C, also when nodes die meanwhile.")
+            "watch", "Print each change once and in order until Ctrl-C, even if nodes fail.")
         {
             key, prefix, from, previous, output,
         };
@@ -38,7 +38,7 @@ internal static class WatchCommand
             var next = await NextRevisionAsync(cluster, range, stop).ConfigureAwait(false);
             var start = parsed.GetValue(from) ?? next;
             var options = new WatchOptions { FromRevision = start, WithPrevious = parsed.GetValue(previous) };
-            await Console.Error.WriteLineAsync($"Watching from revision {start} on; Ctrl-C ends it.")
+            await Console.Error.WriteLineAsync($"Watching from revision {start}; press Ctrl-C to stop.")
                 .ConfigureAwait(false);
             await PrintAsync(cluster.Watch(range, options), parsed.GetRequiredValue(output), stop)
                 .ConfigureAwait(false);
@@ -75,8 +75,8 @@ internal static class WatchCommand
                 {
                     wasConnected = !wasConnected;
                     Console.Error.WriteLine(wasConnected
-                        ? "A node tells of changes again; none was left out."
-                        : "No node tells of changes at the moment; still trying.");
+                        ? "Watch reconnected; no changes were missed."
+                        : "Watch disconnected; retrying.");
                 }
             },
             null, BreakTold, BreakTold);

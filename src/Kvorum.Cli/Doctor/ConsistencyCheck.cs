@@ -55,13 +55,13 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
         {
             throw new CommandFailedException(
                 ExitCode.Unavailable,
-                $"No node answers: {string.Join("; ", view.Nodes.Select(node => $"{node.Title}: {node.Problem}"))}");
+                $"No node responded: {string.Join("; ", view.Nodes.Select(node => $"{node.Title}: {node.Problem}"))}");
         }
 
         if (nodes.Select(node => node.ClusterId).Distinct().Count() > 1)
         {
             throw new CommandFailedException(
-                ExitCode.Usage, "The endpoints belong to different clusters: expected those of one.");
+                ExitCode.Usage, "The endpoints belong to different clusters.");
         }
 
         _clock.Restart(); // A node that hung must not take the time of the others.

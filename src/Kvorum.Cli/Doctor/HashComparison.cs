@@ -13,7 +13,7 @@ internal sealed record HashComparison(long At, IReadOnlyList<(string Node, strin
         var groups = Hashes.GroupBy(one => one.Hash).OrderByDescending(group => group.Count()).ToArray();
         var most = groups[0].Count();
         return groups.Count(group => group.Count() == most) > 1
-            ? $"{string.Join(" and ", groups.Select(Names))} differ, and no majority tells who is right"
+            ? $"{string.Join(" and ", groups.Select(Names))} differ, with no majority"
             : $"{string.Join(", ", groups.Skip(1).Select(Names))} "
                 + $"{(Hashes.Count - most == 1 ? "differs" : "differ")} from {Names(groups[0])}";
     }

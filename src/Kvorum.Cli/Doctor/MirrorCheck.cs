@@ -53,7 +53,7 @@ internal sealed class MirrorCheck(KvorumClient client, IReadOnlyList<Uri> endpoi
             {
                 return new MirrorResult(
                     node.Name, mirror?.Url ?? "", null,
-                    report.Problem ?? mirror?.Problem ?? "it takes longer than --timeout");
+                    report.Problem ?? mirror?.Problem ?? "the comparison exceeded --timeout");
             }
 
             await Task.Delay(Pause, cancel).ConfigureAwait(false);

@@ -6,7 +6,7 @@ namespace Kvorum.Cli.Keys;
 /// <summary>Ids of leases, which are hexadecimal, as etcdctl has them.</summary>
 internal static class LeaseText
 {
-    private const string Expected = "the id of a lease, hexadecimal as 'kvorum lease grant' prints it";
+    private const string Expected = "a hexadecimal lease id from 'kvorum lease grant'";
 
     public static string Of(long id) => id.ToString("x", CultureInfo.InvariantCulture);
 
@@ -17,5 +17,5 @@ internal static class LeaseText
     public static long Parse(string name, string text) =>
         TryParse(text, out var id) ? id : throw new UsageException($"{name}: expected {Expected}, found '{text}'.");
 
-    public static Argument<string> Argument() => new("ID") { Description = "The lease, as 'lease grant' printed it." };
+    public static Argument<string> Argument() => new("ID") { Description = "The lease id from 'lease grant'." };
 }

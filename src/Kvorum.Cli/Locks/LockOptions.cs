@@ -15,7 +15,7 @@ internal sealed class LockOptions
 
     private readonly Option<string> _ttl = new("--ttl")
     {
-        Description = "How long the others wait when this program dies or is cut off, such as 10s.",
+        Description = "How long a failed holder blocks others, such as 10s.",
         HelpName = "TIME",
         DefaultValueFactory = _ => "10s",
     };
@@ -60,5 +60,5 @@ internal sealed class LockOptions
 
     public static CommandFailedException Lost(HeldLock held) => new(
         ExitCode.Failed,
-        $"Lost {held}: its lease was not renewed in time, or its key was deleted. Somebody else may hold it now.");
+        $"Lost {held}: its lease was not renewed in time, or its key was deleted. Another client may hold it.");
 }

@@ -78,7 +78,7 @@ internal sealed class MemberCalls(KvorumClient cluster)
             using var document = JsonDocument.Parse(body);
             var root = document.RootElement;
             return root.TryGetProperty("votersAfter", out _)
-                ? $"{Environment.NewLine}It would have led to: {ChangeText.Plan(root)}"
+                ? $"{Environment.NewLine}The result would have been: {ChangeText.Plan(root)}"
                 : "";
         }
         catch (JsonException)

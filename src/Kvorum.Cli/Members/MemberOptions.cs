@@ -9,12 +9,12 @@ internal sealed class MemberOptions
 {
     private readonly Option<bool> _dryRun = new("--dry-run")
     {
-        Description = "Only tell which quorum would result, and why it would be refused. Exit code 1 when it would be.",
+        Description = "Only print the resulting quorum; exit with 1 if the change would be rejected.",
     };
 
     private readonly Option<bool> _wait = new("--wait")
     {
-        Description = "Wait until it is done; '--wait false' returns when the change is accepted.",
+        Description = "Wait for completion; '--wait false' returns once the change is accepted.",
         DefaultValueFactory = _ => true,
     };
 
@@ -83,7 +83,8 @@ internal sealed class MemberOptions
         }
         else
         {
-            Console.WriteLine(refusal is null ? "It would be allowed." : $"It would be refused: {refusal}");
+            Console.WriteLine(refusal is null ? "The change would be "
+                + "accepted." : $"The change would be rejected: {refusal}");
             Console.WriteLine($"Now: {ChangeText.Voters(MembersAnswer.Parse(answer))}.");
             if (root.TryGetProperty("votersAfter", out _))
             {

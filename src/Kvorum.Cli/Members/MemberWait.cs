@@ -19,25 +19,25 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
     public Task<byte[]> ForVoterAsync(string name, string? inPlaceOf, CancellationToken cancel) => ForAsync(
         report => report.Find(name) is { Kind: "voter" } && (inPlaceOf is null || report.Find(inPlaceOf) is null),
         report => StateOf(report, name, inPlaceOf),
-        (inPlaceOf is null ? $"waited for {name} to vote" : $"waited for {name} to take the place of {inPlaceOf}")
-            + ", which it does by itself once it is in sync; 'kvorum member list' shows how far it is",
+        (inPlaceOf is null ? $"{name} will be promoted" : $"{name} will replace {inPlaceOf}")
+            + " once it catches up; see 'kvorum member list' for progress",
         cancel);
 
     /// <summary>Until the node is no member any more.</summary>
     public Task<byte[]> ForRemovalAsync(string name, CancellationToken cancel) => ForAsync(
         report => report.Find(name) is null,
         report => report.Find(name) is { Kind: "leaving" } ? $"{name} is leaving" : $"{name} is still a member",
-        $"the removal of {name} is under way; 'kvorum member list' shows when it is done",
+        $"the removal of {name} continues; see 'kvorum member list' for progress",
         cancel);
 
     private static string StateOf(MembersReport report, string name, string? inPlaceOf) => report.Find(name) switch
     {
-        null => $"{name} is no member",
+        null => $"{name} is not a member",
         { IsConnected: false, Kind: not "voter" } => $"{name} is a learner, not connected: is it running?",
         { Kind: "voter" } when inPlaceOf is not null && report.Find(inPlaceOf) is { Kind: var kind } =>
-            $"{name} votes, {inPlaceOf} is {(kind == "leaving" ? kind : "still a member")}",
-        { Kind: "voter" } => $"{name} votes",
-        { Kind: "learner" } => $"{name} is a learner and stays one: 'kvorum member promote {name}' makes it a voter",
+            $"{name} is a voter, {inPlaceOf} is {(kind == "leaving" ? kind : "still a member")}",
+        { Kind: "voter" } => $"{name} is a voter",
+        { Kind: "learner" } => $"{name} remains a learner; promote it with 'kvorum member promote {name}'",
         { EntriesBehind: { } behind } => $"{name} is a learner, {ChangeText.Number(behind)} entries behind",
         _ => $"{name} is a learner",
     };
@@ -61,14 +61,14 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
             }
             catch (KvorumUnavailableException)
             {
-                state = "no endpoint answers at the moment"; // Such as while a leader is elected.
+                state = "no endpoint is available"; // Such as while a leader is elected.
             }
 
             Say(state);
             if (_clock.Elapsed > limit)
             {
                 throw new CommandFailedException(
-                    ExitCode.Failed, $"Not done within {limit.TotalSeconds:0.#} s ({state}): {otherwise}.");
+                    ExitCode.Failed, $"Timed out after {limit.TotalSeconds:0.#} s ({state}): {otherwise}.");
             }
 
             await Task.Delay(PollInterval, cancel).ConfigureAwait(false);

@@ -9,14 +9,14 @@ internal sealed class PlaceOptions
 {
     private readonly Option<string> _peerUrl = new("--peer-url")
     {
-        Description = "Where the other nodes reach it.",
+        Description = "The new node's peer URL.",
         HelpName = "URL",
         Required = true,
     };
 
     private readonly Option<string?> _clientUrls = new("--client-urls")
     {
-        Description = "Where clients reach it; it tells by itself when it runs.",
+        Description = "The new node's client URLs; otherwise it announces them at startup.",
         HelpName = "URLS",
     };
 

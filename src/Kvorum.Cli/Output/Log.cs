@@ -11,9 +11,9 @@ internal static partial class Log
     [LoggerMessage(3002, LogLevel.Information, "Stopping: {Reason}")]
     public static partial void Stopping(this ILogger log, string reason);
 
-    [LoggerMessage(3003, LogLevel.Critical, "Node {Name} stopped by itself: {Reason}")]
+    [LoggerMessage(3003, LogLevel.Critical, "Node {Name} stopped on a fatal error: {Reason}")]
     public static partial void StoppedByItself(this ILogger log, string name, string reason);
 
-    [LoggerMessage(3004, LogLevel.Error, "Could not stop within {Seconds} s; ending anyway")]
+    [LoggerMessage(3004, LogLevel.Error, "Shutdown timed out after {Seconds} s; exiting")]
     public static partial void StopTimedOut(this ILogger log, double seconds);
 }

@@ -27,7 +27,7 @@ internal static class EngineChoice
     {
         if (engine is EngineKind.RocksDb && RocksLibrary.Missing is { } reason)
         {
-            throw new UsageException($"--engine: expected an engine that is installed, found 'rocksdb'. {reason}");
+            throw new UsageException($"--engine: 'rocksdb' is not available. {reason}");
         }
     }
 
@@ -42,8 +42,8 @@ internal static class EngineChoice
         if (asked is EngineKind.Memory && isOnDisk)
         {
             throw new UsageException(
-                $"--engine: expected 'rocksdb' (the node in '{dataPath}' keeps its rows so), found 'memory'. Leave "
-                + "--engine out; or move the whole directory away, and the node gets everything from its peers.");
+                $"--engine: expected 'rocksdb' (the engine of the node in '{dataPath}'), found 'memory'. Omit "
+                + "--engine, or move the directory away so that the node recovers from its peers.");
         }
 
         if (asked is not EngineKind.RocksDb && !isOnDisk)

@@ -13,7 +13,7 @@ internal static class ServeCommand
     {
         var command = new Command(
             "serve",
-            "Run one node. --data-dir is also KVORUM_DATA_DIR, or \"data-dir\" in the settings file, and so on for each.");
+            "Run one node. Each flag is also a variable (KVORUM_DATA_DIR) and a settings file key (\"data-dir\").");
         var options = new SettingOptions(command, isShown: _ => true);
         var exitWhenStdinCloses = new Option<bool>(ExitWhenStdinCloses) { Hidden = true };
         command.Add(exitWhenStdinCloses);

@@ -22,7 +22,7 @@ internal static class ServeRun
         using var interrupt = OnSignal(PosixSignal.SIGINT, "SIGINT", stop);
         if (exitWhenStdinCloses)
         {
-            ParentWatch.Start(() => stop.TrySetResult("the process that started this node has ended"), StopMax);
+            ParentWatch.Start(() => stop.TrySetResult("the parent process exited"), StopMax);
         }
 
         using var loggers = new ConsoleLoggerFactory(Console.OpenStandardError(), settings.LogFormat, settings.LogLevel);
@@ -122,7 +122,7 @@ internal static class ServeRun
         log.StoppedByItself(settings.Name, reason);
         await StopAsync(server, log).ConfigureAwait(false);
         loggers.Dispose();
-        await Console.Error.WriteLineAsync($"kvorum serve: node {settings.Name} stopped by itself: {reason}")
+        await Console.Error.WriteLineAsync($"kvorum serve: node {settings.Name} stopped on a fatal error: {reason}")
             .ConfigureAwait(false);
         return ExitCode.Broken;
     }

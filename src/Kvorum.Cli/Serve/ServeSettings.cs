@@ -143,15 +143,14 @@ internal sealed record ServeSettings
         if (Join.Count > 0 && (InitialCluster is { Count: > 1 } || InitialClusterState is ClusterState.Existing))
         {
             errors.Add(
-                "--join: expected neither --initial-cluster nor --initial-cluster-state existing beside it (the "
-                + "cluster tells who its members are), found both");
+                "--join: cannot be combined with --initial-cluster or --initial-cluster-state existing");
         }
 
         if (ListenClientUrls.Intersect(ListenPeerUrls).FirstOrDefault(url => url.Port != 0) is { } both)
         {
             errors.Add(
-                "--listen-peer-urls: expected other ports than in --listen-client-urls, "
-                + $"found {UrlText(both)} in both");
+                $"--listen-peer-urls: expected ports that differ from --listen-client-urls, found {UrlText(both)} in "
+                + "both");
         }
 
         if (ElectionTimeout < 5 * HeartbeatInterval)
@@ -163,7 +162,7 @@ internal sealed record ServeSettings
 
         if (IsLabRemote && !HasLab)
         {
-            errors.Add("--lab-remote: expected --lab beside it, found none");
+            errors.Add("--lab-remote: requires --lab");
         }
 
         var (age, revisions) = Retention(errors);

@@ -96,7 +96,7 @@ internal static class ServeSettingsReader
             .Order(StringComparer.Ordinal);
         foreach (var name in unknown)
         {
-            warnings.Add($"environment {TypedText.Quote(name)} is no setting of serve and was ignored");
+            warnings.Add($"environment {TypedText.Quote(name)} is not a known setting and was ignored");
         }
     }
 
@@ -142,8 +142,8 @@ internal static class ServeSettingsReader
             if (ServeSettingsTable.Find(property.Name) is null)
             {
                 errors.Add(
-                    $"--config-file: expected names of settings without dashes in front, "
-                    + $"found '{property.Name}' in '{path}'; known are "
+                    $"--config-file: expected setting names without leading dashes, found '{property.Name}' in "
+                    + $"'{path}'; valid names are "
                     + string.Join(", ", ServeSettingsTable.All.Select(setting => setting.Name)));
             }
             else if (given.ContainsKey(property.Name))

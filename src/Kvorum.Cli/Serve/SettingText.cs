@@ -77,12 +77,12 @@ internal static class SettingText
                 Name(TypedText.Clean(part[..equals])), Url(TypedText.Clean(part[(equals + 1)..])));
             if (members.Any(other => other.Name == member.Name))
             {
-                throw new FormatException($"each name once ('{member.Name}' comes twice)");
+                throw new FormatException($"each name once ('{member.Name}' appears twice)");
             }
 
             if (members.Any(other => other.PeerUrl == member.PeerUrl))
             {
-                throw new FormatException($"each URL once ({ServeSettings.UrlText(member.PeerUrl)} comes twice)");
+                throw new FormatException($"each URL once ({ServeSettings.UrlText(member.PeerUrl)} appears twice)");
             }
 
             members.Add(member);
@@ -215,12 +215,12 @@ internal static class SettingText
         const string Expected = "http://HOST:PORT or https://HOST:PORT";
         if (!Uri.TryCreate(text, UriKind.Absolute, out var url))
         {
-            throw new FormatException($"{Expected} ({Shown(text)} is no URL)");
+            throw new FormatException($"{Expected} ({Shown(text)} is not a URL)");
         }
 
         if (url.Scheme != Uri.UriSchemeHttp && url.Scheme != Uri.UriSchemeHttps)
         {
-            throw new FormatException($"{Expected} ({Shown(text)} begins with neither)");
+            throw new FormatException($"{Expected} ({Shown(text)} has neither scheme)");
         }
 
         if (url.PathAndQuery != "/" || url.Fragment.Length > 0 || url.UserInfo.Length > 0)

@@ -101,14 +101,14 @@ internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Pr
 
         if (at >= line.Length)
         {
-            return $"The quote ({quote}) that begins at column {start + 1} does not end.";
+            return $"The quote ({quote}) at column {start + 1} is not closed.";
         }
 
         at++;
         return at >= line.Length || char.IsWhiteSpace(line[at])
             ? null
-            : $"After the closing quote at column {at}: expected a space, found '{line[at]}'. "
-                + $"A {quote} inside of quotes is written {(quote == '"' ? "\\\"" : "inside of \"…\"")}.";
+            : $"After the closing quote at column {at}: expected a space, found '{line[at]}'. Write a literal {quote} "
+                + $"{(quote == '"' ? "as \\\"" : "in double quotes")}.";
     }
 
     /// <summary>A backslash before anything else is a backslash: C:\data stays as it is.</summary>
@@ -169,7 +169,6 @@ internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Pr
         while (at < line.Length && depth > 0);
         return depth == 0
             ? null
-            : $"The '{line[start]}' at column {start + 1} is not closed: JSON goes to its last bracket. "
-                + "A value that only begins so needs quotes.";
+            : $"The '{line[start]}' at column {start + 1} is not closed. Quote the value if it is not JSON.";
     }
 }

@@ -101,7 +101,7 @@ internal sealed class History
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            Problem = $"The history is not kept: {e.Message}";
+            Problem = $"Cannot save the history: {e.Message}";
         }
     }
 }

@@ -75,7 +75,7 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
             catch (KvorumUnavailableException)
             {
                 Used = null;
-                await Console.Error.WriteLineAsync($"{name} does not serve now: going on with any node.")
+                await Console.Error.WriteLineAsync($"{name} is unavailable; using any node.")
                     .ConfigureAwait(false);
             }
         }

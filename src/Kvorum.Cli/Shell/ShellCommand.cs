@@ -11,12 +11,12 @@ internal static class ShellCommand
     {
         var noHistory = new Option<bool>("--no-history")
         {
-            Description = "Neither read nor write the file of earlier lines (~/.local/state/kvorum/history).",
+            Description = "Do not read or write the history file (~/.local/state/kvorum/history).",
         };
         var client = new ClientOptions();
         var command = new Command(
-            "shell", "Type commands one after another. Lines from a pipe are run as a script; the code is that of the "
-                + "first one that failed.") { noHistory };
+            "shell",
+                "Run commands interactively or from a pipe, where the first failure sets the exit code.") { noHistory };
         client.AddTo(command);
         command.SetAction(async (parsed, cancel) =>
         {

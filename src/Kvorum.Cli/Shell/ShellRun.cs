@@ -36,7 +36,7 @@ internal sealed class ShellRun(ShellCluster cluster)
             await RunAsync(line, cancel).ConfigureAwait(false);
             if (CommandWords.Read(line).Problem is not null)
             {
-                Console.WriteLine("The line is not lost: press Up, mend it, press Enter.");
+                Console.WriteLine("Press Up to edit the line.");
             }
         }
 
@@ -78,10 +78,11 @@ internal sealed class ShellRun(ShellCluster cluster)
         var answered = view.Answered.Count();
         var leader = view.Answered.FirstOrDefault(node => node.IsLeader)?.Name;
         Console.WriteLine(answered == 0
-            ? $"No node answers now: {string.Join("; ", view.Nodes.Select(node => $"{node.Title}: {node.Problem}"))}. "
-                + "Each command asks again."
-            : $"{answered} of {view.Nodes.Count} nodes answer; {(leader is null ? "none leads" : $"{leader} leads")}. "
-                + "'help' lists the commands, Tab completes, 'quit' ends.");
+            ? $"No node responded: {string.Join("; ", view.Nodes.Select(node => $"{node.Title}: {node.Problem}"))}. "
+                + "Each command retries."
+            : $"{answered} of {view.Nodes.Count} nodes reachable; "
+                + $"{(leader is null ? "no leader" : $"{leader} is the leader")}. 'help' lists the commands, Tab "
+                + "completes, 'quit' exits.");
     }
 
     /// <summary>For Tab. Without an answer in time there is nothing to choose from.</summary>

@@ -36,7 +36,7 @@ internal sealed class ShellSession(ShellCluster cluster)
 
         if (ShellVerb.Find(words[0].Text) is not { } verb)
         {
-            return Refuse($"There is no command '{Shown(words[0].Text)}'. 'help' lists them.");
+            return Refuse($"Unknown command '{Shown(words[0].Text)}'. 'help' lists the commands.");
         }
 
         if (verb.Misfit(words.Count - 1) is { } misfit)
@@ -63,8 +63,8 @@ internal sealed class ShellSession(ShellCluster cluster)
         catch (OperationCanceledException) when (cancel.IsCancellationRequested)
         {
             return verb.Name is "insert" or "append" or "delete"
-                ? Fail(ExitCode.OutcomeUnknown, "Not waited for: it may or may not be applied.")
-                : Fail(ExitCode.Failed, "Not waited for.");
+                ? Fail(ExitCode.OutcomeUnknown, "Interrupted: the write may have been applied.")
+                : Fail(ExitCode.Failed, "Interrupted.");
         }
     }
 
@@ -80,7 +80,7 @@ internal sealed class ShellSession(ShellCluster cluster)
         "use" => UseAsync(arguments[0].Text, cancel),
         "help" => Task.FromResult(Help(arguments.Length > 0 ? arguments[0].Text : null)),
         "quit" => Task.FromResult(Quit()),
-        _ => throw new System.Diagnostics.UnreachableException($"'{verb.Name}' is listed and not carried out."),
+        _ => throw new System.Diagnostics.UnreachableException($"'{verb.Name}' has no implementation."),
     };
 
     private async Task<int> InsertAsync(string key, string value, CancellationToken cancel)
@@ -145,7 +145,7 @@ internal sealed class ShellSession(ShellCluster cluster)
 
         foreach (var copy in missing)
         {
-            await Console.Error.WriteLineAsync($"{copy.Node} does not answer: {copy.Problem}").ConfigureAwait(false);
+            await Console.Error.WriteLineAsync($"{copy.Node} did not respond: {copy.Problem}").ConfigureAwait(false);
         }
 
         return dump.Copies.Count == 0 ? ExitCode.Unavailable : missing.Length > 0 ? ExitCode.Failed : ExitCode.Done;
@@ -199,7 +199,7 @@ internal sealed class ShellSession(ShellCluster cluster)
     {
         if (!(await cluster.FindAsync(cancel).ConfigureAwait(false)).Answered.Any())
         {
-            return Fail(ExitCode.Unavailable, "No node answers.");
+            return Fail(ExitCode.Unavailable, "No node responded.");
         }
 
         var isStanding = false;
@@ -212,7 +212,7 @@ internal sealed class ShellSession(ShellCluster cluster)
                 {
                     isStanding = true;
                     var what = prefix.Length > 0 ? $"keys that begin with {Shown(prefix)}" : "all keys";
-                    Say($"Watching {what} after revision {told.Revision}. Ctrl-C ends it.");
+                    Say($"Watching {what} after revision {told.Revision}. Press Ctrl-C to stop.");
                 }
 
                 foreach (var change in told.Changes)
@@ -243,23 +243,23 @@ internal sealed class ShellSession(ShellCluster cluster)
         if (name == AnyNode)
         {
             await cluster.UseAsync(null, cancel).ConfigureAwait(false);
-            return Say("What follows goes to any node.");
+            return Say("Using any node.");
         }
 
         if (await cluster.UseAsync(name, cancel).ConfigureAwait(false))
         {
-            return Say($"What follows goes to {name}; 'use {AnyNode}' goes back to any.");
+            return Say($"Using {name}; 'use {AnyNode}' switches back to any node.");
         }
 
         var names = string.Join(", ", cluster.View.Answered.Select(node => node.Name));
         return Fail(
             ExitCode.Failed,
-            $"No node '{Shown(name)}' answers. Those that do: {(names.Length > 0 ? names : "none")}.");
+            $"Node '{Shown(name)}' is not reachable. Reachable nodes: {(names.Length > 0 ? names : "none")}.");
     }
 
     private static int Help(string? name) => name is null ? Say(ShellVerb.Summary())
         : ShellVerb.Find(name) is { } verb ? Say(verb.Explanation())
-        : Refuse($"There is no command '{Shown(name)}'. 'help' lists them.");
+        : Refuse($"Unknown command '{Shown(name)}'. 'help' lists the commands.");
 
     private int Quit()
     {

@@ -17,14 +17,14 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
 {
     private static readonly ShellVerb[] Verbs =
     [
-        new("insert", "KEY VALUE", 2, 2, "writes a key; done when a majority of the nodes has it on disk")
+        new("insert", "KEY VALUE", 2, 2, "writes a key and waits until a majority has it on disk")
         {
             Aliases = ["put", "set"],
             Completes = WordKind.Key,
             Notes =
             [
-                "A value with spaces stands in quotes; JSON that begins with { or [ needs none.",
-                "Inside of \"…\" are \\\" and \\\\ and \\n; inside of '…' everything is as it stands.",
+                "Quote values that contain spaces, except JSON objects and arrays.",
+                "Double quotes allow the escapes \\\", \\\\ and \\n; single quotes are literal.",
             ],
             Examples =
             [
@@ -33,12 +33,12 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
                 "insert greeting \"hello world\"",
             ],
         },
-        new("get", "KEY", 1, 1, "reads a key: every write acknowledged before is seen, whichever node is asked")
+        new("get", "KEY", 1, 1, "reads a key (linearizable)")
         {
             Completes = WordKind.Key,
             Examples = ["get greeting"],
         },
-        new("append", "KEY VALUE", 2, 2, "adds a value to the list of a key; a missing key becomes a list of one")
+        new("append", "KEY VALUE", 2, 2, "appends a value to a key's list, creating it if necessary")
         {
             Completes = WordKind.Key,
             Examples = ["append pets dog"],
@@ -49,10 +49,10 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
             Completes = WordKind.Key,
             Examples = ["delete greeting"],
         },
-        new("dump", "[PREFIX] [--limit N]", 0, 3, "shows the keys of every node, side by side, and marks what differs")
+        new("dump", "[PREFIX] [--limit N]", 0, 3, "shows every node's keys side by side and marks differences")
         {
             Completes = WordKind.Key,
-            Notes = ["Each node shows its own copy, without asking the others; of more keys than N the first."],
+            Notes = ["Reads the first N keys from each node's local copy."],
             Examples = ["dump", "dump user/", "dump --limit 20"],
         },
         new("watch", "[PREFIX]", 0, 1, "shows changes as they happen, until Ctrl-C")
@@ -60,15 +60,15 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
             Completes = WordKind.Key,
             Examples = ["watch", "watch user/"],
         },
-        new("nodes", "", 0, 0, "shows every node: role, term, how far it is, size, health")
+        new("nodes", "", 0, 0, "shows every node: role, term, lag, size, health")
         {
             Aliases = ["status"],
             Examples = ["nodes"],
         },
-        new("use", "NODE", 1, 1, "sends what follows to one node; 'use all' goes back to any")
+        new("use", "NODE", 1, 1, "sends commands to one node; 'use all' switches back to any")
         {
             Completes = WordKind.Node,
-            Notes = ["Answers are the same from every node. When this one does not serve, the shell goes back to all."],
+            Notes = ["All nodes give the same results. If this one is unavailable, the shell uses any node."],
             Examples = ["use n2", "use all"],
         },
         new("help", "[COMMAND]", 0, 1, "shows the commands, or one of them with examples")
@@ -77,7 +77,7 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
             Completes = WordKind.Command,
             Examples = ["help", "help insert"],
         },
-        new("quit", "", 0, 0, "ends the shell; so does Ctrl-D")
+        new("quit", "", 0, 0, "exits the shell, like Ctrl-D")
         {
             Aliases = ["exit", "q", "x"],
             Examples = ["quit"],
@@ -111,7 +111,7 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
         }
 
         var expected = ArgumentsMin == ArgumentsMax ? $"{ArgumentsMin}" : $"{ArgumentsMin} to {ArgumentsMax}";
-        var tip = count > ArgumentsMax && ArgumentsMax > 0 ? " Put quotes around words that belong together." : "";
+        var tip = count > ArgumentsMax && ArgumentsMax > 0 ? " Quote values that contain spaces." : "";
         return $"{Name} expected {expected} {(expected == "1" ? "arg" : "args")}, got {count}."
             + $"{Environment.NewLine}Tip: {Usage}, such as: {Examples[^1]}.{tip}";
     }

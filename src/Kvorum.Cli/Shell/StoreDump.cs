@@ -64,7 +64,7 @@ internal sealed record StoreDump(IReadOnlyList<NodeCopy> Copies, IReadOnlyList<D
             .Select(copy => $"{copy.First.Node} is {newest - copy.Second} revisions behind");
         return revisions.Min() < newest
             ? $"{what}, {differing} of them not the same: {string.Join(", ", behind)}."
-            : $"{what}, {differing} of them not the same although all nodes are at revision {newest}: "
-                + "'kvorum check consistency' says who differs.";
+            : $"{what}, {differing} of them not the same although all nodes are at revision {newest}: run 'kvorum "
+                + "check consistency'.";
     }
 }

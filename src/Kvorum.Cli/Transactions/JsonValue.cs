@@ -27,7 +27,7 @@ internal sealed record JsonValue(
         }
         catch (InvalidOperationException) // A string that is no text, such as half of a pair of \u escapes.
         {
-            throw Wrong(json, (int)reader.TokenStartIndex, "a string of whole characters", "half of one");
+            throw Wrong(json, (int)reader.TokenStartIndex, "valid Unicode", "an unpaired surrogate");
         }
         catch (JsonException e)
         {

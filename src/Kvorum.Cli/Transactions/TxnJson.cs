@@ -83,5 +83,5 @@ internal static class TxnJson
     private static long LeaseOf(JsonValue lease) =>
         lease.ToText() == "0" ? 0
         : LeaseText.TryParse(lease.Text, out var id) ? id
-        : throw lease.Wrong("the id of a lease, hexadecimal");
+        : throw lease.Wrong("a hexadecimal lease id");
 }

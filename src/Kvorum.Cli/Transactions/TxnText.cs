@@ -12,7 +12,7 @@ namespace Kvorum.Cli.Transactions;
 internal sealed class TxnText
 {
     private const string Conditions = "a condition such as mod(\"key\") = \"0\"; a blank line ends the conditions";
-    private const string Steps = "put KEY VALUE, get KEY or del KEY; a blank line ends the steps";
+    private const string Steps = "put KEY VALUE, get KEY or del KEY; a blank line ends the operations";
 
     private readonly string _text;
     private int _at;
@@ -32,7 +32,7 @@ internal sealed class TxnText
         while (!reader.IsAtEnd)
         {
             reader.ReadPart<TxnStep>(
-                () => throw reader.Wrong("the end: conditions, steps, other steps", reader.Rest()));
+                () => throw reader.Wrong("the end of input after the failure operations", reader.Rest()));
         }
 
         return plan;
@@ -86,7 +86,7 @@ internal sealed class TxnText
             ?? throw Wrong("=, !=, < or >", Rest(operatorStart), operatorStart);
         SkipSpaces();
         var valueStart = _at;
-        Demand(!IsAtLineEnd, "what to compare with");
+        Demand(!IsAtLineEnd, "a value to compare with");
         var value = ReadWord();
         return target switch
         {
@@ -136,7 +136,7 @@ internal sealed class TxnText
         };
         if (words.Count != count || (words[0].IsEmpty && !step.IsPrefix))
         {
-            throw Wrong(count == 2 ? "put KEY VALUE" : $"{name} KEY", $"{words.Count} words behind '{name}'", start);
+            throw Wrong(count == 2 ? "put KEY VALUE" : $"{name} KEY", $"{words.Count} arguments after '{name}'", start);
         }
 
         return step with { Kind = kind, Key = words[0], Value = count == 2 ? words[1] : default };
@@ -183,7 +183,7 @@ internal sealed class TxnText
 
             if (IsAtLineEnd)
             {
-                throw Wrong($"a second {quote} on the line", "none", start);
+                throw Wrong($"a closing {quote}", "none", start);
             }
 
             _at++;
@@ -254,7 +254,7 @@ internal sealed class TxnText
 
     private long LeaseOf(string value, int start) => value == "0" ? 0 : LeaseText.TryParse(value, out var id)
         ? id
-        : throw Wrong("the id of a lease, hexadecimal", $"'{value}'", start);
+        : throw Wrong("a hexadecimal lease id", $"'{value}'", start);
 
     private void SkipSpaces()
     {

@@ -46,8 +46,8 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
         if (asked is not null && asked != found)
         {
             throw new UsageException(
-                $"{flag}: expected {found} (the cluster in '{path}' was made so), found '{asked}'. "
-                + $"Leave {flag} out to continue that cluster, or take another --data-dir.");
+                $"{flag}: expected {found} (from the existing cluster in '{path}'), found '{asked}'. Omit {flag} to "
+                + "resume that cluster, or use another --data-dir.");
         }
     }
 
@@ -68,7 +68,8 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
         catch (Exception e) when (e is InvalidOperationException or FormatException)
         {
             throw new CommandFailedException(
-                ExitCode.Failed, $"kvorum up: cannot read '{path}': {e.Message}. Restore it, or take another --data-dir.");
+                ExitCode.Failed,
+                    $"kvorum up: cannot read '{path}': {e.Message}. Restore it, or use another --data-dir.");
         }
     }
 

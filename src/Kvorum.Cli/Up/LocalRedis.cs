@@ -156,8 +156,8 @@ internal sealed class LocalRedis : IDisposable
         ?? throw new CommandFailedException(
             ExitCode.Failed,
             "kvorum up: --mirror-each needs redis-server, which is not installed. On Debian and Ubuntu: apt install "
-                + "redis-server. The service that comes with it, on port 6379, is not needed: systemctl disable --now "
-                + "redis-server. With '--mirror-each false' a cluster that had mirrors goes on without.");
+            + "redis-server. Its service on port 6379 is not needed: systemctl disable --now redis-server. To run "
+            + "without mirrors, pass '--mirror-each false'.");
 
     private static int FreePort(int wished)
     {

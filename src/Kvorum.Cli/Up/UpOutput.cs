@@ -13,7 +13,7 @@ internal sealed class UpOutput(string format, bool isLab)
 
     public void Starting(int count, string dataDir, bool isOld)
     {
-        var what = isOld ? "Continuing" : "Starting a new cluster of";
+        var what = isOld ? "Resuming" : "Starting a new cluster of";
         _progress.WriteLine($"{what} {count} {(count == 1 ? "node" : "nodes")} in {dataDir} …");
     }
 
@@ -30,34 +30,34 @@ internal sealed class UpOutput(string format, bool isLab)
         }
 
         PrintTable(nodes, reports);
-        PrintLines("See it in a browser:", [DashboardOf(nodes)]);
+        PrintLines("Dashboard:", [DashboardOf(nodes)]);
         if (isLab)
         {
-            PrintLines("Break it, and watch it heal:", LabExamples(nodes));
+            PrintLines("Inject and clear a fault:", LabExamples(nodes));
         }
 
         if (nodes.Any(node => node.MirrorUrl is not null))
         {
-            PrintLines("Read it from the Redis server beside each node:", MirrorExamples(nodes));
+            PrintLines("Read from each node's Redis mirror:", MirrorExamples(nodes));
         }
 
-        PrintLines("Start a node again by hand (after kill -9, say):", nodes.Select(node => node.CommandLine));
+        PrintLines("Restart a node manually:", nodes.Select(node => node.CommandLine));
         PrintLines("Try:", Examples(nodes));
-        PrintLines("Add a node while it runs ('kvorum member remove NAME' takes one away):", [JoinLine(nodes)]);
+        PrintLines("Add a node ('kvorum member remove NAME' removes one):", [JoinLine(nodes)]);
         _output.WriteLine();
         _output.WriteLine($"Logs: {string.Join(' ', nodes.Select(node => node.LogPath))}");
-        _output.WriteLine("Ctrl-C stops all nodes; the data stays.");
+        _output.WriteLine("Ctrl-C stops all nodes and keeps the data.");
     }
 
     public void NodeEnded(LocalNode node)
     {
         _progress.Write(new Text(
-            $"Node {node.Name} (pid {node.Pid}) ended: {node.HowItEnded}. Its log: {node.LogPath}",
+            $"Node {node.Name} (pid {node.Pid}) exited: {node.HowItEnded}. Log: {node.LogPath}",
             new Style(Color.Yellow)));
         _progress.WriteLine();
         if (node.WasRemoved)
         {
-            Console.Error.WriteLine($"It was removed from the cluster; its data in {node.DataDir} is of no more use.");
+            Console.Error.WriteLine($"It was removed from the cluster; its data in {node.DataDir} can be deleted.");
             return;
         }
 
@@ -68,7 +68,7 @@ internal sealed class UpOutput(string format, bool isLab)
     public void RedisEnded(LocalRedis redis)
     {
         _progress.Write(new Text(
-            $"The Redis server at {redis.Url} ended: {redis.HowItEnded}. Its log: {redis.LogPath}",
+            $"The Redis server at {redis.Url} exited: {redis.HowItEnded}. Log: {redis.LogPath}",
             new Style(Color.Yellow)));
         _progress.WriteLine();
         Console.Error.WriteLine($"Start it again with:{Environment.NewLine}  {redis.CommandLine}");
@@ -78,7 +78,7 @@ internal sealed class UpOutput(string format, bool isLab)
     /// <param name="other">A node that can be asked for it; null when all have ended.</param>
     public void EndedInLab(LocalNode node, LocalNode? other)
     {
-        _progress.WriteLine($"{node.Name} (pid {node.Pid}) ended: {node.HowItEnded}. Its log: {node.LogPath}");
+        _progress.WriteLine($"{node.Name} (pid {node.Pid}) exited: {node.HowItEnded}. Log: {node.LogPath}");
         if (!node.WasRemoved && other is not null)
         {
             Console.Error.WriteLine(
@@ -93,21 +93,21 @@ internal sealed class UpOutput(string format, bool isLab)
         var what = request.Action switch
         {
             OwnerAction.Kill => $"{node.Name} (pid {formerPid}) was killed",
-            OwnerAction.Restart or OwnerAction.Start => $"{node.Name} was started again as pid {node.Pid}",
-            OwnerAction.Add => $"{node.Name} was started as pid {node.Pid}, and joins",
+            OwnerAction.Restart or OwnerAction.Start => $"{node.Name} was restarted as pid {node.Pid}",
+            OwnerAction.Add => $"{node.Name} was started as pid {node.Pid} and is joining",
             OwnerAction.Pause => $"{node.Name} (pid {formerPid}) was paused",
-            _ => $"{node.Name} (pid {formerPid}) goes on",
+            _ => $"{node.Name} (pid {formerPid}) was resumed",
         };
-        Console.Error.WriteLine($"Lab: {what}, as {request.Owner ?? "somebody"} asked {request.Asker}.");
+        Console.Error.WriteLine($"Lab: {what}, requested by {request.Owner ?? "a client"} through {request.Asker}.");
     }
 
     public static void NotOwned(OwnerRequest request) => Console.Error.WriteLine(
-        $"Lab: {request.Asker} asked for {request.Node}, which was not started here: nothing was done.");
+        $"Lab: ignored a request from {request.Asker} for {request.Node}, which this process did not start.");
 
     public static void BringingAllBack() =>
-        Console.Error.WriteLine("Lab: no node is left that could be asked for anything: all are brought back.");
+        Console.Error.WriteLine("Lab: no node is left to receive commands; restarting all nodes.");
 
-    public void AllEnded() => _progress.WriteLine("All nodes have ended.");
+    public void AllEnded() => _progress.WriteLine("All nodes have exited.");
 
     public void Stopping(IEnumerable<LocalNode> nodes)
     {
@@ -118,7 +118,8 @@ internal sealed class UpOutput(string format, bool isLab)
     }
 
     public void Killing(IEnumerable<LocalNode> nodes) =>
-        _progress.WriteLine($"Killing what did not stop in time: {string.Join(", ", nodes.Select(node => node.Name))}");
+        _progress.WriteLine(
+            $"Killing nodes that did not stop in time: {string.Join(", ", nodes.Select(node => node.Name))}");
 
     private static string[] Examples(IReadOnlyList<LocalNode> nodes)
     {

@@ -99,8 +99,8 @@ internal static class UpRun
                 var isOld = File.Exists(Path.Combine(settings.DataDir, ClusterFile.Name));
                 throw new CommandFailedException(
                     ExitCode.Failed,
-                    $"kvorum up: {string.Join(Environment.NewLine + "kvorum up: ", busy)}{Environment.NewLine}"
-                    + $"Stop that process, or take another --port{(isOld ? " with another --data-dir" : "")}.");
+                    $"kvorum up: {string.Join(Environment.NewLine + "kvorum up: ", busy)}{Environment.NewLine}Stop "
+                    + $"that process, or use another --port{(isOld ? " with another --data-dir" : "")}.");
             }
 
             cluster.SaveIfNew(settings.DataDir);
@@ -142,7 +142,7 @@ internal static class UpRun
             {
                 throw new CommandFailedException(
                     ExitCode.Unavailable,
-                    $"kvorum up: no leader within {LeaderMax.TotalSeconds} s. The nodes' logs say why: "
+                    $"kvorum up: no leader within {LeaderMax.TotalSeconds} s. See the logs: "
                     + string.Join(", ", nodes.Select(node => node.LogPath)));
             }
 
@@ -158,8 +158,8 @@ internal static class UpRun
         {
             throw new CommandFailedException(
                 ExitCode.Failed,
-                $"kvorum up: node {ended.Name} ended while starting ({ended.HowItEnded}). The end of {ended.LogPath}:"
-                + $"{Environment.NewLine}  {string.Join(Environment.NewLine + "  ", ended.LogTail)}");
+                $"kvorum up: node {ended.Name} exited during startup ({ended.HowItEnded}). Last lines of "
+                + $"{ended.LogPath}:{Environment.NewLine}  {string.Join(Environment.NewLine + "  ", ended.LogTail)}");
         }
     }
 

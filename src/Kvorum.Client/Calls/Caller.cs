@@ -79,7 +79,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     public static KvorumClientException Refusal(GrpcStatusCode code, string detail) =>
         code is GrpcStatusCode.OutOfRange && detail.Contains("compacted", StringComparison.Ordinal)
             ? new KvorumCompactedException(compactedRevision: null)
-            : new KvorumRefusedException(code.ToString(), $"The cluster refused: {detail}.");
+            : new KvorumRefusedException(code.ToString(), $"The cluster rejected the request: {detail}.");
 
     private async Task<TResponse> RunAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, bool isWrite, bool isStamped, TimeSpan? timeout,
@@ -115,7 +115,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         {
             throw new ObjectDisposedException(
                 nameof(KvorumClient),
-                $"{method.Name}: the client was closed; a write that was under way may be applied.");
+                $"{method.Name}: the client was disposed; a pending write may have been applied.");
         }
         catch (Exception e)
         {
@@ -248,10 +248,10 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         public KvorumClientException GaveUp() => Failover.MayBeApplied
             ? Unknown()
             : new KvorumUnavailableException(
-                $"{name}: no endpoint could serve it in time; nothing was changed.{Problems()}");
+                $"{name}: no endpoint could serve the request in time; nothing was changed.{Problems()}");
 
         public KvorumOutcomeUnknownException Unknown() => new(
-            $"{name}: it was sent and may or may not be applied; read before you write again.{Problems()}");
+            $"{name}: the outcome is unknown: the write may have been applied. Read before retrying.{Problems()}");
 
         private string Problems() => string.Concat(
             Endpoints.Zip(_problems, (endpoint, problem) => problem is null

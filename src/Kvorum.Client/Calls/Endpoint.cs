@@ -173,7 +173,7 @@ internal sealed class Endpoint : IDisposable
         {
             return answer is not null
                 ? Attempt<TResponse>.Done(answer)
-                : Attempt<TResponse>.Failed(hadNoEffect: false, "expected a message in the answer, found none");
+                : Attempt<TResponse>.Failed(hadNoEffect: false, "the response contained no message");
         }
 
         // A node says so when another attempt may do better; what stands between may fail without saying anything.

@@ -132,8 +132,7 @@ internal sealed class EndpointPool : IDisposable
         if (found.Count == 0 && before.Length == 0)
         {
             throw new KvorumUnavailableException(
-                $"Endpoints: expected names that resolve, found {string.Join(", ", _options.Endpoints)}: "
-                    + $"{problem?.Message}",
+                $"Endpoints: cannot resolve {string.Join(", ", _options.Endpoints)}: {problem?.Message}",
                 problem);
         }
 

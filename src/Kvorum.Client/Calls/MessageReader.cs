@@ -34,7 +34,7 @@ internal sealed class MessageReader<TResponse>(
         {
             throw new GrpcException(
                 GrpcStatusCode.Internal,
-                $"Answer: expected messages of up to {MessageBytesMax} bytes, found something else.");
+                $"Invalid response: expected uncompressed gRPC messages of at most {MessageBytesMax} bytes.");
         }
 
         var body = ArrayPool<byte>.Shared.Rent((int)length);
@@ -45,7 +45,7 @@ internal sealed class MessageReader<TResponse>(
         }
         catch (InvalidProtocolBufferException e)
         {
-            throw new GrpcException(GrpcStatusCode.Internal, $"Answer: expected a message, found {e.Message}", e);
+            throw new GrpcException(GrpcStatusCode.Internal, $"Invalid response: {e.Message}", e);
         }
         finally
         {
@@ -59,7 +59,7 @@ internal sealed class MessageReader<TResponse>(
         if (HeaderOf(response, GrpcText.StatusHeader) is not { } status)
         {
             return response.StatusCode == HttpStatusCode.OK
-                ? (GrpcStatusCode.Unknown, "the answer ended without a status")
+                ? (GrpcStatusCode.Unknown, "the response ended without a status")
                 : (GrpcStatusCode.Unavailable, $"HTTP status {(int)response.StatusCode}: is this a node's client URL?");
         }
 

@@ -17,7 +17,7 @@ internal sealed class DictionaryCodec<TValue>
         ArgumentException.ThrowIfNullOrEmpty(name);
         if (name.EndsWith('/'))
         {
-            throw new ArgumentException($"Name: expected one without '/' at its end, found '{name}'.", nameof(name));
+            throw new ArgumentException($"Name: expected no trailing '/', found '{name}'.", nameof(name));
         }
 
         Name = name;
@@ -84,7 +84,7 @@ internal sealed class DictionaryCodec<TValue>
         }
         catch (EncoderFallbackException e)
         {
-            throw new ArgumentException($"Expected text that has a form in UTF-8, found '{text}'.", parameter, e);
+            throw new ArgumentException($"Expected valid Unicode, found '{text}'.", parameter, e);
         }
     }
 }

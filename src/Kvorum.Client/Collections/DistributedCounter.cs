@@ -63,7 +63,7 @@ public sealed class DistributedCounter
             if (_waiting.Count == WaitingMax)
             {
                 throw new KvorumUnavailableException(
-                    $"Counter {_key}: {WaitingMax} additions of this program wait already; nothing was added.");
+                    $"Counter {_key}: {WaitingMax} additions are already pending; nothing was added.");
             }
 
             _waiting.Add(addition);
@@ -152,7 +152,7 @@ public sealed class DistributedCounter
         }
 
         throw new KvorumUnavailableException(
-            $"Counter {_key}: others came first {TriesMax} times in a row; nothing was added.");
+            $"Counter {_key}: gave up after {TriesMax} write conflicts; nothing was added.");
     }
 
     private Reading ToReading(KeyValue? found)
@@ -167,7 +167,7 @@ public sealed class DistributedCounter
             ? new Reading(number, found.ModRevision)
             : throw new KvorumUnreadableValueException(
                 $"{_key}", found.ModRevision,
-                $"Key {_key}: expected a whole number of 64 bits, found '{found.Text}'.");
+                $"Key {_key}: expected a 64-bit integer, found '{found.Text}'.");
     }
 
     /// <param name="Revision">That wrote it; 0 when there is no key.</param>
@@ -197,7 +197,7 @@ public sealed class DistributedCounter
             else
             {
                 Done.TrySetException(new OverflowException(
-                    string.Create(CultureInfo.InvariantCulture, $"Expected a sum of 64 bits; {delta} is too much.")));
+                    string.Create(CultureInfo.InvariantCulture, $"Adding {delta} overflows the 64-bit counter.")));
             }
         }
     }

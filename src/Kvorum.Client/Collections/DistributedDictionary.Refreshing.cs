@@ -93,8 +93,8 @@ public sealed partial class DistributedDictionary<TValue>
         if (!await _copy.ReachAsync(newest.Revision, isTold: false, limit, cancel).ConfigureAwait(false))
         {
             throw new KvorumUnavailableException(
-                $"Dictionary '{Name}': expected its copy at revision {newest.Revision} within "
-                    + $"{limit.TotalSeconds:0.0} s, found it at {Revision}. Reading again is safe.");
+                $"Dictionary '{Name}': the local copy did not reach revision {newest.Revision} within "
+                + $"{limit.TotalSeconds:0.0} s and is at {Revision}. It is safe to retry.");
         }
     }
 

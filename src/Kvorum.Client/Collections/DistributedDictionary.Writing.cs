@@ -102,7 +102,7 @@ public sealed partial class DistributedDictionary<TValue>
                 : await _client.GetAsync(at, options: null, cancel).ConfigureAwait(false);
             if (found is null)
             {
-                throw new KvorumUnavailableException($"Key '{at}': it was there, and was removed before it was read.");
+                throw new KvorumUnavailableException($"Key '{at}' was removed before it could be read.");
             }
         }
 
@@ -216,7 +216,7 @@ public sealed partial class DistributedDictionary<TValue>
         }
 
         throw new KvorumContentionException(
-            $"Key '{at}': expected one of {UpdatesMax} updates to be faster than those of others, found it changed "
-                + "each time. Nothing was written; try again later, or let fewer programs write this key.");
+            $"Key '{at}': gave up after {UpdatesMax} write conflicts. Nothing was written; retry later, or reduce "
+            + "contention on this key.");
     }
 }

@@ -35,5 +35,5 @@ public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
 internal static class JsonReflection
 {
     public const string Reason =
-        "JSON by reflection needs what trimming may remove. Pass the JsonTypeInfo of a source-generated context.";
+        "Reflection-based JSON is incompatible with trimming. Pass the JsonTypeInfo of a source-generated context.";
 }

@@ -27,7 +27,7 @@ internal sealed class PictureUpdate<TValue>(DictionaryPicture<TValue> before, Di
         }
 
         Remove(key, found.ModRevision);
-        var reason = problem?.Message ?? "the key is no text, or none at all";
+        var reason = problem?.Message ?? "the key is empty or not valid UTF-8";
         _unreadable[key] = new UnreadableValue(found.Key, found.ModRevision, reason);
         Problems.Add(_unreadable[key]);
     }

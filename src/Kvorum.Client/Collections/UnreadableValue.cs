@@ -5,7 +5,6 @@ internal sealed record UnreadableValue(Bytes Key, long Revision, string Problem)
 {
     public KvorumUnreadableValueException ToException(Exception? inner = null) => new(
         $"{Key}", Revision,
-        $"Key '{Key}' (revision {Revision}): expected a value that the collection's serializer can read, found "
-            + $"another one: {Problem}",
+        $"Key '{Key}' (revision {Revision}): cannot deserialize the value: {Problem}",
         inner);
 }

@@ -163,7 +163,7 @@ public sealed class Lease : IAsyncDisposable
                 EtcdMethods.LeaseKeepAlive, new V3.LeaseKeepAliveRequest { ID = Id }, left, stop).ConfigureAwait(false);
             if (answer.TTL <= 0)
             {
-                Lose("the cluster has ended it");
+                Lose("it expired or was revoked");
                 return false;
             }
 

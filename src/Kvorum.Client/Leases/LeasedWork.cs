@@ -57,7 +57,7 @@ internal static class LeasedWork
 
     /// <summary>Whatever may have arrived is on a lease that nobody renews.</summary>
     private static KvorumUnavailableException Unavailable(KvorumOutcomeUnknownException e) =>
-        new("No endpoint could confirm it in time: nothing is held, and it can be tried again.", e);
+        new("No endpoint confirmed the request in time; nothing is held, and it is safe to retry.", e);
 
     private static bool HasEnded(Lease lease) => lease.Lost.IsCancellationRequested || lease.Left == TimeSpan.Zero;
 }

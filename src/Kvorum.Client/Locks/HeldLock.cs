@@ -76,7 +76,7 @@ public class HeldLock : IAsyncDisposable
         _lease.Lose($"the key {Key} is gone");
         throw new KvorumLockLostException(string.Create(
             CultureInfo.InvariantCulture,
-            $"Lock {Key}: expected to hold it with token {Token}, found it lost; nothing was changed."));
+            $"Lock {Key} with token {Token} was lost; nothing was changed."));
     }
 
     /// <summary>Writes a key if the lock is still held.</summary>

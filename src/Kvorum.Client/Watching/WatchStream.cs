@@ -47,7 +47,7 @@ internal sealed class WatchStream : IDisposable
         }
         catch (OperationCanceledException) when (!_cancel.IsCancellationRequested)
         {
-            throw new TimeoutException($"the watch did not stand within {limit.TotalSeconds:0.0} s");
+            throw new TimeoutException($"the watch was not established within {limit.TotalSeconds:0.0} s");
         }
     }
 

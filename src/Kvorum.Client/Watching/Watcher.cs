@@ -156,7 +156,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         if (answer.Canceled)
         {
             _isConnected = false;
-            throw new KvorumRefusedException("Canceled", $"The cluster ended the watch: {answer.CancelReason}.");
+            throw new KvorumRefusedException("Canceled", $"The cluster cancelled the watch: {answer.CancelReason}.");
         }
 
         if (answer.Fragment)

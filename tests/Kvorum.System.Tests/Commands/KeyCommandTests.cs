@@ -97,11 +97,11 @@ public sealed class KeyCommandTests(CommandFixture kvorum)
     {
         (string Expected, string[] Arguments)[] cases =
         [
-            ("--lease: expected the id of a lease, hexadecimal", ["put", "a", "b", "--lease", "mine"]),
-            ("expected --prefix with them", ["get", "a", "--limit", "1"]),
+            ("--lease: expected a hexadecimal lease id", ["put", "a", "b", "--lease", "mine"]),
+            ("require --prefix", ["get", "a", "--limit", "1"]),
             ("REVISION: expected a whole number of 1 or more, found 'new'", ["compact", "new"]),
             ("KEY: expected at least one character", ["watch", ""]),
-            ("ID: expected the id of a lease", ["lease", "show", "xyz"]),
+            ("ID: expected a hexadecimal lease id", ["lease", "show", "xyz"]),
             ("TTL: expected a whole number from 1", ["lease", "grant", "0"]),
         ];
         foreach (var (expected, arguments) in cases)

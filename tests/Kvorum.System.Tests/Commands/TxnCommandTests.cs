@@ -85,13 +85,13 @@ public sealed class TxnCommandTests(CommandFixture kvorum)
     [InlineData("mod(\"a\") = \"x\"", 1, 12, "a whole number of 0 or more")]
     [InlineData("mod(\"a\") = \"0\" x", 1, 16, "the end of the line")]
     [InlineData("size(\"a\") = \"0\"", 1, 1, "create, mod, version, value or lease")]
-    [InlineData("\nput a \"b\n", 2, 7, "a second \"")]
+    [InlineData("\nput a \"b\n", 2, 7, "a closing \"")]
     [InlineData("\nput a \"\\q\"\n", 2, 8, "\\n, \\r, \\t")]
     [InlineData("\nput a\n", 2, 1, "put KEY VALUE")]
     [InlineData("\nget a b\n", 2, 1, "get KEY")]
     [InlineData("\nget a --limit=0\n", 2, 7, "a whole number of 1 or more")]
     [InlineData("\nput a b --prefix\n", 2, 9, "--lease=ID for put")]
-    [InlineData("\nget a\n\nget b\n\nget c\n", 6, 1, "the end: conditions, steps, other steps")]
+    [InlineData("\nget a\n\nget b\n\nget c\n", 6, 1, "the end of input after the failure operations")]
     public void Text_that_cannot_be_understood_is_named_by_its_place(string text, int line, int column, string expected)
     {
         var wrong = Assert.Throws<UsageException>(() => TxnText.Read(text));

@@ -29,7 +29,7 @@ public sealed class HashComparisonTests
     public void The_majority_is_taken_for_right_where_there_is_one()
     {
         Assert.Equal("n2 differs from n1, n3", Difference(("n1", "a"), ("n2", "b"), ("n3", "a")));
-        Assert.Equal("n1 and n2 differ, and no majority tells who is right", Difference(("n1", "a"), ("n2", "b")));
+        Assert.Equal("n1 and n2 differ, with no majority", Difference(("n1", "a"), ("n2", "b")));
     }
 
     [Theory]

@@ -27,7 +27,7 @@ public sealed class LabCommandTests(LabCluster cluster) : IClassFixture<LabClust
         await cluster.JsonAsync("pause", "n3", "--for", "1s");
         await Wait.UntilAsync("the pause and its end", Wait.Usual, () =>
             cluster.Up.Errors.Contains($"n3 (pid {pid}) was paused", StringComparison.Ordinal)
-            && cluster.Up.Errors.Contains($"n3 (pid {pid}) goes on", StringComparison.Ordinal));
+            && cluster.Up.Errors.Contains($"n3 (pid {pid}) was resumed", StringComparison.Ordinal));
         await Wait.UntilAsync("n3 at work", Wait.Usual, () => cluster.IsUpAsync("n3"));
     }
 
@@ -52,7 +52,7 @@ public sealed class LabCommandTests(LabCluster cluster) : IClassFixture<LabClust
             Assert.True(code == 0, errors);
             Assert.Equal(["n1", "n2", "n3", "n4", "n5"], await VotersAsync());
             await Wait.UntilAsync("the end of its process", Wait.Usual, () =>
-                cluster.Up.Errors.Contains($"n6 (pid {pid}) ended", StringComparison.Ordinal));
+                cluster.Up.Errors.Contains($"n6 (pid {pid}) exited", StringComparison.Ordinal));
         }
 
         async Task<string[]> VotersAsync()

@@ -65,7 +65,7 @@ public sealed class ServeSettingsTests : IDisposable
     [InlineData("listen-peer-urls", "127.0.0.1:1", "http://HOST:PORT")]
     [InlineData("listen-peer-urls", "", "comma-separated")]
     [InlineData("initial-cluster", "http://127.0.0.1:1", "has no name")]
-    [InlineData("initial-cluster", "default=http://127.0.0.1:1,default=http://127.0.0.1:2", "comes twice")]
+    [InlineData("initial-cluster", "default=http://127.0.0.1:1,default=http://127.0.0.1:2", "appears twice")]
     [InlineData("initial-cluster", "other=http://127.0.0.1:2380", "a member named 'default'")]
     [InlineData("initial-cluster", "default=http://127.0.0.1:9", "--initial-advertise-peer-urls")]
     [InlineData("initial-cluster-state", "old", "new or existing")]
@@ -127,7 +127,7 @@ public sealed class ServeSettingsTests : IDisposable
 
     [Theory]
     [InlineData("""{"election-timeot": 1000}""", "'election-timeot'")]
-    [InlineData("""{"--name": "n1"}""", "without dashes in front")]
+    [InlineData("""{"--name": "n1"}""", "without leading dashes")]
     [InlineData("""{"name": "n1", "name": "n2"}""", "twice")]
     [InlineData("""{"name": {"first": "n1"}}""", "a string, number, boolean or list of strings")]
     [InlineData("""["name"]""", "expected a JSON object")]
@@ -213,7 +213,7 @@ public sealed class ServeSettingsTests : IDisposable
         var open = Read(Flags(("lab", "true"), ("lab-remote", "true"))).ToServerOptions().Lab;
         Assert.Equal(new LabOptions { IsOpenToRemote = true }, open);
         var refused = Assert.Throws<UsageException>(() => Read(Flags(("lab-remote", "true"))));
-        Assert.Contains("--lab-remote: expected --lab beside it", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("--lab-remote: requires --lab", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -24,9 +24,9 @@ public sealed class CommandWordsTests
     }
 
     [Theory]
-    [InlineData("insert k \"never", "The quote (\") that begins at column 10 does not end.")]
-    [InlineData("insert k \"never\\\"", "The quote (\") that begins at column 10 does not end.")]
-    [InlineData("insert k '", "The quote (') that begins at column 10 does not end.")]
+    [InlineData("insert k \"never", "The quote (\") at column 10 is not closed.")]
+    [InlineData("insert k \"never\\\"", "The quote (\") at column 10 is not closed.")]
+    [InlineData("insert k '", "The quote (') at column 10 is not closed.")]
     [InlineData("insert k \"a\"b", "After the closing quote at column 12: expected a space, found 'b'.")]
     [InlineData("insert k {\"a\": [1}", "The '{' at column 10 is not closed")]
     [InlineData("insert k {\"a", "The '{' at column 10 is not closed")]

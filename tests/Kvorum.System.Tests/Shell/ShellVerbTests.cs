@@ -23,7 +23,7 @@ public sealed class ShellVerbTests
         Assert.StartsWith(
             $"insert expected 2 args, got 1.{Environment.NewLine}Tip: insert KEY VALUE, such as: insert ",
             insert?.Misfit(1), StringComparison.Ordinal);
-        Assert.Contains("quotes", insert?.Misfit(3), StringComparison.Ordinal);
+        Assert.Contains("Quote values", insert?.Misfit(3), StringComparison.Ordinal);
         Assert.StartsWith("get expected 1 arg, got 0.", ShellVerb.Find("get")?.Misfit(0), StringComparison.Ordinal);
     }
 
