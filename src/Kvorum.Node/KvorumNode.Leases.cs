@@ -57,8 +57,8 @@ public sealed partial class KvorumNode
     {
         var running = _running ?? throw new NoLeaderException(); // Its log is being mended.
         var pending = new ApplierQuestion<NodeCapture>(
-            machine => new NodeCapture(running.Applier.LastTerm, machine.Capture()));
-        running.Applier.Ask(pending);
+            machine => new NodeCapture(running.Parts.Applier.LastTerm, machine.Capture()));
+        running.Parts.Applier.Ask(pending);
         _applierWorker.Wake();
         try
         {
@@ -124,7 +124,7 @@ public sealed partial class KvorumNode
         }
 
         var pending = new ApplierQuestion<T>(question);
-        running.Applier.Ask(pending);
+        running.Parts.Applier.Ask(pending);
         _applierWorker.Wake();
         return pending.Task.WaitAsync(cancel);
     }

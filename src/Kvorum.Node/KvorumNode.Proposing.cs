@@ -2,7 +2,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>The way of a command from its caller through the <see cref="ProposalGate"/> into the inbox.</summary>
+/// <summary>The way of a command from its caller through the <see cref="ProposalGate"/> to the replica.</summary>
 public sealed partial class KvorumNode
 {
     private readonly ProposalGate _proposalGate;
@@ -94,23 +94,20 @@ public sealed partial class KvorumNode
     private Task<CommandResult> SubmitAsync(
         Command command, CommandCost cost, TimeSpan timeout, CancellationToken cancel)
     {
-        var pending = new PendingProposal(DeadlineTick(timeout), _time.GetTimestamp())
+        TaskCompletionSource<CommandResult> pending;
+        try
         {
-            Retryable = command.Session is not null && CommandCost.NeedsView(command) ? command : null,
-        };
+            pending = _proposals.Submit(command, DeadlineTick(timeout), _time.GetTimestamp());
+        }
+        catch when (ProposalGate.IsReserved(cost))
+        {
+            _proposalGate.Release(cost);
+            throw;
+        }
+
         if (ProposalGate.IsReserved(cost))
         {
             ReleaseAfter(pending.Task, cost, outgrowsEntry: cost.TombstoneBytes > 0 || CommandCost.NeedsView(command));
-        }
-
-        try
-        {
-            _inbox.Add(command, pending);
-        }
-        catch
-        {
-            pending.TrySetCanceled(CancellationToken.None);
-            throw;
         }
 
         _replicaWorker.Wake();

@@ -1,7 +1,5 @@
-using System.Security.Cryptography;
 using Kvorum.Kv;
 using Kvorum.Raft;
-using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Node;
@@ -23,9 +21,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private readonly ILogger _logger;
     private readonly NodeRecovery _recovery;
     private readonly ReplicaInbox _inbox;
-    private readonly PendingProposals _pendingProposals = new();
     private readonly PendingReads _pendingReads = new();
-    private readonly ProposalDesk _proposals;
+    private readonly Proposals _proposals;
     private readonly ReadDesk _reads;
     private readonly LogRoom _room;
     private readonly SyncClock _syncs;
@@ -52,118 +49,9 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private readonly long _ticksPerSecond;
     private volatile bool _isStarted;
     private volatile Mending? _mending;
-    private volatile RunningReplica? _running;
+    private volatile Replica? _running;
     private Exception? _failure;
     private int _isStopping;
-
-    private KvorumNode(
-        NodeOptions options, NodeRecovery recovery, ITransport transport, IExecutor executor, TimeProvider time, ulong seed,
-        ulong newIncarnation, ILogger logger)
-    {
-        _options = options;
-        _recovery = recovery;
-        _transport = transport;
-        _executor = executor;
-        _time = time;
-        _logger = logger;
-        _ticksPerSecond = Math.Max(1, TimeSpan.TicksPerSecond / options.TickInterval.Ticks);
-        Gate = new PeerGate(HelloTo, hello => Judge(hello), OnConnection, OnFrame);
-
-        _readable = new ReadableEngine(recovery.Machine.Engine)
-        {
-            IsCorrupt = () => recovery.Machine.IsCorrupt,
-            ResponseBytesMax = options.Memory.ResponseBytes,
-        };
-        _proposalGate = new ProposalGate(recovery.Machine, options);
-        recovery.Machine.ResultBytesMax = options.Memory.ResultBytes;
-        _raftOptions = options.ToRaft(NodeRecovery.Group, seed);
-        _inbox = new ReplicaInbox(
-            options.InboxMax, Math.Min(options.InboxBytesMax, options.Memory.ProposalBytes),
-            options.Memory.MessageBytes);
-        _proposals = new ProposalDesk(
-            _inbox, _pendingProposals, new Completions(executor, _readable, time, Metrics), Metrics,
-            _raftOptions.ProposalsMax, options.Memory.BatchBytes, seed >> 1);
-        _reads = new ReadDesk(_pendingReads, new Completions(executor, _readable, time, Metrics), Metrics, seed >> 1);
-        _room = LogRoom.Of(options);
-        _syncs = new SyncClock(time);
-        _clock = new TickClock(time, options.TickInterval);
-        _ledger = new PeerLedger(recovery.Directory, newIncarnation, logger, Post)
-        {
-            Reason = ReasonOf(recovery),
-            Awaited = recovery.Awaited,
-            Found = recovery.Found,
-        };
-        _refusals = new RefusalLog(time, logger);
-        _admin = new AdminDesk(executor, seed >> 1);
-        _board = new StatusBoard(options, _ledger, recovery, _room);
-        _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
-
-        // Each worker's turn is guarded: what it throws ends the node, never just the turn.
-        _replicaWorker = executor.Attach($"{options.Name} replica", Guarded(ReplicaTurn), options.TickInterval);
-        _writerWorker = executor.Attach($"{options.Name} log", Guarded(() => _running?.Writer.Turn()));
-        _applierWorker = executor.Attach($"{options.Name} apply", Guarded(ApplierTurn));
-        _snapshotWorker = executor.Attach($"{options.Name} snapshot", Guarded(() => _running?.Snapshots.Turn()));
-        _watches = new WatchHub(
-            recovery.Machine.Engine, _readable, options.WatchRecentEventsMax, options.Memory.WatchBytes)
-        {
-            QueuedEventsMax = options.WatchQueuedEventsMax,
-            WakeApplier = () => _applierWorker.Wake(),
-            Metrics = Metrics,
-        };
-        _watchWorker = executor.Attach($"{options.Name} watch", Guarded(_watches.Turn));
-        recovery.Machine.Engine.TellOfDamage(Fail);
-        _leases = new LeaseClock(_ticksPerSecond, options.ElectionTicks);
-        _checkpoints = new LeaseCheckpoints(
-            _ticksPerSecond, Math.Max(1, options.LeaseCheckpointInterval.Ticks / options.TickInterval.Ticks));
-        FollowLeases();
-    }
-
-    /// <summary>
-    /// Opens the data directory, recovers, and starts. Blocking I/O; returns when the replica runs (a leader may not be
-    /// known yet).
-    /// </summary>
-    /// <exception cref="ArgumentException">An option is out of range; the message names it.</exception>
-    /// <exception cref="IOException">
-    /// The directory is in use, foreign, or damaged; the message says what to do.
-    /// </exception>
-    public static KvorumNode Open(NodeOptions options, ITransport transport, TimeProvider time, ILoggerFactory loggers)
-    {
-        Span<byte> chance = stackalloc byte[16];
-        RandomNumberGenerator.Fill(chance);
-        var seed = BitConverter.ToUInt64(chance);
-        var incarnation = BitConverter.ToUInt64(chance[8..]) | 1;
-#pragma warning disable RS0030 // This overload is the live one: the process is real.
-        options = options with { OwnerNote = $"pid {Environment.ProcessId}" };
-#pragma warning restore RS0030
-        IDisk disk = options.Lab is { } lab ? new LabDisk(new FileDisk(), lab) : new FileDisk();
-        return Open(options, transport, disk, new ThreadExecutor(), time, seed, incarnation, loggers);
-    }
-
-    /// <summary>
-    /// The same with every port given, and all chance from <paramref name="seed"/> and <paramref
-    /// name="newIncarnation"/>.
-    /// </summary>
-    public static KvorumNode Open(
-        NodeOptions options, ITransport transport, IDisk disk, IExecutor executor, TimeProvider time, ulong seed,
-        ulong newIncarnation, ILoggerFactory loggers)
-    {
-        options.Validate();
-        var logger = loggers.CreateLogger("Kvorum.Node");
-        var recovery = NodeRecovery.Open(options, disk, newIncarnation, logger);
-        var node = new KvorumNode(options, recovery, transport, executor, time, seed, newIncarnation, logger);
-        try
-        {
-            node.Start();
-            return node;
-        }
-        catch
-        {
-            // The next start must find neither a running worker nor a held directory.
-            node._inbox.Close(Asked);
-            node.Close();
-            throw;
-        }
-    }
 
     public PeerGate Gate { get; }
 
@@ -199,8 +87,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             return Task.FromException(new NoLeaderException());
         }
 
-        var taken = running.Compactor.WaitForNext();
-        running.Replica.RequestSnapshot();
+        var taken = running.Parts.Compactor.WaitForNext();
+        running.RequestSnapshot();
         return taken.WaitAsync(cancel);
     }
 
@@ -213,6 +101,10 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         NodeId? target = to is { } node ? new NodeId(node) : null;
         return Ask(new PendingAdmin(null, isDryRun: false, target, DeadlineTick(timeout)), cancel);
     }
+
+    /// <summary>The election timer runs out now; nothing happens to a leader, which has none.</summary>
+    /// <param name="skipsPreVote">Without asking first whether it could win, which may depose a healthy leader.</param>
+    public void Campaign(bool skipsPreVote = false) => Post(new ElectionDue(skipsPreVote));
 
     /// <summary>Hands leadership over (at most <paramref name="handOverMax"/>), stops, closes files.</summary>
     public async Task StopAsync(TimeSpan handOverMax)
@@ -292,59 +184,22 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         return true;
     }
 
-    private void Start()
-    {
-        if (_ledger.Reason is { } reason)
-        {
-            Log.WaitsForVoters(_logger, reason);
-        }
-
-        if (_recovery.Broken is null)
-        {
-            Run();
-        }
-        else
-        {
-            _mending = new Mending(
-                _recovery, _options, _inbox, _transport, _ledger, _proposals, _reads, _admin, _clock, _logger);
-            _mending.MeetPeers();
-            _board.UpdateMending(_mending.Reason, _ledger.Found);
-            _events?.Mending(_mending.Reason, _ledger.Found);
-        }
-
-        _isStarted = true;
-        _transport.Start(Gate);
-        _replicaWorker.Wake();
-    }
-
-    /// <summary>The log is there: the replica begins.</summary>
-    private void Run()
-    {
-        var state = _recovery.State;
-        var metAs = _mending?.MetAs ?? _ledger.Identity.Incarnation;
-        var running = new RunningReplica(this, _mending?.Now ?? 0, metAs);
-        var raft = running.Raft;
-        Log.Starts(
-            _logger, _options.Name, _options.Node.ToString("x", null), _options.ClusterId.ToString("x", null),
-            state.HardState.Term.Value, state.LogStart.ToString(), raft.LastEntry.ToString(), state.Applied.Value);
-        _options.Observer?.Started(raft, _recovery.Machine, state);
-        _events?.Started(raft);
-        _running = running;
-        _mending = null;
-        PrepareSegment();
-        running.Replica.FollowMembers();
-        _board.Update(raft, running.Applier.StateHash, running.Replica.Now);
-    }
-
-    private static string? ReasonOf(NodeRecovery recovery) => recovery.Damage
-        ?? (recovery.Directory.Identity.MayVote
-            ? null
-            : recovery.Directory.ReadExplanation() ?? "this directory lost something in an earlier process.");
-
     private void Post(Input input)
     {
         _inbox.Add(input);
         _replicaWorker.Wake();
+    }
+
+    private void PrepareSegment()
+    {
+        _running?.Parts.Snapshots.PrepareSegment();
+        _snapshotWorker.Wake();
+    }
+
+    private void Install(SnapshotDescriptor snapshot)
+    {
+        _running?.Parts.Applier.Install(snapshot);
+        _applierWorker.Wake();
     }
 
     private void ReplicaTurn()
@@ -359,9 +214,9 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         {
             TurnMending(mending);
         }
-        else if (_running is { } running && (running.Replica.Turn() || _admin.HasSettled))
+        else if (_running is { } running && (running.Turn() || _admin.HasSettled))
         {
-            _board.Update(running.Raft, running.Applier.StateHash, running.Replica.Now);
+            _board.Update(running.Parts.Raft, running.Parts.Applier.StateHash, running.Now);
         }
 
         _admin.Answer();
@@ -381,7 +236,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     private void ApplierTurn()
     {
-        if (_running?.Applier.Turn() == true)
+        if (_running?.Parts.Applier.Turn() == true)
         {
             _applierWorker.Wake();
         }
@@ -396,7 +251,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     private long DeadlineTick(TimeSpan timeout)
     {
-        var now = _running?.Replica.Now ?? _mending?.Now ?? 0;
+        var now = _running?.Now ?? _mending?.Now ?? 0;
         return now + 1 + Math.Max(1, timeout.Ticks / _options.TickInterval.Ticks);
     }
 
@@ -486,7 +341,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _snapshotWorker.Stop();
         FailWaiters(_failure is null ? Asked : ByItself);
         _readable.Close();
-        _running?.Snapshots.Close();
+        _running?.Parts.Snapshots.Close();
         try
         {
             _recovery.Dispose();
@@ -527,16 +382,15 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             // Who came after the last turn is still in the inbox.
             List<Input> inputs = [];
             List<PendingRead> reads = [];
-            _inbox.Drain(ref inputs, ref reads, out var proposals);
-            _proposals.Add(proposals);
+            _inbox.Drain(ref inputs, ref reads);
             _reads.Add(reads);
             _admin.Add(_inbox.DrainAdmins());
             var stopped = new NodeStoppedException(reason);
             _proposals.FailAll(reason);
             _reads.FailAll(stopped);
-            _running?.Applier.FailQuestions(stopped);
+            _running?.Parts.Applier.FailQuestions(stopped);
             _admin.FailAll(reason);
-            _running?.Compactor.Stop(stopped);
+            _running?.Parts.Compactor.Stop(stopped);
         }
     }
 

@@ -130,22 +130,15 @@ public sealed class PendingTests
     [Fact]
     public void A_batch_forwarded_in_parts_is_answered_part_by_part()
     {
-        var pending = new PendingProposals();
-        var desk = new ProposalDesk(new ReplicaInbox(100, 1000, 1000), pending, _completions, new NodeMetrics(), 100, 1000, lastRequestId: 7);
-        var waiters = Waiters(3);
-        var batch = new ProposalBatch();
-        foreach (var waiter in waiters)
-        {
-            batch.Add(new byte[] { 1 }, waiter);
-        }
-
-        desk.Add(batch);
+        var desk = NewProposals();
+        var waiters = Enumerable.Range(0, 3).Select(_ => desk.Submit(new LeaseRenew(1), 1000)).ToArray();
+        desk.TakeSubmitted();
         var propose = desk.Next(hasLeader: true);
         Assert.NotNull(propose);
         Assert.True(desk.OnProposed(propose, new ProposeOutcome(ProposeResult.Forwarded, default, new NodeId(2))));
         desk.OnForwarded(new ForwardOutcome(propose.RequestId, Accepted: true, Id(1, 5), Offset: 0, Count: 1));
         desk.OnForwarded(new ForwardOutcome(propose.RequestId, Accepted: false, default, Offset: 2, Count: 1));
-        Settle(pending, Entry(1, 5));
+        desk.Settle([Entry(1, 5)], [default]);
         Assert.True(waiters[0].Task.IsCompletedSuccessfully);
         Assert.IsType<NoLeaderException>(waiters[2].Task.Exception!.InnerException);
         Assert.False(waiters[1].Task.IsCompleted);
@@ -156,12 +149,12 @@ public sealed class PendingTests
     [Fact]
     public void Reads_that_wait_for_a_quorum_take_places_of_the_inbox()
     {
-        var inbox = new ReplicaInbox(callersMax: 2, bytesMax: 1000, messageBytesMax: 1000);
+        var inbox = new ReplicaInbox(callersMax: 2, messageBytesMax: 1000);
         inbox.Add(Read());
         inbox.Add(Read());
         List<Input> inputs = [];
         List<PendingRead> reads = [];
-        inbox.Drain(ref inputs, ref reads, out _);
+        inbox.Drain(ref inputs, ref reads);
         Assert.Throws<OverloadedException>(() => inbox.Add(Read()));
 
         var pending = new PendingReads();
@@ -180,35 +173,29 @@ public sealed class PendingTests
     [Fact]
     public void Forwarded_proposals_take_places_of_the_inbox_until_the_leader_answers()
     {
-        var inbox = new ReplicaInbox(callersMax: 1, bytesMax: 1000, messageBytesMax: 1000);
-        var desk = new ProposalDesk(
-            inbox, new PendingProposals(), _completions, new NodeMetrics(), 100, 1000, lastRequestId: 7);
-        inbox.Add(TestCluster.PutOf("key", "value"), new PendingProposal(deadlineTick: 10));
-        List<Input> inputs = [];
-        List<PendingRead> reads = [];
-        inbox.Drain(ref inputs, ref reads, out var batch);
-        desk.Add(batch);
+        var desk = NewProposals(callersMax: 1);
+        desk.Submit(TestCluster.PutOf("key", "value"), deadlineTick: 10);
+        desk.TakeSubmitted();
         var propose = desk.Next(hasLeader: true);
         desk.OnProposed(propose!, new ProposeOutcome(ProposeResult.Forwarded, default, new NodeId(2)));
-        Assert.Throws<OverloadedException>(() => inbox.Add(TestCluster.PutOf("key", "2"), new PendingProposal(10)));
+        Assert.Throws<OverloadedException>(() => desk.Submit(TestCluster.PutOf("key", "2"), 10));
         desk.OnForwarded(new ForwardOutcome(propose!.RequestId, Accepted: true, Id(1, 5), Offset: 0, Count: 1));
-        inbox.Add(TestCluster.PutOf("key", "2"), new PendingProposal(10));
+        desk.Submit(TestCluster.PutOf("key", "2"), 10);
     }
 
     [Fact]
     public void A_large_command_that_the_leader_refused_is_overtaken_by_small_ones_and_sent_again()
     {
-        var desk = new ProposalDesk(
-            new ReplicaInbox(100, 1000, 1000), new PendingProposals(), _completions, new NodeMetrics(), 100, 1000, 7);
+        var desk = NewProposals();
         var forwarded = new ProposeOutcome(ProposeResult.Forwarded, default, new NodeId(2));
-        var batch = new ProposalBatch();
-        batch.Add(new byte[5000], new PendingProposal(deadlineTick: 100));
-        desk.Add(batch);
+        var put = new Put(new byte[1], new byte[5000]);
+        var waiter = desk.Submit(put, deadlineTick: 100);
+        desk.TakeSubmitted();
         var large = desk.Next(hasLeader: true)!;
         desk.OnProposed(large, forwarded);
         desk.OnForwarded(new ForwardOutcome(large.RequestId, Accepted: false, default, Offset: 0, Count: 1));
 
-        desk.Add(batch: null);
+        desk.TakeSubmitted();
         desk.Add(new LeaseRenew(1));
         var small = desk.Next(hasLeader: true)!;
         Assert.InRange(small.Commands.Span[0].Length, 1, 100);
@@ -216,20 +203,17 @@ public sealed class PendingTests
         Assert.Null(desk.Next(hasLeader: true));
 
         Array.ForEach([1L, 2, 3], desk.Expire);
-        desk.Add(batch: null);
-        Assert.Equal(5000, desk.Next(hasLeader: true)!.Commands.Span[0].Length);
-        Assert.False(batch.Waiters[0].IsDone);
+        desk.TakeSubmitted();
+        Assert.Equal(CommandCodec.Size(put), desk.Next(hasLeader: true)!.Commands.Span[0].Length);
+        Assert.False(waiter.Task.IsCompleted);
     }
 
     [Fact]
     public void What_was_forwarded_and_given_up_may_still_be_on_its_way_until_the_leader_changes()
     {
-        var inbox = new ReplicaInbox(100, 1000, 1000);
-        var desk = new ProposalDesk(
-            inbox, new PendingProposals(), _completions, new NodeMetrics(), 100, 1000, lastRequestId: 7);
-        var batch = new ProposalBatch();
-        batch.Add(new byte[] { 1 }, new PendingProposal(deadlineTick: 10));
-        desk.Add(batch);
+        var desk = NewProposals();
+        desk.Submit(new LeaseRenew(1), deadlineTick: 10);
+        desk.TakeSubmitted();
         Assert.False(desk.AwaitsLeader);
         var propose = desk.Next(hasLeader: true);
         desk.OnProposed(propose!, new ProposeOutcome(ProposeResult.Forwarded, default, new NodeId(2)));
@@ -255,6 +239,9 @@ public sealed class PendingTests
 
         Assert.Equal(100UL, expired?.LastUsedBefore);
     }
+
+    private Proposals NewProposals(int callersMax = 100) =>
+        new(new ReplicaInbox(100, 1000), () => _completions, new NodeMetrics(), callersMax, 1000, 100, 1000, 7);
 
     private void Settle(PendingProposals pending, params LogEntry[] entries)
     {

@@ -19,7 +19,7 @@ internal sealed class Applier
     private readonly Action _wakeWatches;
     private readonly RowWritten _written;
     private readonly SnapshotStore _snapshots;
-    private readonly PendingProposals _proposals;
+    private readonly Proposals _proposals;
     private readonly PendingReads _reads;
     private readonly Completions _completions;
     private readonly TimeProvider _time;
@@ -40,7 +40,7 @@ internal sealed class Applier
     public Applier(
         KvMachine machine, WatchHub watches, Action wakeWatches, EntryId lastApplied, Membership membership,
         SnapshotStore snapshots,
-        PendingProposals proposals, PendingReads reads, Completions completions,
+        Proposals proposals, PendingReads reads, Completions completions,
         TimeProvider time, NodeMetrics metrics, Action<Input> post)
     {
         _machine = machine;
@@ -269,7 +269,7 @@ internal sealed class Applier
 
         Report();
         Observer?.Applied(span, _results.AsSpan(0, span.Length), _machine.StateHash);
-        _proposals.Settle(span, _results, _completions);
+        _proposals.Settle(span, _results);
         _reads.Applied(_machine.Applied, _completions);
         _completions.Flush();
         Array.Clear(_results, 0, span.Length);
@@ -295,7 +295,7 @@ internal sealed class Applier
             _watches.Restored(_machine.Revision);
             Report();
             Observer?.Restored(snapshot, _machine.StateHash);
-            _proposals.SettleUnknown(_machine.Applied, _completions);
+            _proposals.SettleUnknown(_machine.Applied);
             _reads.Applied(_machine.Applied, _completions);
             _completions.Flush();
             _metrics.SnapshotsInstalled++;

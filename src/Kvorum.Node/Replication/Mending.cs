@@ -20,7 +20,7 @@ internal sealed class Mending
     private readonly Outbox _outbox;
     private readonly ITransport _transport;
     private readonly PeerLedger _ledger;
-    private readonly ProposalDesk _proposals;
+    private readonly Proposals _proposals;
     private readonly ReadDesk _reads;
     private readonly AdminDesk _admin;
     private readonly TickClock _clock;
@@ -39,7 +39,7 @@ internal sealed class Mending
 
     public Mending(
         NodeRecovery recovery, NodeOptions options, ReplicaInbox inbox, ITransport transport, PeerLedger ledger,
-        ProposalDesk proposals, ReadDesk reads, AdminDesk admin, TickClock clock, ILogger logger)
+        Proposals proposals, ReadDesk reads, AdminDesk admin, TickClock clock, ILogger logger)
     {
         _recovery = recovery;
         _options = options;
@@ -96,13 +96,13 @@ internal sealed class Mending
     /// <returns>Whether the log is there, so that the replica can begin.</returns>
     public bool Turn()
     {
-        _inbox.Drain(ref _inputs, ref _newReads, out var proposals);
+        _inbox.Drain(ref _inputs, ref _newReads);
         foreach (var input in _inputs)
         {
             Take(input);
         }
 
-        _proposals.Add(proposals);
+        _proposals.TakeSubmitted();
         _reads.Add(_newReads);
         _admin.Add(_inbox.DrainAdmins());
         for (var ticks = _clock.TakeTicks(); ticks > 0; ticks--)

@@ -22,7 +22,7 @@ internal sealed class Replica
     private readonly IWorker _applierWorker;
     private readonly SnapshotWorker _snapshots;
     private readonly IWorker _snapshotWorker;
-    private readonly ProposalDesk _proposals;
+    private readonly Proposals _proposals;
     private readonly ReadDesk _reads;
     private readonly LogCompactor _compactor;
     private readonly LogRoom _room;
@@ -57,6 +57,7 @@ internal sealed class Replica
 
     public Replica(ReplicaParts parts)
     {
+        Parts = parts;
         _raft = parts.Raft;
         _replayEnd = _raft.RecoveredLogBytes > parts.Options.Memory.LogCacheBytes ? _raft.LastEntry.Index : default;
         _inbox = parts.Inbox;
@@ -90,13 +91,15 @@ internal sealed class Replica
         _events = parts.EventRecorder;
     }
 
+    public ReplicaParts Parts { get; }
+
     /// <summary>Ticks since the start: the node's logical time. Any thread.</summary>
     public long Now => Volatile.Read(ref _now);
 
     /// <summary>Works off everything that waits. Returns whether the caller should publish a new status.</summary>
     public bool Turn()
     {
-        _inbox.Drain(ref _inputs, ref _newReads, out var proposals);
+        _inbox.Drain(ref _inputs, ref _newReads);
         var ticks = _clock.TakeTicks();
         var role = _raft.Role;
         var leader = _raft.Leader;
@@ -121,7 +124,7 @@ internal sealed class Replica
             OnTick();
         }
 
-        _proposals.Add(proposals);
+        _proposals.TakeSubmitted();
         _reads.Add(_newReads);
         _admin.Add(_inbox.DrainAdmins());
         SubmitProposals();

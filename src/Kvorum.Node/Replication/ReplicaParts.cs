@@ -25,7 +25,7 @@ internal sealed class ReplicaParts
 
     public required IWorker SnapshotsWorker { get; init; }
 
-    public required ProposalDesk Proposals { get; init; }
+    public required Proposals Proposals { get; init; }
 
     public required ReadDesk Reads { get; init; }
 

@@ -1,19 +1,15 @@
-using Kvorum.Kv;
 using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
 /// <summary>
-/// The border between callers on any thread and the replica: everything that waits for the replica's next turn.
-/// Commands are encoded straight into shared chunks, so a waiting proposal costs no buffer of its own. Bounded: what
-/// does not fit is refused to the caller, or dropped where the protocol repeats itself.
+/// The border between callers on any thread and the replica: all that waits for its next turn, except
+/// <see cref="Proposals"/>. What does not fit is refused to the caller, or dropped where the protocol retransmits.
 /// </summary>
-internal sealed class ReplicaInbox(int callersMax, long bytesMax, long messageBytesMax)
+internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
 {
     /// <summary>The most messages of peers waiting; more are dropped as a network would.</summary>
     public const int MessagesMax = 65_536;
-
-    private const int ChunkBytes = 64 * 1024;
 
     /// <summary>Commands and messages up to this size still fit when large ones have filled the inbox.</summary>
     private const int SmallBytes = Propose.SmallCommandBytes;
@@ -23,50 +19,13 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax, long messageBy
     private List<Input> _inputs = [];
     private List<PendingRead> _reads = [];
     private List<PendingAdmin> _admins = [];
-    private ProposalBatch _proposals = new();
-    private byte[] _chunk = [];
-    private int _chunkUsed;
     private int _messages;
     private long _messageBytes;
-    private int _callersHeld;
     private int _readsHeld;
-    private long _bytesHeld;
-    private string? _closedBecause;
-
-    /// <summary>Proposals that have no place in the log yet.</summary>
-    public int Proposals
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _proposals.Count + _callersHeld;
-            }
-        }
-    }
+    private volatile string? _closedBecause;
 
     /// <summary>Messages dropped because the replica fell behind.</summary>
     public long Dropped { get; private set; }
-
-    /// <summary>Encodes and queues a command.</summary>
-    /// <exception cref="OverloadedException">Too many callers or bytes wait.</exception>
-    /// <exception cref="NodeStoppedException">The inbox was closed.</exception>
-    public void Add(Command command, PendingProposal waiter)
-    {
-        var size = CommandCodec.Size(command);
-        lock (_lock)
-        {
-            ThrowIfClosed();
-            if (_proposals.Count + _callersHeld >= callersMax || !Fits(size, _proposals.Bytes + _bytesHeld, bytesMax))
-            {
-                throw new OverloadedException("the proposal queue");
-            }
-
-            var slot = Reserve(size);
-            CommandCodec.Encode(command, slot.Span);
-            _proposals.Add(slot, waiter);
-        }
-    }
 
     /// <summary>Queues a linearizable read.</summary>
     public void Add(PendingRead read)
@@ -141,7 +100,7 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax, long messageBy
     }
 
     /// <summary>Takes everything that waits; the lists given are emptied and become the inbox's next ones.</summary>
-    public void Drain(ref List<Input> inputs, ref List<PendingRead> reads, out ProposalBatch? proposals)
+    public void Drain(ref List<Input> inputs, ref List<PendingRead> reads)
     {
         inputs.Clear();
         reads.Clear();
@@ -152,34 +111,6 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax, long messageBy
             _readsHeld += reads.Count;
             _messages = 0;
             _messageBytes = 0;
-            proposals = null;
-            if (_proposals.Count > 0)
-            {
-                proposals = _proposals;
-                _callersHeld += proposals.Count;
-                _bytesHeld += proposals.Bytes;
-                _proposals = new ProposalBatch();
-            }
-        }
-    }
-
-    /// <summary>A drained batch, or part of it, left the replica's hold: its places are free again.</summary>
-    public void Release(int callers, long bytes)
-    {
-        lock (_lock)
-        {
-            _callersHeld -= callers;
-            _bytesHeld -= bytes;
-        }
-    }
-
-    /// <summary>The replica holds a command of its own, or commands that the leader gave back.</summary>
-    public void Hold(long bytes, int callers = 1)
-    {
-        lock (_lock)
-        {
-            _callersHeld += callers;
-            _bytesHeld += bytes;
         }
     }
 
@@ -209,33 +140,14 @@ internal sealed class ReplicaInbox(int callersMax, long bytesMax, long messageBy
         }
     }
 
-    private static bool Fits(int bytes, long held, long max) =>
+    public static bool Fits(int bytes, long held, long max) =>
         held == 0 || held + bytes <= (bytes <= SmallBytes ? max : max - (max / 16));
 
-    private void ThrowIfClosed()
+    public void ThrowIfClosed()
     {
         if (_closedBecause is not null)
         {
             throw new NodeStoppedException(_closedBecause);
         }
-    }
-
-    private Memory<byte> Reserve(int size)
-    {
-        if (size > ChunkBytes / 4)
-        {
-            return LargeArray.Allocate(size);
-        }
-
-        if (_chunkUsed + size > _chunk.Length)
-        {
-            // The full chunk lives on in the slices that were handed out.
-            _chunk = new byte[Math.Min(ChunkBytes, Math.Max(2 * _chunk.Length, 4 * Math.Max(size, 1024)))];
-            _chunkUsed = 0;
-        }
-
-        var slot = _chunk.AsMemory(_chunkUsed, size);
-        _chunkUsed += size;
-        return slot;
     }
 }

@@ -4,19 +4,23 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The replica's side of proposals: holds batches while no leader is known, names them, and follows those forwarded to
-/// the leader until they are log entries. Replica thread only.
+/// Every command whose caller waits, from <see cref="Submit"/> to <see cref="Settle"/>: holds batches while no leader
+/// is known, and follows forwarded ones until they are log entries. Replica thread only, unless stated otherwise.
 /// </summary>
 /// <param name="lastRequestId">
 /// Where numbering goes on; differs from start to start, so that a late answer to an earlier process is nobody's.
 /// </param>
-internal sealed class ProposalDesk(
-    ReplicaInbox inbox, PendingProposals pending, Completions completions, NodeMetrics metrics, int proposalsMax,
-    long batchBytesMax, ulong lastRequestId)
+internal sealed class Proposals(
+    ReplicaInbox inbox, Func<Completions> newCompletions, NodeMetrics metrics, int callersMax, long bytesMax,
+    int proposalsMax, long batchBytesMax, ulong lastRequestId)
 {
     /// <summary>How long large batches wait after the leader refused one.</summary>
     private const int RefusedPauseTicks = 3;
 
+    private readonly ProposalQueue _queue = new(inbox, callersMax, bytesMax);
+    private readonly PendingProposals _pending = new();
+    private readonly Completions _completions = newCompletions();
+    private readonly Completions _applierCompletions = newCompletions();
     private readonly LinkedList<ProposalBatch> _held = new();
     private readonly List<ForwardedBatch> _forwarded = [];
     private ulong _lastRequestId = lastRequestId;
@@ -27,11 +31,37 @@ internal sealed class ProposalDesk(
     /// <summary>A large batch found no room in this turn: small ones, such as lease renewals, overtake it.</summary>
     private bool _isLargeRefused;
 
+    /// <summary>Any thread; wake the replica afterwards. Cancelling the result ends the wait.</summary>
+    /// <exception cref="KvorumException">The queue is full, or the node has stopped.</exception>
+    public TaskCompletionSource<CommandResult> Submit(Command command, long deadlineTick, long askedAt = 0)
+    {
+        var waiter = new PendingProposal(deadlineTick, askedAt)
+        {
+            Retryable = command.Session is not null && CommandCost.NeedsView(command) ? command : null,
+        };
+        _queue.Add(command, waiter);
+        return waiter;
+    }
+
+    /// <summary>Applier thread: gives the callers of applied entries their results.</summary>
+    public void Settle(ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results)
+    {
+        _pending.Settle(entries, results, _applierCompletions);
+        _applierCompletions.Flush();
+    }
+
+    /// <summary>Applier thread: a snapshot has replaced the entries up to an index.</summary>
+    public void SettleUnknown(LogIndex index)
+    {
+        _pending.SettleUnknown(index, _applierCompletions);
+        _applierCompletions.Flush();
+    }
+
     /// <summary>Once per turn.</summary>
-    public void Add(ProposalBatch? batch)
+    public void TakeSubmitted()
     {
         _isLargeRefused = _pauseTicks > 0;
-        if (batch is null)
+        if (_queue.Drain() is not { } batch)
         {
             return;
         }
@@ -61,7 +91,7 @@ internal sealed class ProposalDesk(
         CommandCodec.Encode(command, bytes);
         var batch = new ProposalBatch();
         batch.Add(bytes, new PendingProposal(long.MaxValue));
-        inbox.Hold(bytes.Length);
+        _queue.Hold(bytes.Length);
         _held.AddLast(batch);
     }
 
@@ -99,7 +129,7 @@ internal sealed class ProposalDesk(
         var batch = _current;
         _held.Remove(batch);
         _current = null;
-        inbox.Release(batch.Count, batch.Bytes);
+        _queue.Release(batch.Count, batch.Bytes);
         Fail(batch.Waiters.AsSpan(0, batch.Count), reason);
     }
 
@@ -119,7 +149,7 @@ internal sealed class ProposalDesk(
         switch (outcome.Result)
         {
             case ProposeResult.Appended:
-                inbox.Release(_current.Count, _current.Bytes);
+                _queue.Release(_current.Count, _current.Bytes);
                 break;
             case ProposeResult.Forwarded:
                 // Its places stay taken until the leader answers: one that does not must not be sent more and more.
@@ -161,7 +191,7 @@ internal sealed class ProposalDesk(
         {
             // The leader may be short of memory. It never takes what it has refused, so this may be sent again.
             var again = Slice(batch.Sent, outcome.Offset, outcome.Count);
-            inbox.Hold(again.Bytes, again.Count);
+            _queue.Hold(again.Bytes, again.Count);
             _held.AddFirst(again);
             _pauseTicks = RefusedPauseTicks;
         }
@@ -185,7 +215,7 @@ internal sealed class ProposalDesk(
         foreach (var batch in _forwarded)
         {
             Fail(batch.Unanswered(), new OutcomeUnknownException("the leader it was sent to was lost"));
-            inbox.Release(batch.Waiters.Length, batch.Bytes);
+            _queue.Release(batch.Waiters.Length, batch.Bytes);
         }
 
         _forwarded.Clear();
@@ -195,8 +225,8 @@ internal sealed class ProposalDesk(
     /// <summary>Tells callers whose time is up.</summary>
     public void Expire(long tick)
     {
-        Volatile.Write(ref metrics.ProposalsPending, inbox.Proposals + pending.Count);
-        pending.Expire(tick, completions);
+        Volatile.Write(ref metrics.ProposalsPending, _queue.Count + _pending.Count);
+        _pending.Expire(tick, _completions);
         _pauseTicks = Math.Max(0, _pauseTicks - 1);
         ExpireHeld(tick);
         for (var i = _forwarded.Count - 1; i >= 0; i--)
@@ -210,7 +240,7 @@ internal sealed class ProposalDesk(
                 }
                 else if (!waiter.IsDone)
                 {
-                    completions.Fail(waiter, new OutcomeUnknownException("the leader did not answer in time"));
+                    _completions.Fail(waiter, new OutcomeUnknownException("the leader did not answer in time"));
                     metrics.ProposalsFailed++;
                 }
             }
@@ -222,11 +252,12 @@ internal sealed class ProposalDesk(
             }
         }
 
-        completions.Flush();
+        _completions.Flush();
     }
 
     public void FailAll(string why)
     {
+        TakeSubmitted();
         foreach (var batch in _held)
         {
             Fail(batch.Waiters.AsSpan(0, batch.Count), new NodeStoppedException(why));
@@ -239,8 +270,8 @@ internal sealed class ProposalDesk(
         }
 
         _forwarded.Clear();
-        pending.FailAll(why, completions);
-        completions.Flush();
+        _pending.FailAll(why, _completions);
+        _completions.Flush();
     }
 
     /// <summary>
@@ -259,7 +290,7 @@ internal sealed class ProposalDesk(
                 var waiter = batch.Waiters[i];
                 if (waiter.DeadlineTick <= tick || waiter.IsDone)
                 {
-                    completions.Fail(waiter, new NoLeaderException());
+                    _completions.Fail(waiter, new NoLeaderException());
                     metrics.ProposalsFailed++;
                     batch.Bytes -= batch.Commands[i].Length;
                     continue;
@@ -269,7 +300,7 @@ internal sealed class ProposalDesk(
                 batch.Waiters[kept++] = waiter;
             }
 
-            inbox.Release(batch.Count - kept, bytes - batch.Bytes);
+            _queue.Release(batch.Count - kept, bytes - batch.Bytes);
             batch.Count = kept;
             if (kept > 0)
             {
@@ -284,12 +315,12 @@ internal sealed class ProposalDesk(
     {
         var batch = _forwarded[forwarded];
         _forwarded.RemoveAt(forwarded);
-        inbox.Release(batch.Waiters.Length, batch.Bytes);
+        _queue.Release(batch.Waiters.Length, batch.Bytes);
     }
 
     private void Register(EntryId first, ReadOnlySpan<PendingProposal> waiters)
     {
-        if (pending.TryRegister(first, waiters))
+        if (_pending.TryRegister(first, waiters))
         {
             metrics.ProposalsAccepted += waiters.Length;
         }
@@ -303,11 +334,11 @@ internal sealed class ProposalDesk(
     {
         foreach (var waiter in waiters)
         {
-            completions.Fail(waiter, error);
+            _completions.Fail(waiter, error);
         }
 
         metrics.ProposalsFailed += waiters.Length;
-        completions.Flush();
+        _completions.Flush();
     }
 
     private static ProposalBatch Slice(ProposalBatch batch, int first, int count)

@@ -1,0 +1,249 @@
+using System.Security.Cryptography;
+using Kvorum.Raft;
+using Kvorum.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Node;
+
+// How a node is assembled, in start order: recovery, queues and workers, log repair if needed, the replica.
+public sealed partial class KvorumNode
+{
+    /// <summary>
+    /// Opens the data directory, recovers, and starts. Blocking I/O; returns when the replica runs (a leader may not be
+    /// known yet).
+    /// </summary>
+    /// <exception cref="ArgumentException">An option is out of range; the message names it.</exception>
+    /// <exception cref="IOException">
+    /// The directory is in use, foreign, or damaged; the message says what to do.
+    /// </exception>
+    public static KvorumNode Open(NodeOptions options, ITransport transport, TimeProvider time, ILoggerFactory loggers)
+    {
+        Span<byte> chance = stackalloc byte[16];
+        RandomNumberGenerator.Fill(chance);
+        var seed = BitConverter.ToUInt64(chance);
+        var incarnation = BitConverter.ToUInt64(chance[8..]) | 1;
+#pragma warning disable RS0030 // This overload is the live one: the process is real.
+        options = options with { OwnerNote = $"pid {Environment.ProcessId}" };
+#pragma warning restore RS0030
+        IDisk disk = options.Lab is { } lab ? new LabDisk(new FileDisk(), lab) : new FileDisk();
+        return Open(options, transport, disk, new ThreadExecutor(), time, seed, incarnation, loggers);
+    }
+
+    /// <summary>
+    /// The same with every port given, and all chance from <paramref name="seed"/> and <paramref
+    /// name="newIncarnation"/>.
+    /// </summary>
+    public static KvorumNode Open(
+        NodeOptions options, ITransport transport, IDisk disk, IExecutor executor, TimeProvider time, ulong seed,
+        ulong newIncarnation, ILoggerFactory loggers)
+    {
+        options.Validate();
+        var logger = loggers.CreateLogger("Kvorum.Node");
+        var recovery = NodeRecovery.Open(options, disk, newIncarnation, logger);
+        var node = new KvorumNode(options, recovery, transport, executor, time, seed, newIncarnation, logger);
+        try
+        {
+            node.Start();
+            return node;
+        }
+        catch
+        {
+            // The next start must find neither a running worker nor a held directory.
+            node._inbox.Close(Asked);
+            node.Close();
+            throw;
+        }
+    }
+
+    private KvorumNode(
+        NodeOptions options, NodeRecovery recovery, ITransport transport, IExecutor executor, TimeProvider time,
+        ulong seed, ulong newIncarnation, ILogger logger)
+    {
+        _options = options;
+        _recovery = recovery;
+        _transport = transport;
+        _executor = executor;
+        _time = time;
+        _logger = logger;
+        _ticksPerSecond = Math.Max(1, TimeSpan.TicksPerSecond / options.TickInterval.Ticks);
+        Gate = new PeerGate(HelloTo, hello => Judge(hello), OnConnection, OnFrame);
+
+        _readable = new ReadableEngine(recovery.Machine.Engine)
+        {
+            IsCorrupt = () => recovery.Machine.IsCorrupt,
+            ResponseBytesMax = options.Memory.ResponseBytes,
+        };
+        _proposalGate = new ProposalGate(recovery.Machine, options);
+        recovery.Machine.ResultBytesMax = options.Memory.ResultBytes;
+        _raftOptions = options.ToRaft(NodeRecovery.Group, seed);
+        _inbox = new ReplicaInbox(options.InboxMax, options.Memory.MessageBytes);
+        _proposals = new Proposals(
+            _inbox, NewCompletions, Metrics, options.InboxMax,
+            Math.Min(options.InboxBytesMax, options.Memory.ProposalBytes), _raftOptions.ProposalsMax,
+            options.Memory.BatchBytes, seed >> 1);
+        _reads = new ReadDesk(_pendingReads, NewCompletions(), Metrics, seed >> 1);
+        _room = LogRoom.Of(options);
+        _syncs = new SyncClock(time);
+        _clock = new TickClock(time, options.TickInterval);
+        _ledger = new PeerLedger(recovery.Directory, newIncarnation, logger, Post)
+        {
+            Reason = ReasonOf(recovery),
+            Awaited = recovery.Awaited,
+            Found = recovery.Found,
+        };
+        _refusals = new RefusalLog(time, logger);
+        _admin = new AdminDesk(executor, seed >> 1);
+        _board = new StatusBoard(options, _ledger, recovery, _room);
+        _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
+
+        // Each worker's turn is guarded: what it throws ends the node, never just the turn.
+        _replicaWorker = executor.Attach($"{options.Name} replica", Guarded(ReplicaTurn), options.TickInterval);
+        _writerWorker = executor.Attach($"{options.Name} log", Guarded(() => _running?.Parts.Writer.Turn()));
+        _applierWorker = executor.Attach($"{options.Name} apply", Guarded(ApplierTurn));
+        _snapshotWorker = executor.Attach($"{options.Name} snapshot", Guarded(() => _running?.Parts.Snapshots.Turn()));
+        _watches = new WatchHub(
+            recovery.Machine.Engine, _readable, options.WatchRecentEventsMax, options.Memory.WatchBytes)
+        {
+            QueuedEventsMax = options.WatchQueuedEventsMax,
+            WakeApplier = () => _applierWorker.Wake(),
+            Metrics = Metrics,
+        };
+        _watchWorker = executor.Attach($"{options.Name} watch", Guarded(_watches.Turn));
+        recovery.Machine.Engine.TellOfDamage(Fail);
+        _leases = new LeaseClock(_ticksPerSecond, options.ElectionTicks);
+        _checkpoints = new LeaseCheckpoints(
+            _ticksPerSecond, Math.Max(1, options.LeaseCheckpointInterval.Ticks / options.TickInterval.Ticks));
+        FollowLeases();
+    }
+
+    private void Start()
+    {
+        if (_ledger.Reason is { } reason)
+        {
+            Log.WaitsForVoters(_logger, reason);
+        }
+
+        if (_recovery.Broken is null)
+        {
+            Run();
+        }
+        else
+        {
+            _mending = new Mending(
+                _recovery, _options, _inbox, _transport, _ledger, _proposals, _reads, _admin, _clock, _logger);
+            _mending.MeetPeers();
+            _board.UpdateMending(_mending.Reason, _ledger.Found);
+            _events?.Mending(_mending.Reason, _ledger.Found);
+        }
+
+        _isStarted = true;
+        _transport.Start(Gate);
+        _replicaWorker.Wake();
+    }
+
+    /// <summary>The log is complete: creates the parts that need it, and starts the replica.</summary>
+    private void Run()
+    {
+        var (state, machine, now) = (_recovery.State, _recovery.Machine, _mending?.Now ?? 0);
+        var raft = new RaftNode(_raftOptions with { Incarnation = _recovery.Directory.Identity.Incarnation }, state);
+        _leases.Begin(now);
+        _checkpoints.Begin(now, raft.LastEntry.Index.Value);
+        FollowLeases(); // Nobody could renew a lease here while the log was being repaired.
+        var compactor = new LogCompactor(
+            _options.SnapshotLogBytes, (long)(state.Snapshot?.Length ?? 0), raft.RecoveredLogBytes, _time)
+        {
+            IsStateKept = machine.Engine.KeepsRecords,
+        };
+        var writer = new LogWriter(
+            NodeRecovery.Group, _recovery.Wal, _room, _syncs, new Outbox(_transport), _time, Metrics, Post,
+            PrepareSegment)
+        {
+            Logger = _logger,
+            Observer = _options.Observer,
+        };
+        var applier = new Applier(
+            machine, _watches, _watchWorker.Wake, machine.Kept?.Entry ?? state.Snapshot?.LastIncluded ?? EntryId.Start,
+            EngineSnapshots.MembersOf(machine, state.Membership), _recovery.Snapshots, _proposals, _pendingReads,
+            NewCompletions(), _time, Metrics, Post)
+        {
+            Readable = _readable,
+            Memory = _options.Memory,
+            IsStateCaptured = () => _running?.Parts.Snapshots.HoldsState == true,
+            Observer = _options.Observer,
+        };
+        var snapshots = new SnapshotWorker(
+            NodeRecovery.Group, _recovery, new SnapshotPace(_time, _options.SnapshotBytesPerSecond), _room, Metrics,
+            Post, Install, compactor, _time, _logger);
+        var running = new Replica(PartsOf(raft, writer, applier, snapshots, compactor, now));
+        snapshots.RequestSnapshot = running.RequestSnapshot;
+        snapshots.CaptureReleased = () =>
+        {
+            if (applier.IsShortOfMemory)
+            {
+                _applierWorker.Wake();
+            }
+        };
+        Log.Starts(
+            _logger, _options.Name, _options.Node.ToString("x", null), _options.ClusterId.ToString("x", null),
+            state.HardState.Term.Value, state.LogStart.ToString(), raft.LastEntry.ToString(), state.Applied.Value);
+        _options.Observer?.Started(raft, _recovery.Machine, state);
+        _events?.Started(raft);
+        _running = running;
+        _mending = null;
+        PrepareSegment();
+        running.FollowMembers();
+        _board.Update(raft, applier.StateHash, running.Now);
+    }
+
+    private ReplicaParts PartsOf(
+        RaftNode raft, LogWriter writer, Applier applier, SnapshotWorker snapshots, LogCompactor compactor, long now) =>
+        new()
+        {
+            Raft = raft,
+            Inbox = _inbox,
+            Outbox = new Outbox(_transport),
+            Writer = writer,
+            WriterWorker = _writerWorker,
+            Applier = applier,
+            ApplierWorker = _applierWorker,
+            Snapshots = snapshots,
+            SnapshotsWorker = _snapshotWorker,
+            Proposals = _proposals,
+            Reads = _reads,
+            Compactor = compactor,
+            Room = _room,
+            Syncs = _syncs,
+            Options = _options,
+            Ledger = _ledger,
+            Admin = _admin,
+            Transport = _transport,
+            Contacts =
+            [
+                .. _options.Initial.Where(member => member.Node != _options.Node)
+                    .Select(member => member.ToRecord()),
+            ],
+            Clock = _clock,
+            Now = now,
+            MetAs = _mending?.MetAs ?? _ledger.Identity.Incarnation,
+            Leases = _leases,
+            Checkpoints = _checkpoints,
+            Machine = _recovery.Machine,
+            Sessions = new SessionClock((long)(_options.SessionIdleMax.TotalSeconds * _ticksPerSecond)),
+            RoundTrips = _options.RoundTripInterval is { } interval
+                ? new RoundTrips(
+                    _time, Metrics, Math.Max(1, interval.Ticks / _options.TickInterval.Ticks))
+                : null,
+            Recorder = _recorder,
+            Metrics = Metrics,
+            Logger = _logger,
+            Observer = _options.Observer,
+            EventRecorder = _events,
+        };
+
+    private Completions NewCompletions() => new(_executor, _readable, _time, Metrics);
+
+    private static string? ReasonOf(NodeRecovery recovery) => recovery.Damage
+        ?? (recovery.Directory.Identity.MayVote
+            ? null
+            : recovery.Directory.ReadExplanation() ?? "this directory lost something in an earlier process.");
+}
