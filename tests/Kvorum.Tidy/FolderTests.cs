@@ -19,6 +19,39 @@ public sealed partial class FolderTests
     [InlineData("Kvorum.Cli")]
     public void No_two_folders_use_each_other(string project)
     {
+        var uses = Uses(project);
+        Assert.Contains(uses, use => use.Key.From != use.Key.To);
+        Findings.MustBeEmpty(
+            [
+                .. uses.Where(use => use.Key.From != use.Key.To && uses.Contains((use.Key.To, use.Key.From)))
+                    .Select(use => $"{use.Key.From} uses {use.Key.To}: {string.Join(", ", use)}"),
+            ],
+            "Move what both folders need into one that uses neither:");
+    }
+
+    [Fact]
+    public void Front_ends_do_not_use_each_other()
+    {
+        string[] frontEnds = ["Etcd", "Rest", "Dashboard", "Lab", "Embedding"];
+        Findings.MustBeEmpty(
+            [
+                .. Uses("Kvorum.Server").Where(use => frontEnds.Intersect([use.Key.From, use.Key.To]).Count() == 2)
+                    .Select(use => $"{use.Key.From} uses {use.Key.To}: {string.Join(", ", use)}"),
+            ],
+            "Move what front ends share into Requests, Http or Status:");
+    }
+
+    [Fact]
+    public void Network_front_ends_reach_the_node_only_as_an_admitted_request() => Findings.MustBeEmpty(
+        [
+            .. Repository.SourceFiles().Where(path =>
+                Regex.IsMatch(path, "^src/Kvorum.Server/(Etcd|Grpc|Rest|Status|Dashboard|Metrics)/")
+                && Regex.IsMatch(CodeText.Strip(Repository.Read(path)), @"\b(IKvorum|KvorumNode|NodeFor|ForServer)\b")),
+        ],
+        "Call the node through ClientRequest:");
+
+    private static ILookup<(string From, string To), string> Uses(string project)
+    {
         var files = Repository.SourceFiles().Where(path => path.StartsWith($"src/{project}/", StringComparison.Ordinal))
             .Select(path => (
                 Folder: path.Split('/') is [_, _, var folder, _, ..] ? folder : ".",
@@ -31,17 +64,9 @@ public sealed partial class FolderTests
             .SelectMany(path => TopLevelType().Matches(Repository.Read(path))
                 .Select(type => (type.Groups[1].Value, Folder: Path.GetDirectoryName(path))))
             .Distinct().CountBy(type => type.Value).ToDictionary();
-        var uses = files
+        return files
             .SelectMany(file => TypeUse().Matches(file.Code).Select(use => (file.Folder, Type: use.Value)))
             .Distinct().Where(use => homes.Contains(use.Type) && declared[use.Type] == 1) // Else it is ambiguous.
             .ToLookup(use => (From: use.Folder, To: homes[use.Type].First()), use => use.Type);
-
-        Assert.Contains(uses, use => use.Key.From != use.Key.To);
-        Findings.MustBeEmpty(
-            [
-                .. uses.Where(use => use.Key.From != use.Key.To && uses.Contains((use.Key.To, use.Key.From)))
-                    .Select(use => $"{use.Key.From} uses {use.Key.To}: {string.Join(", ", use)}"),
-            ],
-            "Move what both folders need into one that uses neither:");
     }
 }

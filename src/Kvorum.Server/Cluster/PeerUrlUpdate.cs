@@ -23,7 +23,7 @@ internal sealed class PeerUrlUpdate(ServerContext context, ILogger logger)
             for (var turn = 0; ; turn++)
             {
                 await Task.Delay(2 * context.Options.ElectionTimeout, context.Time, stop).ConfigureAwait(false);
-                var status = context.Kvorum.Status;
+                var status = context.Status;
                 if (status.Leader is not null || context.PeerUrlOf(status.Node) == _own)
                 {
                     continue;
@@ -52,7 +52,7 @@ internal sealed class PeerUrlUpdate(ServerContext context, ILogger logger)
     /// <returns>Why it failed; null when the membership has the URL.</returns>
     private async Task<string?> UpdateAsync(string clientUrl, CancellationToken stop)
     {
-        var status = context.Kvorum.Status;
+        var status = context.Status;
         try
         {
             // Node ids follow from names, so another cluster at that URL may have a member with this id.

@@ -3,7 +3,6 @@ using System.Security.Cryptography;
 using System.Text;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
-using Microsoft.Net.Http.Headers;
 
 namespace Kvorum.Server.Dashboard;
 
@@ -21,25 +20,6 @@ internal static class Bundle
 
     /// <summary>At the root of a node, one level above the other files.</summary>
     private static readonly Asset RootPage = PageForRoot();
-
-    /// <summary>
-    /// A browser says that it prefers pages. Who takes anything, or JSON as gladly, is a program.
-    /// </summary>
-    public static bool IsWantedBy(HttpRequest request)
-    {
-        var (page, json) = (0.0, 0.0);
-        if (MediaTypeHeaderValue.TryParseList(request.Headers.Accept, out var accepted))
-        {
-            foreach (var one in accepted)
-            {
-                var quality = one.Quality ?? 1;
-                page = one.MediaType.Equals("text/html", StringComparison.OrdinalIgnoreCase) ? quality : page;
-                json = one.MediaType.Equals("application/json", StringComparison.OrdinalIgnoreCase) ? quality : json;
-            }
-        }
-
-        return page > json;
-    }
 
     public static Task SendPageAsync(HttpContext http) => SendAsync(http, RootPage);
 

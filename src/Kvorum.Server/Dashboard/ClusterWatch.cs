@@ -81,7 +81,7 @@ internal sealed class ClusterWatch : IAsyncDisposable
         using var timer = new PeriodicTimer(DashboardLimits.MembersInterval, _context.Time);
         do
         {
-            var others = _context.Kvorum.Status.Members
+            var others = _context.Status.Members
                 .Where(member => member.Node != _context.Self.Node)
                 .ToDictionary(
                     member => member.Node,

@@ -113,7 +113,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
             json.WriteString("version"u8, context.Version);
             json.WriteBoolean("lab"u8, context.Options.Lab is not null);
             json.WriteStartArray("nodes"u8);
-            foreach (var member in context.Kvorum.Status.Members)
+            foreach (var member in context.Status.Members)
             {
                 json.WriteStartObject();
                 json.WriteString("name"u8, context.NameOf(member.Node));

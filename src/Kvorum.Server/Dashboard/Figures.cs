@@ -36,7 +36,7 @@ internal sealed class Figures(ServerContext context)
 
     private void Write(Utf8JsonWriter json)
     {
-        var status = context.Kvorum.Status;
+        var status = context.Status;
         var metrics = context.Metrics;
         if (metrics != _metrics)
         {

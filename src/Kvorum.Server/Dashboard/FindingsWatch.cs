@@ -21,7 +21,7 @@ internal sealed class FindingsWatch(ServerContext context)
     {
         using var http = context.NewMemberClient();
         http.Timeout = DashboardLimits.SilenceMax;
-        var others = context.Kvorum.Status.Members.Where(member => member.Node != context.Self.Node)
+        var others = context.Status.Members.Where(member => member.Node != context.Self.Node)
             .Select(member => LookAsync(http, member.Node, cancel));
         NodeLook[] looks =
         [
@@ -92,7 +92,7 @@ internal sealed class FindingsWatch(ServerContext context)
         using (var json = members.OpenJson())
         {
             json.WriteStartObject();
-            MembersJson.WriteCluster(json, context, context.Kvorum.Status);
+            MembersJson.WriteCluster(json, context, context.Status);
             json.WriteEndObject();
         }
 

@@ -105,7 +105,7 @@ internal sealed class RecordingFile(ServerContext context)
     }
 
     private IEnumerable<Task<Source?>> OthersOf(HttpClient client, CancellationToken cancel) =>
-        from member in context.Kvorum.Status.Members
+        from member in context.Status.Members
         where member.Node != context.Self.Node
         let url = context.ClientUrlBetweenNodes(member.Node)
         where url is not null

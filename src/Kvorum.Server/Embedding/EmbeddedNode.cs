@@ -38,10 +38,12 @@ internal sealed class EmbeddedNode : IHostedLifecycleService, IAsyncDisposable
         _loggers = new EmbeddedLoggers(services.GetRequiredService<ILoggerFactory>());
         _logger = _loggers.CreateLogger<EmbeddedNode>();
         _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
-        Kvorum = new EmbeddedKvorum(key.Length > 0 ? key : "of this program");
+        Kvorum = new GatedKvorum(
+            new Caller(FrontEnd.Embedded),
+            () => Context?.Gate ?? throw new NodeNotStartedException(key.Length > 0 ? key : "of this program"));
     }
 
-    public EmbeddedKvorum Kvorum { get; }
+    public GatedKvorum Kvorum { get; }
 
     /// <summary>What routes and checks need of the node; null until it has started.</summary>
     public ServerContext? Context => _server?.Context;
@@ -71,8 +73,6 @@ internal sealed class EmbeddedNode : IHostedLifecycleService, IAsyncDisposable
 
         _server = server;
         _routes = server.BuildRoutes(_services);
-        Kvorum.RequestTimeout = settings.RequestTimeout;
-        Kvorum.Begin(server.Node);
         _watching = WatchAsync(server, settings.Name);
     }
 
@@ -115,7 +115,7 @@ internal sealed class EmbeddedNode : IHostedLifecycleService, IAsyncDisposable
         if (server.Removed.IsCompletedSuccessfully)
         {
             reason = await server.Removed.ConfigureAwait(false);
-            Kvorum.End("it was removed from its cluster");
+            server.Context.Gate.Close("it was removed from its cluster");
         }
         else if (server.Stopped.Exception is { } failure)
         {

@@ -49,7 +49,7 @@ internal static class KeyCalls
     }
 
     /// <summary>How long a call waits for a leader or a quorum; callers that want less cancel it.</summary>
-    public static TimeSpan TimeoutOf(IKvorum kvorum) => (kvorum as EmbeddedKvorum)?.RequestTimeout ?? DefaultTimeout;
+    public static TimeSpan TimeoutOf(IKvorum kvorum) => (kvorum as GatedKvorum)?.RequestTimeout ?? DefaultTimeout;
 
     private static async Task<CommandResult> ProposeAsync(IKvorum kvorum, Command command, CancellationToken cancel)
     {

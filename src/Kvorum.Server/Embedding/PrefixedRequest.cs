@@ -1,4 +1,3 @@
-using Kvorum.Server.Dashboard;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -25,7 +24,7 @@ internal static class PrefixedRequest
             return;
         }
 
-        if (!rest.HasValue && HttpMethods.IsGet(request.Method) && Bundle.IsWantedBy(request))
+        if (!rest.HasValue && HttpMethods.IsGet(request.Method) && RequestHeaders.PrefersHtml(request))
         {
             // The page names its files by paths that begin here: a browser needs the slash at the end.
             http.Response.Redirect($"{matched.ToUriComponent().Split('/')[^1]}/");

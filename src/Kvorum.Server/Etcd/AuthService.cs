@@ -88,5 +88,5 @@ internal sealed class AuthService(EtcdNode node)
     private static ValueTask<TResponse> NoRole<TRequest, TResponse>(TRequest request, GrpcCall call) =>
         throw EtcdErrors.Failed(NoRoleText);
 
-    private V3.ResponseHeader Header() => node.Header(node.Kvorum.Revision);
+    private V3.ResponseHeader Header() => node.Header(node.Revision);
 }

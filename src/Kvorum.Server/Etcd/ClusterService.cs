@@ -28,7 +28,7 @@ internal sealed class ClusterService(EtcdNode node)
     private async ValueTask<V3.MemberListResponse> ListAsync(V3.MemberListRequest request, GrpcCall call)
     {
         var consistency = request.Linearizable ? Consistency.Linearizable : Consistency.Local;
-        await CatchUpAsync(consistency, call).ConfigureAwait(false);
+        await call.CatchUpAsync(consistency).ConfigureAwait(false);
         var response = new V3.MemberListResponse { Header = node.Header(0) };
         response.Members.AddRange(Members());
         return response;
@@ -37,12 +37,12 @@ internal sealed class ClusterService(EtcdNode node)
     private async ValueTask<V3.MemberAddResponse> AddAsync(V3.MemberAddRequest request, GrpcCall call)
     {
         var url = PeerUrlOf(request.PeerURLs);
-        await CatchUpAsync(Consistency.Linearizable, call).ConfigureAwait(false);
+        await call.CatchUpAsync().ConfigureAwait(false);
         RequireFree(url, except: 0);
 
         // One learner that stays one, as etcd's max-learners has it; one on its way to a voter's place is none.
         if (request.IsLearner
-            && node.Kvorum.Status.Members.Any(member => member is { IsVoter: false, IsJoining: false }))
+            && node.Status.Members.Any(member => member is { IsVoter: false, IsJoining: false }))
         {
             throw EtcdErrors.Failed("etcdserver: too many learner members in cluster");
         }
@@ -106,12 +106,11 @@ internal sealed class ClusterService(EtcdNode node)
         return response;
     }
 
-    private async Task ChangeAsync(MemberChange change, GrpcException refusal, GrpcCall call)
+    private static async Task ChangeAsync(MemberChange change, GrpcException refusal, GrpcCall call)
     {
         try
         {
-            await node.Kvorum
-                .ChangeMembersAsync(change, isDryRun: false, call.Remaining(node.RequestTimeout), call.Cancel)
+            await call.ChangeMembersAsync(change, isDryRun: false)
                 .ConfigureAwait(false);
         }
         catch (MemberChangeRefusedException refused)
@@ -119,16 +118,13 @@ internal sealed class ClusterService(EtcdNode node)
             throw new GrpcException(refusal.Code, refusal.Detail, refused);
         }
 
-        await _view.TryCatchUpAsync(call.Cancel).ConfigureAwait(false);
+        await call.TryCatchUpAsync().ConfigureAwait(false);
     }
-
-    private Task CatchUpAsync(Consistency consistency, GrpcCall call) =>
-        _view.CatchUpAsync(consistency, call.Remaining(node.RequestTimeout), call.Cancel);
 
     private async Task<MemberStatus> RequireMemberAsync(ulong id, GrpcCall call)
     {
-        await CatchUpAsync(Consistency.Linearizable, call).ConfigureAwait(false);
-        foreach (var member in node.Kvorum.Status.Members)
+        await call.CatchUpAsync().ConfigureAwait(false);
+        foreach (var member in node.Status.Members)
         {
             if (member.Node == id)
             {
@@ -149,7 +145,7 @@ internal sealed class ClusterService(EtcdNode node)
 
     private IEnumerable<V3.Member> Members()
     {
-        foreach (var member in node.Kvorum.Status.Members)
+        foreach (var member in node.Status.Members)
         {
             var address = node.Context.AddressOf(member);
             yield return new V3.Member

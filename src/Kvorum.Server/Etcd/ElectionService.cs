@@ -13,8 +13,6 @@ internal sealed class ElectionService(EtcdNode node)
     private const string MissingLeader = "\"leader\" field must be provided";
     private const string NotLeader = "election: not leader";
 
-    private readonly LockQueue _queue = new(node);
-
     public IEnumerable<GrpcMethod> Methods() =>
     [
         GrpcMethod.Unary(Name, "Campaign", V3.CampaignRequest.Parser, CampaignAsync, mayLast: true),
@@ -29,14 +27,14 @@ internal sealed class ElectionService(EtcdNode node)
     {
         using var guard = node.GuardLeaderIfAsked(call);
         var name = request.Name.Memory;
-        var (place, wasThere) = await _queue.EnterAsync(name, request.Lease, request.Value.Memory, call)
+        var (place, wasThere) = await LockQueue.EnterAsync(name, request.Lease, request.Value.Memory, call)
             .ConfigureAwait(false);
         if (wasThere && !place.Value.AsSpan().SequenceEqual(request.Value.Span))
         {
             await PutAsync(place.Key, place.CreateRevision, place.Lease, request.Value, call).ConfigureAwait(false);
         }
 
-        var revision = await _queue.WaitAsync(name, place, call).ConfigureAwait(false);
+        var revision = await LockQueue.WaitAsync(name, place, call).ConfigureAwait(false);
         return new V3.CampaignResponse
         {
             Header = node.Header(revision),
@@ -64,7 +62,7 @@ internal sealed class ElectionService(EtcdNode node)
 
     private async ValueTask<V3.LeaderResponse> LeaderAsync(V3.LeaderRequest request, GrpcCall call)
     {
-        var result = await node.ReadAsync(First(request.Name), Consistency.Linearizable, call).ConfigureAwait(false);
+        var result = await call.ReadAsync(First(request.Name), Consistency.Linearizable).ConfigureAwait(false);
         return result.Rows.Count > 0
             ? new V3.LeaderResponse { Header = node.Header(result.Revision), Kv = EtcdMapping.ToPb(result.Rows[0]) }
             : throw EtcdErrors.Unknown("election: no leader");
@@ -83,7 +81,7 @@ internal sealed class ElectionService(EtcdNode node)
         }
 
         var delete = new TxnOperation { DeleteRange = new DeleteRange(leader.Key.Memory, default) };
-        var result = await node.ProposeAsync(new Txn([IsStill(leader.Key.Memory, leader.Rev)], [delete], []), call)
+        var result = await call.ProposeAsync(new Txn([IsStill(leader.Key.Memory, leader.Rev)], [delete], []))
             .ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         return new V3.ResignResponse { Header = node.Header(result.Revision) };
@@ -103,7 +101,7 @@ internal sealed class ElectionService(EtcdNode node)
             {
                 var queue = LockQueue.Prefix(name.Memory);
                 using var entries = new KeyChanges(
-                    node, new WatchOptions(queue.Key, queue.RangeEnd, revision + 1) { SkipsDeletes = true });
+                    call, new WatchOptions(queue.Key, queue.RangeEnd, revision + 1) { SkipsDeletes = true });
                 await entries.NextAsync(call.Cancel).ConfigureAwait(false);
                 continue;
             }
@@ -116,7 +114,7 @@ internal sealed class ElectionService(EtcdNode node)
     private async Task<(byte[]? Key, long Revision)> TellLeaderAsync(
         MessageWriter<V3.LeaderResponse> responses, ByteString name, GrpcCall call)
     {
-        var found = await node.ReadAsync(First(name), Consistency.Linearizable, call).ConfigureAwait(false);
+        var found = await call.ReadAsync(First(name), Consistency.Linearizable).ConfigureAwait(false);
         if (found.Rows is not [var leader])
         {
             return (null, found.Revision);
@@ -130,7 +128,7 @@ internal sealed class ElectionService(EtcdNode node)
     private async Task FollowAsync(
         MessageWriter<V3.LeaderResponse> responses, byte[] key, long fromRevision, GrpcCall call)
     {
-        using var changes = new KeyChanges(node, new WatchOptions(key, default, fromRevision));
+        using var changes = new KeyChanges(call, new WatchOptions(key, default, fromRevision));
         while (true)
         {
             var events = await changes.NextAsync(call.Cancel).ConfigureAwait(false);
@@ -159,7 +157,7 @@ internal sealed class ElectionService(EtcdNode node)
     }
 
     /// <summary>Writes the leader's value, while it is the leader.</summary>
-    private async Task<long> PutAsync(
+    private static async Task<long> PutAsync(
         ReadOnlyMemory<byte> key, long createRevision, long lease, ByteString value, GrpcCall call)
     {
         if (key.IsEmpty)
@@ -168,7 +166,7 @@ internal sealed class ElectionService(EtcdNode node)
         }
 
         var put = new TxnOperation { Put = new Put(key, value.Memory) { Lease = lease } };
-        var result = await node.ProposeAsync(new Txn([IsStill(key, createRevision)], [put], []), call)
+        var result = await call.ProposeAsync(new Txn([IsStill(key, createRevision)], [put], []))
             .ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         return result.Detail is TxnResult { Succeeded: true } ? result.Revision : throw EtcdErrors.Unknown(NotLeader);

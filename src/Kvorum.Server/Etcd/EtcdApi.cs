@@ -13,7 +13,7 @@ internal static class EtcdApi
     public static void UseEtcd(this IApplicationBuilder app, ServerContext context, ILogger logger)
     {
         var methods = Methods(context);
-        context.GrpcCalls.Register(
+        context.Gate.GrpcCalls.Register(
             methods.Select(one => new CountedMethod(one.Path, one.Service, one.Name, one.Kind)));
         var host = new GrpcHost(methods, context, logger);
         var gateway = new JsonGateway(methods, context, logger);
@@ -30,7 +30,7 @@ internal static class EtcdApi
             : next(http));
     }
 
-    private static List<GrpcMethod> Methods(ServerContext context)
+    public static List<GrpcMethod> Methods(ServerContext context)
     {
         var node = new EtcdNode(context);
         List<GrpcMethod> methods =

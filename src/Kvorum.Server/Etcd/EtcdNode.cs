@@ -1,4 +1,3 @@
-using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Grpc;
@@ -6,7 +5,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>What all of etcd's services need of the node: headers, time limits, whether there is a leader.</summary>
+/// <summary>What all of etcd's services need of the node: headers, whether there is a leader.</summary>
 internal sealed class EtcdNode(ServerContext context)
 {
     /// <summary>Election timeouts without a leader, after which a stream that wants one ends.</summary>
@@ -14,14 +13,13 @@ internal sealed class EtcdNode(ServerContext context)
 
     public ServerContext Context { get; } = context;
 
-    public IKvorum Kvorum => Context.Kvorum;
+    public NodeStatus Status => Context.Status;
 
-    /// <summary>How long a request may wait for a leader or a quorum; a caller's deadline can shorten it.</summary>
-    public TimeSpan RequestTimeout { get; } = context.Options.RequestTimeout;
+    public long Revision => Context.Gate.Revision;
 
     public V3.ResponseHeader Header(long revision)
     {
-        var status = Kvorum.Status;
+        var status = Status;
         return new V3.ResponseHeader
         {
             ClusterId = status.ClusterId,
@@ -34,7 +32,7 @@ internal sealed class EtcdNode(ServerContext context)
     /// <summary>A caller that asks for a leader does not want to wait for one.</summary>
     public void RequireLeaderIfAsked(GrpcCall call)
     {
-        if (Kvorum.Status.Leader is null && call.Metadata(KvorumMetadata.HasLeader) == "true")
+        if (Status.Leader is null && call.Metadata(KvorumMetadata.HasLeader) == "true")
         {
             throw EtcdErrors.NoLeader();
         }
@@ -57,7 +55,7 @@ internal sealed class EtcdNode(ServerContext context)
         return Context.Time.CreateTimer(
             _ =>
             {
-                missed = Kvorum.Status.Leader is null ? missed + 1 : 0;
+                missed = Status.Leader is null ? missed + 1 : 0;
                 if (missed >= LeaderlessTimeoutsMax)
                 {
                     call.End(EtcdErrors.NoLeader());
@@ -65,19 +63,4 @@ internal sealed class EtcdNode(ServerContext context)
             },
             null, period, period);
     }
-
-    public async Task<CommandResult> ProposeAsync(Command command, GrpcCall call)
-    {
-        await Kvorum.ReserveResponseAsync(call.Memory, command, copies: 1, call.Cancel).ConfigureAwait(false);
-        var result = await Kvorum.ProposeAsync(command, call.Remaining(RequestTimeout), call.Cancel)
-            .ConfigureAwait(false);
-        call.IsApplied = true;
-        return result;
-    }
-
-    public Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, GrpcCall call) =>
-        // A local read does not wait, so there is nothing to cancel; a token costs something for each call that asks.
-        consistency is Consistency.Local
-            ? Kvorum.ReadAsync(call.Memory, query, consistency, RequestTimeout, CancellationToken.None)
-            : Kvorum.ReadAsync(call.Memory, query, consistency, call.Remaining(RequestTimeout), call.Cancel);
 }

@@ -10,8 +10,8 @@ internal sealed class KeyChanges : IDisposable
     private readonly List<KeyEvent> _events = [];
     private readonly Watcher _watcher;
 
-    public KeyChanges(EtcdNode node, WatchOptions options) =>
-        _watcher = node.Kvorum.Watch(options, _ => _ready.Release());
+    public KeyChanges(ClientRequest call, WatchOptions options) =>
+        _watcher = call.Watch(options, _ => _ready.Release());
 
     /// <summary>The next events, at least one; none when what was asked for is compacted.</summary>
     public async Task<IReadOnlyList<KeyEvent>> NextAsync(CancellationToken cancel)

@@ -34,7 +34,7 @@ internal sealed class KvService(EtcdNode node)
         }
 
         var consistency = request.Serializable ? Consistency.Local : Consistency.Linearizable;
-        var result = await node.ReadAsync(query, consistency, call).ConfigureAwait(false);
+        var result = await call.ReadAsync(query, consistency).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         if (request.Limit <= 0 && result.HasMore)
         {
@@ -81,9 +81,7 @@ internal sealed class KvService(EtcdNode node)
         node.RequireLeaderIfAsked(call);
         RequireSize(request.CalculateSize());
         var consistency = EtcdMapping.IsSerializable(request) ? Consistency.Local : Consistency.Linearizable;
-        await node.Kvorum.ReserveResponseAsync(call.Memory, txn, copies: 1, call.Cancel).ConfigureAwait(false);
-        var timeout = call.Remaining(node.RequestTimeout);
-        var result = await node.Kvorum.ReadAsync(txn, consistency, timeout, call.Cancel).ConfigureAwait(false);
+        var result = await call.ReadAsync(txn, consistency).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         return result;
     }
@@ -93,7 +91,7 @@ internal sealed class KvService(EtcdNode node)
         node.RequireLeaderIfAsked(call);
         RequireSize(requestBytes);
         var stamped = SessionOf(call) is { } session ? command with { Session = session } : command;
-        var result = await node.ProposeAsync(stamped, call).ConfigureAwait(false);
+        var result = await call.ProposeAsync(stamped).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         return result.IsDetailDropped
             ? throw EtcdErrors.Unknown($"kvorum: {OversizedResponse.Applied(result)}")

@@ -44,7 +44,7 @@ internal sealed class LeaseService(EtcdNode node)
         for (var draw = 0; ; draw++)
         {
             var id = request.ID != 0 ? request.ID : DrawId();
-            var result = await node.ProposeAsync(new LeaseGrant(id, ttl), call).ConfigureAwait(false);
+            var result = await call.ProposeAsync(new LeaseGrant(id, ttl)).ConfigureAwait(false);
             if (result.Status is CommandStatus.LeaseExists && request.ID == 0 && draw < DrawsMax)
             {
                 continue;
@@ -58,7 +58,7 @@ internal sealed class LeaseService(EtcdNode node)
     private async ValueTask<V3.LeaseRevokeResponse> RevokeAsync(V3.LeaseRevokeRequest request, GrpcCall call)
     {
         node.RequireLeaderIfAsked(call);
-        var result = await node.ProposeAsync(new LeaseRevoke(request.ID), call).ConfigureAwait(false);
+        var result = await call.ProposeAsync(new LeaseRevoke(request.ID)).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         return new V3.LeaseRevokeResponse { Header = node.Header(result.Revision) };
     }
@@ -79,12 +79,11 @@ internal sealed class LeaseService(EtcdNode node)
             await ReserveListAsync(call, budgetDivisor: 32).ConfigureAwait(false);
         }
 
-        var lease = await node.Kvorum
-            .FindLeaseAsync(request.ID, request.Keys, call.Remaining(node.RequestTimeout), call.Cancel)
+        var lease = await call.FindLeaseAsync(request.ID, request.Keys)
             .ConfigureAwait(false);
         var response = new V3.LeaseTimeToLiveResponse
         {
-            Header = node.Header(node.Kvorum.Revision),
+            Header = node.Header(node.Revision),
             ID = request.ID,
             TTL = lease?.SecondsLeft ?? -1,
             GrantedTTL = lease?.TtlSeconds ?? 0,
@@ -100,8 +99,8 @@ internal sealed class LeaseService(EtcdNode node)
     private async ValueTask<V3.LeaseLeasesResponse> LeasesAsync(V3.LeaseLeasesRequest request, GrpcCall call)
     {
         await ReserveListAsync(call, budgetDivisor: 8).ConfigureAwait(false);
-        var ids = await node.Kvorum.LeasesAsync(call.Remaining(node.RequestTimeout), call.Cancel).ConfigureAwait(false);
-        var response = new V3.LeaseLeasesResponse { Header = node.Header(node.Kvorum.Revision) };
+        var ids = await call.LeasesAsync().ConfigureAwait(false);
+        var response = new V3.LeaseLeasesResponse { Header = node.Header(node.Revision) };
         foreach (var id in ids)
         {
             response.Leases.Add(new V3.LeaseStatus { ID = id });

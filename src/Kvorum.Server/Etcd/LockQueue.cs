@@ -10,17 +10,14 @@ namespace Kvorum.Server.Etcd;
 /// The recipe that locks and elections share, the same as that of etcd's clients, so that both can stand in one queue:
 /// everyone puts a key on a lease under a name, and it is the turn of the key created first.
 /// </summary>
-internal sealed class LockQueue(EtcdNode node)
+internal static class LockQueue
 {
     /// <summary>The lease of a caller that brings none; nobody renews it.</summary>
     private const long OwnLeaseSeconds = 60;
 
-    /// <summary>How long a caller that gave up is tidied up after; its lease does the rest.</summary>
-    private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
-
     /// <summary>Puts the caller's key into the queue, unless it is there.</summary>
     /// <returns>The key as it is now, and whether it was there before.</returns>
-    public async Task<(KeyValue Place, bool WasThere)> EnterAsync(
+    public static async Task<(KeyValue Place, bool WasThere)> EnterAsync(
         ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte> value, GrpcCall call)
     {
         if (lease == 0)
@@ -31,12 +28,11 @@ internal sealed class LockQueue(EtcdNode node)
         var suffix = "/" + lease.ToString("x", CultureInfo.InvariantCulture);
         byte[] key = [.. name.Span, .. Encoding.ASCII.GetBytes(suffix)];
         var read = new TxnOperation { Range = new RangeQuery(key, default) };
-        var result = await node.ProposeAsync(
+        var result = await call.ProposeAsync(
             new Txn(
                 [new Compare(key, CompareTarget.CreateRevision, CompareOperator.Equal)],
                 [new TxnOperation { Put = new Put(key, value) { Lease = lease } }, read],
-                [read]),
-            call).ConfigureAwait(false);
+                [read])).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         var done = (TxnResult)result.Detail!; // What a transaction answers that went well.
         call.Memory.Overdraw(call.Memory.Response.Bytes); // The row stays in memory for the whole wait.
@@ -46,13 +42,13 @@ internal sealed class LockQueue(EtcdNode node)
 
     /// <summary>Waits until nobody is before the place. A caller that gives up leaves the queue.</summary>
     /// <returns>The revision at which it was its turn.</returns>
-    public async Task<long> WaitAsync(ReadOnlyMemory<byte> name, KeyValue place, GrpcCall call)
+    public static async Task<long> WaitAsync(ReadOnlyMemory<byte> name, KeyValue place, GrpcCall call)
     {
         try
         {
             while (true)
             {
-                var before = await node.Kvorum.ReadAsync(
+                var before = await call.ReadStepAsync(
                     Prefix(name) with
                     {
                         CreateRevisionMax = place.CreateRevision - 1,
@@ -61,18 +57,18 @@ internal sealed class LockQueue(EtcdNode node)
                         Limit = 1,
                         KeysOnly = true,
                     },
-                    Consistency.Linearizable, node.RequestTimeout, call.Cancel).ConfigureAwait(false);
+                    Consistency.Linearizable).ConfigureAwait(false);
                 if (before.Rows.Count == 0)
                 {
                     return await RequirePlaceAsync(place, call).ConfigureAwait(false);
                 }
 
-                await WaitForDeleteAsync(before.Rows[0].Key, before.Revision + 1, call.Cancel).ConfigureAwait(false);
+                await WaitForDeleteAsync(before.Rows[0].Key, before.Revision + 1, call).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
         {
-            await LeaveAsync(place).ConfigureAwait(false);
+            await LeaveAsync(place, call).ConfigureAwait(false);
             throw;
         }
     }
@@ -81,32 +77,32 @@ internal sealed class LockQueue(EtcdNode node)
     public static RangeQuery Prefix(ReadOnlyMemory<byte> name) => RangeQuery.Prefix((byte[])[.. name.Span, (byte)'/']);
 
     /// <summary>Completes when the key is deleted at that revision or later, or that is not known any more.</summary>
-    private async Task WaitForDeleteAsync(byte[] key, long fromRevision, CancellationToken cancel)
+    private static async Task WaitForDeleteAsync(byte[] key, long fromRevision, GrpcCall call)
     {
-        using var changes = new KeyChanges(node, new WatchOptions(key, default, fromRevision) { SkipsPuts = true });
-        await changes.NextAsync(cancel).ConfigureAwait(false);
+        using var changes = new KeyChanges(call, new WatchOptions(key, default, fromRevision) { SkipsPuts = true });
+        await changes.NextAsync(call.Cancel).ConfigureAwait(false);
     }
 
-    private async Task<long> GrantAsync(GrpcCall call)
+    private static async Task<long> GrantAsync(GrpcCall call)
     {
         var id = LeaseService.DrawId();
-        var granted = await node.ProposeAsync(new LeaseGrant(id, OwnLeaseSeconds), call).ConfigureAwait(false);
+        var granted = await call.ProposeAsync(new LeaseGrant(id, OwnLeaseSeconds)).ConfigureAwait(false);
         EtcdErrors.Check(granted.Status);
         return id;
     }
 
     /// <summary>The lease may have ended while its holder waited.</summary>
-    private async Task<long> RequirePlaceAsync(KeyValue place, GrpcCall call)
+    private static async Task<long> RequirePlaceAsync(KeyValue place, GrpcCall call)
     {
         var query = new RangeQuery(place.Key, default) { KeysOnly = true };
-        var found = await node.Kvorum.ReadAsync(query, Consistency.Linearizable, node.RequestTimeout, call.Cancel)
+        var found = await call.ReadStepAsync(query, Consistency.Linearizable)
             .ConfigureAwait(false);
         return found.Rows.Count > 0 && found.Rows[0].CreateRevision == place.CreateRevision
             ? found.Revision
             : throw EtcdErrors.Unknown("mutex: session is expired");
     }
 
-    private async Task LeaveAsync(KeyValue place)
+    private static async Task LeaveAsync(KeyValue place, GrpcCall call)
     {
         try
         {
@@ -118,7 +114,7 @@ internal sealed class LockQueue(EtcdNode node)
                     },
                 ],
                 [new TxnOperation { DeleteRange = new DeleteRange(place.Key, default) }], []);
-            await node.Kvorum.ProposeAsync(leave, LeaveTimeout, CancellationToken.None).ConfigureAwait(false);
+            await call.CleanUpAsync(leave).ConfigureAwait(false);
         }
         catch (KvorumException)
         {

@@ -10,8 +10,6 @@ internal sealed class LockService(EtcdNode node)
 {
     private const string Name = "v3lockpb.Lock";
 
-    private readonly LockQueue _queue = new(node);
-
     public IEnumerable<GrpcMethod> Methods() =>
     [
         GrpcMethod.Unary(Name, "Lock", V3.LockRequest.Parser, LockAsync, mayLast: true),
@@ -22,8 +20,8 @@ internal sealed class LockService(EtcdNode node)
     {
         using var guard = node.GuardLeaderIfAsked(call);
         var name = request.Name.Memory;
-        var (place, _) = await _queue.EnterAsync(name, request.Lease, default, call).ConfigureAwait(false);
-        var revision = await _queue.WaitAsync(name, place, call).ConfigureAwait(false);
+        var (place, _) = await LockQueue.EnterAsync(name, request.Lease, default, call).ConfigureAwait(false);
+        var revision = await LockQueue.WaitAsync(name, place, call).ConfigureAwait(false);
         return new V3.LockResponse
         {
             Header = node.Header(revision),
@@ -38,7 +36,7 @@ internal sealed class LockService(EtcdNode node)
             throw EtcdErrors.EmptyKey();
         }
 
-        var result = await node.ProposeAsync(new DeleteRange(request.Key.Memory, default), call).ConfigureAwait(false);
+        var result = await call.ProposeAsync(new DeleteRange(request.Key.Memory, default)).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         return new V3.UnlockResponse { Header = node.Header(result.Revision) };
     }

@@ -24,10 +24,10 @@ internal sealed class MaintenanceService(EtcdNode node)
 
     private ValueTask<V3.StatusResponse> Status(V3.StatusRequest request, GrpcCall call)
     {
-        var status = node.Kvorum.Status;
+        var status = node.Status;
         var response = new V3.StatusResponse
         {
-            Header = node.Header(node.Kvorum.Revision),
+            Header = node.Header(node.Revision),
             Version = EtcdVersion.Server,
             DbSize = status.EngineBytes,
             DbSizeInUse = status.EngineBytes,
@@ -63,7 +63,7 @@ internal sealed class MaintenanceService(EtcdNode node)
         var isGet = request.Action is V3.AlarmRequest.Types.AlarmAction.Get;
         if (isGet)
         {
-            var alarms = await node.Kvorum.AlarmsAsync(call.Remaining(node.RequestTimeout), call.Cancel)
+            var alarms = await call.AlarmsAsync()
                 .ConfigureAwait(false);
             response.Alarms.Add(alarms.Select(ToPb)
                 .Where(alarm => request.Alarm is V3.AlarmType.None || alarm.Alarm == request.Alarm));
@@ -72,7 +72,7 @@ internal sealed class MaintenanceService(EtcdNode node)
         {
             var alarm = new Alarm(request.MemberID, (AlarmKind)request.Alarm);
             var isRaised = request.Action is V3.AlarmRequest.Types.AlarmAction.Activate;
-            var result = await node.ProposeAsync(new SetAlarm(alarm, isRaised), call).ConfigureAwait(false);
+            var result = await call.ProposeAsync(new SetAlarm(alarm, isRaised)).ConfigureAwait(false);
             EtcdErrors.Check(result.Status);
             if (result.Count > 0)
             {
@@ -80,7 +80,7 @@ internal sealed class MaintenanceService(EtcdNode node)
             }
         }
 
-        response.Header = node.Header(node.Kvorum.Revision);
+        response.Header = node.Header(node.Revision);
         return response;
     }
 
@@ -97,14 +97,14 @@ internal sealed class MaintenanceService(EtcdNode node)
 
     private async ValueTask<V3.HashResponse> HashAsync(V3.HashRequest request, GrpcCall call)
     {
-        var result = await node.Kvorum.HashAsync(new HashQuery(0), call.Cancel).ConfigureAwait(false);
+        var result = await call.HashAsync(0).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         return new V3.HashResponse { Header = node.Header(result.Revision), Hash = result.Hash };
     }
 
     private async ValueTask<V3.HashKVResponse> HashKvAsync(V3.HashKVRequest request, GrpcCall call)
     {
-        var result = await node.Kvorum.HashAsync(new HashQuery(request.Revision), call.Cancel).ConfigureAwait(false);
+        var result = await call.HashAsync(request.Revision).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         return new V3.HashKVResponse
         {
@@ -117,7 +117,7 @@ internal sealed class MaintenanceService(EtcdNode node)
 
     private async ValueTask<V3.MoveLeaderResponse> MoveLeaderAsync(V3.MoveLeaderRequest request, GrpcCall call)
     {
-        var status = node.Kvorum.Status;
+        var status = node.Status;
         if (status.Role is not NodeRole.Leader)
         {
             throw EtcdErrors.Failed("etcdserver: not leader");
@@ -136,11 +136,11 @@ internal sealed class MaintenanceService(EtcdNode node)
         return new V3.MoveLeaderResponse();
     }
 
-    private async Task TransferAsync(ulong target, GrpcCall call)
+    private static async Task TransferAsync(ulong target, GrpcCall call)
     {
         try
         {
-            await node.Kvorum.TransferLeadershipAsync(target, call.Remaining(node.RequestTimeout), call.Cancel)
+            await call.TransferLeadershipAsync(target)
                 .ConfigureAwait(false);
         }
         catch (MemberChangeRefusedException refused)

@@ -77,7 +77,7 @@ internal sealed class RenewalStream(
             }
             catch (KvorumException e) when (
                 e is OverloadedException or ProposalDroppedException or OutcomeUnknownException
-                && time.GetElapsedTime(start) < node.RequestTimeout / 2)
+                && time.GetElapsedTime(start) < node.Context.Gate.Timeout / 2)
             {
                 await Task.Delay(RetryDelay, time, call.Cancel).ConfigureAwait(false);
             }
@@ -89,7 +89,7 @@ internal sealed class RenewalStream(
         var renewals = new List<Task<CommandResult>>();
         foreach (var id in _batch)
         {
-            renewals.Add(node.ProposeAsync(new LeaseRenew(id), call));
+            renewals.Add(call.ProposeAsync(new LeaseRenew(id)));
             if (renewals[^1].IsFaulted || renewals.Count == _batch.Count || !slots.Wait(0))
             {
                 break;

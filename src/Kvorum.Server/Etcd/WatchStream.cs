@@ -224,7 +224,7 @@ internal sealed class WatchStream : IDisposable
         }
 
         var id = create.WatchId != 0 ? create.WatchId : NextId();
-        var watcher = _node.Kvorum.Watch(
+        var watcher = _call.Watch(
             new WatchOptions(key, end, create.StartRevision)
             {
                 SkipsPuts = create.Filters.Contains(V3.WatchCreateRequest.Types.FilterType.Noput),
@@ -274,7 +274,7 @@ internal sealed class WatchStream : IDisposable
 
     private void Refuse(string reason) => _responses.Add(new V3.WatchResponse
     {
-        Header = _node.Header(_node.Kvorum.Revision),
+        Header = _node.Header(_node.Revision),
         WatchId = -1,
         Created = true,
         Canceled = true,
@@ -295,7 +295,7 @@ internal sealed class WatchStream : IDisposable
         _call.Memory.ReleaseKept(MemoryCosts.WatcherBytes);
         _responses.Add(new V3.WatchResponse
         {
-            Header = _node.Header(_node.Kvorum.Revision),
+            Header = _node.Header(_node.Revision),
             WatchId = id,
             Canceled = true,
         });
@@ -401,7 +401,7 @@ internal sealed class WatchStream : IDisposable
     private void Rewind(StreamWatcher watcher, long revision)
     {
         using var replaced = watcher.Watcher;
-        watcher.Watcher = _node.Kvorum.Watch(replaced.Options with { StartRevision = revision }, OnReady);
+        watcher.Watcher = _call.Watch(replaced.Options with { StartRevision = revision }, OnReady);
         watcher.Watcher.Owner = watcher;
         _work.Writer.TryWrite(watcher.Watcher);
     }
@@ -412,7 +412,7 @@ internal sealed class WatchStream : IDisposable
         _ended.Add(watcher.Id);
         _responses.Add(new V3.WatchResponse
         {
-            Header = _node.Header(_node.Kvorum.Revision),
+            Header = _node.Header(_node.Revision),
             WatchId = watcher.Id,
             Canceled = true,
             CompactRevision = compactedRevision,
@@ -461,7 +461,7 @@ internal sealed class WatchStream : IDisposable
         };
         if (watcher.WantsPrevious && (happened.IsDelete || happened.Row.Version > 1))
         {
-            told.PrevKv = _node.Kvorum.ReadBefore(happened.Row.Key, happened.Revision) is { } previous
+            told.PrevKv = _call.ReadBefore(happened.Row.Key, happened.Revision) is { } previous
                 ? EtcdMapping.ToPb(previous)
                 : null;
         }
@@ -472,7 +472,7 @@ internal sealed class WatchStream : IDisposable
     /// <summary>How far all watchers of the stream are; they have all there is.</summary>
     private void TellProgress()
     {
-        var revision = _watchers.Count == 0 ? _node.Kvorum.Revision : long.MaxValue;
+        var revision = _watchers.Count == 0 ? _node.Revision : long.MaxValue;
         foreach (var watcher in _watchers.Values)
         {
             revision = Math.Min(revision, watcher.Watcher.CurrentRevision);

@@ -76,6 +76,7 @@ internal static class EtcdErrors
     public static (GrpcStatusCode Code, string Detail) StatusOf(Exception failure) => failure switch
     {
         GrpcException grpc => (grpc.Code, grpc.Detail),
+        CallerRefusedException => (GrpcStatusCode.PermissionDenied, "etcdserver: permission denied"),
         NoLeaderException => (GrpcStatusCode.Unavailable, NoLeaderText),
         OverloadedException => (GrpcStatusCode.ResourceExhausted, "etcdserver: too many requests"),
         ExceedsBudgetException => (GrpcStatusCode.ResourceExhausted, $"kvorum: {failure.Message}"),

@@ -87,7 +87,9 @@ internal sealed class GrpcHost
             }
 
             Fail(http, code, detail);
-            if (failure is KvorumException expected and not ExceedsBudgetException) // That one is final.
+
+            // A final failure carries no effect header, which would invite a retry.
+            if (failure is KvorumException expected and not (ExceedsBudgetException or CallerRefusedException))
             {
                 var headers = response.HasStarted ? Trailers(http) : response.Headers;
                 headers[KvorumMetadata.Effect] = expected.IsSafeToRetry && call is not { IsApplied: true }
@@ -100,7 +102,7 @@ internal sealed class GrpcHost
             call?.Dispose();
         }
 
-        _context.GrpcCalls.Count(method.Path, code);
+        _context.Gate.GrpcCalls.Count(method.Path, code);
     }
 
     /// <summary>A stream's body has no end; only the size of its messages is limited.</summary>
@@ -119,7 +121,7 @@ internal sealed class GrpcHost
 
     private void HintAtLeader(HttpResponse response)
     {
-        var status = _context.Kvorum.Status;
+        var status = _context.Status;
         if (status.Leader is { } leader && leader != status.Node && _context.ClientUrlOf(leader) is { } url)
         {
             response.Headers[KvorumMetadata.Leader] = url;

@@ -33,14 +33,14 @@ internal sealed class Readiness(ServerContext context)
     /// <summary>Whether the process should be left running: false only when its node has stopped by itself.</summary>
     /// <remarks>Why it stopped is in its log: the reason may name files, and anybody may ask here.</remarks>
     public HealthCheck Live() =>
-        new("node", context.Kvorum.Status is { StopReason: not null } or { Role: NodeRole.Stopped }
+        new("node", context.Status is { StopReason: not null } or { Role: NodeRole.Stopped }
             ? "the node has stopped"
             : null);
 
     /// <summary>
     /// The first alarm that stands, as etcd's /health tells it; null when there is none but those that do not matter.
     /// </summary>
-    public string? Alarm(IReadOnlyCollection<string?> ignored) => context.Kvorum.Status.Alarms
+    public string? Alarm(IReadOnlyCollection<string?> ignored) => context.Status.Alarms
         .Select(alarm => HealthRoutes.NameOf(alarm.Kind))
         .Where(name => !ignored.Contains(name))
         .Select(name => $"ALARM {name}")
@@ -72,7 +72,7 @@ internal sealed class Readiness(ServerContext context)
 
         var failure = await ReadAsync(Consistency.Linearizable, cancel).ConfigureAwait(false);
         var local = await ReadAsync(Consistency.Local, cancel).ConfigureAwait(false);
-        var status = context.Kvorum.Status; // After the read, which may have waited for an election.
+        var status = context.Status; // After the read, which may have waited for an election.
         var leader = new HealthCheck("leader", status.Leader is null ? NoLeader(status, context) : null);
         var quorum = new HealthCheck("quorum", status.HasQuorum ? null : "a quorum is not heard");
         var isCorrupt = status.Alarms.Any(alarm => alarm.Kind is AlarmKind.Corrupt);
@@ -101,7 +101,7 @@ internal sealed class Readiness(ServerContext context)
     {
         try
         {
-            await context.Kvorum.ReadAsync(Probe, consistency, ReadTimeout, cancel).ConfigureAwait(false);
+            await context.Gate.ForServer().ReadAsync(Probe, consistency, ReadTimeout, cancel).ConfigureAwait(false);
             return null;
         }
         catch (ClusterCorruptException)

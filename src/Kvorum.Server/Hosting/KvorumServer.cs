@@ -1,8 +1,6 @@
-using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Server.Dashboard;
 using Kvorum.Server.Lab;
-using Kvorum.Server.Mirror;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
@@ -10,7 +8,7 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>A node with its listeners: peers, and clients where they have a port of their own.</summary>
-public sealed class KvorumServer : IAsyncDisposable
+public sealed partial class KvorumServer : IAsyncDisposable
 {
     private readonly NodeHost _host;
     private readonly OpenPages _pages;
@@ -62,44 +60,6 @@ public sealed class KvorumServer : IAsyncDisposable
     /// </summary>
     public Task<string> Removed => _watch.Removed;
 
-    /// <summary>Opens the node and its ports; returns when both listen.</summary>
-    /// <remarks>
-    /// Checks first whether the ports are free, then asks to be admitted where a new directory joins a cluster (which
-    /// may take a minute), then opens the data directory, then the ports.
-    /// </remarks>
-    /// <exception cref="ArgumentException">
-    /// An option, or a file it names, is wrong; the message names it and what was expected.
-    /// </exception>
-    /// <exception cref="IOException">
-    /// A port is busy, the data directory cannot be used, or the cluster does not take this node in; the message says
-    /// which and why.
-    /// </exception>
-    public static Task<KvorumServer> StartAsync(
-        ServerOptions options, ILoggerFactory loggers, CancellationToken cancel) =>
-        StartAsync(options, loggers, TimeProvider.System, cancel);
-
-    /// <summary>The same with the clock of the program around the node.</summary>
-    internal static async Task<KvorumServer> StartAsync(
-        ServerOptions options, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
-    {
-        options = OptionCheck.Resolve(options);
-        RestoreTarget.RefuseIncomplete(options.DataPath);
-        DataPathCheck.BeforeStart(options, loggers.CreateLogger<KvorumServer>());
-        Listeners.RequireFree("listen-client-urls", options.ListenClientUrls);
-        Listeners.RequireFree("listen-peer-urls", options.ListenPeerUrls);
-
-        var tls = new ServerTls(options, loggers.CreateLogger<KvorumServer>(), time);
-        try
-        {
-            return await StartAsync(options, tls, loggers, time, cancel).ConfigureAwait(false);
-        }
-        catch
-        {
-            tls.Dispose();
-            throw;
-        }
-    }
-
     /// <summary>Stops taking requests, hands leadership over, closes everything.</summary>
     public Task StopAsync()
     {
@@ -126,108 +86,8 @@ public sealed class KvorumServer : IAsyncDisposable
         }
     }
 
-    internal static NodeOptions NodeOptionsOf(ServerOptions options, MemberNote note)
-    {
-        var tick = ServerLimits.TickInterval;
-        return new NodeOptions
-        {
-            Name = options.Name,
-            Node = note.Node,
-            ClusterId = note.ClusterId,
-            Voters = note.IsJoined ? [] : [.. note.Members.Select(member => member.Node)],
-            InitialMembers =
-            [
-                .. note.Members.Select(member => new MemberAddress(
-                    member.Node, member.Name, member.PeerUrl?.AbsoluteUri.TrimEnd('/') ?? "", [])),
-            ],
-            IsJoining = note.IsJoined,
-            DataPath = options.DataPath,
-            TickInterval = tick,
-            HeartbeatTicks = (int)(options.HeartbeatInterval / tick),
-            ElectionTicks = (int)(options.ElectionTimeout / tick),
-            MemoryBytesMax = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes,
-            SnapshotLogBytes = options.SnapshotLogBytes,
-            TrailingEntries = options.TrailingEntries,
-            WalSegmentBytes = options.WalSegmentBytes,
-            SnapshotBytesPerSecond = options.SnapshotBytesPerSecond,
-            SlowSyncMax = options.SlowSyncMax,
-            OpenEngine = options.Engine is { } engine
-                ? () => engine.Open(new EngineOwner(options.DataPath, note.ClusterId, note.Node))
-                : MemoryEngine.Create,
-            EngineBytesMax = options.EngineBytesMax
-                ?? (options.Engine is null ? ServerLimits.EngineBytesDefault : long.MaxValue),
-            RoundTripInterval = ServerLimits.RoundTripInterval,
-            HistoryAge = options.HistoryAge,
-            HistoryRevisions = options.HistoryRevisions,
-        };
-    }
-
     internal RequestDelegate BuildRoutes(IServiceProvider services) =>
         RouteTable.Build(services, _context, _pages, Lab);
-
-    private static async Task<KvorumServer> StartAsync(
-        ServerOptions options, ServerTls tls, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
-    {
-        var logger = loggers.CreateLogger<KvorumServer>();
-        var note = await new Admission(options, tls, logger, time).DecideAsync(cancel).ConfigureAwait(false);
-        var recording = new Recording(options.Name, time);
-        var lab = options.Lab is null ? null : new FaultLab(options, recording, logger, time);
-        var host = new NodeHost(options, note, tls, loggers, time) { Recording = recording, Lab = lab };
-        try
-        {
-            await host.OpenAsync(cancel).ConfigureAwait(false);
-        }
-        catch
-        {
-            lab?.Dispose();
-            throw;
-        }
-
-        var context = new ServerContext(
-            lab?.Kvorum ?? (IKvorum)host.Node, host.Node.Metrics, options, note.Members,
-            node => host.Transport.ClientUrlOf(node), time, () => host.Transport.FramesDropped)
-        {
-            Recording = recording,
-            NewMemberClient = () => JoinQuestion.NewClient(tls),
-            BytesSent = () => host.Transport.BytesSent,
-        };
-        lab?.Begin(context, host);
-        var mirror = RedisMirror.Of(context, loggers);
-        context.Mirror = mirror?.Board;
-        var watch = new MembershipWatch(
-            context.Kvorum, options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time);
-        var clients = options.ListenClientUrls.Count == 0
-            ? null
-            : Listeners.BuildClients(options.ListenClientUrls, tls.Clients, context.Connections, loggers);
-        var server = new KvorumServer(host, context, clients, watch, tls, logger);
-        try
-        {
-            await host.ListenAsync(cancel).ConfigureAwait(false);
-            if (clients is not null)
-            {
-                clients.Run(server.BuildRoutes(clients.Services));
-                await Listeners.StartAsync(clients, "listen-client-urls", options.ListenClientUrls, cancel)
-                    .ConfigureAwait(false);
-            }
-
-            server._watching = Task.WhenAll(
-                watch.RunAsync(server._watchStop.Token), new Figures(context).RunAsync(server._watchStop.Token),
-                new PeerUrlUpdate(context, logger).RunAsync(server._watchStop.Token),
-                mirror?.RunAsync(server._watchStop.Token) ?? Task.CompletedTask);
-            server._logger.Serving(
-                options.Name, clients is null ? "the ports of its program" : UrlsText(Listeners.UrlsOf(clients)),
-                UrlsText(host.PeerUrls));
-            return server;
-        }
-        catch
-        {
-            await server.DisposeAsync().ConfigureAwait(false);
-            throw;
-        }
-    }
-
-    private static string UrlsText(IReadOnlyList<Uri> urls) =>
-        string.Join(", ", urls.Select(url => url.AbsoluteUri.TrimEnd('/')));
 
     private async Task StopOnceAsync()
     {

@@ -1,7 +1,6 @@
 using Kvorum.Node;
 using Kvorum.Server.Lab;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
@@ -9,12 +8,9 @@ namespace Kvorum.Server;
 /// The node with its transport and the port where its peers reach it. Open for as long as the server runs, unless a lab
 /// closes it and opens it again from its directory.
 /// </summary>
-internal sealed class NodeHost(
-    ServerOptions options, MemberNote note, ServerTls tls, ILoggerFactory loggers, TimeProvider time) : INodeHost
+internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open) : INodeHost
 {
     private volatile Parts? _parts;
-
-    public required Recording Recording { get; init; }
 
     /// <summary>Null on a node without a lab.</summary>
     public FaultLab? Lab { get; init; }
@@ -31,31 +27,8 @@ internal sealed class NodeHost(
 
     /// <summary>Opens the directory; the node runs then, and hears nobody yet.</summary>
     /// <exception cref="IOException">The directory is in use, foreign, or damaged.</exception>
-    public async Task OpenAsync(CancellationToken cancel)
-    {
-        var transport = new PeerTransport(
-            new PeerTransportOptions
-            {
-                ClusterId = note.ClusterId,
-                Node = note.Node,
-                Peers = [.. note.Members.Where(member => member.Node != note.Node)],
-                Configured = options.InitialCluster,
-                AdvertiseClientUrls = options.AdvertiseClientUrls,
-                Tls = tls.Peers,
-            },
-            loggers.CreateLogger<PeerTransport>(),
-            time);
-        var settings = KvorumServer.NodeOptionsOf(options, note) with
-        {
-            PeerUrl = MemberUrl.Stored(MemberUrl.OwnPeerUrl(options)),
-            Recording = Recording,
-            Lab = Lab?.Disk.Lab,
-        };
-        var node = await Task.Run(
-            () => KvorumNode.Open(settings, Lab?.Around(transport) ?? transport, Lab?.Clock ?? time, loggers), cancel)
-            .ConfigureAwait(false);
-        _parts = new Parts(node, transport, Listeners.BuildPeers(options.ListenPeerUrls, transport, loggers));
-    }
+    public async Task OpenAsync(CancellationToken cancel) =>
+        _parts = await Task.Run(open, cancel).ConfigureAwait(false);
 
     /// <summary>Opens the port for peers.</summary>
     /// <exception cref="IOException">It is busy.</exception>
@@ -79,5 +52,5 @@ internal sealed class NodeHost(
         }
     }
 
-    private sealed record Parts(KvorumNode Node, PeerTransport Transport, WebApplication Peers);
+    public sealed record Parts(KvorumNode Node, PeerTransport Transport, WebApplication Peers);
 }

@@ -21,11 +21,7 @@ internal sealed class RestApi
     private const string AllMethods = "GET, HEAD, PUT, POST, DELETE, OPTIONS";
 
     private readonly ILogger _logger;
-    private readonly MemoryBudget _budget;
-    private readonly KeyRoutes _keyRoutes;
-    private readonly ListRoute _listRoute;
-    private readonly TxnRoutes _txnRoutes;
-    private readonly KeysRoutes _keysRoutes;
+    private readonly RequestGate _gate;
     private readonly MembersRoutes _membersRoutes;
     private readonly LeaderRoutes _leaderRoutes;
     private readonly MirrorRoutes _mirrorRoutes;
@@ -39,11 +35,7 @@ internal sealed class RestApi
     public RestApi(ServerContext context, OpenPages pages, FaultLab? lab, ILoggerFactory loggers)
     {
         _logger = loggers.CreateLogger("Kvorum.Server.Rest");
-        _budget = context.Budget;
-        _keyRoutes = new KeyRoutes(context);
-        _listRoute = new ListRoute(context);
-        _txnRoutes = new TxnRoutes(context);
-        _keysRoutes = new KeysRoutes(context);
+        _gate = context.Gate;
         _membersRoutes = new MembersRoutes(context);
         _leaderRoutes = new LeaderRoutes(context);
         _mirrorRoutes = new MirrorRoutes(context);
@@ -60,8 +52,9 @@ internal sealed class RestApi
         ProblemWriter.ForbidSniffing(http.Response);
         try
         {
-            using var memory = new RequestMemory(_budget, http, MemoryUse.Requests);
-            http.Features.Set(memory);
+            using var request = new ClientRequest(_gate, http, FrontEnd.Http, MemoryUse.Requests);
+            http.Features.Set(request);
+            http.Features.Set(request.Memory);
             await RouteAsync(http).ConfigureAwait(false);
         }
         catch (ProblemException e)
@@ -134,16 +127,16 @@ internal sealed class RestApi
         var isDelete = HttpMethods.IsDelete(method);
         return route switch
         {
-            _ when route == RestRoute.Key && isGet => _keyRoutes.GetAsync(http, target),
-            _ when route == RestRoute.Key && HttpMethods.IsPut(method) => _keyRoutes.PutAsync(http, target),
-            _ when route == RestRoute.Key && isDelete => _keyRoutes.DeleteAsync(http, target),
-            _ when route == RestRoute.List && isGet => _listRoute.GetAsync(http, target),
-            _ when route == RestRoute.Keys && isGet => _keysRoutes.GetAsync(http, target),
-            _ when route == RestRoute.Keys && isPost => _keysRoutes.PostAsync(http, target),
+            _ when route == RestRoute.Key && isGet => KeyRoutes.GetAsync(http, target),
+            _ when route == RestRoute.Key && HttpMethods.IsPut(method) => KeyRoutes.PutAsync(http, target),
+            _ when route == RestRoute.Key && isDelete => KeyRoutes.DeleteAsync(http, target),
+            _ when route == RestRoute.List && isGet => ListRoute.GetAsync(http, target),
+            _ when route == RestRoute.Keys && isGet => KeysRoutes.GetAsync(http, target),
+            _ when route == RestRoute.Keys && isPost => KeysRoutes.PostAsync(http, target),
             _ when route == RestRoute.ShortForm && isGet => _shortFormRoutes.GetAsync(http, target),
             _ when route == RestRoute.ShortForm && isPost => _shortFormRoutes.PostAsync(http, target),
-            _ when route == RestRoute.Txn && isPost => _txnRoutes.PostTxnAsync(http, target),
-            _ when route == RestRoute.Compact && isPost => _txnRoutes.PostCompactAsync(http, target),
+            _ when route == RestRoute.Txn && isPost => TxnRoutes.PostTxnAsync(http, target),
+            _ when route == RestRoute.Compact && isPost => TxnRoutes.PostCompactAsync(http, target),
             _ when route == RestRoute.Members && isGet => _membersRoutes.GetAsync(http, target),
             _ when route == RestRoute.Members && isPost => _membersRoutes.PostAsync(http, target),
             _ when route == RestRoute.Member && isDelete => _membersRoutes.DeleteAsync(http, target),
@@ -197,7 +190,7 @@ internal sealed class RestApi
     private Task GetRootAsync(HttpContext http, RequestTarget target)
     {
         http.Response.Headers.Vary = "Accept";
-        return Bundle.IsWantedBy(http.Request)
+        return RequestHeaders.PrefersHtml(http.Request)
             ? DashboardRoutes.GetPageAsync(http)
             : _statusRoutes.GetJsonAsync(http, target);
     }

@@ -39,25 +39,25 @@ internal static class RouteTable
 
     private static void UseFirst(ApplicationBuilder app, ServerContext context, ILogger logger)
     {
-        app.Use(next => request => CountAsync(request, next, context.Requests));
+        app.Use(next => request => CountAsync(request, next, context.Gate.Requests));
         new Origins(context.Options).Use(app);
         app.UseEtcd(context, logger);
     }
 
     private static IEnumerable<FixedRoute> FixedRoutes(ServerContext context) =>
         HealthRoutes.Of(context).Append(EtcdVersion.Route).Append(MetricsRoutes.Of(context))
-            .Select(route => route with { Answer = http => AdmitAsync(http, route.Answer, context.Budget) });
+            .Select(route => route with { Answer = http => AdmitAsync(http, route.Answer, context.Gate) });
 
-    private static async Task AdmitAsync(HttpContext http, RequestDelegate answer, MemoryBudget budget)
+    private static async Task AdmitAsync(HttpContext http, RequestDelegate answer, RequestGate gate)
     {
         try
         {
-            using var memory = new RequestMemory(budget, http, MemoryUse.Operations);
+            using var request = new ClientRequest(gate, http, FrontEnd.Monitoring, MemoryUse.Operations);
             await answer(http).ConfigureAwait(false);
         }
-        catch (OverloadedException e)
+        catch (KvorumException e)
         {
-            await ProblemWriter.WriteAsync(http, Problem.Overloaded, e.Message).ConfigureAwait(false);
+            await ProblemWriter.WriteAsync(http, ProblemWriter.Of(e), ProblemWriter.DetailOf(e)).ConfigureAwait(false);
         }
     }
 

@@ -34,6 +34,9 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
     public static readonly Problem FutureRevision =
         new("future-revision", 400, "The revision is in the future", Outcome.NoEffect);
 
+    public static readonly Problem PermissionDenied =
+        new("permission-denied", 403, "The caller is not permitted", Outcome.NotProposed);
+
     public static readonly Problem PageRefused =
         new("page-refused", 403, "The node is not open to this page", Outcome.NotProposed);
 

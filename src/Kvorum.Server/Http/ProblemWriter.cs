@@ -18,6 +18,7 @@ internal static class ProblemWriter
     /// <summary>The problem an expected failure of the node is.</summary>
     public static Problem Of(KvorumException failure) => failure switch
     {
+        CallerRefusedException => Problem.PermissionDenied,
         NoLeaderException => Problem.NoLeader,
         OverloadedException => Problem.Overloaded,
         ExceedsBudgetException => Problem.TooLarge,

@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using Kvorum.Kv;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Primitives;
+using Microsoft.Net.Http.Headers;
 
 namespace Kvorum.Server.Rest;
 
@@ -11,6 +12,25 @@ namespace Kvorum.Server.Rest;
 internal static class RequestHeaders
 {
     public const string IdempotencyKey = "Idempotency-Key";
+
+    /// <summary>
+    /// A browser says that it prefers pages. Who takes anything, or JSON as gladly, is a program.
+    /// </summary>
+    public static bool PrefersHtml(HttpRequest request)
+    {
+        var (page, json) = (0.0, 0.0);
+        if (MediaTypeHeaderValue.TryParseList(request.Headers.Accept, out var accepted))
+        {
+            foreach (var one in accepted)
+            {
+                var quality = one.Quality ?? 1;
+                page = one.MediaType.Equals("text/html", StringComparison.OrdinalIgnoreCase) ? quality : page;
+                json = one.MediaType.Equals("application/json", StringComparison.OrdinalIgnoreCase) ? quality : json;
+            }
+        }
+
+        return page > json;
+    }
 
     /// <summary>
     /// Makes a client session of one command out of the caller's key: the same key is the same session, so that a retry

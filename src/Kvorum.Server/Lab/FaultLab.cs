@@ -26,7 +26,6 @@ internal sealed class FaultLab : IDisposable
         Options = options.Lab ?? new LabOptions();
         Owner = new ProcessOwner(Options.AskOwner);
         Name = options.Name;
-        Kvorum = new EmbeddedKvorum(options.Name);
         Disk = new BadDisk(time);
         Clock = new SkewedClock(time);
         _logger = logger;
@@ -48,9 +47,6 @@ internal sealed class FaultLab : IDisposable
 
     public FaultBook Faults { get; }
 
-    /// <summary>What callers have in the place of the node, which may be stopped and opened again.</summary>
-    public EmbeddedKvorum Kvorum { get; }
-
     public BadDisk Disk { get; }
 
     public SkewedClock Clock { get; }
@@ -65,7 +61,7 @@ internal sealed class FaultLab : IDisposable
         get
         {
             var context = Context;
-            var members = context.Kvorum.Status.Members;
+            var members = context.Status.Members;
             return members.Count == 0
                 ? [.. context.Members.Select(member => member.Name).Order(StringComparer.Ordinal)]
                 : [.. members.Select(member => context.NameOf(member.Node)).Order(StringComparer.Ordinal)];
@@ -84,9 +80,9 @@ internal sealed class FaultLab : IDisposable
     public ITransport Around(ITransport transport) => _transport = new FaultyTransport(transport, this, _time);
 
     /// <summary>The node is open, and others can be asked.</summary>
-    public void Begin(ServerContext context, INodeHost host)
+    public void Begin(ServerContext context, LabNode node)
     {
-        _node = new LabNode(this, host, context, _logger);
+        _node = node;
         _context = context;
         _news = new LabNews(this, context.NewMemberClient(), _logger, _time);
     }
@@ -169,7 +165,7 @@ internal sealed class FaultLab : IDisposable
     /// <summary>This node's election timer runs out now. False when it has none, with the reason.</summary>
     public bool Campaign(bool skipsPreVote, out string role)
     {
-        var now = Context.Kvorum.Status.Role;
+        var now = Context.Status.Role;
         role = now is NodeRole.Leader ? "the leader" : "one that is stopped";
         if (now is NodeRole.Leader or NodeRole.Stopped)
         {
@@ -206,12 +202,12 @@ internal sealed class FaultLab : IDisposable
         Faults.Dispose();
     }
 
-    private bool IsRunning => Context.Kvorum.Status.Role is not NodeRole.Stopped;
+    private bool IsRunning => Context.Status.Role is not NodeRole.Stopped;
 
     private ulong? NodeOf(string name)
     {
         var context = Context;
-        foreach (var member in context.Kvorum.Status.Members)
+        foreach (var member in context.Status.Members)
         {
             if (context.NameOf(member.Node) == name)
             {

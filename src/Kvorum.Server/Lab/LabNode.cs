@@ -25,7 +25,6 @@ internal sealed class LabNode : IDisposable
         _host = host;
         _context = context;
         _logger = logger;
-        lab.Kvorum.Begin(host.Node);
         _ = WatchAsync(host.Node);
     }
 
@@ -78,7 +77,7 @@ internal sealed class LabNode : IDisposable
     {
         IsRunning = false;
         Problem = null;
-        _lab.Kvorum.End("the lab stopped it");
+        _context.Gate.Close("the lab stopped it");
         _context.EndNodeStreams();
         try
         {
@@ -117,7 +116,7 @@ internal sealed class LabNode : IDisposable
 
         IsRunning = true;
         _context.Metrics = _host.Node.Metrics;
-        _lab.Kvorum.Begin(_host.Node);
+        _context.Gate.Open(_host.Node);
         _ = WatchAsync(_host.Node);
     }
 

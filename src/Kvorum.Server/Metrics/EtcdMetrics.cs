@@ -35,7 +35,7 @@ internal static class EtcdMetrics
         page.Gauge("etcd_debugging_mvcc_keys_total", "Keys that exist.", status.KeyCount);
         page.Gauge("etcd_debugging_mvcc_watcher_total", "Watchers of this node.",
             Volatile.Read(ref metrics.Watchers));
-        WriteCalls(page, context.GrpcCalls);
+        WriteCalls(page, context.Gate.GrpcCalls);
     }
 
     private static void WriteRoundTrips(PrometheusWriter page, NodeMetrics metrics)

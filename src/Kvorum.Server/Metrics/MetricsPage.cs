@@ -9,12 +9,12 @@ internal static class MetricsPage
 
     public static void Write(PrometheusWriter page, ServerContext context)
     {
-        var status = context.Kvorum.Status;
+        var status = context.Status;
         WriteRaft(page, status, context);
         WriteStore(page, status);
         WriteWork(page, context.Metrics);
         WritePeers(page, status, context);
-        WriteRequests(page, context.Requests);
+        WriteRequests(page, context.Gate.Requests);
         WriteBudget(page, context);
         Mirror.MirrorMetrics.Write(page, context.Mirror?.Current, status.Revision);
         EtcdMetrics.Write(page, status, context);

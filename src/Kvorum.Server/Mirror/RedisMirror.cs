@@ -27,7 +27,7 @@ internal sealed class RedisMirror(
     /// <summary>The mirror that the options ask for; null when they do not.</summary>
     public static RedisMirror? Of(ServerContext context, ILoggerFactory loggers) => context.Options.Mirror is { } url
         ? new RedisMirror(
-            MirrorTarget.Parse(url), context.Kvorum, context.Options.MirrorCompareInterval,
+            MirrorTarget.Parse(url), context.Gate.ForServer(), context.Options.MirrorCompareInterval,
             () => context.NodeStreamsEnd, context.Options.DataPath, loggers.CreateLogger<RedisMirror>(), context.Time)
         : null;
 

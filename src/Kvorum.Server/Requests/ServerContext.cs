@@ -21,14 +21,12 @@ internal sealed class ServerContext : IDisposable
         TimeProvider time,
         Func<long>? outgoingFramesDropped = null)
     {
-        Kvorum = kvorum;
+        Gate = new RequestGate(kvorum, options, time);
         Metrics = metrics;
         Options = options;
         Members = members;
         Time = time;
         StartedAt = time.GetUtcNow();
-        var waitMax = TimeSpan.FromTicks(Math.Min(options.RequestTimeout.Ticks, ServerLimits.MemoryWaitMax.Ticks));
-        Budget = new MemoryBudget(options.BudgetBytes, options.AnswerBytesMax, waitMax, time);
         Connections = new ConnectionBudget(Budget);
         Self = members.Single(member => member.Name == options.Name);
         Draining = _draining.Token;
@@ -38,7 +36,9 @@ internal sealed class ServerContext : IDisposable
         _outgoingFramesDropped = outgoingFramesDropped;
     }
 
-    public IKvorum Kvorum { get; }
+    public RequestGate Gate { get; }
+
+    public NodeStatus Status => Gate.Status;
 
     /// <summary>Those of the node there is now.</summary>
     public NodeMetrics Metrics { get; set; }
@@ -58,13 +58,7 @@ internal sealed class ServerContext : IDisposable
 
     public int ProcessId { get; } = Environment.ProcessId;
 
-    /// <summary>Answers counted by route class and status.</summary>
-    public RequestCounters Requests { get; } = new();
-
-    /// <summary>gRPC calls counted by method and status.</summary>
-    public Grpc.GrpcCounters GrpcCalls { get; } = new();
-
-    public MemoryBudget Budget { get; }
+    public MemoryBudget Budget => Gate.Budget;
 
     public ConnectionBudget Connections { get; }
 
@@ -160,7 +154,7 @@ internal sealed class ServerContext : IDisposable
     /// <summary>What the membership says of a member; null when it says nothing.</summary>
     private MemberAddress? ToldOf(ulong node)
     {
-        foreach (var member in Kvorum.Status.Members)
+        foreach (var member in Status.Members)
         {
             if (member.Node == node)
             {

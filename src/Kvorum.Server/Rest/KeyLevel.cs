@@ -8,7 +8,7 @@ namespace Kvorum.Server.Rest;
 /// delimiter. A folder is jumped over and not read, so that a page costs what it shows.
 /// </summary>
 /// <param name="prefixBytes">Delimiters within these do not count.</param>
-internal sealed class KeyLevel(IKvorum kvorum, TimeSpan timeout, int prefixBytes, byte[] delimiter)
+internal sealed class KeyLevel(ClientRequest request, int prefixBytes, byte[] delimiter)
 {
     /// <summary>Rows read at a time where folders are expected: all behind the first one are read in vain.</summary>
     private const int StepMin = 8;
@@ -26,7 +26,7 @@ internal sealed class KeyLevel(IKvorum kvorum, TimeSpan timeout, int prefixBytes
     /// <param name="query">The range and the most items.</param>
     /// <exception cref="ProblemException">The revision cannot be read.</exception>
     public async Task<(List<Item> Items, long Revision, bool HasMore)> ReadAsync(
-        RangeQuery query, Consistency consistency, CancellationToken cancel)
+        RangeQuery query, Consistency consistency)
     {
         var items = new List<Item>();
         var limit = query.Limit;
@@ -34,8 +34,8 @@ internal sealed class KeyLevel(IKvorum kvorum, TimeSpan timeout, int prefixBytes
         var bytes = 0L;
         while (true)
         {
-            var found = await kvorum.ReadAsync(
-                query with { Limit = step, VisitMax = step + 1, KeysOnly = true }, consistency, timeout, cancel)
+            var found = await request.ReadStepAsync(
+                query with { Limit = step, VisitMax = step + 1, KeysOnly = true }, consistency)
                 .ConfigureAwait(false);
             ProblemWriter.Check(found.Status, found.Revision, found.CompactedRevision);
             var revision = query.AtRevision > 0 ? query.AtRevision : found.Revision;
@@ -54,7 +54,7 @@ internal sealed class KeyLevel(IKvorum kvorum, TimeSpan timeout, int prefixBytes
                 bytes += (folder ?? row.Key).Length;
                 if (folder is not null)
                 {
-                    items.Add(new Item(folder, null, await CountAsync(folder, revision, cancel).ConfigureAwait(false)));
+                    items.Add(new Item(folder, null, await CountAsync(folder, revision).ConfigureAwait(false)));
                     break;
                 }
 
@@ -84,7 +84,7 @@ internal sealed class KeyLevel(IKvorum kvorum, TimeSpan timeout, int prefixBytes
         return at < 0 ? null : key[..(prefixBytes + at + delimiter.Length)];
     }
 
-    private async Task<long> CountAsync(byte[] folder, long revision, CancellationToken cancel)
+    private async Task<long> CountAsync(byte[] folder, long revision)
     {
         var query = RangeQuery.Prefix(folder) with
         {
@@ -92,7 +92,7 @@ internal sealed class KeyLevel(IKvorum kvorum, TimeSpan timeout, int prefixBytes
             CountOnly = true,
             VisitMax = RestLimits.FolderKeysMax,
         };
-        var found = await kvorum.ReadAsync(query, Consistency.Local, timeout, cancel).ConfigureAwait(false);
+        var found = await request.ReadStepAsync(query, Consistency.Local).ConfigureAwait(false);
         ProblemWriter.Check(found.Status, found.Revision, found.CompactedRevision);
         return found.Count;
     }

@@ -1,12 +1,11 @@
 using System.Globalization;
 using Kvorum.Kv;
-using Kvorum.Node;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
 /// <summary>One key and its raw value: <c>/v1/kv/{key}</c>.</summary>
-internal sealed class KeyRoutes(ServerContext context)
+internal static class KeyRoutes
 {
     public const string RevisionHeader = "X-Kvorum-Revision";
     public const string CreateRevisionHeader = "X-Kvorum-Create-Revision";
@@ -14,14 +13,11 @@ internal sealed class KeyRoutes(ServerContext context)
 
     private const QueryFields ReadFields = QueryFields.Consistency | QueryFields.At | QueryFields.KeyEncoding;
 
-    private readonly IKvorum _kvorum = context.Kvorum;
-    private readonly TimeSpan _timeout = context.Options.RequestTimeout;
-
-    public async Task GetAsync(HttpContext http, RequestTarget target)
+    public static async Task GetAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, ReadFields);
         var query = new RangeQuery(KeyOf(target, options), default) { AtRevision = options.At };
-        var found = await _kvorum.ReadAsync(http, query, options.Consistency, _timeout).ConfigureAwait(false);
+        var found = await ClientRequest.Of(http).ReadAsync(query, options.Consistency).ConfigureAwait(false);
         ProblemWriter.Check(found.Status, found.Revision, found.CompactedRevision);
         if (found.Rows.Count == 0)
         {
@@ -47,7 +43,7 @@ internal sealed class KeyRoutes(ServerContext context)
         await ResponseBuffer.WriteAsync(http, row.Value).ConfigureAwait(false);
     }
 
-    public async Task PutAsync(HttpContext http, RequestTarget target)
+    public static async Task PutAsync(HttpContext http, RequestTarget target)
     {
         var key = KeyOf(target, QueryOptions.Parse(target.Query, QueryFields.KeyEncoding));
         var session = RequestHeaders.Session(http);
@@ -71,7 +67,7 @@ internal sealed class KeyRoutes(ServerContext context)
             modRevision: outcome.Revision);
     }
 
-    public async Task DeleteAsync(HttpContext http, RequestTarget target)
+    public static async Task DeleteAsync(HttpContext http, RequestTarget target)
     {
         var key = KeyOf(target, QueryOptions.Parse(target.Query, QueryFields.KeyEncoding));
         var session = RequestHeaders.Session(http);
@@ -111,9 +107,9 @@ internal sealed class KeyRoutes(ServerContext context)
         }
     }
 
-    private async Task<CommandResult> ProposeAsync(HttpContext http, Command command)
+    private static async Task<CommandResult> ProposeAsync(HttpContext http, Command command)
     {
-        var result = await _kvorum.ProposeAsync(command, _timeout, http.RequestAborted).ConfigureAwait(false);
+        var result = await ClientRequest.Of(http).ProposeAsync(command).ConfigureAwait(false);
         ProblemWriter.Check(result.Status, result.Revision);
         return result;
     }
@@ -122,7 +118,7 @@ internal sealed class KeyRoutes(ServerContext context)
     /// Runs one operation if the caller's condition holds; both are decided in one step of the state machine.
     /// </summary>
     /// <returns>What the operation did.</returns>
-    private async Task<CommandResult> ProposeIfAsync(
+    private static async Task<CommandResult> ProposeIfAsync(
         HttpContext http, Compare condition, TxnOperation operation, SessionStamp? session)
     {
         var current = new TxnOperation { Range = new RangeQuery(condition.Key, default) { KeysOnly = true } };

@@ -1,26 +1,22 @@
 using System.Text.Json;
 using Kvorum.Kv;
-using Kvorum.Node;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
 /// <summary>Lists of strings: <c>/keys/{key}</c>, with the answers that interface fixes word by word.</summary>
-internal sealed class KeysRoutes(ServerContext context)
+internal static class KeysRoutes
 {
     private const string NotValid = "The request is not valid";
     private const string ValueNotValid = "The request value is not valid";
     private const string TypeNotCorrect = "The request type is not correct";
 
-    private readonly IKvorum _kvorum = context.Kvorum;
-    private readonly TimeSpan _timeout = context.Options.RequestTimeout;
-
-    public async Task GetAsync(HttpContext http, RequestTarget target)
+    public static async Task GetAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.Consistency);
         var key = KeyText.FromPath(target.Path[RestRoute.KeysPrefix.Length..]);
         var query = new RangeQuery(key, default);
-        var found = await _kvorum.ReadAsync(http, query, options.Consistency, _timeout).ConfigureAwait(false);
+        var found = await ClientRequest.Of(http).ReadAsync(query, options.Consistency).ConfigureAwait(false);
         if (found.Rows.Count == 0)
         {
             AnswerEmpty(http, StatusCodes.Status404NotFound);
@@ -39,7 +35,7 @@ internal sealed class KeysRoutes(ServerContext context)
         await ResponseBuffer.WriteAsync(http, value).ConfigureAwait(false);
     }
 
-    public async Task PostAsync(HttpContext http, RequestTarget target)
+    public static async Task PostAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var key = KeyText.FromPath(target.Path[RestRoute.KeysPrefix.Length..]);
@@ -54,7 +50,7 @@ internal sealed class KeysRoutes(ServerContext context)
             return;
         }
 
-        var done = await _kvorum.ProposeAsync(command with { Session = session }, _timeout, http.RequestAborted)
+        var done = await ClientRequest.Of(http).ProposeAsync(command with { Session = session })
             .ConfigureAwait(false);
         if (done.Status is CommandStatus.NotAList)
         {

@@ -6,8 +6,6 @@ namespace Kvorum.Server.Rest;
 /// <summary>Who leads, and another one shall: <c>/v1/leader</c>.</summary>
 internal sealed class LeaderRoutes(ServerContext context)
 {
-    private readonly IKvorum _kvorum = context.Kvorum;
-    private readonly TimeSpan _timeout = context.Options.RequestTimeout;
     private readonly MembershipView _view = new(context);
 
     public Task GetAsync(HttpContext http, RequestTarget target)
@@ -20,23 +18,23 @@ internal sealed class LeaderRoutes(ServerContext context)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var to = await ReadTargetAsync(http).ConfigureAwait(false);
-        if (to is null || to != _kvorum.Status.Leader)
+        if (to is null || to != context.Status.Leader)
         {
-            await TransferAsync(to, http.RequestAborted).ConfigureAwait(false);
-            await _view.TryCatchUpAsync(http.RequestAborted).ConfigureAwait(false); // So that the answer names it.
+            await TransferAsync(to, http).ConfigureAwait(false);
+            await ClientRequest.Of(http).TryCatchUpAsync().ConfigureAwait(false); // So that the answer names it.
         }
 
         await AnswerAsync(http).ConfigureAwait(false);
     }
 
-    private async Task TransferAsync(ulong? to, CancellationToken cancel)
+    private async Task TransferAsync(ulong? to, HttpContext http)
     {
-        var before = _kvorum.Status.Leader;
+        var before = context.Status.Leader;
         try
         {
-            await _kvorum.TransferLeadershipAsync(to, _timeout, cancel).ConfigureAwait(false);
+            await ClientRequest.Of(http).TransferLeadershipAsync(to).ConfigureAwait(false);
         }
-        catch (OutcomeUnknownException) when (_kvorum.Status.Leader is { } leader)
+        catch (OutcomeUnknownException) when (context.Status.Leader is { } leader)
         {
             // Nothing is lost when leadership stays, so it is told as it is now.
             if (to is null ? leader == before : leader != to)
@@ -48,7 +46,7 @@ internal sealed class LeaderRoutes(ServerContext context)
 
     private string WhoLeads(ulong? to, ulong leader, bool goesOn)
     {
-        var status = _kvorum.Status;
+        var status = context.Status;
         var behind = "";
         foreach (var member in status.Members)
         {
@@ -81,14 +79,14 @@ internal sealed class LeaderRoutes(ServerContext context)
         var name = property.ValueKind is System.Text.Json.JsonValueKind.String
             ? System.Text.Encoding.UTF8.GetString(JsonInput.BytesOf(property, "to"))
             : throw JsonInput.Wrong("to", "the name of a voter, or null");
-        await _view.CatchUpAsync(Consistency.Linearizable, _timeout, http.RequestAborted).ConfigureAwait(false);
+        await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
         return _view.Find(name)?.Node ?? throw new ProblemException(
             Problem.MemberNotFound, $"to: expected the name of a member, found {Problem.Quote(name)}.");
     }
 
     private async Task AnswerAsync(HttpContext http)
     {
-        var status = _kvorum.Status;
+        var status = context.Status;
         using var body = new ResponseBuffer();
         using (var json = body.OpenJson())
         {

@@ -12,16 +12,13 @@ namespace Kvorum.Server.Rest;
 /// no more than a page's bytes are copied, however large the values are. Values are read locally; what a revision holds
 /// does not change, and this node had it when it answered with the keys.
 /// </remarks>
-internal sealed class ListRoute(ServerContext context)
+internal static class ListRoute
 {
     private const QueryFields Fields = QueryFields.Consistency | QueryFields.At | QueryFields.Prefix | QueryFields.Limit
         | QueryFields.Sort | QueryFields.KeysOnly | QueryFields.CountOnly | QueryFields.Cursor
         | QueryFields.Delimiter | QueryFields.From;
 
-    private readonly IKvorum _kvorum = context.Kvorum;
-    private readonly TimeSpan _timeout = context.Options.RequestTimeout;
-
-    public async Task GetAsync(HttpContext http, RequestTarget target)
+    public static async Task GetAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, Fields);
         var cursor = CursorOf(options);
@@ -32,7 +29,7 @@ internal sealed class ListRoute(ServerContext context)
             return;
         }
 
-        var found = await _kvorum.ReadAsync(http, query, options.Consistency, _timeout, copies: 2)
+        var found = await ClientRequest.Of(http).ReadAsync(query, options.Consistency, copies: 2)
             .ConfigureAwait(false);
         ProblemWriter.Check(found.Status, found.Revision, found.CompactedRevision);
 
@@ -61,10 +58,10 @@ internal sealed class ListRoute(ServerContext context)
     }
 
     /// <summary>One level of the keys: costs what is shown, however much is below.</summary>
-    private async Task GetFoldersAsync(HttpContext http, QueryOptions options, RangeQuery query)
+    private static async Task GetFoldersAsync(HttpContext http, QueryOptions options, RangeQuery query)
     {
-        var level = new KeyLevel(_kvorum, _timeout, options.Prefix.Length, options.Delimiter);
-        var (items, revision, hasMore) = await level.ReadAsync(query, options.Consistency, http.RequestAborted)
+        var level = new KeyLevel(ClientRequest.Of(http), options.Prefix.Length, options.Delimiter);
+        var (items, revision, hasMore) = await level.ReadAsync(query, options.Consistency)
             .ConfigureAwait(false);
         using var body = new ResponseBuffer(RequestMemory.Of(http));
         using (var json = body.OpenJson())
@@ -73,7 +70,7 @@ internal sealed class ListRoute(ServerContext context)
             json.WriteNumber("revision"u8, revision);
             json.WriteStartArray("items"u8);
             var (bytes, written) = (0L, 0);
-            while (written < items.Count && HasRoom(json, bytes))
+            while (written < items.Count && HasRoom(http, json, bytes))
             {
                 var item = items[written++];
                 if (item.Row is { } row)
@@ -100,7 +97,7 @@ internal sealed class ListRoute(ServerContext context)
     }
 
     /// <returns>How many bytes the key and its value have.</returns>
-    private async Task<int> WriteRowAsync(
+    private static async Task<int> WriteRowAsync(
         HttpContext http, Utf8JsonWriter json, KeyValue row, long revision, bool keysOnly)
     {
         if (!keysOnly)
@@ -121,8 +118,8 @@ internal sealed class ListRoute(ServerContext context)
     }
 
     /// <summary>Escapes can make the text six times as long as its keys and values, so both are limited.</summary>
-    private bool HasRoom(Utf8JsonWriter json, long bytes) =>
-        bytes < RestLimits.PageBytesMax && json.BytesCommitted < context.Budget.BytesMax / 2;
+    private static bool HasRoom(HttpContext http, Utf8JsonWriter json, long bytes) =>
+        bytes < RestLimits.PageBytesMax && json.BytesCommitted < RequestMemory.Of(http).Budget.BytesMax / 2;
 
     private static bool IsByKey(in QueryOptions options) => options.SortTarget == SortTarget.Key;
 
@@ -212,7 +209,7 @@ internal sealed class ListRoute(ServerContext context)
     }
 
     /// <returns>How many of <paramref name="rows"/> were passed, the skipped ones included.</returns>
-    private async Task<int> WriteItemsAsync(
+    private static async Task<int> WriteItemsAsync(
         HttpContext http,
         Utf8JsonWriter json,
         IReadOnlyList<KeyValue> rows,
@@ -222,7 +219,7 @@ internal sealed class ListRoute(ServerContext context)
     {
         var bytes = 0L;
         var index = skipped;
-        while (index < rows.Count && HasRoom(json, bytes))
+        while (index < rows.Count && HasRoom(http, json, bytes))
         {
             var row = rows[index];
             if (!options.KeysOnly)
@@ -245,9 +242,9 @@ internal sealed class ListRoute(ServerContext context)
         return index;
     }
 
-    private Task<RangeResult> ReadRowAsync(HttpContext http, byte[] key, long revision) =>
-        _kvorum.ReadAsync(
-            new RangeQuery(key, default) { AtRevision = revision }, Consistency.Local, _timeout, http.RequestAborted);
+    private static Task<RangeResult> ReadRowAsync(HttpContext http, byte[] key, long revision) =>
+        ClientRequest.Of(http).ReadStepAsync(
+            new RangeQuery(key, default) { AtRevision = revision }, Consistency.Local);
 
     public static void WriteItem(Utf8JsonWriter json, KeyValue row, bool keysOnly)
     {

@@ -10,19 +10,17 @@ namespace Kvorum.Server.Rest;
 /// </remarks>
 internal sealed class MembersRoutes(ServerContext context)
 {
-    private readonly IKvorum _kvorum = context.Kvorum;
-    private readonly TimeSpan _timeout = context.Options.RequestTimeout;
     private readonly MembershipView _view = new(context);
 
     public async Task GetAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.Consistency);
-        await _view.CatchUpAsync(options.Consistency, _timeout, http.RequestAborted).ConfigureAwait(false);
+        await ClientRequest.Of(http).CatchUpAsync(options.Consistency).ConfigureAwait(false);
         using var body = new ResponseBuffer();
         using (var json = body.OpenJson())
         {
             json.WriteStartObject();
-            MembersJson.WriteCluster(json, context, _kvorum.Status);
+            MembersJson.WriteCluster(json, context, context.Status);
             json.WriteEndObject();
         }
 
@@ -36,7 +34,7 @@ internal sealed class MembersRoutes(ServerContext context)
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
         var wish = MembersJson.ReadWish(document.RootElement, mayStayLearner: true);
-        await _view.CatchUpAsync(Consistency.Linearizable, _timeout, http.RequestAborted).ConfigureAwait(false);
+        await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
         if (_view.Find(wish.Name) is { } there)
         {
             RequireSame(wish, there);
@@ -55,7 +53,7 @@ internal sealed class MembersRoutes(ServerContext context)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
         var member = await RequireMemberAsync(http, RestRoute.MemberNameOf(target.Path)).ConfigureAwait(false);
-        var members = _kvorum.Status.Members;
+        var members = context.Status.Members;
         if (members.Any(found => found is { IsVoter: true, IsLeaving: false } && found.Node == member.Node))
         {
             await AnswerAsync(http, isDryRun, member, Unchanged(Voters())).ConfigureAwait(false);
@@ -72,7 +70,7 @@ internal sealed class MembersRoutes(ServerContext context)
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
         var wish = MembersJson.ReadWish(document.RootElement, mayStayLearner: false);
-        await _view.CatchUpAsync(Consistency.Linearizable, _timeout, http.RequestAborted).ConfigureAwait(false);
+        await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
         var name = RestRoute.MemberNameOf(target.Path);
         if (_view.Find(wish.Name) is { } there)
         {
@@ -163,7 +161,7 @@ internal sealed class MembersRoutes(ServerContext context)
 
     private MemberStatus? StatusOf(ulong node)
     {
-        foreach (var member in _kvorum.Status.Members)
+        foreach (var member in context.Status.Members)
         {
             if (member.Node == node)
             {
@@ -175,7 +173,7 @@ internal sealed class MembersRoutes(ServerContext context)
     }
 
     private ulong[] Voters() =>
-        [.. _kvorum.Status.Members.Where(member => member.IsVoter).Select(member => member.Node)];
+        [.. context.Status.Members.Where(member => member.IsVoter).Select(member => member.Node)];
 
     private void RequireFree(MemberWish wish, ulong except = 0)
     {
@@ -190,7 +188,7 @@ internal sealed class MembersRoutes(ServerContext context)
 
     private async Task<MemberAddress> RequireMemberAsync(HttpContext http, string name)
     {
-        await _view.CatchUpAsync(Consistency.Linearizable, _timeout, http.RequestAborted).ConfigureAwait(false);
+        await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
         return _view.Find(name) ?? throw Missing(name);
     }
 
@@ -200,12 +198,12 @@ internal sealed class MembersRoutes(ServerContext context)
         MemberChangePlan plan;
         try
         {
-            plan = await _kvorum.ChangeMembersAsync(change, isDryRun, _timeout, http.RequestAborted)
+            plan = await ClientRequest.Of(http).ChangeMembersAsync(change, isDryRun)
                 .ConfigureAwait(false);
         }
         catch (MemberChangeRefusedException refused)
         {
-            throw await RefusalAsync(change, refused, http.RequestAborted).ConfigureAwait(false);
+            throw await RefusalAsync(change, refused, http).ConfigureAwait(false);
         }
 
         http.Response.StatusCode = isDryRun ? StatusCodes.Status200OK : status;
@@ -214,12 +212,12 @@ internal sealed class MembersRoutes(ServerContext context)
 
     /// <summary>The refusal with the quorum that would have resulted, when the node still tells it.</summary>
     private async Task<ProblemException> RefusalAsync(
-        MemberChange change, MemberChangeRefusedException refused, CancellationToken cancel)
+        MemberChange change, MemberChangeRefusedException refused, HttpContext http)
     {
         MemberChangePlan? plan = null;
         try
         {
-            plan = await _kvorum.ChangeMembersAsync(change, isDryRun: true, _timeout, cancel).ConfigureAwait(false);
+            plan = await ClientRequest.Of(http).ChangeMembersAsync(change, isDryRun: true).ConfigureAwait(false);
         }
         catch (KvorumException)
         {
@@ -239,7 +237,7 @@ internal sealed class MembersRoutes(ServerContext context)
     {
         if (!isDryRun)
         {
-            await _view.TryCatchUpAsync(http.RequestAborted).ConfigureAwait(false);
+            await ClientRequest.Of(http).TryCatchUpAsync().ConfigureAwait(false);
         }
 
         using var body = new ResponseBuffer();
@@ -252,7 +250,7 @@ internal sealed class MembersRoutes(ServerContext context)
             json.WriteBoolean("allowed"u8, plan.Refusal is null);
             json.WriteString("refusal"u8, plan.Refusal);
             MembersJson.WritePlan(json, _view, plan, member);
-            MembersJson.WriteCluster(json, context, _kvorum.Status);
+            MembersJson.WriteCluster(json, context, context.Status);
             json.WriteEndObject();
         }
 

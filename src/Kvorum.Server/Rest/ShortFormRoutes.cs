@@ -21,9 +21,6 @@ internal sealed class ShortFormRoutes(ServerContext context)
         "probe", "status", "statusz", "up",
     ];
 
-    private readonly IKvorum _kvorum = context.Kvorum;
-    private readonly TimeSpan _timeout = context.Options.RequestTimeout;
-
     public Task GetAsync(HttpContext http, RequestTarget target) => GuardAsync(http, target, ReadAsync);
 
     public Task PostAsync(HttpContext http, RequestTarget target) => GuardAsync(http, target, WriteAsync);
@@ -35,10 +32,10 @@ internal sealed class ShortFormRoutes(ServerContext context)
         await AnswerAsync(http, key, await FindAsync(http, key).ConfigureAwait(false)).ConfigureAwait(false);
 
     /// <exception cref="ProblemException">A probe at a mistyped path would take the missing key for health.</exception>
-    private async Task<byte[]?> FindAsync(HttpContext http, string key)
+    private static async Task<byte[]?> FindAsync(HttpContext http, string key)
     {
         var query = new RangeQuery(Encoding.UTF8.GetBytes(key), default);
-        var found = await _kvorum.ReadAsync(http, query, Consistency.Linearizable, _timeout, copies: 2)
+        var found = await ClientRequest.Of(http).ReadAsync(query, Consistency.Linearizable, copies: 2)
             .ConfigureAwait(false);
         if (found.Rows.Count == 0 && IsProbeName(key))
         {
@@ -68,7 +65,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
         }
 
         var put = new Put(Encoding.UTF8.GetBytes(key), value) { Session = session };
-        var done = await _kvorum.ProposeAsync(put, _timeout, http.RequestAborted).ConfigureAwait(false);
+        var done = await ClientRequest.Of(http).ProposeAsync(put).ConfigureAwait(false);
         ProblemWriter.Check(done.Status, done.Revision);
         await AnswerAsync(http, key, value).ConfigureAwait(false);
     }
@@ -88,7 +85,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
                     $"Path: '{key}' is reserved; the key is at /v1/kv/{key}.");
             }
 
-            var status = _kvorum.Status;
+            var status = context.Status;
             if (status.Role is not NodeRole.Leader && !context.Options.IsEmbedded)
             {
                 // Probes count a redirect as success, so a follower looks for such a key itself.

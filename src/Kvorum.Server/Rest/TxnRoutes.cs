@@ -6,12 +6,9 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>Transactions and compaction: <c>POST /v1/txn</c>, <c>POST /v1/compact</c>.</summary>
-internal sealed class TxnRoutes(ServerContext context)
+internal static class TxnRoutes
 {
-    private readonly IKvorum _kvorum = context.Kvorum;
-    private readonly TimeSpan _timeout = context.Options.RequestTimeout;
-
-    public async Task PostTxnAsync(HttpContext http, RequestTarget target)
+    public static async Task PostTxnAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var session = RequestHeaders.Session(http);
@@ -43,7 +40,7 @@ internal sealed class TxnRoutes(ServerContext context)
         await SendAsync(http, body, result.Revision).ConfigureAwait(false);
     }
 
-    public async Task PostCompactAsync(HttpContext http, RequestTarget target)
+    public static async Task PostCompactAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var session = RequestHeaders.Session(http);
@@ -71,7 +68,7 @@ internal sealed class TxnRoutes(ServerContext context)
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
 
-    private async Task<CommandResult> ProposeAsync(HttpContext http, Command command)
+    private static async Task<CommandResult> ProposeAsync(HttpContext http, Command command)
     {
         if (CommandValidation.Check(command) is { } broken)
         {
@@ -79,16 +76,15 @@ internal sealed class TxnRoutes(ServerContext context)
         }
 
         // The response to a write cannot be refused, so it reserves for the longest text that its rows can have.
-        var memory = RequestMemory.Of(http);
-        memory.MustRespond = command is not Txn { IsReadOnly: true };
-        var copies = memory.MustRespond ? MemoryCosts.EscapedCopies : 2;
-        await _kvorum.ReserveResponseAsync(memory, command, copies, http.RequestAborted).ConfigureAwait(false);
+        var request = ClientRequest.Of(http);
+        var isWrite = command is not Txn { IsReadOnly: true };
+        var copies = isWrite ? MemoryCosts.EscapedCopies : 2;
 
         // What only reads needs no place in the log, unless its answer is to be repeated to a retry.
         var result = command is Txn { IsReadOnly: true, Session: null } txn
-            ? await _kvorum.ReadAsync(txn, Consistency.Linearizable, _timeout, http.RequestAborted)
-                .ConfigureAwait(false)
-            : await _kvorum.ProposeAsync(command, _timeout, http.RequestAborted).ConfigureAwait(false);
+            ? await request.ReadAsync(txn, Consistency.Linearizable, copies).ConfigureAwait(false)
+            : await request.ProposeAsync(command, copies).ConfigureAwait(false);
+        request.Memory.MustRespond = isWrite;
         ProblemWriter.Check(result.Status, result.Revision);
         return result.IsDetailDropped
             ? throw new ProblemException(Problem.OutcomeUnknown, $"Transaction: {OversizedResponse.Applied(result)}.")

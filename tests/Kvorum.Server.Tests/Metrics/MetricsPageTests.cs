@@ -119,7 +119,7 @@ public sealed partial class MetricsPageTests
     {
         var output = new ArrayBufferWriter<byte>();
         var context = FakeKvorum.Context(kvorum, metrics);
-        context.Requests.Count(new PathString("/keys/a"), 204);
+        context.Gate.Requests.Count(new PathString("/keys/a"), 204);
         MetricsPage.Write(new PrometheusWriter(output), context);
         return Encoding.UTF8.GetString(output.WrittenSpan);
     }

@@ -146,7 +146,7 @@ internal sealed class JsonGateway
             call?.Dispose();
         }
 
-        _context.GrpcCalls.Count(method.Path, code);
+        _context.Gate.GrpcCalls.Count(method.Path, code);
     }
 
     /// <summary>A call whose messages are those of a WebSocket.</summary>
@@ -195,7 +195,7 @@ internal sealed class JsonGateway
             await pipe.EndAsync(code, detail).ConfigureAwait(false);
         }
 
-        _context.GrpcCalls.Count(method.Path, code);
+        _context.Gate.GrpcCalls.Count(method.Path, code);
     }
 
     /// <summary>The HTTP status of a failed call.</summary>

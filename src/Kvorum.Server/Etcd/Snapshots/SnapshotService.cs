@@ -47,7 +47,7 @@ internal sealed class SnapshotService(EtcdNode node)
             // A backup is never refused for memory: there are few at a time, and they size their buffers to the budget.
             call.Memory.Overdraw(2 * _batchBytes);
             call.Memory.MustRespond = true;
-            using var file = await TakeAsync(call.Cancel).ConfigureAwait(false);
+            using var file = await TakeAsync(call).ConfigureAwait(false);
             await SendAsync(file, responses, call).ConfigureAwait(false);
         }
         finally
@@ -56,7 +56,7 @@ internal sealed class SnapshotService(EtcdNode node)
         }
     }
 
-    private async Task<SnapshotFile> TakeAsync(CancellationToken cancel)
+    private async Task<SnapshotFile> TakeAsync(GrpcCall call)
     {
         var options = node.Context.Options;
         var scratch = new ScratchFile(options.DataPath, ReservedSegments * options.WalSegmentBytes);
@@ -64,15 +64,15 @@ internal sealed class SnapshotService(EtcdNode node)
         {
             MemberStatus[] members =
             [
-                .. node.Kvorum.Status.Members.Select(
+                .. node.Status.Members.Select(
                     member => member with { Address = node.Context.AddressOf(member) }),
             ];
-            var capture = await node.Kvorum.CaptureAsync(cancel).ConfigureAwait(false);
+            var capture = await call.CaptureAsync().ConfigureAwait(false);
 
             // It waits for the disk, for seconds: on a thread of its own. Begun in any case, or nobody would let go of
             // what was captured.
             return await Task.Factory.StartNew(
-                () => SnapshotFile.Create(capture, members, scratch, cancel, _batchBytes),
+                () => SnapshotFile.Create(capture, members, scratch, call.Cancel, _batchBytes),
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
         }
         catch

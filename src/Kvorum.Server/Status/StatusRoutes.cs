@@ -21,13 +21,13 @@ internal sealed class StatusRoutes(ServerContext context)
     public void Write(ResponseBuffer body)
     {
         using var json = body.OpenJson();
-        Write(json, context.Kvorum.Status);
+        Write(json, context.Status);
     }
 
     public async Task GetTextAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        var text = PythonStatus.Of(context, context.Kvorum.Status);
+        var text = PythonStatus.Of(context, context.Status);
         using var body = new ResponseBuffer();
         body.Advance(Encoding.UTF8.GetBytes(text, body.GetSpan(Encoding.UTF8.GetMaxByteCount(text.Length))));
         http.Response.Headers.CacheControl = "no-store";

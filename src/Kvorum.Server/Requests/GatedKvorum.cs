@@ -3,35 +3,18 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>
-/// What a program is given before its node runs, and keeps after the node has ended: each call reaches the node that
-/// there is now, or says at once why there is none.
-/// </summary>
-internal sealed class EmbeddedKvorum(string name) : IKvorum
+/// <summary>The node for a caller in this process: every operation passes the <see cref="RequestGate"/>.</summary>
+/// <param name="gate">Throws while an embedded node has not started.</param>
+internal sealed class GatedKvorum(Caller caller, Func<RequestGate> gate) : IKvorum
 {
-    private volatile KvorumNode? _node;
-    private volatile string? _endReason;
-
-    public NodeStatus Status => Known.Status;
+    public NodeStatus Status => gate().Status;
 
     public long Revision => Running.Revision;
 
-    /// <summary>For calls that take no timeout of their own; null until the options are read.</summary>
-    public TimeSpan? RequestTimeout { get; set; }
+    /// <summary>For calls that take no timeout of their own.</summary>
+    public TimeSpan RequestTimeout => gate().Timeout;
 
-    private KvorumNode Known => _node ?? throw new NodeNotStartedException(name);
-
-    private KvorumNode Running => _endReason is { } reason ? throw new NodeStoppedException(reason) : Known;
-
-    /// <summary>From now on calls go to this node.</summary>
-    public void Begin(KvorumNode node)
-    {
-        _node = node;
-        _endReason = null;
-    }
-
-    /// <summary>From now on calls fail with this reason.</summary>
-    public void End(string reason) => _endReason = reason;
+    private IKvorum Running => gate().NodeFor(caller);
 
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
         Running.ProposeAsync(command, timeout, cancel);

@@ -1,0 +1,186 @@
+using Kvorum.Kv;
+using Kvorum.Node;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// A network request that the <see cref="RequestGate"/> has admitted, and all that a front end can ask of the node.
+/// Each operation applies the caller's identity, memory reservation, timeout and cancellation.
+/// </summary>
+internal class ClientRequest : IDisposable
+{
+    /// <summary>Tries of a read whose result grows while it waits for memory.</summary>
+    private const int TriesMax = 4;
+
+    /// <summary>How long a response waits so that it shows its own membership change.</summary>
+    private static readonly TimeSpan CatchUpMax = TimeSpan.FromSeconds(1);
+
+    private static readonly RangeQuery AnyKey = new(new byte[] { 0 }, default) { CountOnly = true };
+
+    private readonly RequestGate _gate;
+    private readonly Caller _caller;
+    private readonly TimeSpan? _callerTimeout;
+    private readonly long _startedAt;
+
+    /// <param name="timeout">The caller's own, for the whole request; it can only shorten the gate's.</param>
+    /// <exception cref="KvorumException">The gate does not admit it.</exception>
+    public ClientRequest(RequestGate gate, HttpContext http, FrontEnd frontEnd, MemoryUse use, TimeSpan? timeout = null)
+    {
+        (_gate, Http, _callerTimeout) = (gate, http, timeout);
+        _caller = new Caller(frontEnd, http.Connection.RemoteIpAddress);
+        _startedAt = timeout is null ? 0 : gate.Budget.Time.GetTimestamp();
+        Memory = gate.Admit(_caller, http, use);
+    }
+
+    public RequestMemory Memory { get; }
+
+    public virtual CancellationToken Cancel => Http.RequestAborted;
+
+    /// <summary>A command was applied, so the request had an effect whatever fails afterwards.</summary>
+    public bool IsApplied { get; private set; }
+
+    protected HttpContext Http { get; }
+
+    private IKvorum Node => _gate.NodeFor(_caller);
+
+    private TimeSpan Remaining => _callerTimeout is { } timeout
+        ? new(Math.Clamp((timeout - _gate.Budget.Time.GetElapsedTime(_startedAt)).Ticks, 0, _gate.Timeout.Ticks))
+        : _gate.Timeout;
+
+    public static ClientRequest Of(HttpContext http) => http.Features.GetRequiredFeature<ClientRequest>();
+
+    public virtual void Dispose() => Memory.Dispose();
+
+    /// <param name="copies">How many times their size the returned rows occupy until they are sent.</param>
+    public async Task<CommandResult> ProposeAsync(Command command, int copies = 1)
+    {
+        await ReserveResponseAsync(command, copies).ConfigureAwait(false);
+        var result = await Node.ProposeAsync(command, Remaining, Cancel).ConfigureAwait(false);
+        Memory.MustRespond = IsApplied = true;
+        return result;
+    }
+
+    /// <summary>Proposes a small command on behalf of a caller that has given up.</summary>
+    public Task CleanUpAsync(Command command) => Node.ProposeAsync(command, _gate.Timeout, CancellationToken.None);
+
+    public async Task<CommandResult> ReadAsync(Txn txn, Consistency consistency, int copies = 1)
+    {
+        await ReserveResponseAsync(txn, copies).ConfigureAwait(false);
+        return await Node.ReadAsync(txn, consistency, Remaining, Cancel).ConfigureAwait(false);
+    }
+
+    /// <summary>Reserves row by row. A read that does not fit is measured, waits for that much, and reruns.</summary>
+    /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
+    public async Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, int copies = 1)
+    {
+        var reservation = Memory.Response;
+        var missingBytes = 0L;
+        query = query with
+        {
+            TryReserve = (rows, rowBytes) =>
+            {
+                var bytes = (rowBytes * copies) + ((long)rows * MemoryCosts.RowBytes);
+                missingBytes = missingBytes == 0 && reservation.TryGrow(bytes) ? 0 : bytes;
+                return missingBytes == 0;
+            },
+        };
+        for (var tries = 1; ; tries++)
+        {
+            // A local read does not wait, and the web server allocates a token only when asked for one.
+            var cancel = consistency is Consistency.Local ? CancellationToken.None : Cancel;
+            var result = await Node.ReadAsync(query, consistency, Remaining, cancel).ConfigureAwait(false);
+            if (missingBytes == 0)
+            {
+                return result;
+            }
+
+            if (tries == TriesMax)
+            {
+                throw reservation.Refuse(missingBytes);
+            }
+
+            await reservation.GrowAsync(missingBytes, MemoryCosts.WaiterBytes, Cancel).ConfigureAwait(false);
+            missingBytes = 0;
+            consistency = Consistency.Local; // The first try has confirmed that this node is current.
+        }
+    }
+
+    /// <summary>One of many reads of a request, whose query bounds its rows: it reserves nothing.</summary>
+    public Task<RangeResult> ReadStepAsync(RangeQuery query, Consistency consistency) =>
+        Node.ReadAsync(query, consistency, _gate.Timeout, Cancel);
+
+    /// <summary>Waits until this node has applied every change acknowledged anywhere (thesis §6.4).</summary>
+    public Task CatchUpAsync(Consistency consistency = Consistency.Linearizable) =>
+        consistency is Consistency.Local ? Task.CompletedTask : Node.ReadAsync(AnyKey, consistency, Remaining, Cancel);
+
+    public async Task TryCatchUpAsync()
+    {
+        try
+        {
+            await Node.ReadAsync(AnyKey, Consistency.Linearizable, CatchUpMax, Cancel).ConfigureAwait(false);
+        }
+        catch (KvorumException)
+        {
+            // The change is made; the response shows what this node knows.
+        }
+    }
+
+    public Watcher Watch(WatchOptions options, Action<Watcher> onReady) => Node.Watch(options, onReady);
+
+    public KeyValue? ReadBefore(ReadOnlyMemory<byte> key, long revision) => Node.ReadBefore(key, revision);
+
+    public Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys) =>
+        Node.FindLeaseAsync(id, withKeys, Remaining, Cancel);
+
+    public Task<IReadOnlyList<long>> LeasesAsync() => Node.LeasesAsync(Remaining, Cancel);
+
+    public Task<IReadOnlyList<Alarm>> AlarmsAsync() => Node.AlarmsAsync(Remaining, Cancel);
+
+    public Task<HashResult> HashAsync(long revision) => Node.HashAsync(new HashQuery(revision), Cancel);
+
+    public Task<NodeCapture> CaptureAsync() => Node.CaptureAsync(Cancel);
+
+    public Task<MemberChangePlan> ChangeMembersAsync(MemberChange change, bool isDryRun) =>
+        Node.ChangeMembersAsync(change, isDryRun, Remaining, Cancel);
+
+    public Task TransferLeadershipAsync(ulong? to) => Node.TransferLeadershipAsync(to, Remaining, Cancel);
+
+    /// <summary>
+    /// Reserves what a command would return on this node's current state. It comes before the proposal, because a
+    /// write can be refused only then.
+    /// </summary>
+    /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
+    private ValueTask ReserveResponseAsync(Command command, int copies)
+    {
+        var bytes = (long)OperationsOf(command as Txn) * MemoryCosts.OperationBytes;
+        var waitingBytes = bytes + MemoryCosts.WaiterBytes;
+        if (CommandCost.NeedsView(command))
+        {
+            // The node itself refuses a result beyond this, and says how to ask for less.
+            bytes += copies * Math.Min(ResponseBytesOf(command), Memory.Budget.ReservationBytesMax / 2);
+        }
+
+        // A retry may be owed a recorded result, which only the node knows: it must not be refused for good here.
+        bytes = command.Session is null ? bytes : Math.Min(bytes, Memory.Budget.ReservationBytesMax);
+        return bytes <= MemoryCosts.IncludedBytes ? default : Memory.Response.GrowAsync(bytes, waitingBytes, Cancel);
+    }
+
+    private long ResponseBytesOf(Command command)
+    {
+        try
+        {
+            using var view = Node.OpenView();
+            return CommandCost.Of(command, view).ResponseBytes;
+        }
+        catch (KvorumException)
+        {
+            return 0; // The state cannot be read; the call that follows waits for it or reports why.
+        }
+    }
+
+    private static int OperationsOf(Txn? txn) => txn is null
+        ? 0
+        : txn.Compares.Count + txn.Then.Concat(txn.Else).Sum(static operation => 1 + OperationsOf(operation.Txn));
+}

@@ -1,0 +1,63 @@
+using Kvorum.Node;
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// The single entrance to the node: checks the caller, and owns the memory budget, the timeout and the request metrics.
+/// Network callers enter as a <see cref="ClientRequest"/>, callers in this process as a <see cref="GatedKvorum"/>.
+/// </summary>
+internal sealed class RequestGate(IKvorum node, ServerOptions options, TimeProvider time)
+{
+    private volatile IKvorum _node = node;
+    private volatile string? _closedBecause;
+
+    /// <summary>Asked at admission and again before each operation; null admits everyone.</summary>
+    public Func<Caller, bool>? Admits { get; set; }
+
+    /// <summary>How long an operation may wait for a leader or a quorum.</summary>
+    public TimeSpan Timeout { get; } = options.RequestTimeout;
+
+    public MemoryBudget Budget { get; } = new(
+        options.BudgetBytes, options.AnswerBytesMax,
+        TimeSpan.FromTicks(Math.Min(options.RequestTimeout.Ticks, ServerLimits.MemoryWaitMax.Ticks)), time);
+
+    public RequestCounters Requests { get; } = new();
+
+    public Grpc.GrpcCounters GrpcCalls { get; } = new();
+
+    public NodeStatus Status => _node.Status;
+
+    public long Revision => Running.Revision;
+
+    private IKvorum Running => _closedBecause is { } reason ? throw new NodeStoppedException(reason) : _node;
+
+    /// <summary>Operations fail with this reason until <see cref="Open"/>; the status stays readable.</summary>
+    public void Close(string reason) => _closedBecause = reason;
+
+    public void Open(IKvorum restarted) => (_node, _closedBecause) = (restarted, null);
+
+    public IKvorum ForServer() => new GatedKvorum(new Caller(FrontEnd.Server), () => this);
+
+    /// <exception cref="KvorumException">The caller is refused, or the budget is exhausted.</exception>
+    public RequestMemory Admit(Caller caller, HttpContext http, MemoryUse use)
+    {
+        Check(caller);
+        return new RequestMemory(Budget, http, use);
+    }
+
+    /// <summary>The node, for one operation.</summary>
+    public IKvorum NodeFor(Caller caller)
+    {
+        Check(caller);
+        return Running;
+    }
+
+    private void Check(Caller caller)
+    {
+        if (Admits?.Invoke(caller) == false)
+        {
+            throw new CallerRefusedException();
+        }
+    }
+}
