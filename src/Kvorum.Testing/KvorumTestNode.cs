@@ -6,7 +6,7 @@ namespace Kvorum.Testing;
 /// <summary>One node of a <see cref="KvorumTestCluster"/>. Its name, address and data stay when it stops.</summary>
 public sealed class KvorumTestNode
 {
-    private readonly EmbeddedKvorum _kvorum;
+    private volatile RequestGate? _gate;
     private volatile KvorumServer? _server;
     private bool _isOnNetwork;
 
@@ -17,7 +17,7 @@ public sealed class KvorumTestNode
         DataPath = dataPath;
         ClientUrl = clientUrl;
         Door = door;
-        _kvorum = new EmbeddedKvorum(name);
+        Kvorum = new GatedKvorum(new Caller(FrontEnd.Embedded), () => _gate ?? throw new NodeNotStartedException(name));
     }
 
     /// <summary>"n1" for the first one.</summary>
@@ -27,7 +27,7 @@ public sealed class KvorumTestNode
     /// The node from inside this process, for code under test that has <see cref="IKvorum"/> injected. One object for
     /// all of the cluster's life: while the node does not run, its calls fail with <see cref="NodeStoppedException"/>.
     /// </summary>
-    public IKvorum Kvorum => _kvorum;
+    public IKvorum Kvorum { get; }
 
     /// <summary>
     /// The node over the network, for any client: HTTP and etcd's gRPC on one port, as <c>kvorum serve</c> has them.
@@ -57,8 +57,7 @@ public sealed class KvorumTestNode
     internal void Begin(KvorumServer server)
     {
         Door.Port = server.PeerUrls[0].Port;
-        _kvorum.RequestTimeout = server.Context.Options.RequestTimeout;
-        _kvorum.Begin(server.Node);
+        _gate = server.Context.Gate;
         _server = server;
     }
 
