@@ -65,7 +65,9 @@ public sealed partial class FolderTests
                 .Select(type => (type.Groups[1].Value, Folder: Path.GetDirectoryName(path))))
             .Distinct().CountBy(type => type.Value).ToDictionary();
         return files
-            .SelectMany(file => TypeUse().Matches(file.Code).Select(use => (file.Folder, Type: use.Value)))
+            .SelectMany(file => TypeUse().Matches(file.Code).Select(use => use.Value)
+                .Except(Regex.Matches(file.Code, @"(?<=class |struct |record )[A-Z]\w*").Select(own => own.Value))
+                .Select(type => (file.Folder, Type: type)))
             .Distinct().Where(use => homes.Contains(use.Type) && declared[use.Type] == 1) // Else it is ambiguous.
             .ToLookup(use => (From: use.Folder, To: homes[use.Type].First()), use => use.Type);
     }
