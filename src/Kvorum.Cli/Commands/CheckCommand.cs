@@ -137,5 +137,5 @@ internal static class CheckCommand
         : new() { [point] = comparison.At, ["equal"] = comparison.IsEqual, ["hashes"] = ByNode(comparison.Hashes) };
 
     private static JsonObject ByNode(IEnumerable<(string Node, string Text)> items) =>
-        new(items.DistinctBy(item => item.Node).Select(item => KeyValuePair.Create(item.Node, (JsonNode?)item.Text)));
+        items.ToJson(item => item.Node, item => item.Text);
 }

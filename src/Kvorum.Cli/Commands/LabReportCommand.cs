@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Lab;
 using Kvorum.Cli.Lab.Report;
 using Kvorum.Cli.Sim;
@@ -136,41 +137,19 @@ internal static class LabReportCommand
         }
     }
 
-    private static string Json(IReadOnlyList<TrialResult> results, string path) => OutputFormat.Document(json =>
+    private static string Json(IReadOnlyList<TrialResult> results, string path) => OutputFormat.Document(new JsonObject
     {
-        json.WriteStartObject();
-        json.WriteString("report", path);
-        json.WriteBoolean("as_expected", results.All(result => result.IsAsExpected));
-        json.WriteStartArray("experiments");
-        foreach (var result in results)
+        ["report"] = path,
+        ["as_expected"] = results.All(result => result.IsAsExpected),
+        ["experiments"] = results.Select(result => new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteNumber("number", result.Experiment.Number);
-            json.WriteString("title", result.Experiment.Title);
-            json.WriteBoolean("as_expected", result.IsAsExpected);
-            json.WriteNumber("seconds", Math.Round(result.Lasted.TotalSeconds, 1));
-            json.WriteStartArray("expectations");
-            foreach (var (expected, seen, isMet) in result.Expectations)
-            {
-                json.WriteStartObject();
-                json.WriteString("expected", expected);
-                json.WriteString("seen", seen);
-                json.WriteBoolean("is_met", isMet);
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteStartObject("figures");
-            foreach (var (name, value) in result.Figures)
-            {
-                json.WriteString(name.ToLowerInvariant().Replace(' ', '_'), value);
-            }
-
-            json.WriteEndObject();
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        json.WriteEndObject();
+            ["number"] = result.Experiment.Number,
+            ["title"] = result.Experiment.Title,
+            ["as_expected"] = result.IsAsExpected,
+            ["seconds"] = Math.Round(result.Lasted.TotalSeconds, 1),
+            ["expectations"] = result.Expectations.Select(one =>
+                new JsonObject { ["expected"] = one.Expected, ["seen"] = one.Seen, ["is_met"] = one.IsMet }).ToJson(),
+            ["figures"] = result.Figures.ToJson(one => one.Name.ToLowerInvariant().Replace(' ', '_'), one => one.Value),
+        }).ToJson(),
     });
 }

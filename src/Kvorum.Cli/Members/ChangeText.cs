@@ -50,7 +50,7 @@ internal static class ChangeText
     /// A node's answer with names as all commands have them: <c>client_urls</c>, not <c>clientUrls</c>.
     /// </summary>
     public static string Pretty(JsonNode document) =>
-        OutputFormat.Document(json => Renamed(document)!.WriteTo(json)); // Null only for null.
+        OutputFormat.Document(Renamed(document)!); // Null only for null.
 
     private static JsonNode? Renamed(JsonNode? node) => node switch
     {

@@ -72,7 +72,7 @@ internal sealed class MemberOptions
         return ExitCode.Done;
     }
 
-    private int PrintDryRun(ParseResult parsed, byte[] answer)
+    private static int PrintDryRun(ParseResult parsed, byte[] answer)
     {
         using var document = JsonDocument.Parse(answer);
         var root = document.RootElement;

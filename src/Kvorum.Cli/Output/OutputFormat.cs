@@ -31,6 +31,10 @@ internal static class OutputFormat
 
     public static JsonArray ToJson(this IEnumerable<string> items) => items.Select(item => (JsonNode?)item).ToJson();
 
+    /// <summary>An object with one member per name; of equal names, the last wins.</summary>
+    public static JsonObject ToJson<T>(this IEnumerable<T> items, Func<T, string> name, Func<T, JsonNode?> value) =>
+        new(items.GroupBy(name, (key, same) => KeyValuePair.Create(key, value(same.Last()))));
+
     /// <summary>Adds a member unless its value is null.</summary>
     public static JsonObject WithOptional(this JsonObject json, string name, JsonNode? value)
     {

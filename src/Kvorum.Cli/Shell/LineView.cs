@@ -33,14 +33,6 @@ internal sealed class LineView
         return output.ToString();
     }
 
-    /// <summary>Takes the line away; what is written next stands in its place.</summary>
-    public string Erase()
-    {
-        var output = ToStart();
-        _cursorRow = 0;
-        return output;
-    }
-
     /// <summary>The line is done and stays; what is written next stands below it.</summary>
     /// <remarks>Draw it with the cursor at its end before.</remarks>
     public string Leave()

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Server;
 
 namespace Kvorum.Cli.Up;
@@ -93,19 +94,10 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
             return;
         }
 
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = true }))
-        {
-            json.WriteStartObject();
-            json.WriteNumber("format", FormatVersion);
-            json.WriteNumber("nodes", Nodes);
-            json.WriteNumber("port", Port);
-            json.WriteString("token", Token);
-            json.WriteEndObject();
-        }
+        var json = new JsonObject { ["format"] = FormatVersion, ["nodes"] = Nodes, ["port"] = Port, ["token"] = Token };
 
         // Whole or not at all; the nodes' own directories carry the identity that must survive power loss.
-        File.WriteAllBytes($"{path}.new", buffer.ToArray());
+        File.WriteAllText($"{path}.new", OutputFormat.Document(json));
         File.Move($"{path}.new", path);
     }
 }

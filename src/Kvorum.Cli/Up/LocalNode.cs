@@ -155,7 +155,7 @@ internal sealed partial class LocalNode : IDisposable
     /// <summary>Starts its process, also again after it has ended.</summary>
     public void Start()
     {
-        var start = new ProcessStartInfo(Command[0])
+        var start = new ProcessStartInfo(Command[0], Command.Skip(1).Append(ServeCommand.ExitWhenStdinCloses))
         {
             // Its end tells the node that this process is gone; see ParentWatch.
             RedirectStandardInput = true,
@@ -163,11 +163,6 @@ internal sealed partial class LocalNode : IDisposable
             RedirectStandardError = true,
             UseShellExecute = false,
         };
-        foreach (var argument in Command.Skip(1).Append(ServeCommand.ExitWhenStdinCloses))
-        {
-            start.ArgumentList.Add(argument);
-        }
-
         var process = Process.Start(start) ?? throw new InvalidOperationException($"'{Command[0]}' did not start.");
         _process?.Dispose();
         _process = process;

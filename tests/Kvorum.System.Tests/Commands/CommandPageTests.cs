@@ -16,7 +16,7 @@ public sealed partial class CommandPageTests
     {
         var options = _commands
             .SelectMany(command => command.Options.Where(IsListed), (command, option) => (command, option))
-            .GroupBy(use => $"`{Usage(use.option)}` | {Cell(use.option.Description)}", use => use.command)
+            .GroupBy(use => $"`{Usage(use.option)}` | {Cell(Meaning(use.option))}", use => use.command)
             .Select(group => (Users: Users([.. group]), Row: group.Key))
             .GroupBy(option => option.Users)
             .SelectMany(group => group.Select((option, i) => $"| {(i == 0 ? group.Key : "")} | {option.Row} |"));
@@ -59,6 +59,13 @@ public sealed partial class CommandPageTests
         argument => argument.Arity.MinimumNumberOfValues == 0 ? $" [{argument.Name}]" : $" {argument.Name}"));
 
     private static string Usage(Option option) => Cell($"{option.Name} {option.HelpName}".TrimEnd());
+
+    /// <summary>A default that is an absolute path depends on the machine.</summary>
+    private static string? Meaning(Option option) =>
+        option is { HasDefaultValue: true } and not Option<bool> && $"{option.GetDefaultValue()}" is [_, ..] value
+        && !Path.IsPathRooted(value)
+            ? $"{option.Description} [default: {value}]"
+            : option.Description;
 
     private static string Cell(string? text) => (text ?? "").Replace("|", "\\|", StringComparison.Ordinal);
 

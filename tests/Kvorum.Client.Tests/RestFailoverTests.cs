@@ -1,0 +1,45 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Client.Tests;
+
+/// <summary>Retries of the command line's HTTP calls, against a server whose first response is an error.</summary>
+public sealed class RestFailoverTests
+{
+    [Theory]
+    [InlineData(503, """{"outcome":"unknown"}""", 200, true)]
+    [InlineData(503, """{"outcome":"not-proposed"}""", 200, false)]
+    [InlineData(502, "<html>", 200, true)]
+    [InlineData(500, "[]", 200, true)]
+    [InlineData(507, """{"outcome":"no-effect"}""", 507, false)]
+    [InlineData(409, "", 409, false)]
+    public async Task A_write_is_retried_under_one_key_unless_the_error_is_final(
+        int firstStatus, string body, int status, bool isRepeated)
+    {
+        var cancel = TestContext.Current.CancellationToken;
+        var keys = new List<string>();
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        await using var server = builder.Build();
+        server.Run(http =>
+        {
+            keys.Add(http.Request.Headers["Idempotency-Key"].ToString());
+            http.Response.StatusCode = keys.Count == 1 ? firstStatus : 200;
+            return http.Response.WriteAsync(body, cancel);
+        });
+        await server.StartAsync(cancel);
+        var patience = TimeSpan.FromMinutes(1);
+        using var client = new KvorumClient(new KvorumClientOptions
+        {
+            Endpoints = [new Uri(server.Urls.Single())],
+            Timeout = patience,
+            PingInterval = patience,
+        });
+
+        var response = await client.SendAsync(RestRequest.Write(HttpMethod.Post, "/v1/txn", null), cancel);
+
+        Assert.Equal((status, isRepeated), (response.Status, response.IsRepeated));
+        Assert.NotEmpty(Assert.Single(keys.Distinct()));
+    }
+}
