@@ -35,7 +35,7 @@ public sealed partial class KvorumNode
         {
             if (!_proposalGate.HasSessionRoom(command, cost))
             {
-                throw new OverloadedException("the memory for the remembered results of retryable writes");
+                throw new OverloadedException("the memory for cached results of retryable writes");
             }
 
             if (_proposalGate.TryAdmit(command, cost) is { } status)

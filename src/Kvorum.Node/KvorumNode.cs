@@ -13,7 +13,7 @@ namespace Kvorum.Node;
 public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 {
     private const string Asked = "it was asked to stop";
-    private const string ByItself = "the node stopped by itself";
+    private const string ByItself = "the node failed";
 
     private readonly NodeOptions _options;
     private readonly ITransport _transport;
@@ -169,13 +169,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     {
         if (!MessageCodec.TryDecode(frame, out var message, out var error) || message is null)
         {
-            _refusals.Refused(peer, $"it sent bytes that are no message: {error}");
+            _refusals.Refused(peer, $"it sent a malformed message: {error}");
             return false;
         }
 
         if (message.From.Value != peer)
         {
-            _refusals.Refused(peer, $"it sent a message in the name of node {message.From}.");
+            _refusals.Refused(peer, $"it sent a message claiming to be from node {message.From}.");
             return false;
         }
 

@@ -28,7 +28,7 @@ internal static class DamageNote
         var note = Path.Combine(path, Name);
         if (File.Exists(note))
         {
-            throw new EngineCorruptException($"When this engine ran last: {File.ReadAllText(note)}");
+            throw new EngineCorruptException($"In the engine's previous run: {File.ReadAllText(note)}");
         }
     }
 }

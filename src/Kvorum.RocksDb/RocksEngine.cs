@@ -150,7 +150,7 @@ public sealed partial class RocksEngine : IEngine
         if (free < needed)
         {
             throw new IOException(
-                $"'{_path}' has {free >> 20} MiB of room left; its next files may need {needed >> 20} MiB.", noSpace);
+                $"'{_path}' has {free >> 20} MiB free; its next files may need {needed >> 20} MiB.", noSpace);
         }
     }
 

@@ -8,11 +8,11 @@ internal static partial class Log
     [LoggerMessage(2000, LogLevel.Information, "Peer {Peer} is connected in both directions.")]
     public static partial void PeerConnected(this ILogger logger, string peer);
 
-    [LoggerMessage(2001, LogLevel.Warning, "The connection to peer {Peer} broke.")]
+    [LoggerMessage(2001, LogLevel.Warning, "Lost the connection to peer {Peer}.")]
     public static partial void PeerLost(this ILogger logger, string peer);
 
     [LoggerMessage(2002, LogLevel.Warning,
-        "Cannot connect to peer {Peer} at {Url}: {Reason}. Trying again in the background.")]
+        "Cannot connect to peer {Peer} at {Url}: {Reason}. Retrying in the background.")]
     public static partial void DialFailed(this ILogger logger, string peer, Uri url, string reason);
 
     [LoggerMessage(2003, LogLevel.Error, "Peer {Peer} at {Url} refused this node: {Reason}.")]
@@ -28,37 +28,38 @@ internal static partial class Log
         "Too many unfinished handshakes on the peer port ({Count}); closed one from {From}.")]
     public static partial void TooManyHandshakes(this ILogger logger, int count, string from);
 
-    [LoggerMessage(2007, LogLevel.Error, "A peer connection failed in an unexpected way.")]
+    [LoggerMessage(2007, LogLevel.Error, "A peer connection failed unexpectedly.")]
     public static partial void PeerConnectionFailed(this ILogger logger, Exception error);
 
     [LoggerMessage(2008, LogLevel.Information, "Node {Name} serves clients at {ClientUrls} and peers at {PeerUrls}.")]
     public static partial void Serving(this ILogger logger, string name, string clientUrls, string peerUrls);
 
-    [LoggerMessage(2009, LogLevel.Information, "Node {Name} stops taking requests.")]
+    [LoggerMessage(2009, LogLevel.Information, "Node {Name} stopped accepting requests.")]
     public static partial void Draining(this ILogger logger, string name);
 
     [LoggerMessage(2010, LogLevel.Information,
-        "Node {Peer} is not among the peers any more; its connections are closed.")]
+        "Node {Peer} is no longer a peer; closed its connections.")]
     public static partial void PeerRemoved(this ILogger logger, string peer);
 
-    [LoggerMessage(2012, LogLevel.Information, "Node {Name} joins cluster {Cluster}: {Url} took it in.")]
+    [LoggerMessage(2012, LogLevel.Information, "Node {Name} joined cluster {Cluster} through {Url}.")]
     public static partial void Joined(this ILogger logger, string name, string cluster, Uri url);
 
-    [LoggerMessage(2013, LogLevel.Warning, "Not joined yet: {Url}: {Reason} Trying again.")]
+    [LoggerMessage(2013, LogLevel.Warning, "Cannot join through {Url} yet: {Reason} Retrying.")]
     public static partial void JoinFailed(this ILogger logger, Uri url, string reason);
 
     [LoggerMessage(2014, LogLevel.Warning,
-        "The initial cluster in the settings is not the one node {Name} began with; its directory knows its cluster "
-        + "({Cluster}), and that counts.")]
+        "Ignoring the changed initial cluster setting: the data directory of node {Name} already belongs to cluster "
+        + "{Cluster}.")]
     public static partial void InitialClusterIgnored(this ILogger logger, string name, string cluster);
 
     [LoggerMessage(2015, LogLevel.Error, "Removed: {Message}")]
     public static partial void WasRemoved(this ILogger logger, string message);
 
-    [LoggerMessage(2016, LogLevel.Information, "The cluster knows now that this node is at {PeerUrl}.")]
+    [LoggerMessage(2016, LogLevel.Information, "Updated this node's peer URL in the membership to {PeerUrl}.")]
     public static partial void ToldAddress(this ILogger logger, string peerUrl);
 
-    [LoggerMessage(2100, LogLevel.Information, "Reached peer {Peer} at {PeerUrl}; the membership has another URL.")]
+    [LoggerMessage(2100, LogLevel.Information,
+        "Reached peer {Peer} at {PeerUrl}; the membership lists a different URL.")]
     public static partial void PeerMoved(this ILogger logger, string peer, Uri peerUrl);
 
     [LoggerMessage(2101, LogLevel.Warning,
@@ -67,25 +68,26 @@ internal static partial class Log
         + "--initial-cluster.")]
     public static partial void PeerUrlNotUpdated(this ILogger logger, string peerUrl, string reason, string node);
 
-    [LoggerMessage(2017, LogLevel.Warning, "The cluster could not be told this node's address yet: {Reason}")]
+    [LoggerMessage(2017, LogLevel.Warning, "Cannot publish this node's address to the cluster yet: {Reason}")]
     public static partial void AddressNotTold(this ILogger logger, string reason);
 
     [LoggerMessage(2018, LogLevel.Error, "A call failed unexpectedly: {Method}")]
     public static partial void CallFailed(ILogger logger, Exception exception, string method);
 
-    [LoggerMessage(2030, LogLevel.Information, "--{Flag}: {Path} is in use: a certificate for {Name}, until {Until}.")]
+    [LoggerMessage(2030, LogLevel.Information,
+        "--{Flag}: loaded {Path}, a certificate for {Name}, valid until {Until}.")]
     public static partial void CertificateTaken(
         this ILogger logger, string flag, string path, string name, string until);
 
     [LoggerMessage(2031, LogLevel.Warning,
-        "--{Flag}: the certificate in {Path} is good until {Until} only. Put a new one there; it is taken at once.")]
+        "--{Flag}: the certificate in {Path} expires at {Until}. Replace the file; it is reloaded automatically.")]
     public static partial void CertificateEnds(this ILogger logger, string flag, string path, string until);
 
-    [LoggerMessage(2032, LogLevel.Error, "New certificates are not taken, those read before stay in use: {Reason}")]
+    [LoggerMessage(2032, LogLevel.Error, "Cannot reload certificates; keeping the previous ones: {Reason}")]
     public static partial void CredentialsNotTaken(this ILogger logger, string reason);
 
     [LoggerMessage(2033, LogLevel.Warning,
-        "--{Flag}: every user of this machine may read the private key in {Path}: chmod 600 takes that back.")]
+        "--{Flag}: the private key in {Path} is world-readable; restrict it with chmod 600.")]
     public static partial void KeyReadableByAll(this ILogger logger, string flag, string path);
 
     [LoggerMessage(2034, LogLevel.Warning, "Refused a {Who} at {From}: {Reason}.")]
@@ -99,78 +101,79 @@ internal static partial class Log
     public static partial void MirrorClaimNotSaved(this ILogger logger, string target, string reason);
 
     [LoggerMessage(2035, LogLevel.Warning,
-        "--{Option}: {Url} is clear text, as --allow-insecure allows: who is on that network can read and write.")]
+        "--{Option}: {Url} is unencrypted, as permitted by --allow-insecure: anyone on that network can read and "
+        + "write.")]
     public static partial void ClearText(this ILogger logger, string option, Uri url);
 
-    [LoggerMessage(2036, LogLevel.Warning, "--{Option}: {Url} is clear text; --{Flag} is for https:// URLs.")]
+    [LoggerMessage(2036, LogLevel.Warning, "--{Option}: {Url} is unencrypted; --{Flag} applies only to https:// URLs.")]
     public static partial void CertificateUnused(this ILogger logger, string option, Uri url, string flag);
 
     [LoggerMessage(2037, LogLevel.Warning,
-        "--listen-peer-urls: whoever reaches {Url} may speak as a peer, because without --{Flag} nobody has to show a "
-        + "certificate.")]
+        "--listen-peer-urls: anyone who can reach {Url} can act as a peer, because no certificate is required without "
+        + "--{Flag}.")]
     public static partial void PeersUnchecked(this ILogger logger, Uri url, string flag);
 
     [LoggerMessage(2050, LogLevel.Error,
-        "Node {Name} has ended; the program around it goes on without it, until it is started again: {Reason}")]
+        "Node {Name} has stopped; the host application continues without it until restarted: {Reason}")]
     public static partial void EmbeddedNodeEnded(this ILogger logger, string name, string reason);
 
-    [LoggerMessage(2051, LogLevel.Error, "Node {Name}, which had ended, was not closed properly.")]
+    [LoggerMessage(2051, LogLevel.Error, "Node {Name} did not close cleanly after it stopped.")]
     public static partial void EmbeddedNodeNotClosed(this ILogger logger, Exception error, string name);
 
     [LoggerMessage(2011, LogLevel.Warning,
-        "Too many nodes that are not among the peers ({Count}); closed a connection from {From}.")]
+        "Too many unknown peers ({Count}); closed a connection from {From}.")]
     public static partial void TooManyGuests(this ILogger logger, int count, string from);
 
     [LoggerMessage(2060, LogLevel.Warning,
-        "--lab: this node can be broken on purpose by {Callers}. Not for data that anybody needs.")]
+        "--lab: {Callers} can inject faults into this node. Do not use it for important data.")]
     public static partial void HasLab(this ILogger logger, string callers);
 
-    [LoggerMessage(2061, LogLevel.Warning, "Node {Name} does not hear of the lab's faults: {Reason}")]
+    [LoggerMessage(2061, LogLevel.Warning, "Cannot send the lab's faults to node {Name}: {Reason}")]
     public static partial void LabNewsRefused(this ILogger logger, string name, string reason);
 
-    [LoggerMessage(2062, LogLevel.Error, "The lab could not start node {Name} again: {Reason}")]
+    [LoggerMessage(2062, LogLevel.Error, "The lab could not restart node {Name}: {Reason}")]
     public static partial void LabNodeNotOpened(this ILogger logger, string name, string reason);
 
-    [LoggerMessage(2063, LogLevel.Warning, "Node {Name}, which the lab stopped, was not closed properly.")]
+    [LoggerMessage(2063, LogLevel.Warning, "Node {Name} did not close cleanly after the lab stopped it.")]
     public static partial void LabNodeNotClosed(this ILogger logger, Exception error, string name);
 
     [LoggerMessage(2070, LogLevel.Information,
-        "Mirror {Target}: writes all there is ({Keys}). What the cluster does not have is removed ({Removed}).")]
+        "Mirror {Target}: starting a full sync ({Keys}) and removing keys that are not in the cluster ({Removed}).")]
     public static partial void MirrorFills(this ILogger logger, string target, string keys, string removed);
 
     [LoggerMessage(2071, LogLevel.Information, "Mirror {Target}: {Done} of {Keys} written.")]
     public static partial void MirrorProgress(this ILogger logger, string target, long done, string keys);
 
     [LoggerMessage(2072, LogLevel.Information,
-        "Mirror {Target} is whole: {Keys} at revision {Revision}, after {Seconds:0.0} s.")]
+        "Mirror {Target} is in sync: {Keys} at revision {Revision}, after {Seconds:0.0} s.")]
     public static partial void MirrorIsWhole(
         this ILogger logger, string target, string keys, long revision, double seconds);
 
-    [LoggerMessage(2073, LogLevel.Information, "Mirror {Target} goes on from revision {Revision}.")]
+    [LoggerMessage(2073, LogLevel.Information, "Mirror {Target}: resuming from revision {Revision}.")]
     public static partial void MirrorContinues(this ILogger logger, string target, long revision);
 
     [LoggerMessage(2074, LogLevel.Warning,
-        "Mirror {Target}: wrote {Keys} again that somebody else had changed. Instead of '{Key}' there was {Found}. "
-        + "Nobody else should write there.")]
+        "Mirror {Target}: repaired {Keys} changed by another client. For '{Key}', found {Found}. Only the mirror "
+        + "should write there.")]
     public static partial void MirrorRepaired(
         this ILogger logger, string target, string keys, string key, string found);
 
     [LoggerMessage(2075, LogLevel.Warning,
-        "Mirror {Target}: removed {Keys} that somebody else had made, such as '{Key}'. Nobody else should write "
+        "Mirror {Target}: removed {Keys} created by another client, such as '{Key}'. Only the mirror should write "
         + "there.")]
     public static partial void MirrorRemoved(this ILogger logger, string target, string keys, string key);
 
-    [LoggerMessage(2076, LogLevel.Warning, "Mirror {Target}: {Reason}. Trying again in the background.")]
+    [LoggerMessage(2076, LogLevel.Warning, "Mirror {Target}: {Reason}. Retrying in the background.")]
     public static partial void MirrorWaits(this ILogger logger, string target, string reason);
 
-    [LoggerMessage(2077, LogLevel.Warning, "Mirror {Target}: {Reason}; it finds its place again at once.")]
+    [LoggerMessage(2077, LogLevel.Warning, "Mirror {Target}: {Reason}; resynchronizing.")]
     public static partial void MirrorBegins(this ILogger logger, string target, string reason);
 
     [LoggerMessage(2079, LogLevel.Warning,
-        "Mirror {Target}: that server evicts keys when it is full (maxmemory-policy {Policy}), the mirror's too, and "
-        + "nobody hears of it. Set maxmemory-policy to noeviction.")]
+        "Mirror {Target}: the server silently evicts keys when it is full (maxmemory-policy {Policy}), including "
+        + "mirrored keys. Set maxmemory-policy to noeviction.")]
     public static partial void MirrorMayBeEvicted(this ILogger logger, string target, string policy);
 
-    [LoggerMessage(2078, LogLevel.Error, "Mirror {Target} failed in an unexpected way; it begins again.")]
+    [LoggerMessage(2078, LogLevel.Error, "Mirror {Target} failed unexpectedly; restarting it.")]
     public static partial void MirrorFailed(this ILogger logger, Exception error, string target);
 }

@@ -309,9 +309,8 @@ public sealed class DataDirectory : IDisposable
         if (left is not null)
         {
             throw new DataDirectoryException(
-                $"{Path}: expected a file {IdentityName} beside {left}, found none. "
-                + "Without it nobody knows whose data this is. Restore the file, or remove the directory and add "
-                + "the node to the cluster again as a new one.");
+                $"{Path}: the file '{IdentityName}' is missing beside {left}, so the data's owner is unknown. "
+                + "Restore the file, or remove the directory and add the node to the cluster as a new member.");
         }
 
         _disk.SyncDirectory(Path); // The identity relies on notes that a killed process may have left unsynced.
@@ -329,9 +328,8 @@ public sealed class DataDirectory : IDisposable
         return file.Read(bytes, 0) == length && IdentityFile.TryRead(bytes, out var identity, out marks)
             ? identity
             : throw new DataDirectoryException(
-                $"{path}: damaged ({length} bytes that do not match their checksum). "
-                + "The node does not know who it is. Restore the file, or remove the directory and add the node "
-                + "to the cluster again as a new one.");
+                $"{path}: the identity file is damaged ({length} bytes, checksum mismatch). Restore the file, or "
+                + "remove the directory and add the node to the cluster as a new member.");
     }
 
     private void ReadIdentity(ulong clusterId, NodeId node)
@@ -340,9 +338,8 @@ public sealed class DataDirectory : IDisposable
         if (Identity.ClusterId != clusterId || Identity.Node != node)
         {
             throw new DataDirectoryException(
-                $"{Path}: expected cluster {clusterId:x}, node {node}; "
-                + $"found cluster {Identity.ClusterId:x}, node {Identity.Node}. Each node needs a data directory of "
-                + "its own.");
+                $"{Path}: expected cluster {clusterId:x}, node {node}; found cluster {Identity.ClusterId:x}, node "
+                + $"{Identity.Node}. Each node needs its own data directory.");
         }
     }
 

@@ -81,7 +81,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
         RequireOwn(node);
         if (node.IsRunning)
         {
-            throw new InvalidOperationException($"Expected a node that does not run, found that {node} does.");
+            throw new InvalidOperationException($"Expected a stopped node, but {node} is running.");
         }
 
         node.IsOnNetwork = true; // It speaks with the others before its start is complete.
@@ -187,7 +187,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
         KvorumTestNode[] running = [.. Nodes.Where(node => node.IsRunning)];
         return running.Length > 0
             ? running[_chance.Next(running.Length)]
-            : throw new InvalidOperationException("Expected a node that runs, found none.");
+            : throw new InvalidOperationException("No node is running.");
     }
 
     /// <summary>
@@ -212,7 +212,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
 
         var known = Nodes.Select(node => node.IsRunning
             ? $"{node} is {node.Kvorum.Status.Role} in term {node.Kvorum.Status.Term}"
-            : $"{node} does not run");
+            : $"{node} is not running");
         throw new TimeoutException($"No leader within {LeaderWaitMax.TotalSeconds} s: {string.Join(", ", known)}.");
     }
 
@@ -228,7 +228,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     {
         if (!_network.Nodes.Contains(node))
         {
-            throw new ArgumentException($"Expected a node of this cluster, found {node} of another one.", nameof(node));
+            throw new ArgumentException($"Node {node} belongs to another cluster.", nameof(node));
         }
     }
 

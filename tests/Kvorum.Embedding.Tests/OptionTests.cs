@@ -14,7 +14,7 @@ public sealed class OptionTests
     [Fact]
     public async Task A_node_with_others_needs_a_name() => await RefusedAsync(
         options => options.Members["other"] = Url,
-        "KvorumOptions.Name: expected which of KvorumOptions.Members this node is, found nothing.");
+        "KvorumOptions.Name: expected this node's name in KvorumOptions.Members, found nothing.");
 
     [Fact]
     public async Task A_node_with_others_needs_an_address() => await RefusedAsync(
@@ -46,13 +46,13 @@ public sealed class OptionTests
     public async Task Clear_text_on_a_network_is_refused() => await RefusedAsync(
         options => options.ClientUrls.Add(new Uri("http://192.0.2.1:2379")),
         "KvorumOptions.ClientUrls: expected an https:// URL or a loopback address, because clear text would let anyone "
-        + "on the network read and write; say https:// and give a certificate, or set KvorumOptions.AllowInsecure when "
-        + "the network is trusted, found \"http://192.0.2.1:2379/\".");
+        + "on the network read and write; use https:// with a certificate, or set KvorumOptions.AllowInsecure when the "
+        + "network is trusted, found \"http://192.0.2.1:2379/\".");
 
     [Fact]
     public async Task A_missing_certificate_file_is_named() => await RefusedAsync(
         options => options.PeerTls = new TlsFiles { CertificatePath = "node.crt" },
-        "KvorumOptions.PeerTls.CertificatePath: expected KvorumOptions.PeerTls.KeyPath beside it, found none.");
+        "KvorumOptions.PeerTls.CertificatePath: expected KvorumOptions.PeerTls.KeyPath as well, found none.");
 
     [Fact]
     public async Task Members_and_a_cluster_to_join_are_refused_together() => await RefusedAsync(
@@ -63,8 +63,8 @@ public sealed class OptionTests
             options.Members["two"] = new Uri("http://127.0.0.1:2390");
             options.JoinUrls.Add(new Uri("http://127.0.0.1:5000/kvorum"));
         },
-        "KvorumOptions.JoinUrls: expected no other node in KvorumOptions.Members: the cluster tells who it is, found 2 "
-        + "members there.");
+        "KvorumOptions.JoinUrls: expected no other node in KvorumOptions.Members: a joining node gets the members from "
+        + "the cluster, found 2 members there.");
 
     [Fact]
     public async Task A_busy_port_is_named_with_its_option()

@@ -83,7 +83,7 @@ public sealed class MendingTests
         {
             Assert.Null(node.Status.Leader);
             Assert.False(node.Status.MayVote);
-            Assert.Matches("mending its log: entr.* [0-9]+.* from [1-3]", node.Status.Mending!);
+            Assert.Matches("repairing its log: entr.* [0-9]+.* from [1-3]", node.Status.Mending!);
             Assert.Equal(node.Status.Mending, node.Status.NoVoteReason);
         });
         await Assert.ThrowsAsync<NoLeaderException>(

@@ -16,7 +16,7 @@ public sealed class NewDirectoryTests
         cluster.Start(2);
         await TestCluster.UntilAsync("nodes 1 and 2 wait for node 3 alone", () => cluster.Nodes.All(node =>
             node.Status is { MayVote: false, NoVoteReason: { } reason }
-            && reason.EndsWith("Not met yet: 3.", StringComparison.Ordinal)));
+            && reason.EndsWith("Waiting for: 3.", StringComparison.Ordinal)));
         Assert.All(cluster.Nodes, node => Assert.Null(node.Status.Leader));
 
         cluster.Start(3);
@@ -43,7 +43,7 @@ public sealed class NewDirectoryTests
         cluster.Start(2);
         await TestCluster.UntilAsync("nodes 1 and 2 wait for node 3 alone", () => cluster.Nodes.All(node =>
             node.Status is { MayVote: false, AwaitedVoters: [3], NoVoteReason: { } reason }
-            && reason.EndsWith("Not met yet: 3.", StringComparison.Ordinal)));
+            && reason.EndsWith("Waiting for: 3.", StringComparison.Ordinal)));
         Assert.All(cluster.Nodes, node => Assert.Null(node.Status.Leader));
 
         cluster.Start(3);
@@ -96,7 +96,7 @@ public sealed class NewDirectoryTests
         }
 
         await TestCluster.UntilAsync("both wait for the third", () => cluster.Nodes.All(node =>
-            node.Status.NoVoteReason?.EndsWith("Not met yet: 3.", StringComparison.Ordinal) == true));
+            node.Status.NoVoteReason?.EndsWith("Waiting for: 3.", StringComparison.Ordinal) == true));
         cluster.Start(3);
         await TestCluster.UntilAsync("the third says what they were", () => new[] { 1UL, 2UL }.All(node =>
             cluster[node].Status.NoVoteReason?.Contains("another directory", StringComparison.Ordinal) == true));

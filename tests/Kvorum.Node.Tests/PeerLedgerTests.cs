@@ -88,7 +88,7 @@ public sealed class PeerLedgerTests : IDisposable
         ledger.SetMembership(members, members.Members);
         Assert.Null(ledger.Judge(new PeerHello(77, Node: 2, To: 1, Incarnation: 22, RememberedIncarnation: 11)));
         Assert.Equal([3UL], ledger.Awaited);
-        Assert.EndsWith("Not met yet: 3.", ledger.Reason, StringComparison.Ordinal);
+        Assert.EndsWith("Waiting for: 3.", ledger.Reason, StringComparison.Ordinal);
         var vote = new Standing(new NodeId(1), MayVote: true, 11);
         Assert.DoesNotContain(vote, _posted);
 

@@ -21,7 +21,7 @@ public sealed class RefusalLogTests
         }
 
         Assert.Equal(
-            ["Node 7 is refused: it is not a member.", "Node 7 is refused, 59 times more since: it is not a member."],
+            ["Refused node 7: it is not a member.", "Refused node 7 59 more times: it is not a member."],
             _lines.Lines);
     }
 
@@ -45,7 +45,7 @@ public sealed class RefusalLogTests
         Assert.Equal(RefusalLog.KnownMax + 1, _lines.Lines.Count);
         _time.Advance(RefusalLog.RepeatAfter);
         _log.Refused(20_000, "no.");
-        Assert.Equal("Node 4e20 is refused: no.", _lines.Lines[^1]);
+        Assert.Equal("Refused node 4e20: no.", _lines.Lines[^1]);
     }
 
     private sealed class LineLogger : ILogger

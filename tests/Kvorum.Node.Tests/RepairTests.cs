@@ -50,7 +50,7 @@ public sealed class RepairTests
         await cluster.StopAsync(node);
         Flip(Assert.Single(Directory.GetFiles(Path.Combine(cluster.PathOf(node), "snap"), "*.snap")), 60);
         cluster.Start(node);
-        Assert.Contains("mending its log", cluster[node].Status.Mending!, StringComparison.Ordinal);
+        Assert.Contains("repairing its log", cluster[node].Status.Mending!, StringComparison.Ordinal);
         await TestCluster.UntilAsync("it gives up, for the leader has no such entries any more",
             () => cluster[node].Status is { Damage: not null, Mending: null });
         Assert.Contains("no whole snapshot", cluster[node].Status.Damage!, StringComparison.Ordinal);

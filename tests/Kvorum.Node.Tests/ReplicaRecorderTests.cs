@@ -203,7 +203,7 @@ public sealed class ReplicaRecorderTests
         var membership = new Membership([One, Two], [new NodeId(3)]);
         var payload = new byte[MembershipCodec.Size(membership)];
         MembershipCodec.Encode(membership, payload);
-        Assert.Equal("membership: n1 and n2; n3 learns", Words(EntryKind.Membership, payload));
+        Assert.Equal("membership: n1 and n2; learners n3", Words(EntryKind.Membership, payload));
     }
 
     [Theory]

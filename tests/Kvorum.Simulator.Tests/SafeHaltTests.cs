@@ -6,7 +6,7 @@ public class SafeHaltTests
 {
     [Theory]
     [InlineData(FaultKind.WipedMajority, 2, "knows this node with another directory")]
-    [InlineData(FaultKind.RottenCopies, 3, "mending its log: entries")]
+    [InlineData(FaultKind.RottenCopies, 3, "repairing its log: entries")]
     public void A_majority_that_lost_its_memory_stops_and_says_why(FaultKind kind, int count, string reason)
     {
         MutantCatalog.SwitchOn(0);

@@ -99,7 +99,7 @@ public class ScenarioTextTests
         Assert.SkipWhen(MutantCatalog.IsBuiltIn, "This build has the seeded bugs.");
         var error = Assert.Throws<FormatException>(() => ScenarioText.Parse("set mutant 17"));
 
-        Assert.StartsWith("line 1: expected no mutant: this build has no", error.Message, StringComparison.Ordinal);
+        Assert.StartsWith("line 1: expected no mutant: seeded bugs require", error.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -115,38 +115,39 @@ public class ScenarioTextTests
     [InlineData("fault 1 Crash at -5 nodes 1", "line 1: expected 'fault NUMBER KIND at SECONDS")]
     [InlineData("fault 1 20 at 5 nodes 1", "line 1: expected 'fault NUMBER KIND at SECONDS")]
     [InlineData("fault 1 Crash at 5", "line 1: expected 'fault NUMBER KIND at SECONDS")]
-    [InlineData("fault 1 Crash at 5 nodes 77", "line 1: expected nodes by their places, 1 to 12")]
-    [InlineData("fault 1 Crash at 5 nodes 1\nfault 1 Pause at 6 nodes 1", "line 2: expected a number that no fault")]
+    [InlineData("fault 1 Crash at 5 nodes 77", "line 1: expected node numbers from 1 to 12")]
+    [InlineData("fault 1 Crash at 5 nodes 1\nfault 1 Pause at 6 nodes 1", "line 2: expected an unused fault number")]
     [InlineData("operation 1 client 1 at -3: read k1", "line 1: expected 'operation NUMBER client N at SECONDS")]
     [InlineData("operation 1 client 1 at 3: delete k1", "line 1: expected 'session'")]
     [InlineData("operation 1 client 1 at 3: write k1 a; delete k1", "line 1: expected a key changed once")]
-    [InlineData("operation 1 client 1 at 3 local: write k1 a", "line 1: expected a single 'read' of what is 'local'")]
+    [InlineData("operation 1 client 1 at 3 local: write k1 a",
+        "line 1: expected a single 'read' in a 'local' operation")]
     [InlineData(
         "operation 1 client 1 at 3: read k1\noperation 1 client 1 at 4: read k1",
-        "line 2: expected a number that no operation has yet")]
+        "line 2: expected an unused operation number")]
     [InlineData(
         "operation 1 client 1 at 3: write k1 a\noperation 2 client 1 at 4: write k3 a",
-        "line 2: expected a value that is written nowhere else")]
+        "line 2: expected a unique value")]
     [InlineData(
         "operation 1 client 1 at 3: write k1 a\noperation 2 client 1 at 4: append k1 b",
-        "line 2: expected 'k1' only written or only appended to")]
+        "line 2: expected 'k1' to be either written or appended to")]
     [InlineData("operation 1 client 1 at 3: grant 1 5", "line 1: expected 'session'")]
     [InlineData("operation 1 client 1 at 3 session: grant 1 0", "line 1: expected a step: 'read K'")]
-    [InlineData("operation 1 client 1 at 3 session: grant 1 5; read k1", "line 1: expected a step that concerns")]
+    [InlineData("operation 1 client 1 at 3 session: grant 1 5; read k1", "line 1: expected a lease or compaction step")]
     [InlineData("operation 1 client 1 at 3 local: time-to-live 1", "line 1: expected a single 'read'")]
     [InlineData(
         "operation 1 client 1 at 3 session: grant 1 5\noperation 2 client 1 at 4 session: grant 1 5",
-        "line 2: expected a lease that is granted nowhere else")]
-    [InlineData("finds 99999", "line 1: expected the numbers of mutants")]
+        "line 2: expected a lease that is granted only once")]
+    [InlineData("finds 99999", "line 1: expected mutant numbers")]
     [InlineData("set voters 3\nset voters 3", "line 2: expected 'set voters' once")]
     [InlineData("seed 3\nseed 4", "line 2: expected 'seed' once")]
     [InlineData("set safety-phase-us 0", "line 1: expected a whole number from 500000 to 600000000")]
     [InlineData("set safety-phase-us 600000001", "line 1: expected a whole number from 500000 to 600000000")]
     [InlineData("set voters 100000", "line 1: expected a whole number from 1 to 7")]
     [InlineData("set wal-segment-bytes 0", "line 1: expected a whole number from 512 to 1073741824")]
-    [InlineData("set election-ticks 19\nseed 1", "the whole of it: expected election-ticks of at least two heartbeats")]
-    [InlineData("", "line 1: expected a scenario, 'seed' at least, found nothing but comments")]
-    [InlineData("# only a story\n", "line 1: expected a scenario, 'seed' at least, found nothing but comments")]
+    [InlineData("set election-ticks 19\nseed 1", "settings: expected election-ticks of at least two heartbeats")]
+    [InlineData("", "line 1: expected a scenario with at least 'seed', found only comments")]
+    [InlineData("# only a story\n", "line 1: expected a scenario with at least 'seed', found only comments")]
     [InlineData("nonsense", "line 1: expected 'title', 'finds', 'seed'")]
     public void A_wrong_line_is_named_with_what_was_expected(string text, string message)
     {

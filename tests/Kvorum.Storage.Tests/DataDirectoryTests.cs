@@ -101,7 +101,7 @@ public sealed class DataDirectoryTests : IDisposable
 
         _disk.Delete(System.IO.Path.Combine(Path, "identity"));
         var refusal = Assert.Throws<DataDirectoryException>(() => Open());
-        Assert.Contains("expected a file identity", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("the file 'identity' is missing", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -34,8 +34,8 @@ public sealed class DoctorCommandTests
         string[] gone = [.. new[] { first.Name, second.Name }.Order(StringComparer.Ordinal)];
         Assert.Equal([("no-quorum", string.Join(' ', gone))], findings);
         using var text = await KvorumProcess.RunAsync(["doctor", "--endpoints", leader.ClientUrl]);
-        Assert.StartsWith("BROKEN: No quorum: 1 of 3 voters work", text.Output, StringComparison.Ordinal);
-        Assert.Contains("What to do: Start 1 of n", text.Output, StringComparison.Ordinal);
+        Assert.StartsWith("BROKEN: No quorum: 1 of 3 voters available", text.Output, StringComparison.Ordinal);
+        Assert.Contains("What to do: Restart 1 of n", text.Output, StringComparison.Ordinal);
 
         leader.Kill();
         Assert.Equal(4, (await DiagnoseAsync(doctor)).Code);

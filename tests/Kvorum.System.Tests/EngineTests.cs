@@ -51,7 +51,7 @@ public sealed class EngineTests
             Directory.Delete(Path.Combine(node.DataDir, "engine"), recursive: true);
             node.Start();
             Assert.Equal(1, await node.Process.WaitForExitAsync(Wait.Usual));
-            Assert.Contains("move the node's whole data directory away", node.Log, StringComparison.Ordinal);
+            Assert.Contains("move the whole data directory away", node.Log, StringComparison.Ordinal);
             Assert.DoesNotContain("internal error", node.Log, StringComparison.Ordinal);
         });
 

@@ -21,8 +21,8 @@ public sealed class SimCommandTests
     }
 
     [Theory]
-    [InlineData("--trace: expected a file that can be written", "sim", "--seed", "1", "--trace", "/nonexistent/trace")]
-    [InlineData("--trace: expected a file that can be written", "sim", "--seed", "1", "--trace", "/")]
+    [InlineData("--trace: expected a writable file", "sim", "--seed", "1", "--trace", "/nonexistent/trace")]
+    [InlineData("--trace: expected a writable file", "sim", "--seed", "1", "--trace", "/")]
     [InlineData("--scenario: expected a file or a name", "sim", "--scenario", "/")]
     [InlineData("--other: expected the path of a kvorum.dll", "verify", "determinism", "--other", "/nonexistent.dll")]
     [InlineData("This build has no seeded bugs", "verify", "shrinking")]

@@ -55,7 +55,7 @@ public sealed class TlsTests
 
         node.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await node.WaitForExitAsync(Wait.Usual));
-        Assert.Contains("no certificate, and --client-cert-auth demands one", node.Errors, StringComparison.Ordinal);
+        Assert.Contains("no certificate, and --client-cert-auth requires one", node.Errors, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class TlsTests
         ];
         using var refused = await KvorumProcess.RunAsync(serve);
         Assert.Equal(2, refused.ExitCode);
-        Assert.Contains("give a certificate, or set --allow-insecure", refused.Errors, StringComparison.Ordinal);
+        Assert.Contains("with a certificate, or set --allow-insecure", refused.Errors, StringComparison.Ordinal);
 
         using var allowed = KvorumProcess.Start([.. serve, "--allow-insecure"]);
         using var put = await KvorumProcess.RunAsync(
@@ -93,7 +93,7 @@ public sealed class TlsTests
         Assert.Equal(0, put.ExitCode);
         allowed.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await allowed.WaitForExitAsync(Wait.Usual));
-        Assert.Contains("is clear text, as --allow-insecure allows", allowed.Errors, StringComparison.Ordinal);
+        Assert.Contains("is unencrypted, as permitted by --allow-insecure", allowed.Errors, StringComparison.Ordinal);
     }
 
     private static async Task<string> GetWithLibraryTlsAsync(string url, TlsFiles files)

@@ -110,7 +110,7 @@ test('a fault, what it did and what follows are shown as the cluster tells them'
   await page.goto(url(2, '/#/time'));
   await page.getByRole('region', { name: 'Events and fields' }).getByText(text).first().waitFor();
   await page.goto(url(2, '/#/health'));
-  await page.getByText('n1, n2: no leader is heard there').waitFor();
+  await page.getByText('n1, n2: no contact with the leader').waitFor();
   await page.getByRole('list', { name: 'Nodes' }).getByRole('button', { name: `${leader} leads` }).waitFor();
   expect(errors).toEqual([]);
 });

@@ -157,7 +157,7 @@ export class MadeUpCluster {
 
   private stand(node: Node): void {
     this.add(node.name, 'note', {
-      text: `starts an election: nothing heard of a leader for ${Math.round(this.now - node.reset)} ms`, event: 'campaign', level: 'info',
+      text: `starts an election: no contact with a leader for ${Math.round(this.now - node.reset)} ms`, event: 'campaign', level: 'info',
     });
     Object.assign(node, {
       role: 'candidate', term: node.term + 1, vote: node.name, leader: null, votes: [node.name], reset: this.now, timeout: this.drawTimeout(),

@@ -23,7 +23,7 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
         "SHARE", "Such as 30% or 0.3.",
         text =>
         {
-            const string Expected = "a share such as 30% or 0.3, more than none and at most all";
+            const string Expected = "a fraction such as 30% or 0.3, above 0 and at most 1";
             var share = text.EndsWith('%') ? Number(text[..^1], Expected) / 100 : Number(text, Expected);
             return share is > 0 and <= 1 ? share : throw new FormatException(Expected);
         });
@@ -32,7 +32,7 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
         "BYTES", "Per second, such as 64KiB.", text => SettingText.Bytes(text, BytesPerSecondMin, BytesPerSecondMax));
 
     public static readonly FaultAmount Factor = new(
-        "FACTOR", "0.5: half as fast; 2: twice.",
+        "FACTOR", "0.5 is half speed; 2 is double speed.",
         text =>
         {
             var limits = FaultKind.Clock.Amount!; // It has one.
@@ -42,7 +42,7 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
 
     /// <summary>May be left out: one.</summary>
     public static readonly FaultAmount Count = new(
-        "COUNT", "How many messages. [default: 1]", text => SettingText.Count(text, 1, 1000))
+        "COUNT", "Number of messages. [default: 1]", text => SettingText.Count(text, 1, 1000))
     {
         Usual = "1",
     };

@@ -60,8 +60,8 @@ internal sealed class LabCalls(KvorumClient client)
         {
             throw new CommandFailedException(
                 ExitCode.Failed,
-                "This cluster runs without a lab, so that nobody breaks it by accident. Start it with "
-                + "'kvorum up --lab', or each node with 'kvorum serve --lab'.");
+                "The lab is disabled on this cluster. Start it with 'kvorum up --lab', or each node with 'kvorum serve "
+                + "--lab'.");
         }
 
         var (property, argument) = Arguments.FirstOrDefault(

@@ -15,7 +15,7 @@ internal sealed class LabOptions
 
     private readonly Option<string?> _lasts = new("--for")
     {
-        Description = "End it by itself after this long, such as 30s or 5m. [default: until 'kvorum lab heal']",
+        Description = "End the fault after this duration, such as 30s or 5m. [default: until 'kvorum lab heal']",
         HelpName = "TIME",
     };
 

@@ -105,7 +105,7 @@ internal static class LabOutput
         Console.WriteLine();
         if (view.Faults.Count == 0)
         {
-            Console.WriteLine("Nothing is broken on purpose.");
+            Console.WriteLine("No active faults.");
         }
         else
         {
@@ -120,7 +120,7 @@ internal static class LabOutput
 
         if (!view.HasOwner)
         {
-            Console.WriteLine("Nobody here can kill, pause or start processes: that needs 'kvorum up --lab'.");
+            Console.WriteLine("Killing, pausing and starting processes requires 'kvorum up --lab'.");
         }
     }
 
@@ -167,7 +167,7 @@ internal static class LabOutput
                 : "");
         if (missed.Length > 0)
         {
-            Console.Error.WriteLine($"{missed} did not hear of it, and will when back.");
+            Console.Error.WriteLine($"{missed} did not respond and will be updated on reconnecting.");
         }
     }
 }

@@ -64,7 +64,8 @@ internal sealed record LabView(IReadOnlyList<LabNode> Nodes, IReadOnlyList<LabFa
         {
             throw new CommandFailedException(
                 ExitCode.Failed,
-                $"The lab's answer is not understood: {e.Message} Are node and command of one version?");
+                $"Cannot parse the lab's response: {e.Message} Check that the node and this command have the same "
+                + "version.");
         }
     }
 

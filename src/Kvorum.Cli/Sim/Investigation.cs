@@ -34,7 +34,7 @@ internal sealed class Investigation(
             : Path.GetFileNameWithoutExtension(scenario) + "-shrunk"; // Never over the scenario itself.
         var file = Path.Combine(directory, name + ".txt");
         var rule = failure.Violation!.Rule;
-        var story = new[] { $"Breaks {rule}: {smallest.Violation!.Explanation}" };
+        var story = new[] { $"Violates {rule}: {smallest.Violation!.Explanation}" };
         var small = new Scenario($"seed {seed} breaks {rule}", [], story, smallest.Plan);
         File.WriteAllText(file, ScenarioText.Format(small));
         var page = Path.Combine(directory, name + ".html");

@@ -16,8 +16,8 @@ internal sealed class JudgeRun(ulong seed, long histories)
     {
         if (format == OutputFormat.Table)
         {
-            Console.WriteLine($"{histories} small histories for each judge, from seed {seed} on.");
-            Console.WriteLine($"{"JUDGE",-16} {"HISTORIES",10} {"POSSIBLE",10} {"PLANTED",8} {"TIME",8}  MISTAKES");
+            Console.WriteLine($"{histories} small histories per checker, starting at seed {seed}.");
+            Console.WriteLine($"{"CHECKER",-16} {"HISTORIES",10} {"POSSIBLE",10} {"PLANTED",8} {"TIME",8}  ERRORS");
         }
 
         var rows = new List<JudgeTrial>();

@@ -70,7 +70,7 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
                 ExitCode.Failed,
                 $"""
                 Seed {found} breaks {own.Rule} without a seeded bug, too: {own.Explanation}
-                This is a bug of Kvorum or of the simulator. See it again with: kvorum sim --seed {found}
+                This is a bug in Kvorum or the simulator. Reproduce it with: kvorum sim --seed {found}
                 """);
         }
     }
@@ -106,7 +106,7 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
             throw new CommandFailedException(
                 ExitCode.Usage,
                 $"""
-                This build has no seeded bugs in it. Make one that has, in folders of its own:
+                This build has no seeded bugs. This command builds and runs a separate one that does:
                   dotnet run -c Release -p:Mutants=true --project src/Kvorum.Cli -- verify {command}
                 """);
         }
@@ -134,7 +134,7 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
 
         return wanted.Count > 0
             ? wanted
-            : throw new UsageException($"--mutants: no seeded bug has a number of '{list}'");
+            : throw new UsageException($"--mutants: no seeded bug matches '{list}'");
     }
 
     private static string Median(List<(Mutant Mutant, MutantVerdict Verdict, TimeSpan Time)> rows)

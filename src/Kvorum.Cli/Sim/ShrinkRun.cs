@@ -17,7 +17,7 @@ internal sealed class ShrinkRun(ulong seed, int workers, TimeSpan timeMax, strin
     {
         var wanted = MutantRun.Wanted(only, "shrinking");
         var rows = new List<(int Faults, int Operations, double Seconds)>();
-        Console.WriteLine($"First failing seeds from {seed} on, at most {timeMax.TotalSeconds:0} s each.");
+        Console.WriteLine($"First failing seeds starting at {seed}, at most {timeMax.TotalSeconds:0} s each.");
         Console.WriteLine($"{"NO",3}  {"SEED",6} {"RULE",-20} {"FAULTS",-12} {"OPERATIONS",-12} {"TIME",8} {"RUNS",6}");
         foreach (var mutant in wanted)
         {
@@ -70,7 +70,7 @@ internal sealed class ShrinkRun(ulong seed, int workers, TimeSpan timeMax, strin
         {
             Directory.CreateDirectory(directory);
             var settings = small.Plan.Settings with { Mutant = 0 };
-            string[] story = [$"Breaks {rule}: {small.Violation!.Explanation}"];
+            string[] story = [$"Violates {rule}: {small.Violation!.Explanation}"];
             var scenario = new Scenario(
                 $"a node that {mutant.Bug}", [mutant.Number], story, small.Plan with { Settings = settings });
             File.WriteAllText(

@@ -13,12 +13,13 @@ internal sealed class SimOptions
     private const int WorkersMax = 64;
 
     private readonly Option<string?> _seed = Optional(
-        "--seed", "N", "The first seed, in decimal or as 0x…; alone: only this one. Default: drawn, and printed.");
+        "--seed", "N", "First seed, decimal or 0x…; on its own, runs only that seed. Default: random, and printed.");
 
     private readonly Option<string?> _seeds = Optional(
-        "--seeds", "N", "How many seeds, the first one and those after it.");
+        "--seeds", "N", "Number of consecutive seeds to run.");
 
-    private readonly Option<string?> _minutes = Optional("--minutes", "N", "End after this time, whatever is left.");
+    private readonly Option<string?> _minutes = Optional("--minutes", "N",
+        "Stop after this duration, even if seeds remain.");
 
     private readonly Option<string?> _workers = Optional("--workers", "N", "Threads. Default: one per processor.");
 
@@ -26,7 +27,7 @@ internal sealed class SimOptions
 
     private readonly Option<string> _directory = new("--out")
     {
-        Description = "Where the scenario and the page of a failing seed go.",
+        Description = "Directory for the scenario and history page of a failing seed.",
         HelpName = "DIR",
         DefaultValueFactory = _ => ".",
     };
@@ -66,7 +67,7 @@ internal sealed class SimOptions
         var style = isHex ? NumberStyles.AllowHexSpecifier : NumberStyles.None;
         return ulong.TryParse(isHex ? text[2..] : text, style, null, out var seed)
             ? seed
-            : throw new UsageException($"--seed: expected a number of 64 bits, decimal or 0x…, found '{text}'");
+            : throw new UsageException($"--seed: expected a 64-bit number, decimal or 0x…, found '{text}'");
     }
 
     /// <summary>Null when not given.</summary>

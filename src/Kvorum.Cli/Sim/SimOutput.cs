@@ -25,9 +25,9 @@ internal sealed class SimOutput(ulong firstSeed, int runsPerSeed, int workers, s
         Console.WriteLine();
         Line("simulated", $"{SimProgress.Text(totals.SimulatedSeconds)} in {SimProgress.Text(elapsed.TotalSeconds)}: "
             + $"{SimProgress.Text((long)Speed(totals, elapsed))}x real time on {workers} threads");
-        Line("operations", $"{SimProgress.Text(totals.Operations)} judged, {SimProgress.Text(totals.Events)} events");
+        Line("operations", $"{SimProgress.Text(totals.Operations)} checked, {SimProgress.Text(totals.Events)} events");
         Line("faults", $"{SimProgress.Text(totals.Injected.Values.Sum())}: {Names(totals.Injected)}");
-        Line("marks", $"{totals.Marks.Count} reached: {Names(totals.Marks)}");
+        Line("coverage", $"{totals.Marks.Count} reached: {Names(totals.Marks)}");
         Line("safe halts", SimProgress.Text(totals.SafeHalts));
         Line("hash", $"{totals.Hash:x16}");
         foreach (var finding in findings)

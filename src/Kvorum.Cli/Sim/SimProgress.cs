@@ -79,8 +79,8 @@ internal sealed class SimProgress : IDisposable
         var speed = seconds > 0 ? totals.SimulatedSeconds / seconds : 0;
         var faults = Text(totals.Injected.Values.Sum());
         var time = Text(totals.SimulatedSeconds);
-        return $"{_what}: {seeds} seeds, {time} simulated, {Text((long)speed)}x real time, "
-            + $"{faults} faults, {totals.Marks.Count} marks, {totals.Failures.Count} violations";
+        return $"{_what}: {seeds} seeds, {time} simulated, {Text((long)speed)}x real time, {faults} faults, "
+            + $"{totals.Marks.Count} coverage points, {totals.Failures.Count} violations";
     }
 
     /// <summary>A long sweep does not keep what it found to itself until its end.</summary>

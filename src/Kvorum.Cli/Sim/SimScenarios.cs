@@ -28,7 +28,7 @@ internal static class SimScenarios
             return Museum.Names.Contains(nameOrFile)
                 ? Museum.Load(nameOrFile).Plan
                 : throw new UsageException(
-                    $"--scenario: expected a file or a name of 'kvorum sim --list', found '{nameOrFile}'");
+                    $"--scenario: expected a file or a name from 'kvorum sim --list', found '{nameOrFile}'");
         }
 
         try

@@ -27,7 +27,7 @@ internal sealed class TraceFile(FileStream file, bool isText, string? scenario) 
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            throw new UsageException($"--trace: expected a file that can be written, found '{path}': {e.Message}");
+            throw new UsageException($"--trace: expected a writable file, found '{path}': {e.Message}");
         }
     }
 

@@ -90,7 +90,7 @@ public static class CommandValidation
 
     private static string? CheckItem(ReadOnlyMemory<byte> item) =>
         CheckSize("item", item.Length)
-        ?? (Utf8.IsValid(item.Span) ? null : "item: expected UTF-8 text, found other bytes");
+        ?? (Utf8.IsValid(item.Span) ? null : "item: expected UTF-8 text, found invalid bytes");
 
     private static string? CheckTxn(Txn txn)
     {
@@ -121,7 +121,7 @@ public static class CommandValidation
         left -= txn.Compares.Count + txn.Then.Count + txn.Else.Count;
         if (left < 0)
         {
-            return $"transaction: expected at most {Txn.OperationsTotalMax} operations in all, found more";
+            return $"transaction: expected at most {Txn.OperationsTotalMax} operations in total, found more";
         }
 
         foreach (var compare in txn.Compares)
@@ -154,12 +154,12 @@ public static class CommandValidation
     {
         if (operation.OperationCount != 1)
         {
-            return $"operation of a transaction: expected exactly one part, found {operation.OperationCount}";
+            return $"transaction operation: expected exactly one part, found {operation.OperationCount}";
         }
 
         if (operation.Command is { Session: not null })
         {
-            return "operation of a transaction: expected no session of its own, found one";
+            return "transaction operation: expected no session of its own, found one";
         }
 
         return operation switch

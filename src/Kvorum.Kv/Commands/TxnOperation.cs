@@ -68,5 +68,5 @@ public sealed record TxnOperation
     }
 
     private RangeQuery RangeOrThrow =>
-        Range ?? throw new ArgumentException("An operation of a transaction: expected one part to be set, found none.");
+        Range ?? throw new ArgumentException("Transaction operation: expected one part to be set, found none.");
 }

@@ -64,7 +64,7 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
     public void Dispose() => kv.CloseHistory();
 
     private KvTransaction Writer =>
-        writer ?? throw new InvariantException("A transaction that writes runs in the log only.");
+        writer ?? throw new InvariantException("A transaction that writes must go through the log.");
 
     private CommandStatus Prepare(TxnOperation operation)
     {

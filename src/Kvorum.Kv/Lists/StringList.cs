@@ -260,7 +260,7 @@ public static class StringList
         var status = Utf8.FromUtf16(item, bytes, out _, out var written, replaceInvalidSequences: false);
         return status == OperationStatus.Done
             ? bytes.AsSpan(0, written)
-            : throw new ArgumentException("An item of a list: expected text, found half a surrogate pair.");
+            : throw new ArgumentException("List item: expected text, found an unpaired surrogate.");
     }
 
     private static int QuotedLength(ReadOnlySpan<byte> text)

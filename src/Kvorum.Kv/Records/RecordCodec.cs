@@ -25,12 +25,13 @@ internal static class RecordCodec
 
     public static SessionTable.Answer ReadAnswer(ReadOnlySpan<byte> sequence, ReadOnlySpan<byte> content)
     {
-        RecordKeeper.Check(sequence.Length == 8 && content.Length >= AnswerBytes, "an answer has another length");
+        RecordKeeper.Check(sequence.Length == 8 && content.Length >= AnswerBytes, "a response has the wrong length");
         var flags = content[25];
         var hasDetail = (flags & SnapshotFormat.DetailFlag) != 0;
         var detail = content[AnswerBytes..];
         RecordKeeper.Check(
-            hasDetail ? ResultCodec.IsWellFormed(detail.ToArray()) : detail.IsEmpty, "an answer's detail is malformed");
+            hasDetail ? ResultCodec.IsWellFormed(detail.ToArray()) : detail.IsEmpty,
+            "a response's detail is malformed");
         return new SessionTable.Answer
         {
             Sequence = BinaryPrimitives.ReadUInt64BigEndian(sequence),
@@ -55,7 +56,7 @@ internal static class RecordCodec
 
     public static Lease ReadLease(ReadOnlySpan<byte> id, ReadOnlySpan<byte> content)
     {
-        RecordKeeper.Check(id.Length == 8 && content.Length == LeaseBytes, "a lease has another length");
+        RecordKeeper.Check(id.Length == 8 && content.Length == LeaseBytes, "a lease has the wrong length");
         return new Lease(
             BinaryPrimitives.ReadInt64BigEndian(id), BinaryPrimitives.ReadInt64LittleEndian(content),
             BinaryPrimitives.ReadUInt64LittleEndian(content[8..]))
@@ -79,7 +80,7 @@ internal static class RecordCodec
 
     public static Alarm[] ReadAlarms(ReadOnlySpan<byte> content)
     {
-        RecordKeeper.Check(content.Length % AlarmBytes == 0, "the alarms have another length");
+        RecordKeeper.Check(content.Length % AlarmBytes == 0, "the alarms have the wrong length");
         var alarms = new Alarm[content.Length / AlarmBytes];
         for (var i = 0; i < alarms.Length; i++)
         {

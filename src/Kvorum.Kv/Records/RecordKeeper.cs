@@ -39,7 +39,7 @@ internal sealed class RecordKeeper
     public ulong Load()
     {
         _engine.ScanRecords(RecordTable.State, (_, content) => ReadState(content));
-        Check(Last.Index == _engine.Applied, "its state is of another log entry than its rows");
+        Check(Last.Index == _engine.Applied, "its state and its rows are at different log entries");
         _engine.ScanRecords(RecordTable.Members, (_, content) => Members = content.ToArray());
         _engine.ScanRecords(RecordTable.Alarms, (_, content) => ReadAlarms(content));
         LoadSessions();
@@ -47,7 +47,7 @@ internal sealed class RecordKeeper
         _engine.ScanRecords(RecordTable.LeasedKeys, (id, _) =>
         {
             var lease = BinaryPrimitives.ReadInt64BigEndian(id);
-            Check(_leases.Find(lease) is not null, "a key is on a lease that is not there");
+            Check(_leases.Find(lease) is not null, "a key is attached to a missing lease");
             _leases.Attach(lease, id[8..]);
         });
         return _hash;
@@ -148,7 +148,7 @@ internal sealed class RecordKeeper
         var sessions = new List<(ulong LastUsed, UInt128 Client, ulong Highest)>();
         _engine.ScanRecords(RecordTable.Sessions, (id, content) =>
         {
-            Check(id.Length == 16 && content.Length == 16, "a session has another length");
+            Check(id.Length == 16 && content.Length == 16, "a session has the wrong length");
             sessions.Add((
                 BinaryPrimitives.ReadUInt64LittleEndian(content[8..]), BinaryPrimitives.ReadUInt128BigEndian(id),
                 BinaryPrimitives.ReadUInt64LittleEndian(content)));
@@ -156,7 +156,8 @@ internal sealed class RecordKeeper
         sessions.Sort();
         foreach (var (lastUsed, client, highest) in sessions)
         {
-            Check(_sessions.TryLoad(client, highest, lastUsed) is not null, "a session is doubled or one too many");
+            Check(_sessions.TryLoad(client, highest, lastUsed) is not null,
+                "a session is duplicated or exceeds the session limit");
         }
 
         _engine.ScanRecords(RecordTable.Answers, (id, content) =>
@@ -164,7 +165,7 @@ internal sealed class RecordKeeper
             var slot = _sessions.SlotOf(BinaryPrimitives.ReadUInt128BigEndian(id));
             Check(
                 slot is not null && _sessions.TryLoad(slot.Value, RecordCodec.ReadAnswer(id[16..], content)),
-                "an answer is out of its session's window");
+                "a response is outside its session's window");
         });
     }
 

@@ -74,7 +74,7 @@ internal static class ResultCodec
         RangeResult range => 1 + 1 + 1 + (3 * 8) + 4 + SizeOf(range.Rows),
         TxnResult txn => 1 + 1 + 4 + SizeOf(txn.Results),
         CommandResult result => 1 + 1 + 8 + 8 + (result.Detail is null ? 1 : Size(result.Detail)),
-        _ => throw new ArgumentException($"A part of an answer: found {part.GetType().Name}."),
+        _ => throw new ArgumentException($"Unexpected response part: {part.GetType().Name}."),
     };
 
     private static long SizeOf(KeyValue row) => KeyValueBytesMin + row.Key.Length + row.Value.Length;

@@ -44,7 +44,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
     private SnapshotHeader ReadHeader()
     {
         var bytes = Take(SnapshotFormat.HeaderBytes);
-        Check(BinaryPrimitives.ReadUInt32LittleEndian(bytes) == SnapshotFormat.Magic, "it starts with other bytes");
+        Check(BinaryPrimitives.ReadUInt32LittleEndian(bytes) == SnapshotFormat.Magic, "its magic number is wrong");
         var version = BinaryPrimitives.ReadUInt16LittleEndian(bytes[4..]);
         Check(version is >= SnapshotFormat.VersionOldest and <= SnapshotFormat.Version, "its version is not 2 to 4");
         var applied = BinaryPrimitives.ReadUInt64LittleEndian(bytes[6..]);
@@ -90,8 +90,9 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         Check(flags <= (SnapshotFormat.TombstoneFlag | SnapshotFormat.LeaseFlag), "a row has unknown flags");
         Check(keyLength > 0, "a row has no key");
         Check(valueLength <= KvLimits.ValueBytesMax, "a value is too long");
-        Check(main >= 2 && main <= header.Revision && sub >= 0, "a row's revision is not one of the snapshot");
-        Check(isTombstone ? valueLength == 0 : create >= 2 && create <= main && version >= 1, "a row has odd numbers");
+        Check(main >= 2 && main <= header.Revision && sub >= 0, "a row's revision is outside the snapshot");
+        Check(isTombstone ? valueLength == 0 : create >= 2 && create <= main && version >= 1,
+            "a row has inconsistent metadata");
 
         var lease = (flags & SnapshotFormat.LeaseFlag) != 0 ? BinaryPrimitives.ReadInt64LittleEndian(Take(8)) : 0;
         var content = Take(keyLength + (int)valueLength);
@@ -136,11 +137,11 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
             var answers = BinaryPrimitives.ReadUInt32LittleEndian(bytes[32..]);
             Check(lastUsed <= header.Applied.Value, "a session was used after the snapshot");
             var slot = sessions.TryLoad(new UInt128(high, low), highest, lastUsed);
-            Check(slot is not null, "sessions are out of order, doubled, or more than this replica may keep");
+            Check(slot is not null, "sessions are out of order, duplicated, or exceed this replica's limit");
             for (var j = 0u; j < answers; j++)
             {
                 var isInWindow = sessions.TryLoad(slot!.Value, ReadAnswer());
-                Check(isInWindow, "an answer is out of its session's window");
+                Check(isInWindow, "a response is outside its session's window");
             }
         }
     }
@@ -165,18 +166,19 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
             var id = BinaryPrimitives.ReadInt64LittleEndian(bytes);
             var ttlSeconds = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
             var renewedAt = BinaryPrimitives.ReadUInt64LittleEndian(bytes[16..]);
-            Check((i == 0 || id > previous) && id != 0, "leases are out of order or doubled");
-            Check(ttlSeconds is > 0 and <= LeaseGrant.TtlSecondsMax, "a lease has no time to live, or too much");
-            Check(renewedAt <= header.Applied.Value && !leases.IsFull, "a lease is of the future, or one too many");
+            Check((i == 0 || id > previous) && id != 0, "leases are out of order or duplicated");
+            Check(ttlSeconds is > 0 and <= LeaseGrant.TtlSecondsMax, "a lease's time to live is out of range");
+            Check(renewedAt <= header.Applied.Value && !leases.IsFull,
+                "a lease is newer than the snapshot or exceeds the lease limit");
             var secondsLeft = hasSecondsLeft ? BinaryPrimitives.ReadInt64LittleEndian(bytes[24..]) : ttlSeconds;
-            Check(secondsLeft > 0 && secondsLeft <= ttlSeconds, "a lease has more time left than it lives, or none");
+            Check(secondsLeft > 0 && secondsLeft <= ttlSeconds, "a lease's remaining time is out of range");
             leases.Add(new Lease(id, ttlSeconds, renewedAt) { SecondsLeft = secondsLeft });
             previous = id;
         }
 
         foreach (var (lease, key) in _leased)
         {
-            Check(leases.Find(lease) is not null, "a key is on a lease that is not there");
+            Check(leases.Find(lease) is not null, "a key is attached to a missing lease");
             leases.Attach(lease, key);
         }
     }
@@ -192,7 +194,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
             Check(alarm.Kind is AlarmKind.SpaceExceeded or AlarmKind.Corrupt, "an alarm is of an unknown kind");
             Check(
                 alarm.Node > previous.Node || (alarm.Node == previous.Node && alarm.Kind > previous.Kind),
-                "alarms are out of order or doubled");
+                "alarms are out of order or duplicated");
             Check(!alarms.IsFull, "there are too many alarms");
             alarms.Raise(alarm);
             previous = alarm;
@@ -203,7 +205,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
     {
         var bytes = Take(SnapshotFormat.AnswerBytes);
         var flags = bytes[33];
-        Check(flags <= (SnapshotFormat.DetailFlag | SnapshotFormat.DetailDroppedFlag), "an answer has unknown flags");
+        Check(flags <= (SnapshotFormat.DetailFlag | SnapshotFormat.DetailDroppedFlag), "a response has unknown flags");
         var answer = new SessionTable.Answer
         {
             Sequence = BinaryPrimitives.ReadUInt64LittleEndian(bytes),
@@ -216,9 +218,9 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         if ((flags & SnapshotFormat.DetailFlag) != 0)
         {
             var length = BinaryPrimitives.ReadUInt32LittleEndian(Take(4));
-            Check(length <= KvLimits.RecordedDetailBytesMax, "an answer's detail is too long");
+            Check(length <= KvLimits.RecordedDetailBytesMax, "a response's detail is too long");
             answer.Detail = Take((int)length).ToArray();
-            Check(ResultCodec.IsWellFormed(answer.Detail), "an answer's detail is malformed");
+            Check(ResultCodec.IsWellFormed(answer.Detail), "a response's detail is malformed");
         }
 
         return answer;
@@ -257,7 +259,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         while (_end < length)
         {
             var read = source(_buffer.AsSpan(_end));
-            Check(read > 0, "it ends early");
+            Check(read > 0, "it is truncated");
             _end += read;
         }
     }

@@ -207,7 +207,7 @@ public sealed record NodeOptions
         var initial = Initial;
         var nodes = initial.Select(member => member.Node).ToArray();
         var list = InitialMembers.Count > 0 ? nameof(InitialMembers) : nameof(Voters);
-        Require(IsJoining || nodes.Contains(Node), list, $"a list with node {Node:x} itself in it", nodes.Length);
+        Require(IsJoining || nodes.Contains(Node), list, $"a list that includes node {Node:x}", nodes.Length);
         Require(nodes.Distinct().Count() == nodes.Length, list, "each node once", nodes.Length);
         Require(nodes.Length <= NodesMax, list, $"at most {NodesMax} nodes", nodes.Length);
         foreach (var member in initial)
@@ -241,7 +241,7 @@ public sealed record NodeOptions
         Require(HistoryRevisions is null or > 0, nameof(HistoryRevisions), "at least 1", HistoryRevisions);
         Require(
             HistoryAge is null || HistoryRevisions is null, nameof(HistoryRevisions),
-            $"nothing beside {nameof(HistoryAge)}", HistoryRevisions);
+            $"no value when {nameof(HistoryAge)} is set", HistoryRevisions);
         Require(WatchRecentEventsMax > 0, nameof(WatchRecentEventsMax), "at least 1", WatchRecentEventsMax);
         Require(WatchQueuedEventsMax > 0, nameof(WatchQueuedEventsMax), "at least 1", WatchQueuedEventsMax);
         Require(AppendEntriesMax >= 1, nameof(AppendEntriesMax), "at least 1", AppendEntriesMax);

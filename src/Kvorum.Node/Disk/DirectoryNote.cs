@@ -30,7 +30,7 @@ public static class DirectoryNote
         var bytes = new byte[file.Length];
         return file.Read(bytes, 0) == bytes.Length
             ? bytes
-            : throw new IOException($"{path}: it changed while it was read.");
+            : throw new IOException($"{path}: the file changed while being read.");
     }
 
     /// <summary>Replaces the note durably; after a crash on the way it is the old or the new one.</summary>

@@ -113,7 +113,8 @@ public sealed class EngineConversion : IDisposable
         return expected == found
             ? found
             : throw new EngineCorruptException(
-                $"The engines differ after the conversion: expected {expected}, found {found}. The old one stays.");
+                $"The engines differ after the conversion: expected {expected}, found {found}. The old engine is "
+                + "kept.");
     }
 
     private static ConversionResult ResultOf(KvMachine machine)

@@ -57,10 +57,10 @@ internal static class EngineSnapshots
         catch (EngineCorruptException) when (isWithoutBody)
         {
             throw new EngineCorruptException(
-                $"The data up to log entry {snapshot.LastIncluded.Index} is in the engine that this node had before; "
-                + $"the one it was started with ends at entry {machine.Applied}. Start it with the same --engine as "
-                + "before. If its engine directory is lost, or it is to have another engine, "
-                + "move the node's whole data directory away and start it again: it gets everything from its peers.");
+                $"The data up to log entry {snapshot.LastIncluded.Index} is in this node's previous engine; the "
+                + $"current engine ends at entry {machine.Applied}. Start it with the same --engine as before. If the "
+                + "engine directory is lost, or to switch engines, move the whole data directory away and restart: the "
+                + "node recovers from its peers.");
         }
     }
 
@@ -90,6 +90,6 @@ internal static class EngineSnapshots
 
         return MembershipCodec.TryDecode(kept, out var members, out var error)
             ? members
-            : throw new EngineCorruptException($"The members kept in the engine are damaged: {error}.");
+            : throw new EngineCorruptException($"The membership stored in the engine is damaged: {error}.");
     }
 }

@@ -219,9 +219,9 @@ internal sealed class LogRepair(
         if (membership.Voters.Length == 1 && membership.IsVoter(new NodeId(options.Node)))
         {
             throw new DataDirectoryException(
-                $"{_problem} Lost here: {_lost}. This node is the only voter it knows of, so no other has them. "
-                + "It does not start, and the log was not changed. Restore the data directory from a backup; or, if "
-                + "the cluster has other voters by now, remove the directory and add the node to the cluster again.");
+                $"{_problem} Lost: {_lost}. This node is the only voter it knows of, so no peer has a copy. It cannot "
+                + "start; the log was not changed. Restore the data directory from a backup or, if the cluster has "
+                + "gained other voters, remove the directory and add the node to the cluster again.");
         }
     }
 }

@@ -41,7 +41,7 @@ internal sealed class NodeRecovery : IDisposable
     public DataDirectory Directory { get; }
 
     /// <summary>Misuse while the log is mended.</summary>
-    public Wal Wal => _wal ?? throw new InvalidOperationException("The log is being mended.");
+    public Wal Wal => _wal ?? throw new InvalidOperationException("The log is being repaired.");
 
     public SnapshotStore Snapshots { get; }
 
@@ -51,7 +51,7 @@ internal sealed class NodeRecovery : IDisposable
     public KvMachine Machine { get; }
 
     /// <summary>Misuse while the log is mended.</summary>
-    public RecoveredState State => _state ?? throw new InvalidOperationException("The log is being mended.");
+    public RecoveredState State => _state ?? throw new InvalidOperationException("The log is being repaired.");
 
     /// <summary>
     /// What is left of a log that must be mended before the replica can begin; null once it is whole.

@@ -218,7 +218,7 @@ internal sealed class PeerLedger(
 
         if (hello.To != me.Node.Value)
         {
-            return $"it looks for node {hello.To:x}, this is node {me.Node}: check the peer addresses.";
+            return $"it expects node {hello.To:x}, but this is node {me.Node}: check the peer addresses.";
         }
 
         if (hello.Node == me.Node.Value)
@@ -233,8 +233,8 @@ internal sealed class PeerLedger(
 
         if (_membership.WasRemoved(new NodeId(hello.Node)))
         {
-            return $"node {hello.Node:x} was removed from this cluster: use a new name, and an empty data "
-                + "directory (kvorum member add).";
+            return $"node {hello.Node:x} was removed from this cluster: use a new name and an empty data directory "
+                + "(kvorum member add).";
         }
 
         // Who hears no leader may have been away while the cluster grew: the stranger may be the leader.
@@ -309,7 +309,7 @@ internal sealed class PeerLedger(
             + "directory was put back.";
         Log.PromiseLost(logger, reason);
         GiveUpVote(reason);
-        return "this node lost what it had promised, and begins anew under another incarnation.";
+        return "this node lost durable state and reconnects as a new incarnation.";
     }
 
     /// <returns>Null, or why every peer must meet this directory anew, under its next incarnation.</returns>
@@ -338,7 +338,7 @@ internal sealed class PeerLedger(
 
         // Under its next incarnation: a leader that never knew the former directory takes this one for it.
         GiveUpVote(reason);
-        return "this node's directory replaced another one, and begins anew under another incarnation.";
+        return "this node's data directory was replaced; it reconnects as a new incarnation.";
     }
 
     /// <summary>
@@ -369,8 +369,8 @@ internal sealed class PeerLedger(
 
     private static string? WaitingFor(ulong[] nodes) => nodes.Length == 0
         ? null
-        : "its directory is new, and so might be the others': it votes once it has met every voter of the initial "
-            + $"cluster. Not met yet: {string.Join(", ", nodes.Select(node => node.ToString("x", null)))}.";
+        : "its data directory is new, so it votes only after contacting every voter of the initial cluster. Waiting "
+            + $"for: {string.Join(", ", nodes.Select(node => node.ToString("x", null)))}.";
 
     private void Save(NodeIdentity identity, PeerIdentity peer)
     {

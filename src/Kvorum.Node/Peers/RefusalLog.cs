@@ -24,7 +24,7 @@ internal sealed class RefusalLog(TimeProvider time, ILogger logger)
             var key = $"{peer:x} {reason}";
             if (!_known.ContainsKey(key) && _known.Count >= KnownMax && !ForgetOld())
             {
-                (peer, reason) = (0, "more peers, or for more reasons, than are told apart.");
+                (peer, reason) = (0, "too many distinct peers or reasons to log separately.");
                 key = reason;
             }
 

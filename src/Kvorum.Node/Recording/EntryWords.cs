@@ -68,14 +68,14 @@ internal static class EntryWords
         DeleteRange delete => OfDelete(delete.Key.Span, delete.RangeEnd.Span),
         Txn txn => Text($"transaction of {Math.Max(txn.Then.Count, txn.Else.Count)}"),
         Compact compact => Text($"compact history to {compact.Revision}"),
-        ExpireSessions => "idle client sessions forgotten",
+        ExpireSessions => "idle client sessions expired",
         LeaseGrant => "lease granted",
         LeaseRenew => "lease renewed",
         LeaseRevoke => "lease revoked",
         LeaseExpire => "lease ended",
-        LeaseCheckpoint => "what is left of leases",
+        LeaseCheckpoint => "lease checkpoint",
         SetAlarm { IsRaised: true } => "alarm raised",
-        SetAlarm => "alarm lifted",
+        SetAlarm => "alarm cleared",
         _ => Unknown,
     };
 
@@ -121,10 +121,10 @@ internal static class EntryWords
         var learners = membership.Learners;
         var words = $"membership: {names.List(voters)}";
         words += membership.IsJoint ? " (joint)" : "";
-        words += learners.Length > 0 ? $"; {names.List(learners)} learns" : "";
+        words += learners.Length > 0 ? $"; learners {names.List(learners)}" : "";
         return words.Length <= CharactersMax
             ? words
-            : Text($"membership: {voters.Length} voters, {learners.Length} learning");
+            : Text($"membership: {voters.Length} voters, {learners.Length} learners");
     }
 
     private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);

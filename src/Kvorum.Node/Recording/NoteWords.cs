@@ -16,24 +16,24 @@ internal static class NoteWords
         CampaignStarted campaign => OfCampaign(campaign, silence),
         RoleChanged { Role: Role.Leader } changed => Say("role", $"leads term {changed.Term}"),
         RoleChanged { Role: Role.Follower } changed when wasLeader => Say(
-            "role", $"leads no more; the term is {changed.Term}"),
+            "role", $"steps down; the term is {changed.Term}"),
         RoleChanged { Role: Role.Follower, Leader: null } changed => Say(
-            "role", $"gives up its election; the term is {changed.Term}"),
+            "role", $"abandons its election; the term is {changed.Term}"),
         LeaderChanged { Leader: { } leader } changed when !names.IsOwn(leader) => Say(
             "leader", $"follows {names.Of(leader)}, which leads term {changed.Term}"),
-        QuorumLost lost => Say("quorum-lost", $"hears no majority any more and gives up term {lost.Term}", true),
+        QuorumLost lost => Say("quorum-lost", $"lost its quorum and steps down in term {lost.Term}", true),
         TailReplaced tail => Say(
             "tail-replaced",
-            $"drops {Entries(tail)}: they were never committed, and the leader has others there"),
+            $"drops {Entries(tail)}: uncommitted and in conflict with the leader's log"),
         TailLost lost => Say(
             "tail-lost",
-            $"lost entries up to {lost.Acknowledged} that it had acknowledged, so it votes no more",
+            $"lost acknowledged entries up to {lost.Acknowledged} and stops voting",
             true),
-        PeerTailLost lost => Say("tail-lost", $"heard that {names.Of(lost.Peer)} lost entries of its log", true),
+        PeerTailLost lost => Say("tail-lost", $"learned that {names.Of(lost.Peer)} lost log entries", true),
         SnapshotTransfer transfer => OfTransfer(transfer, names.Of(transfer.Peer)),
-        MembershipChanged changed => Say("membership", $"works with {OfMembership(changed.Membership, names)}"),
+        MembershipChanged changed => Say("membership", $"switches to {OfMembership(changed.Membership, names)}"),
         MembershipCommitted committed => Say(
-            "membership", $"knows that a majority has agreed on {OfMembership(committed.Membership, names)}"),
+            "membership", $"committed the membership with {OfMembership(committed.Membership, names)}"),
         RemovedFromCluster => Say("removed", $"was removed from the cluster", true),
         _ => null,
     };
@@ -41,7 +41,7 @@ internal static class NoteWords
     public static Note? Of(Input input, NodeNames names) => input switch
     {
         ConnectionLost lost => Say("connection", $"lost its connection to {names.Of(lost.Peer)}"),
-        ConnectionMade made => Say("connection", $"has a connection to {names.Of(made.Peer)}"),
+        ConnectionMade made => Say("connection", $"connected to {names.Of(made.Peer)}"),
         SnapshotTaken taken => Say(
             "snapshot", $"wrote a snapshot of its state up to entry {taken.Snapshot.LastIncluded.Index}"),
         _ => null,
@@ -59,14 +59,14 @@ internal static class NoteWords
         {
             return campaign.Reason switch
             {
-                "transfer" => Say("campaign", $"asks for votes in term {campaign.Term}: the leader hands over to it"),
-                "at once" => Say("campaign", $"asks for votes in term {campaign.Term} without having asked around"),
-                _ => Say("campaign", $"asks for votes in term {campaign.Term}: a majority would vote for it"),
+                "transfer" => Say("campaign", $"asks for votes in term {campaign.Term}: leadership transfer"),
+                "at once" => Say("campaign", $"asks for votes in term {campaign.Term} without a pre-vote"),
+                _ => Say("campaign", $"asks for votes in term {campaign.Term}: it won the pre-vote"),
             };
         }
 
         return campaign.Reason == "timeout"
-            ? Say("campaign", $"starts an election: nothing heard of a leader for {silence.TotalMilliseconds:N0} ms")
+            ? Say("campaign", $"starts an election: no contact with a leader for {silence.TotalMilliseconds:N0} ms")
             : Say("campaign", $"starts an election: its connection to the leader broke");
     }
 
@@ -76,18 +76,18 @@ internal static class NoteWords
         return (transfer.IsSending, transfer.IsDone) switch
         {
             (true, false) => Say(
-                "snapshot", $"sends {peer} a snapshot up to entry {last}: its log begins behind what {peer} needs"),
+                "snapshot", $"sends {peer} a snapshot up to entry {last}: the entries that {peer} needs are compacted"),
             (true, true) => Say("snapshot", $"has sent {peer} the snapshot up to entry {last}"),
             (false, false) => Say("snapshot", $"receives a snapshot up to entry {last} from {peer}"),
-            (false, true) => Say("snapshot", $"goes on from the snapshot of {peer}, up to entry {last}"),
+            (false, true) => Say("snapshot", $"installed the snapshot from {peer}, up to entry {last}"),
         };
     }
 
     private static string OfMembership(Membership membership, NodeNames names)
     {
         var text = $"the voters {names.List(membership.Voters)}";
-        text += membership.IsJoint ? $", still together with {names.List(membership.OutgoingVoters)}" : "";
-        return text + (membership.Learners.Length > 0 ? $", and {names.List(membership.Learners)} to learn" : "");
+        text += membership.IsJoint ? $", jointly with {names.List(membership.OutgoingVoters)}" : "";
+        return text + (membership.Learners.Length > 0 ? $", and the learners {names.List(membership.Learners)}" : "");
     }
 
     private static string Entries(TailReplaced tail) =>

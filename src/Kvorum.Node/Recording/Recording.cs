@@ -95,7 +95,8 @@ public sealed class Recording
         ArgumentNullException.ThrowIfNull(write);
         if (kind.Length > 40 || kind.AsSpan().ContainsAnyExcept(KindCharacters))
         {
-            throw new ArgumentException($"Expected at most 40 small letters and '-', found '{kind}'.", nameof(kind));
+            throw new ArgumentException(
+                $"Expected at most 40 lowercase letters and '-', found '{kind}'.", nameof(kind));
         }
 
         var fields = new ArrayBufferWriter<byte>();

@@ -71,13 +71,14 @@ internal sealed class Mending
         {
             if (_mender.Mended is not null)
             {
-                return "it writes its mended log.";
+                return "it is writing its repaired log.";
             }
 
             var asked = Array.Find(_peers, peer => peer.Node == _mender.Asked);
             var from = asked is null ? "" : $" from {(asked.Name.Length > 0 ? asked.Name : asked.Node.ToString())}";
             var (first, last) = (_mender.MissingFirst, _mender.MissingLast);
-            return $"it is mending its log: {(first == last ? $"entry {last}" : $"entries {first} to {last}")}{from}.";
+            return "it is repairing its log: "
+                + $"{(first == last ? $"entry {last}" : $"entries {first} to {last}")}{from}.";
         }
     }
 

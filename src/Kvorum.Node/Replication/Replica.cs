@@ -452,7 +452,7 @@ internal sealed class Replica
             case SnapshotTransfer transfer:
                 Log.SnapshotTransfer(
                     _logger, transfer.IsSending ? "to" : "from", transfer.Peer.ToString(),
-                    transfer.LastIncluded.ToString(), transfer.IsDone ? "done" : "begins");
+                    transfer.LastIncluded.ToString(), transfer.IsDone ? "done" : "started");
                 break;
             default: break;
         }

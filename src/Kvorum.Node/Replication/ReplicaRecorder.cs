@@ -83,7 +83,7 @@ internal sealed class ReplicaRecorder
                 return;
             }
 
-            var text = reason is null ? "stops as it was asked to" : $"stops by itself: {reason}";
+            var text = reason is null ? "stops on request" : $"fails: {reason}";
             Tell(new Note("stopped", text, IsWarning: reason is not null));
             _state.End();
             TellWhole();

@@ -26,7 +26,7 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
         {
             if (_wishes.Count >= WishesMax)
             {
-                Settle(wish, null, new OverloadedException("the queue of changes"));
+                Settle(wish, null, new OverloadedException("the membership change queue"));
             }
             else
             {
@@ -116,7 +116,7 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
                 }
                 else if (leader is not null && leader != old && wish.HandedOverBy is not null)
                 {
-                    Fail(wish, new OutcomeUnknownException($"node {leader} leads instead"));
+                    Fail(wish, new OutcomeUnknownException($"node {leader} became leader instead"));
                 }
             }
             else if (wish.RequestId != 0)
@@ -127,7 +127,7 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
                 }
                 else
                 {
-                    Fail(wish, new OutcomeUnknownException("the leader it was sent to was lost"));
+                    Fail(wish, new OutcomeUnknownException("contact with the leader was lost"));
                 }
             }
         }
@@ -160,8 +160,8 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
             else
             {
                 Fail(wish, entry.Index < raft.LogStart.Index
-                    ? new OutcomeUnknownException("a snapshot jumped over it")
-                    : new MemberChangeRefusedException("a change of leader dropped it before it was committed."));
+                    ? new OutcomeUnknownException("a snapshot replaced its log entry")
+                    : new MemberChangeRefusedException("a leader change dropped it before it was committed."));
             }
         }
     }
@@ -179,7 +179,7 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
             else if (wish.DeadlineTick <= tick)
             {
                 Fail(wish, wish.RequestId != 0 || wish.Entry is not null || wish.HandedOverBy is not null
-                    ? new OutcomeUnknownException("it did not come about in time")
+                    ? new OutcomeUnknownException("it timed out")
                     : wish.LastReason is { } reason ? new MemberChangeRefusedException(reason)
                     : new NoLeaderException());
             }

@@ -326,7 +326,7 @@ internal sealed class Proposals(
         }
         else
         {
-            Fail(waiters, new OutcomeUnknownException("the leader's answer came after the entry was applied"));
+            Fail(waiters, new OutcomeUnknownException("the leader's response arrived after the entry was applied"));
         }
     }
 

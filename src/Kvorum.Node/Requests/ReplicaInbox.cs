@@ -50,7 +50,7 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
             ThrowIfClosed();
             if (_admins.Count >= AdminDesk.WishesMax)
             {
-                throw new OverloadedException("the queue of changes");
+                throw new OverloadedException("the membership change queue");
             }
 
             _admins.Add(wish);

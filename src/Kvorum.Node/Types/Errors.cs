@@ -9,7 +9,8 @@ public abstract class KvorumException(string message, Exception? inner = null) :
 
 /// <summary>No leader was known within the time allowed; nothing was proposed.</summary>
 public sealed class NoLeaderException()
-    : KvorumException("No leader is known: the cluster has no quorum, or an election is under way. Nothing was proposed.")
+    : KvorumException(
+        "No leader is known: the cluster has no quorum, or an election is in progress. Nothing was proposed.")
 {
     public override bool IsSafeToRetry => true;
 }
@@ -23,14 +24,14 @@ public sealed class OverloadedException(string what)
 
 /// <summary>The leader's disk has no room for more of the log; nothing was proposed. Reads go on.</summary>
 public sealed class DiskFullException()
-    : KvorumException("The leader's disk is full: no room for more of the log. Nothing was proposed; free some space.")
+    : KvorumException("The leader's disk is full. Nothing was proposed; free some space.")
 {
     public override bool IsSafeToRetry => true;
 }
 
 /// <summary>An alarm says that the nodes do not have the same state: nothing is read until it is lifted.</summary>
 public sealed class ClusterCorruptException()
-    : KvorumException("An alarm says that the nodes do not have the same state. Nothing is read until it is lifted.")
+    : KvorumException("Alarm CORRUPT: the nodes' states differ. Reads fail until the alarm is cleared.")
 {
     public override bool IsSafeToRetry => true;
 }
@@ -44,7 +45,7 @@ public sealed class OutcomeUnknownException(string why)
 
 /// <summary>The command was proposed but another leader's entry took its place: it had no effect.</summary>
 public sealed class ProposalDroppedException()
-    : KvorumException("A change of leader dropped the proposal before it was committed. It had no effect.")
+    : KvorumException("A leader change dropped the proposal before it was committed. It had no effect.")
 {
     public override bool IsSafeToRetry => true;
 }

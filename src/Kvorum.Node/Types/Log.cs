@@ -7,8 +7,8 @@ namespace Kvorum.Node;
 internal static partial class Log
 {
     [LoggerMessage(1000, LogLevel.Information,
-        "Node {Name} ({Node}) of cluster {Cluster} starts: term {Term}, log {LogStart} to {LastEntry}, "
-        + "applied {Applied}.")]
+        "Starting node {Name} ({Node}) of cluster {Cluster}: term {Term}, log {LogStart} to {LastEntry}, applied "
+        + "{Applied}.")]
     public static partial void Starts(
         ILogger logger, string name, string node, string cluster, ulong term, string logStart, string lastEntry, ulong applied);
 
@@ -18,120 +18,115 @@ internal static partial class Log
     [LoggerMessage(1002, LogLevel.Information, "Role is {Role} in term {Term}.")]
     public static partial void RoleChanged(ILogger logger, Role role, ulong term);
 
-    [LoggerMessage(1003, LogLevel.Information, "A {Kind} begins for term {Term}: {Reason}.")]
+    [LoggerMessage(1003, LogLevel.Information, "Starting a {Kind} for term {Term}: {Reason}.")]
     public static partial void CampaignStarted(ILogger logger, string kind, ulong term, string reason);
 
     [LoggerMessage(1004, LogLevel.Warning,
-        "No majority was heard for an election timeout: the leader of term {Term} steps down.")]
+        "No contact with a majority for an election timeout; stepping down as leader of term {Term}.")]
     public static partial void QuorumLost(ILogger logger, ulong term);
 
     [LoggerMessage(1005, LogLevel.Warning,
-        "Entries {From} to {OldLast} were never committed and give way to the leader's.")]
+        "Replacing uncommitted entries {From} to {OldLast} with the leader's.")]
     public static partial void TailReplaced(ILogger logger, ulong from, ulong oldLast);
 
     [LoggerMessage(1006, LogLevel.Information, "Snapshot transfer {Direction} {Peer} at {LastIncluded}: {State}.")]
     public static partial void SnapshotTransfer(ILogger logger, string direction, string peer, string lastIncluded, string state);
 
-    [LoggerMessage(1007, LogLevel.Warning, "Node {Peer} is refused: {Reason}")]
+    [LoggerMessage(1007, LogLevel.Warning, "Refused node {Peer}: {Reason}")]
     public static partial void PeerRefused(ILogger logger, string peer, string reason);
 
-    [LoggerMessage(1033, LogLevel.Warning, "Node {Peer} is refused, {Count} times more since: {Reason}")]
+    [LoggerMessage(1033, LogLevel.Warning, "Refused node {Peer} {Count} more times: {Reason}")]
     public static partial void PeerRefusedAgain(ILogger logger, string peer, long count, string reason);
 
     [LoggerMessage(1008, LogLevel.Error,
-        "Node {Peer} came with another data directory (incarnation {Found}, known is {Known}): it may "
-        + "have voted before and does not know. It no longer counts as a voter; it is still sent the log.")]
+        "Node {Peer} has a different data directory (incarnation {Found}, expected {Known}) and may have lost its vote "
+        + "record. It still receives the log but does not count as a voter.")]
     public static partial void PeerReplaced(ILogger logger, string peer, string found, string known);
 
     [LoggerMessage(1009, LogLevel.Error,
-        "This data directory (incarnation {Mine}) replaced an older one of this node (incarnation "
-        + "{Known}, says {Peer}). The node does not vote and is not counted as a voter; it follows the log "
-        + "only, until the leader has made it a learner and promotes it again.")]
+        "This data directory (incarnation {Mine}) replaced an older one (incarnation {Known}, reported by {Peer}). The "
+        + "node replicates the log but does not count as a voter until the leader demotes it to learner and promotes "
+        + "it again.")]
     public static partial void SelfReplaced(ILogger logger, string mine, string known, string peer);
 
-    [LoggerMessage(1010, LogLevel.Critical, "The replica stops: {Reason} The last inputs are in {File}.")]
+    [LoggerMessage(1010, LogLevel.Critical, "Stopping the replica: {Reason} The last inputs are in {File}.")]
     public static partial void Stops(ILogger logger, Exception error, string reason, string file);
 
-    [LoggerMessage(1011, LogLevel.Information, "The node stops as asked.")]
+    [LoggerMessage(1011, LogLevel.Information, "Stopping the node on request.")]
     public static partial void StopsAsAsked(ILogger logger);
 
-    [LoggerMessage(1012, LogLevel.Information, "Snapshot at {LastIncluded} is durable: {Bytes} bytes.")]
+    [LoggerMessage(1012, LogLevel.Information, "Saved snapshot at {LastIncluded}: {Bytes} bytes.")]
     public static partial void SnapshotTaken(ILogger logger, string lastIncluded, ulong bytes);
 
     [LoggerMessage(1013, LogLevel.Warning,
-        "A snapshot could not be written and is tried again later; the log is kept. {Reason}")]
+        "Cannot write a snapshot; keeping the log, will retry. {Reason}")]
     public static partial void SnapshotFailed(ILogger logger, string reason);
 
-    [LoggerMessage(1014, LogLevel.Error, "A snapshot file was damaged and set aside: {File}")]
+    [LoggerMessage(1014, LogLevel.Error, "Moved a damaged snapshot file aside: {File}")]
     public static partial void SnapshotDamaged(ILogger logger, string file);
 
     [LoggerMessage(1015, LogLevel.Error,
-        "The disk is full: no room for the next log segment. Writes are refused when the one in use is "
-        + "full; free some space. {Reason}")]
+        "The disk is full: cannot allocate the next log segment. Writes will be refused once the current segment "
+        + "fills; free some space. {Reason}")]
     public static partial void NoSegment(ILogger logger, string reason);
 
     [LoggerMessage(1020, LogLevel.Error,
-        "The log ends at {Last}, but this node had acknowledged entries up to {Acknowledged}: its disk "
-        + "lost durable entries, or an older copy of its directory was put back. The node no longer votes "
-        + "and is not counted as a voter; it follows the log only, until the leader has made it a learner and "
-        + "promotes it again.")]
+        "The log ends at {Last}, but this node had acknowledged entries up to {Acknowledged}: the disk lost entries, "
+        + "or an older copy of the directory was restored. The node replicates the log but does not count as a voter "
+        + "until the leader demotes it to learner and promotes it again.")]
     public static partial void TailLost(ILogger logger, ulong acknowledged, string last);
 
     [LoggerMessage(1021, LogLevel.Error,
-        "Node {Peer} lost entries it had acknowledged. It no longer counts as a voter; it is still sent "
-        + "the log.")]
+        "Node {Peer} lost entries it had acknowledged. It still receives the log but does not count as a voter.")]
     public static partial void PeerTailLost(ILogger logger, string peer);
 
     [LoggerMessage(1024, LogLevel.Error,
-        "This directory is older than what was promised from it: {Reason} The node gave up its vote and is not counted "
-        + "as a voter; it follows the log only, until the leader has made it a learner and promotes it again.")]
+        "This data directory is out of date: {Reason} The node replicates the log but does not count as a voter until "
+        + "the leader demotes it to learner and promotes it again.")]
     public static partial void PromiseLost(ILogger logger, string reason);
 
-    [LoggerMessage(1023, LogLevel.Information, "No vote yet: {Reason}")]
+    [LoggerMessage(1023, LogLevel.Information, "This node cannot vote yet: {Reason}")]
     public static partial void WaitsForVoters(ILogger logger, string reason);
 
     [LoggerMessage(1030, LogLevel.Error,
-        "The log is damaged: {Problem} Lost: {Lost}. The node gave up its vote and goes on as a replaced directory "
-        + "(incarnation {Incarnation}): it is sent what it lost, and does not count as a voter until the leader has "
-        + "readmitted it. The damaged files are in {Aside}.")]
+        "The log is damaged: {Problem} Lost: {Lost}. The node continues as incarnation {Incarnation} and recovers the "
+        + "lost entries, but does not count as a voter until the leader promotes it again. The damaged files are in "
+        + "{Aside}.")]
     public static partial void LogDamaged(
         ILogger logger, string problem, string lost, string aside, string incarnation);
 
-    [LoggerMessage(1040, LogLevel.Information, "Members from entry {Index} on: voters {Members}.")]
+    [LoggerMessage(1040, LogLevel.Information, "Membership as of entry {Index}: voters {Members}.")]
     public static partial void MembershipInForce(ILogger logger, ulong index, string members);
 
-    [LoggerMessage(1041, LogLevel.Information, "The membership of entry {Index} is committed: voters {Members}.")]
+    [LoggerMessage(1041, LogLevel.Information, "Committed the membership at entry {Index}: voters {Members}.")]
     public static partial void MembershipCommitted(ILogger logger, ulong index, string members);
 
     [LoggerMessage(1042, LogLevel.Warning,
-        "This node was removed from the cluster. It takes no more part; stop it. To come back it needs a new name "
-        + "and an empty data directory.")]
+        "This node was removed from the cluster; stop it. To rejoin, it needs a new name and an empty data directory.")]
     public static partial void Removed(ILogger logger);
 
     [LoggerMessage(1031, LogLevel.Warning,
-        "The snapshot at {LastIncluded} could not be received and is tried again later; nothing else is lost. "
-        + "{Reason}")]
+        "Cannot receive the snapshot at {LastIncluded}; no data is lost, will retry. {Reason}")]
     public static partial void SnapshotNotReceived(ILogger logger, string lastIncluded, string reason);
 
-    [LoggerMessage(1032, LogLevel.Warning, "This leader hands over to a voter that is caught up: {Reason}.")]
+    [LoggerMessage(1032, LogLevel.Warning, "Transferring leadership to an up-to-date voter: {Reason}.")]
     public static partial void HandsOverForItsDisk(ILogger logger, string reason);
 
-    [LoggerMessage(1050, LogLevel.Information, "History up to revision {Revision} is old enough to be compacted.")]
+    [LoggerMessage(1050, LogLevel.Information, "Compacting history up to revision {Revision}.")]
     public static partial void CompactsHistory(ILogger logger, long revision);
 
     [LoggerMessage(1051, LogLevel.Warning,
-        "The state takes {Bytes} bytes on this node, of {BytesMax} it may take: the node raises the alarm NOSPACE. No "
-        + "node takes puts any more. Delete keys, compact, then lift the alarm ('etcdctl alarm disarm').")]
+        "Raising alarm NOSPACE: the store uses {Bytes} bytes on this node, and the quota is {BytesMax}. All nodes "
+        + "refuse puts. Delete keys, compact, then clear the alarm ('etcdctl alarm disarm').")]
     public static partial void SpaceExceeded(ILogger logger, long bytes, long bytesMax);
 
     [LoggerMessage(1034, LogLevel.Warning,
-        "The log is damaged: {Problem} Its end is certain, so what is missing can be asked of the peers. Until it is "
-        + "there this node neither votes nor acknowledges nor serves.")]
+        "The log is damaged: {Problem} Its end is intact; fetching the missing entries from peers. Until then, this "
+        + "node does not vote, acknowledge entries or serve requests.")]
     public static partial void LogIsMended(ILogger logger, string problem);
 
     [LoggerMessage(1035, LogLevel.Information,
-        "The log is whole again, as it was: up to entry {Last}, term {Term}. Nothing was forgotten. The damaged files "
-        + "are in {Aside}.")]
+        "Repaired the log up to entry {Last}, term {Term}. No data was lost. The damaged files are in {Aside}.")]
     public static partial void LogMended(ILogger logger, ulong last, ulong term, string aside);
 
     [LoggerMessage(1100, LogLevel.Error,
@@ -141,6 +136,6 @@ internal static partial class Log
     [LoggerMessage(1101, LogLevel.Information, "The disk has space again: log writes resume.")]
     public static partial void LogWriteResumed(ILogger logger);
 
-    [LoggerMessage(1036, LogLevel.Warning, "The mended log finds no room on the disk; tried again later. {Reason}")]
+    [LoggerMessage(1036, LogLevel.Warning, "No disk space for the repaired log; will retry. {Reason}")]
     public static partial void MendedLogNotWritten(ILogger logger, string reason);
 }

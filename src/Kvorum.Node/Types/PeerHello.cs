@@ -67,7 +67,7 @@ public readonly record struct PeerHello(
         hello = default;
         if (input.Length >= BeginningBytes && !input.StartsWith(Magic))
         {
-            error = "no hello: the first four bytes are not KVPH (is this a client speaking to a peer port?)";
+            error = "invalid hello: the first four bytes are not KVPH (is a client connecting to a peer port?)";
             return false;
         }
 

@@ -47,7 +47,7 @@ internal sealed class ReadableEngine(IEngine engine)
     {
         if (int.IsOddInteger(Volatile.Read(ref _generation)))
         {
-            throw new OverloadedException("the memory, into which a snapshot is being loaded,");
+            throw new OverloadedException("the memory (a snapshot is being loaded)");
         }
     }
 

@@ -141,20 +141,20 @@ public sealed partial class Membership : IEquatable<Membership>
 
         if (Meet(learners, voting))
         {
-            return "A node votes or learns, never both.";
+            return "A node cannot be both voter and learner.";
         }
 
         if (!Array.TrueForAll(learnersNext, node => IsIn(outgoing, node)) || Meet(learnersNext, voters))
         {
-            return "Only an outgoing voter learns next.";
+            return "Only an outgoing voter can be demoted to learner.";
         }
 
         if (outgoing.Length > 0 && voters.Length == 0)
         {
-            return "A group keeps a voter.";
+            return "A group needs at least one voter.";
         }
 
-        return Meet(removed, voting) || Meet(removed, learners) ? "An id is never used again." : null;
+        return Meet(removed, voting) || Meet(removed, learners) ? "A node id cannot be reused." : null;
     }
 
     private string? Problem() => ProblemOf(_voters, _outgoing, _learners, _learnersNext, _removed);

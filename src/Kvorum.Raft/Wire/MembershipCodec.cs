@@ -179,7 +179,7 @@ public static class MembershipCodec
             members[i] = ReadMember(ref reader);
             if (members[i].Node != all[i])
             {
-                reader.Fail("Records stand in the order of ids.");
+                reader.Fail("Records must be sorted by id.");
             }
         }
 

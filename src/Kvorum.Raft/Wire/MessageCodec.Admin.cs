@@ -88,7 +88,7 @@ public static partial class MessageCodec
         var result = (MendResult)reader.Byte();
         if (result is < MendResult.Found or > MendResult.Gone)
         {
-            reader.Fail($"Unknown answer {(byte)result}.");
+            reader.Fail($"Unknown response {(byte)result}.");
         }
 
         var before = reader.EntryId();

@@ -200,7 +200,7 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
         _place += length;
         if (text is null)
         {
-            Fail("A text is not UTF-8.");
+            Fail("A string is not valid UTF-8.");
         }
 
         return text ?? "";
@@ -216,7 +216,7 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
             return membership;
         }
 
-        Fail($"No membership: {error}");
+        Fail($"Invalid membership: {error}");
         return Raft.Membership.Empty;
     }
 

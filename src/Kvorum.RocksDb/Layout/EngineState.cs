@@ -39,5 +39,5 @@ internal readonly record struct EngineState(
                 BinaryPrimitives.ReadInt64LittleEndian(bytes[29..]),
                 BinaryPrimitives.ReadInt64LittleEndian(bytes[37..]))
             : throw new EngineCorruptException(
-                $"{path}: the engine's state has another format than {Format}, which this version of Kvorum reads.");
+                $"{path}: unsupported engine state format; this version of Kvorum reads format {Format}.");
 }

@@ -4,8 +4,8 @@ namespace Kvorum.Server;
 
 /// <summary>A response needs more memory than the node gives to one request, however idle it is.</summary>
 internal sealed class ExceedsBudgetException(long bytesMax) : KvorumException(
-    $"The response needs more than the {bytesMax} bytes of memory that this node gives to one request. "
-    + "Nothing was changed; ask for fewer keys at a time.")
+    $"The response exceeds this node's memory limit of {bytesMax} bytes per request. Nothing was changed; ask for "
+    + "fewer keys at a time.")
 {
     public override bool IsSafeToRetry => true;
 }

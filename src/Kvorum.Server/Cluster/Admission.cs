@@ -33,9 +33,9 @@ internal sealed class Admission(ServerOptions options, ServerTls tls, ILogger lo
         if (note.Name != options.Name)
         {
             throw new IOException(
-                $"{options.DataPath}: expected the data of node {options.Name}, found that of node {note.Name} "
-                + $"(id {note.Node:x16}) of cluster {note.ClusterId:x16}. Each node needs a data directory of its own; "
-                + $"to go on as that node, say --name {note.Name}.");
+                $"{options.DataPath}: expected the data of node {options.Name}, found that of node {note.Name} (id "
+                + $"{note.Node:x16}) of cluster {note.ClusterId:x16}. Each node needs its own data directory; to run "
+                + $"as that node, use --name {note.Name}.");
         }
 
         if (note.Token is { } token && options.JoinUrls.Count == 0 && token != options.InitialClusterToken)

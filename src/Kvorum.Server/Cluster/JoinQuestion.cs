@@ -42,7 +42,8 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
             if (time.GetElapsedTime(asked) > ServerLimits.JoinTimeout)
             {
                 throw new IOException(
-                    $"--join: no member took this node in within {ServerLimits.JoinTimeout.TotalSeconds} s: {problem}");
+                    $"--join: no member accepted this node within {ServerLimits.JoinTimeout.TotalSeconds} s: "
+                    + $"{problem}");
             }
 
             await Task.Delay(ServerLimits.JoinPause, time, cancel).ConfigureAwait(false);
@@ -84,7 +85,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
             or UriFormatException)
         {
-            throw new FormatException("the answer is none of a Kvorum node", error);
+            throw new FormatException("the response is not from a Kvorum node", error);
         }
     }
 
@@ -150,7 +151,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
             var isRefused = answer.Contains("change-refused", StringComparison.Ordinal); // Not now; perhaps soon.
             return isRefused || status is 429 or 500 or 503
                 ? (null, detail)
-                : throw new IOException($"--join: {url} refuses node {options.Name}: {detail}");
+                : throw new IOException($"--join: {url} refused node {options.Name}: {detail}");
         }
         catch (Exception error) when (error is HttpRequestException or FormatException)
         {
@@ -158,7 +159,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {
-            return (null, $"no answer within {ServerLimits.JoinAttemptTimeout.TotalSeconds} s");
+            return (null, $"no response within {ServerLimits.JoinAttemptTimeout.TotalSeconds} s");
         }
     }
 

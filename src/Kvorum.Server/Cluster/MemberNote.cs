@@ -64,9 +64,8 @@ internal sealed record MemberNote(
             or FormatException)
         {
             throw new IOException(
-                $"{Path.Combine(dataPath, FileName)}: expected who this node is, found something else "
-                + $"({error.Message}). Restore the file, or remove the directory and add the node to the cluster again "
-                + "as a new one.",
+                $"{Path.Combine(dataPath, FileName)}: cannot read the node's identity ({error.Message}). Restore the "
+                + "file, or remove the directory and add the node to the cluster as a new member.",
                 error);
         }
     }

@@ -54,11 +54,11 @@ internal sealed class MembershipWatch(
         _disownedSince = disowning.Count > 0 ? _disownedSince ?? now : null;
         if (_removedSince is { } removed && time.GetElapsedTime(removed, now) >= RemovedFor)
         {
-            Tell("its log says so");
+            Tell("recorded in its log");
         }
         else if (_disownedSince is { } disowned && time.GetElapsedTime(disowned, now) >= DisownedFor)
         {
-            Tell($"{string.Join(", ", disowning)} say{(disowning.Count == 1 ? "s" : "")} so");
+            Tell($"reported by {string.Join(", ", disowning)}");
         }
     }
 

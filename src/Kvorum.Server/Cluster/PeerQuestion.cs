@@ -20,9 +20,8 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
         if (peers.Length == 0)
         {
             throw new IOException(
-                $"--initial-cluster-state existing expects a node's data in '{options.DataPath}', found nothing there, "
-                + "and --initial-cluster names nobody else to ask. If the data was lost, restore it; to join a "
-                + "cluster, say --join URL.");
+                $"--initial-cluster-state existing: '{options.DataPath}' holds no node data, and --initial-cluster "
+                + "lists no other member. If the data was lost, restore it; to join a cluster, use --join URL.");
         }
 
         using var http = JoinQuestion.NewClient(tls);
@@ -42,7 +41,7 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
                     || (error is OperationCanceledException && !cancel.IsCancellationRequested))
                 {
                     problem = error is OperationCanceledException
-                        ? "no answer in time"
+                        ? "no response in time"
                         : JoinQuestion.ProblemOf(error);
                     if (_failures.IsWorthLogging(problem))
                     {
@@ -54,7 +53,7 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
             if (time.GetElapsedTime(asked) > ServerLimits.JoinTimeout)
             {
                 throw new IOException(
-                    $"--initial-cluster-state existing: no member answered within "
+                    "--initial-cluster-state existing: no member responded within "
                     + $"{ServerLimits.JoinTimeout.TotalSeconds} s: {problem}");
             }
 
@@ -87,13 +86,13 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
 
             if (verdict is not PeerVerdict.Introduction)
             {
-                throw new FormatException($"the peer does not introduce itself (code {(byte)verdict}, {verdict})");
+                throw new FormatException($"the peer did not identify itself (code {(byte)verdict}, {verdict})");
             }
 
             var heard = await PeerHandshake.ReadSpeakerAsync(input, limit.Token).ConfigureAwait(false);
             return PeerHandshake.TryFirstUrl(heard.ClientUrls, out var url)
                 ? new Uri(url)
-                : throw new FormatException(heard.Error ?? "the peer tells no client URL");
+                : throw new FormatException(heard.Error ?? "the peer advertises no client URL");
         }
         catch (IOException error)
         {
@@ -130,7 +129,7 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
         return self.PeerUrl is null || self.PeerUrl == own
             ? note
             : throw new IOException(
-                $"The cluster knows {options.Name} at {self.PeerUrl}, not at {ownText}: is this another node under its "
+                $"Member {options.Name} is registered at {self.PeerUrl}, not at {ownText}: is another node using its "
                 + "name? Start it with that address, or remove the member and add it again.");
     }
 }

@@ -27,7 +27,7 @@ internal static class Bundle
     public static Task SendAsync(HttpContext http, string name) => SendAsync(
         http,
         Files.TryGetValue(name, out var file) ? file : throw new ProblemException(
-            Problem.RouteNotFound, $"Path: expected a file of the dashboard, found {Problem.Quote(name)}."));
+            Problem.RouteNotFound, $"Path: expected a dashboard file, found {Problem.Quote(name)}."));
 
     private static async Task SendAsync(HttpContext http, Asset file)
     {

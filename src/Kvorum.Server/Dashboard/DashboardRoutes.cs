@@ -59,7 +59,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         if (Interlocked.Increment(ref _feeds) > DashboardLimits.FeedsMax)
         {
             Interlocked.Decrement(ref _feeds);
-            throw new OverloadedException("the readers of this node's events");
+            throw new OverloadedException("the pool of event readers");
         }
 
         try
@@ -89,7 +89,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         {
             if (Interlocked.Increment(ref _recordings) > DashboardLimits.RecordingsMax)
             {
-                throw new OverloadedException("the readers of recordings");
+                throw new OverloadedException("the pool of recording readers");
             }
 
             RequestMemory.Of(http).Keep(DashboardLimits.ReaderBytes);

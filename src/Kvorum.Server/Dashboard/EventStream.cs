@@ -76,7 +76,7 @@ internal static class EventStream
         catch (TimeoutException)
         {
             http.Abort();
-            throw new OperationCanceledException("The reader takes nothing.");
+            throw new OperationCanceledException("The client stopped reading.");
         }
     }
 }

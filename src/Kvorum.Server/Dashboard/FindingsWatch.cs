@@ -109,7 +109,7 @@ internal sealed class FindingsWatch(ServerContext context)
         };
         if (known.Endpoint is not { } url)
         {
-            return new NodeLook(known with { Problem = "nobody has told its client URL yet" }, null, null);
+            return new NodeLook(known with { Problem = "its client URL is not known yet" }, null, null);
         }
 
         try
@@ -120,7 +120,7 @@ internal sealed class FindingsWatch(ServerContext context)
             var report = NodeReport.Parse(url, status, context.Time.GetUtcNow(), clock.Elapsed);
             if (report.Problem is null && report.NodeId != known.NodeId)
             {
-                var problem = $"another node answers at its client URL: {report.Name}";
+                var problem = $"another node responds at its client URL: {report.Name}";
                 return new NodeLook(known with { Problem = problem }, null, null);
             }
 
@@ -133,7 +133,7 @@ internal sealed class FindingsWatch(ServerContext context)
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {
-            var problem = $"no answer within {DashboardLimits.SilenceMax.TotalSeconds} s";
+            var problem = $"no response within {DashboardLimits.SilenceMax.TotalSeconds} s";
             return new NodeLook(known with { Problem = problem }, null, null);
         }
     }

@@ -41,7 +41,7 @@ internal sealed class NodeFollower : IAsyncDisposable
         var follower = new NodeFollower(context, pages, watch, name, url);
         if (url is null)
         {
-            follower.Tell(isUp: false, "nobody has told its client URL yet");
+            follower.Tell(isUp: false, "its client URL is not known yet");
         }
         else
         {
@@ -101,7 +101,7 @@ internal sealed class NodeFollower : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            return $"it has said nothing for {DashboardLimits.SilenceMax.TotalSeconds} s";
+            return $"it has sent nothing for {DashboardLimits.SilenceMax.TotalSeconds} s";
         }
         catch (HttpRequestException error)
         {
@@ -109,7 +109,7 @@ internal sealed class NodeFollower : IAsyncDisposable
         }
         catch (IOException)
         {
-            return "the connection to it broke";
+            return "the connection was lost";
         }
     }
 
@@ -154,7 +154,7 @@ internal sealed class NodeFollower : IAsyncDisposable
         {
             if (last.Node != Name)
             {
-                return $"another node answers at its client URL: {last.Node}";
+                return $"another node responds at its client URL: {last.Node}";
             }
 
             _after = last.Sequence;

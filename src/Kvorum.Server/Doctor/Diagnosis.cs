@@ -12,9 +12,9 @@ internal static class Diagnosis
             [
                 new Finding(
                     Severity.Broken, "no-answer",
-                    "No node answers: "
+                    "No node responds: "
                         + $"{string.Join("; ", checkup.Nodes.Select(node => $"{node.Name}: {node.Now.Problem}"))}.",
-                    "Check the --endpoints, and that the nodes run ('kvorum up', 'kvorum serve')."),
+                    "Check --endpoints, and that the nodes are running ('kvorum up', 'kvorum serve')."),
             ];
         }
 
@@ -28,8 +28,8 @@ internal static class Diagnosis
                 new Finding(
                     Severity.Broken, "two-clusters",
                     $"These endpoints belong to different clusters: {string.Join(" | ", groups)}.",
-                    "Name the endpoints of one cluster. Nodes that should be one began apart: with different "
-                        + "--initial-cluster or --initial-cluster-token, or each with a directory of its own."),
+                    "List the endpoints of one cluster. If these nodes should form one, they were bootstrapped "
+                        + "separately: check --initial-cluster, --initial-cluster-token and their data directories."),
             ];
         }
 

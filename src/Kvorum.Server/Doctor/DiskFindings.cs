@@ -22,8 +22,8 @@ internal static class DiskFindings
         {
             yield return new Finding(
                 Severity.Broken, "alarm-corrupt",
-                "The alarm CORRUPT stands: nodes did not have the same data, and nothing is read or written.",
-                "'kvorum check consistency' says who differs; let that node begin anew with an empty directory, then "
+                "Alarm CORRUPT is active: the nodes' data differed. Reads and writes fail.",
+                "Find the divergent node with 'kvorum check consistency', restart it with an empty directory, then run "
                     + "'etcdctl alarm disarm'.");
         }
 
@@ -31,10 +31,10 @@ internal static class DiskFindings
         {
             yield return new Finding(
                 Severity.Broken, "alarm-nospace",
-                "The alarm NOSPACE stands: the store has outgrown its quota, and no node takes puts. Reads and "
-                    + "deletes go on.",
-                "Delete what is not needed, compact at the newest revision, wait until DB SIZE in 'kvorum status' has "
-                    + "fallen, then 'etcdctl alarm disarm'; or start the nodes with a larger --quota-backend-bytes.");
+                "Alarm NOSPACE is active: the store exceeds its quota, and all nodes refuse puts. Reads and deletes "
+                    + "still work.",
+                "Delete unneeded keys, compact at the latest revision, wait for DB SIZE in 'kvorum status' to fall, "
+                    + "then run 'etcdctl alarm disarm'; or restart the nodes with a larger --quota-backend-bytes.");
         }
 
         foreach (var node in checkup.Answered.Where(node => node.Now.State != "Stopped"))
@@ -51,9 +51,9 @@ internal static class DiskFindings
         node.Now.StoreBytesMax is { } max && node.Now.StoreBytes > max / 100 * QuotaPercentMax
             ? new Finding(
                 Severity.Weak, "quota-nearly-used",
-                $"The store takes {SizeText.Of(node.Now.StoreBytes)} on {node.Name}, of "
-                    + $"{SizeText.Of(max)} that it may; above that, no node takes puts.",
-                "Delete what is not needed and compact, or start the nodes with a larger --quota-backend-bytes.")
+                $"The store on {node.Name} uses {SizeText.Of(node.Now.StoreBytes)} of its {SizeText.Of(max)} quota; "
+                    + "above the quota, all nodes refuse puts.",
+                "Delete unneeded keys and compact, or restart the nodes with a larger --quota-backend-bytes.")
             : null;
 
     /// <summary>
@@ -64,14 +64,15 @@ internal static class DiskFindings
     {
         { } free when free < node.Now.SegmentBytes => new Finding(
             Severity.Broken, "disk-full",
-            $"The disk of {node.Name} is full: {SizeText.Of(free)} are left for its data. "
-                + "It takes no more writes when its log needs another segment; as a leader it hands over if it can.",
-            "Make room on that file system; it goes on by itself then. Never delete files of the data directory."),
+            $"The disk of {node.Name} is full: {SizeText.Of(free)} free. The node refuses writes once its log needs "
+                + "another segment; a leader tries to transfer leadership.",
+            "Free space on that file system; the node resumes automatically. Never delete files in the data "
+            + "directory."),
         { } free when free < node.Now.StoreBytes + (2 * node.Now.SegmentBytes) => new Finding(
             Severity.Weak, "disk-nearly-full",
             $"The disk of {node.Name} has {SizeText.Of(free)} left: its next snapshot needs about "
-                + $"{SizeText.Of(node.Now.StoreBytes)}, and the log grows until there is one.",
-            "Make room on that file system."),
+                + $"{SizeText.Of(node.Now.StoreBytes)}, and the log grows until that is written.",
+            "Free space on that file system."),
         _ => null,
     };
 
@@ -90,8 +91,8 @@ internal static class DiskFindings
                 Severity.Weak, "slow-disk",
                 $"The disk of {node.Name} is slow: {slow} of {syncs.Count} log syncs {time} took longer than "
                     + $"{seconds * 1000:0} ms. Every write waits for a sync on a majority.",
-                "Put the data directory on a faster disk (an SSD of its own), or keep other load away from it. A "
-                    + "leader with a slow disk: 'kvorum leader move'.")
+                "Put the data directory on a faster disk (a dedicated SSD), or reduce other load on it. If the node is "
+                    + "the leader, run 'kvorum leader move'.")
             : null;
     }
 }

@@ -39,7 +39,7 @@ internal sealed record MembersReport(
             or FormatException)
         {
             throw new FormatException(
-                "The answer is no list of members: is the endpoint a Kvorum node of this version?", e);
+                "The response is not a member list: is the endpoint a Kvorum node of this version?", e);
         }
     }
 

@@ -20,8 +20,8 @@ internal static class MirrorFindings
         {
             yield return new Finding(
                 Severity.Weak, "mirror-down",
-                $"The mirror of {node.Name} at {mirror.Url} stands still: {problem}. Who reads there sees old data.",
-                "Mend that Redis server or the URL in --mirror; the mirror goes on by itself.");
+                $"The mirror of {node.Name} at {mirror.Url} is stalled: {problem}. Its readers see stale data.",
+                "Fix the Redis server or the URL in --mirror; the mirror resumes automatically.");
         }
         else if (mirror.State == "following"
             && node.IsLasting(report => report.Mirror is { State: "following", Lag: >= LagMin }))
@@ -29,7 +29,7 @@ internal static class MirrorFindings
             yield return new Finding(
                 Severity.Advice, "mirror-behind",
                 $"The mirror of {node.Name} at {mirror.Url} is {mirror.Lag:N0} revisions behind.",
-                "Nothing, if that number falls. If it grows, that Redis server is too slow for what is written.");
+                "Nothing, if the lag falls. If it grows, the Redis server is too slow for the write rate.");
         }
 
         if (mirror.EvictionPolicy is { } policy)
@@ -37,18 +37,19 @@ internal static class MirrorFindings
             yield return new Finding(
                 Severity.Advice, "mirror-evicted",
                 $"The Redis server with the mirror of {node.Name} at {mirror.Url} evicts keys when it is full "
-                    + $"(maxmemory-policy {policy}). Some would be missing there, and nobody would hear of it.",
-                "redis-cli CONFIG SET maxmemory-policy noeviction, and the same in its configuration file.");
+                    + $"(maxmemory-policy {policy}). Mirrored keys could disappear silently.",
+                "Run 'redis-cli CONFIG SET maxmemory-policy noeviction', and set it in the server's configuration "
+                + "file.");
         }
 
         if (mirror.LastComparison is { IsEqual: false } last)
         {
             yield return new Finding(
                 Severity.Advice, "mirror-written",
-                $"Somebody else writes into the mirror of {node.Name} at {mirror.Url}: "
-                    + $"{Counted.Keys(last.Repaired)} had been changed or deleted and {Counted.Keys(last.Removed)} "
-                    + "made, when it was compared last. All are as they should be again.",
-                "Write to the cluster, and let other programs have another database or prefix of that server.");
+                $"Another client writes to the mirror of {node.Name} at {mirror.Url}: the last comparison found "
+                    + $"{Counted.Keys(last.Repaired)} changed or deleted and {Counted.Keys(last.Removed)} added. The "
+                    + "mirror has been repaired.",
+                "Write to the cluster, and give other programs a different Redis database or prefix.");
         }
     }
 }

@@ -14,9 +14,9 @@ internal static class NodeFindings
             {
                 yield return About(
                     node, Severity.Weak, "node-stopped",
-                    $"{node.Name} has stopped by itself; only its process is left.",
-                    "Its log says why: a disk that failed, a removal, or a broken invariant. Mend that and start it "
-                        + "again.");
+                    $"{node.Name} has stopped, although its process is still running.",
+                    "Check its log for a disk failure, a removal or an invariant violation. Fix the cause and restart "
+                        + "it.");
                 continue;
             }
 
@@ -25,16 +25,15 @@ internal static class NodeFindings
             {
                 yield return About(
                     node, Severity.Weak, "no-vote",
-                    $"{node.Name} runs and does not vote: {node.Now.NoVoteReason ?? "its log says why"}.",
-                    "Keep all nodes running: it gets its vote back by itself once it has heard from the others and "
-                        + "has their data.");
+                    $"{node.Name} is running but does not vote: {node.Now.NoVoteReason ?? "see its log"}.",
+                    "Keep all nodes running: it regains its vote once it has contacted the others and caught up.");
             }
 
             if (node.NotReady is { } reason && node.Now is { Leader: not null, MayVote: true, Alarms.Count: 0 })
             {
                 yield return About(
                     node, Severity.Weak, "not-ready", $"{node.Name} does not serve requests: {reason}.",
-                    "Run this again; if it stays so, its log says more.");
+                    "Run this again; if the problem persists, check the node's log.");
             }
 
             if (Behind(checkup, node) is { } behind)
@@ -65,14 +64,14 @@ internal static class NodeFindings
         return advanced > 0
             ? About(
                 node, Severity.Advice, "behind",
-                $"{who}; it took {advanced:N0} in {checkup.Seconds:0.#} s.",
-                "Nothing, if that number falls: 'kvorum status' shows it as LAG. If it grows, its disk or processor "
-                    + "is too slow for what is written.")
+                $"{who}; it advanced by {advanced:N0} in {checkup.Seconds:0.#} s.",
+                "Nothing, if LAG in 'kvorum status' falls. If it grows, the node's disk or CPU is too slow for the "
+                    + "write rate.")
             : About(
                 node, Severity.Weak, isLearner ? "learner-stuck" : "stuck",
-                $"{who} and took none in {checkup.Seconds:0.#} s.",
-                "It may be receiving a snapshot, which takes its time ('kvorum member list' shows whether it is "
-                    + "connected). If it stays so, its log says what it waits for.");
+                $"{who} and made no progress in {checkup.Seconds:0.#} s.",
+                "It may be receiving a snapshot ('kvorum member list' shows whether it is connected). If the problem "
+                    + "persists, check its log.");
     }
 
     /// <summary>Equal index, hence equal state: a difference is never a matter of waiting.</summary>
@@ -84,8 +83,8 @@ internal static class NodeFindings
             Severity.Broken, "state-differs",
             $"{string.Join(", ", group.Select(node => node.Name))} do not have the same state at log index "
                 + $"{group.Key}.",
-            "'kvorum check consistency' says who differs. Stop that node, keep its directory for a report of the bug, "
-                + "and let it begin anew with an empty one.")
+            "Find the divergent node with 'kvorum check consistency'. Stop it, keep its directory for a bug report, "
+                + "and restart it with an empty one.")
         {
             Nodes = [.. group.Select(node => node.Name)],
         });

@@ -111,12 +111,12 @@ internal sealed record NodeReport
             using var document = JsonDocument.Parse(body);
             return document.RootElement.TryGetProperty("status", out var status)
                 ? Read(endpoint, status, receivedAt, roundTrip)
-                : new NodeReport { Endpoint = endpoint, Problem = "the answer is no status of a Kvorum node" };
+                : new NodeReport { Endpoint = endpoint, Problem = "the response is not a Kvorum node status" };
         }
         catch (Exception e) when (e is JsonException or InvalidOperationException or FormatException
             or KeyNotFoundException)
         {
-            return new NodeReport { Endpoint = endpoint, Problem = "the answer is no status of a Kvorum node" };
+            return new NodeReport { Endpoint = endpoint, Problem = "the response is not a Kvorum node status" };
         }
     }
 

@@ -29,10 +29,10 @@ internal static class QuorumFindings
         {
             yield return new Finding(
                 Severity.Weak, "not-reached",
-                $"{Where(node)} does not answer here, though other nodes have a connection to it: {node.Now.Problem}. "
-                    + "It hangs, or this machine cannot reach it.",
-                "Look at its machine first: a process that is paused or has no processor keeps its connections. If it "
-                    + "works: its --advertise-client-urls, and whether a firewall stands in between.")
+                $"{Where(node)} does not respond, although other nodes are connected to it: {node.Now.Problem}. It is "
+                    + "hung, or unreachable from this machine.",
+                "Check its machine first: a paused or CPU-starved process keeps its connections. Then check its "
+                    + "--advertise-client-urls and any firewalls.")
             {
                 Nodes = [node.Name],
             };
@@ -42,10 +42,10 @@ internal static class QuorumFindings
         {
             yield return new Finding(
                 Severity.Broken, "no-leader",
-                "Enough nodes answer, and none leads: nothing is written, and reads wait.",
-                "An election takes about a second: run this again. If it stays so, the nodes do not hear each other: "
-                    + "check that their peer URLs can be reached from one another. A new cluster elects its first "
-                    + "leader when all its nodes have met once.");
+                "A quorum responds, but there is no leader: writes and reads cannot complete.",
+                "An election takes about a second: run this again. If the problem persists, check that the nodes can "
+                    + "reach each other's peer URLs. A new cluster elects its first leader only after all its nodes "
+                    + "have connected.");
         }
 
         if (Deaf(checkup) is { } deaf)
@@ -67,24 +67,24 @@ internal static class QuorumFindings
     private static Finding NoQuorum(NodeCheckup[] missing, int voters, int quorum)
     {
         var list = missing.Select(node => node.HasAnswered
-            ? $"{node.Name} runs and has no vote ({node.Now.NoVoteReason ?? "its log says why"})"
-            : $"{Where(node)} does not answer ({node.Now.Problem})");
+            ? $"{node.Name} is running but cannot vote ({node.Now.NoVoteReason ?? "see its log"})"
+            : $"{Where(node)} does not respond ({node.Now.Problem})");
         var able = voters - missing.Length;
         NodeCheckup[] down = [.. missing.Where(node => !node.HasAnswered)];
         var names = string.Join(", ", down.Select(node => node.Name));
         var start = quorum - able < down.Length ? $"{quorum - able} of {names}" : names;
         return new Finding(
             Severity.Broken, "no-quorum",
-            $"No quorum: {able} of {voters} voters work, and it takes {quorum}. Nothing is written, and only local "
-                + $"reads are answered. {string.Join("; ", list)}.",
+            $"No quorum: {able} of {voters} voters available, {quorum} required. Writes fail, and only local reads "
+                + $"work. {string.Join("; ", list)}.",
             (down.Length > 0
-                ? $"Start {start} again with the same data directory; nothing that was acknowledged is lost. "
+                ? $"Restart {start} with the same data directory; no acknowledged write is lost. "
                 : "")
                 + (missing.Length > down.Length
-                    ? "A node without a vote gets it by itself once it has heard from the others: keep it running. "
+                    ? "A node regains its vote once it has contacted the others: keep it running. "
                     : "")
-                + "Only if nodes are gone for ever: save what one that is left has ('kvorum snapshot save FILE "
-                + "--endpoints URL') and begin a new cluster with it ('kvorum snapshot restore FILE').")
+                + "Only if nodes are permanently lost: back up a surviving node ('kvorum snapshot save FILE "
+                + "--endpoints URL') and restore a new cluster from it ('kvorum snapshot restore FILE').")
         {
             Nodes = [.. missing.Select(node => node.Name)],
         };
@@ -96,20 +96,20 @@ internal static class QuorumFindings
         {
             return new Finding(
                 Severity.Advice, "no-member",
-                $"Nobody answers at {node.Name}, and no member is there: {node.Now.Problem}.",
-                "Take it out of --endpoints; 'kvorum member list' shows where the members are.");
+                $"{node.Name} does not respond and is not a member's address: {node.Now.Problem}.",
+                "Remove it from --endpoints; 'kvorum member list' shows the members' addresses.");
         }
 
         var isVoter = IsVoter(checkup, node);
         var rest = !isVoter ? "It is a learner, so the cluster does not need it"
-            : !isLed ? "The others are enough for a majority"
-            : spare <= 0 ? "The cluster works on, and stops when one more voter fails"
-            : $"The cluster works on, and {spare} more may fail";
+            : !isLed ? "The others form a majority"
+            : spare <= 0 ? "The cluster is available but cannot tolerate another voter failure"
+            : $"The cluster is available, and {spare} more may fail";
         return new Finding(
             isVoter ? Severity.Weak : Severity.Advice, "node-down",
-            $"{Where(node)} does not answer: {node.Now.Problem}. {rest}.",
-            "Start it again with the data directory it had. If its machine is gone for ever: "
-                + $"'kvorum member replace {node.Name} NEW --peer-url URL'.")
+            $"{Where(node)} does not respond: {node.Now.Problem}. {rest}.",
+            "Restart it with the same data directory. If its machine is permanently lost, run 'kvorum member replace "
+                + $"{node.Name} NEW --peer-url URL'.")
         {
             Nodes = [node.Name],
         };
@@ -126,10 +126,10 @@ internal static class QuorumFindings
         return deaf.Length > 0 && checkup.Answered.FirstOrDefault(node => node.Now.IsLeader) is { } leader
             ? new Finding(
                 Severity.Weak, "no-leader-heard",
-                $"{string.Join(", ", deaf)}: no leader is heard there, though {leader.Name} leads. Writes and reads "
-                    + "that come there are refused.",
-                "Something between there and the others swallows messages: look at the network and its firewalls, or "
-                    + "end the lab's faults ('kvorum lab heal').")
+                $"{string.Join(", ", deaf)}: no contact with the leader, {leader.Name}. Reads and writes sent there "
+                    + "are refused.",
+                "Something is dropping peer messages: check the network and its firewalls, or clear the lab's faults "
+                    + "('kvorum lab heal').")
             {
                 Nodes = deaf,
             }
@@ -148,9 +148,9 @@ internal static class QuorumFindings
                 {
                     yield return new Finding(
                         Severity.Weak, "no-link",
-                        $"{answered[i].Name} and {other.Name} both run and do not hear each other.",
-                        "Check that each can reach the other's peer URL ('kvorum member list' shows them), and what "
-                            + "their logs say of refused connections.")
+                        $"{answered[i].Name} and {other.Name} are running but not connected to each other.",
+                        "Check that each can reach the other's peer URL (see 'kvorum member list'), and check their "
+                            + "logs for refused connections.")
                     {
                         Nodes = [answered[i].Name, other.Name],
                     };

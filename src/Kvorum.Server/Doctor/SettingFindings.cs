@@ -61,10 +61,10 @@ internal static class SettingFindings
             ? null
             : new Finding(
                 Severity.Advice, "clocks-apart",
-                $"The clock of {fastest.Name} is {apart.TotalSeconds:0.0} s ahead of that of {slowest.Name} (measured "
-                    + $"to {error.TotalSeconds:0.000} s). Elections, leases and data do not depend on it; the times in "
-                    + "logs and whether a certificate is valid do.",
-                "Let all machines take their time from the same source (NTP, chrony).")
+                $"The clock of {fastest.Name} is {apart.TotalSeconds:0.0} s ahead of {slowest.Name} "
+                    + $"(±{error.TotalSeconds:0.000} s). This affects log timestamps and certificate validation, but "
+                    + "not elections, leases or data.",
+                "Synchronize all machines with the same time source (NTP, chrony).")
             {
                 Nodes = [slowest.Name, fastest.Name],
             };
@@ -85,7 +85,7 @@ internal static class SettingFindings
             ? null
             : new Finding(
                 Severity.Advice, "versions-differ", $"The nodes run different versions: {string.Join("; ", versions)}.",
-                "Bring all to one version, one node after the other; wait until each is healthy again.");
+                "Upgrade the nodes to the same version one at a time, waiting for each to become healthy.");
     }
 
     private static Finding? ClearText(Checkup checkup)
@@ -100,8 +100,8 @@ internal static class SettingFindings
             ? null
             : new Finding(
                 Severity.Advice, "clear-text",
-                $"Who is in the network can read and change what goes over these URLs: {string.Join(", ", urls)}.",
-                "Use https:// URLs with certificates (docs/cli.md, \"TLS\"), or keep the network to yourself.");
+                $"Anyone on the network can read and modify traffic to these URLs: {string.Join(", ", urls)}.",
+                "Use https:// URLs with certificates (docs/cli.md, \"TLS\"), or a private network.");
     }
 
     private static Finding? Voters(Checkup checkup)
@@ -113,7 +113,7 @@ internal static class SettingFindings
             ? null
             : new Finding(
                 Severity.Advice, "even-voters",
-                $"{voters} voters bear no more failures than {voters - 1}, and one more of them can fail.",
-                "Add one ('kvorum member add') or take one away ('kvorum member remove').");
+                $"{voters} voters tolerate no more failures than {voters - 1}, and add one more node that can fail.",
+                "Add a voter ('kvorum member add') or remove one ('kvorum member remove').");
     }
 }

@@ -7,8 +7,8 @@ namespace Kvorum.Server;
 public sealed class CommandRefusedException(CommandStatus status) : KvorumException(status switch
 {
     CommandStatus.SpaceExceeded =>
-        "Alarm NOSPACE: nothing is written until keys are deleted, history is compacted and the alarm is lifted.",
-    CommandStatus.ClusterCorrupt => "Alarm CORRUPT: nothing is done until it is lifted.",
+        "Alarm NOSPACE: writes fail until keys are deleted, history is compacted and the alarm is cleared.",
+    CommandStatus.ClusterCorrupt => "Alarm CORRUPT: requests fail until the alarm is cleared.",
     _ => $"The command was refused: {status}. Nothing was changed.",
 })
 {

@@ -105,7 +105,7 @@ internal sealed class EmbeddedNode : IHostedLifecycleService, IAsyncDisposable
     public Task HandleAsync(HttpContext http) => _routes is { } routes
         ? routes(http)
         : ProblemWriter.WriteAsync(
-            http, Problem.NodeStopped, "The node has not started yet; ask again, or another one.");
+            http, Problem.NodeStopped, "The node has not started yet; retry, or use another node.");
 
     /// <summary>A node that ended by itself lets go of its ports and its directory; the program goes on.</summary>
     private async Task WatchAsync(KvorumServer server, string name)

@@ -34,7 +34,7 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
         var name = options.Name ?? (key.Length > 0 ? key : others.Length == 0 ? NameAlone : "");
         if (name.Length == 0)
         {
-            throw new ArgumentException("--name: expected which of --initial-cluster this node is, found nothing.");
+            throw new ArgumentException("--name: expected this node's name in --initial-cluster, found nothing.");
         }
 
         var peerUrl = PeerUrlOf(options, name);
@@ -88,7 +88,7 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
             return named is null || named == own
                 ? own
                 : throw new ArgumentException(
-                    $"--initial-advertise-peer-urls: expected {named}, as --initial-cluster says of {name}, found "
+                    $"--initial-advertise-peer-urls: expected {named}, the URL of {name} in --initial-cluster, found "
                     + $"{own}.");
         }
 

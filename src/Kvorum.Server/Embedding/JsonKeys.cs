@@ -57,7 +57,8 @@ public static class JsonKeys
     public static Task<long> PutJsonAsync<T>(
         this IKvorum kvorum, string key, T value, JsonTypeInfo<T> type, CancellationToken cancel = default) =>
         value is null
-            ? throw new ArgumentNullException(nameof(value), "Expected an object, found null, which reads like no key.")
+            ? throw new ArgumentNullException(nameof(value),
+                "Expected an object, found null, which is indistinguishable from a missing key.")
             : KeyCalls.PutAsync(kvorum, key, JsonSerializer.SerializeToUtf8Bytes(value, type), cancel);
 
     /// <inheritdoc cref="PutJsonAsync{T}(IKvorum, string, T, JsonTypeInfo{T}, CancellationToken)"/>

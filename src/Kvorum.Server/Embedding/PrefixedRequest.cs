@@ -19,7 +19,7 @@ internal static class PrefixedRequest
             || Below(rawTarget, pathBase.Add(matched).ToUriComponent()) is not { } target)
         {
             await ProblemWriter.WriteAsync(
-                http, Problem.BadTarget, $"Request target: expected one that begins with {prefix}, written like this.")
+                http, Problem.BadTarget, $"Request target: expected one that begins with exactly {prefix}.")
                 .ConfigureAwait(false);
             return;
         }

@@ -159,7 +159,7 @@ internal static class EtcdMapping
                 {
                     ResponseTxn = ToTxnResponse(txn, operation.RequestTxn, header),
                 },
-            _ => throw new InvalidOperationException("An operation of a transaction answered as another kind."),
+            _ => throw new InvalidOperationException("A transaction operation returned the wrong result type."),
         };
     }
 

@@ -70,7 +70,7 @@ internal sealed class WatchStream : IDisposable
             // Not ResourceExhausted: clients take that for the end, and after this they go on where they were.
             throw new GrpcException(
                 GrpcStatusCode.Unavailable,
-                "kvorum: too many events wait for those who watch; go on from the last one you have", e);
+                "kvorum: too many events are queued for watchers; resume from the last event received", e);
         }
         finally
         {

@@ -40,7 +40,7 @@ internal abstract class BudgetedPipe(GrpcCall call, int copies) : MessagePipe
     {
         if (flushed.IsCompleted)
         {
-            throw new OperationCanceledException("The caller reads no more.");
+            throw new OperationCanceledException("The client stopped reading.");
         }
     }
 }

@@ -91,7 +91,7 @@ internal static class EtcdErrors
         OperationCanceledException => (GrpcStatusCode.Canceled, "etcdserver: request canceled"),
         Microsoft.AspNetCore.Http.BadHttpRequestException { StatusCode: 413 } => StatusOf(RequestTooLarge()),
         Microsoft.AspNetCore.Http.BadHttpRequestException => (GrpcStatusCode.Internal, "The request ended early."),
-        _ => (GrpcStatusCode.Internal, "Unexpected failure; the node's log says more."),
+        _ => (GrpcStatusCode.Internal, "Unexpected failure; see the node's log."),
     };
 
     private static GrpcException Of(CommandStatus status) => status switch
@@ -113,11 +113,12 @@ internal static class EtcdErrors
             GrpcStatusCode.ResourceExhausted, "etcdserver: too many requests"),
         CommandStatus.UnknownSession => new GrpcException(
             GrpcStatusCode.FailedPrecondition,
-            $"{KvorumMetadata.UnknownSession}: it expired, or never began; open another one"),
+            $"{KvorumMetadata.UnknownSession}: it expired or never existed; open a new one"),
         CommandStatus.SequenceTooOld => new GrpcException(
-            GrpcStatusCode.FailedPrecondition, "kvorum: sequence too old: it was applied once, its answer is gone"),
+            GrpcStatusCode.FailedPrecondition,
+            "kvorum: sequence too old: the request was applied once, and its response was discarded"),
         CommandStatus.SequenceReused => new GrpcException(
-            GrpcStatusCode.FailedPrecondition, "kvorum: sequence reused: another request came under this number"),
+            GrpcStatusCode.FailedPrecondition, "kvorum: sequence reused: a different request already used this number"),
         _ => new GrpcException(GrpcStatusCode.Internal, $"kvorum: unexpected status {status}"),
     };
 

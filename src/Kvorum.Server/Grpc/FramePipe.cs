@@ -143,10 +143,10 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
         catch (IOException gone) when (gone is not BadHttpRequestException)
         {
             // Known here before the request is marked as aborted; it would be told as a failure of the node.
-            throw new OperationCanceledException("The caller is gone.", gone);
+            throw new OperationCanceledException("The client disconnected.", gone);
         }
     }
 
     private static GrpcException CutShort() =>
-        new(GrpcStatusCode.Internal, "Message: expected it whole, found the end of the stream in it.");
+        new(GrpcStatusCode.Internal, "Message: the stream ended before the message was complete.");
 }

@@ -74,7 +74,7 @@ internal sealed class Readiness(ServerContext context)
         var local = await ReadAsync(Consistency.Local, cancel).ConfigureAwait(false);
         var status = context.Status; // After the read, which may have waited for an election.
         var leader = new HealthCheck("leader", status.Leader is null ? NoLeader(status, context) : null);
-        var quorum = new HealthCheck("quorum", status.HasQuorum ? null : "a quorum is not heard");
+        var quorum = new HealthCheck("quorum", status.HasQuorum ? null : "no contact with a quorum");
         var isCorrupt = status.Alarms.Any(alarm => alarm.Kind is AlarmKind.Corrupt);
         return
         [
@@ -87,14 +87,13 @@ internal sealed class Readiness(ServerContext context)
     private static string NoLeader(NodeStatus status, ServerContext context) => status switch
     {
         { AwaitedVoters.Count: > 0 } =>
-            "no leader is known: a new cluster elects its first one when all nodes of its initial cluster have met, "
-                + $"and this node has not met {string.Join(", ", status.AwaitedVoters.Select(context.NameOf))} yet",
-        { Mending: { } mending } => $"the node does not serve yet: {mending}",
+            "no leader is known: a new cluster elects one only after all initial members have connected, and this node "
+                + $"is waiting for {string.Join(", ", status.AwaitedVoters.Select(context.NameOf))}",
+        { Mending: { } mending } => $"the node is not serving yet: {mending}",
         { MayVote: true } => "no leader is known",
         { Damage: not null } =>
-            "no leader is known, and this node does not vote: it lost a part of its log (its own log says which)",
-        _ => "no leader is known, and this node does not vote: its directory is new or lost something (its own log "
-            + "says which)",
+            "no leader is known, and this node does not vote: it lost Raft log entries (see its log output)",
+        _ => "no leader is known, and this node does not vote: its directory is new or lost data (see its log output)",
     };
 
     private async Task<string?> ReadAsync(Consistency consistency, CancellationToken cancel)

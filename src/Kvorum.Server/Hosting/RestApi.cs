@@ -81,7 +81,7 @@ internal sealed class RestApi
         {
             var route = RestRoute.Match(http.Request.Path.Value)?.Template ?? "(none)";
             Log.RequestFailed(_logger, e, http.Request.Method, route);
-            await ProblemWriter.WriteAsync(http, Problem.Internal, "Unexpected failure; the node's log says more.")
+            await ProblemWriter.WriteAsync(http, Problem.Internal, "Unexpected failure; see the node's log.")
                 .ConfigureAwait(false);
         }
     }
@@ -162,8 +162,8 @@ internal sealed class RestApi
         {
             throw new ProblemException(
                 Problem.RouteNotFound,
-                "Lab: expected a node started with --lab, found one without. Such a node can be broken on purpose; "
-                + "'kvorum up --lab' starts a cluster of them.");
+                "The lab is disabled: fault injection requires a node started with --lab. 'kvorum up --lab' starts "
+                + "such a cluster.");
         }
 
         var isPost = HttpMethods.IsPost(http.Request.Method);

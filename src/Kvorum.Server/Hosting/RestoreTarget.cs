@@ -148,8 +148,8 @@ internal sealed class RestoreTarget : IDisposable
         if (Path.GetDirectoryName(_source) == At("snap") && Path.GetExtension(_source) == ".snap")
         {
             throw new IOException(
-                $"{_source}: a node would take this file for one of its own snapshots. Nothing was changed: move the "
-                + "backup out of that directory.");
+                $"{_source}: a node would mistake this file for one of its own snapshots. Nothing was changed: move "
+                + "the backup out of that directory.");
         }
 
         string[] directories = [.. Subdirectories.Select(At).Where(Directory.Exists)];

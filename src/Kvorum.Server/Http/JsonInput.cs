@@ -50,7 +50,7 @@ internal static class JsonInput
         catch (InvalidOperationException e)
         {
             // What the framework throws when it compares property names and one is half a surrogate pair.
-            throw new JsonException("half a surrogate pair", e);
+            throw new JsonException("an unpaired surrogate", e);
         }
     }
 
@@ -91,7 +91,7 @@ internal static class JsonInput
         switch (element.ValueKind)
         {
             case JsonValueKind.String:
-                return KeyText.Utf8BytesOf(element) ?? throw Wrong(where, "text without half surrogate pairs");
+                return KeyText.Utf8BytesOf(element) ?? throw Wrong(where, "text without unpaired surrogates");
             case JsonValueKind.Object:
                 CheckObject(element, where, "base64");
                 return element.TryGetProperty("base64", out var base64) && base64.ValueKind is JsonValueKind.String

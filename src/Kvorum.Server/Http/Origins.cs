@@ -57,7 +57,7 @@ internal sealed class Origins(ServerOptions options)
         if (!isNamed && !LeadsHere(request.Host))
         {
             return RefuseAsync(
-                http, "Host: expected an address or a name of this node, or one that --cors names, found ",
+                http, "Host: expected an address or name of this node, or one listed in --cors, found ",
                 $"{request.Scheme}://{request.Host}");
         }
 
@@ -79,7 +79,7 @@ internal sealed class Origins(ServerOptions options)
             || HttpMethods.IsHead(request.Method) || HttpMethods.IsOptions(request.Method));
         return changesNothing || IsOwn(request)
             ? next(http)
-            : RefuseAsync(http, "Origin: expected this node's, or one that --cors names, found ", origin);
+            : RefuseAsync(http, "Origin: expected this node's, or one listed in --cors, found ", origin);
     }
 
     private Task RefuseAsync(HttpContext http, string expected, string? found) => ProblemWriter.WriteAsync(

@@ -17,16 +17,16 @@ internal enum Outcome
 internal sealed record Problem(string Name, int Status, string Title, Outcome Outcome)
 {
     public static readonly Problem BadTarget =
-        new("bad-target", 400, "The request target cannot be read", Outcome.NotProposed);
+        new("bad-target", 400, "The request target is malformed", Outcome.NotProposed);
 
     public static readonly Problem BadQuery =
-        new("bad-query", 400, "A query parameter is wrong", Outcome.NotProposed);
+        new("bad-query", 400, "A query parameter is invalid", Outcome.NotProposed);
 
     public static readonly Problem BadHeader =
-        new("bad-header", 400, "A request header is wrong", Outcome.NotProposed);
+        new("bad-header", 400, "A request header is invalid", Outcome.NotProposed);
 
     public static readonly Problem BadBody =
-        new("bad-body", 400, "The request body is wrong", Outcome.NotProposed);
+        new("bad-body", 400, "The request body is invalid", Outcome.NotProposed);
 
     public static readonly Problem EmptyKey =
         new("empty-key", 400, "The key is empty", Outcome.NotProposed);
@@ -38,10 +38,10 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
         new("permission-denied", 403, "The caller is not permitted", Outcome.NotProposed);
 
     public static readonly Problem PageRefused =
-        new("page-refused", 403, "The node is not open to this page", Outcome.NotProposed);
+        new("page-refused", 403, "The origin or host is not allowed", Outcome.NotProposed);
 
     public static readonly Problem LabRefused =
-        new("lab-refused", 403, "The lab is not for this caller", Outcome.NoEffect);
+        new("lab-refused", 403, "Access to the lab is denied", Outcome.NoEffect);
 
     public static readonly Problem FaultNotFound =
         new("fault-not-found", 404, "There is no such fault", Outcome.NoEffect);
@@ -59,7 +59,7 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
         new("mirror-not-found", 404, "The node has no mirror", Outcome.NoEffect);
 
     public static readonly Problem RouteNotFound =
-        new("route-not-found", 404, "Nothing is served here", Outcome.NotProposed);
+        new("route-not-found", 404, "The path does not exist", Outcome.NotProposed);
 
     public static readonly Problem MethodNotAllowed =
         new("method-not-allowed", 405, "The method is not allowed here", Outcome.NotProposed);
@@ -77,10 +77,10 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
         new("compacted", 410, "The revision was compacted", Outcome.NoEffect);
 
     public static readonly Problem NotTakenOver =
-        new("not-taken-over", 409, "Leadership did not move in time", Outcome.Unknown);
+        new("not-taken-over", 409, "The leadership transfer timed out", Outcome.Unknown);
 
     public static readonly Problem PreconditionFailed =
-        new("precondition-failed", 412, "The precondition does not hold", Outcome.NoEffect);
+        new("precondition-failed", 412, "The precondition failed", Outcome.NoEffect);
 
     public static readonly Problem TooLarge =
         new("too-large", 413, "The body or value is too large", Outcome.NotProposed);
@@ -101,10 +101,10 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
         new("disk-full", 507, "The leader's disk is full", Outcome.NotProposed);
 
     public static readonly Problem SpaceExceeded =
-        new("space-exceeded", 507, "The state has outgrown its quota", Outcome.NoEffect);
+        new("space-exceeded", 507, "The storage quota is exceeded", Outcome.NoEffect);
 
     public static readonly Problem ClusterCorrupt =
-        new("cluster-corrupt", 500, "An alarm says that the nodes differ", Outcome.NoEffect);
+        new("cluster-corrupt", 500, "The CORRUPT alarm is active", Outcome.NoEffect);
 
     public static readonly Problem Internal =
         new("internal", 500, "The node failed to handle the request", Outcome.Unknown);
@@ -113,7 +113,7 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
         new("no-leader", 503, "No leader is known", Outcome.NotProposed);
 
     public static readonly Problem ProposalDropped =
-        new("proposal-dropped", 503, "A change of leader dropped the proposal", Outcome.NoEffect);
+        new("proposal-dropped", 503, "A leader change dropped the proposal", Outcome.NoEffect);
 
     public static readonly Problem OutcomeUnknown =
         new("outcome-unknown", 503, "The outcome is unknown", Outcome.Unknown);
@@ -123,16 +123,16 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
 
     /// <summary>Another node, to which a request was to be handed on.</summary>
     public static readonly Problem NodeAway =
-        new("node-away", 502, "The node is not reached", Outcome.NotProposed);
+        new("node-away", 502, "The node is unreachable", Outcome.NotProposed);
 
     public static readonly Problem NodeSilent =
-        new("node-silent", 504, "The node has not answered", Outcome.Unknown);
+        new("node-silent", 504, "The node did not respond", Outcome.Unknown);
 
     public static readonly Problem NodeStopped =
         new("node-stopped", 503, "The node has stopped", Outcome.NotProposed);
 
     public static readonly Problem HostRefused =
-        new("bad-request", 400, "The request cannot be read", Outcome.NotProposed);
+        new("bad-request", 400, "The request is malformed", Outcome.NotProposed);
 
     /// <summary>The problem's type: a name that outlives any host name.</summary>
     public string Type => "urn:kvorum:problem:" + Name;

@@ -36,7 +36,7 @@ internal static class ProblemWriter
     /// What a caller may read about a failure of the node: never the reason of a stop, which names files.
     /// </summary>
     public static string DetailOf(KvorumException failure) =>
-        failure is NodeStoppedException ? "The node has stopped; ask another one." : failure.Message;
+        failure is NodeStoppedException ? "The node has stopped; use another node." : failure.Message;
 
     /// <summary>The problem a command's status is.</summary>
     /// <exception cref="ProblemException">Any status but <see cref="CommandStatus.Ok"/>.</exception>
@@ -60,8 +60,8 @@ internal static class ProblemWriter
                 throw new ProblemException(
                     Problem.Compacted,
                     compactedRevision > 0
-                        ? $"Revision: expected {compactedRevision} or newer, found an older one; its history is gone."
-                        : "Revision: expected one that is not yet compacted; its history is gone.");
+                        ? $"Revision: expected {compactedRevision} or newer, found a compacted one."
+                        : "Revision: the requested revision has been compacted.");
             case CommandStatus.FutureRevision:
                 throw new ProblemException(
                     Problem.FutureRevision,
@@ -69,11 +69,11 @@ internal static class ProblemWriter
             case CommandStatus.SpaceExceeded:
                 throw new ProblemException(
                     Problem.SpaceExceeded,
-                    "Alarm NOSPACE: nothing is written until keys are deleted, history is compacted and the alarm is "
-                    + "lifted. Reads and deletes go on.");
+                    "Alarm NOSPACE: writes fail until keys are deleted, history is compacted and the alarm is cleared. "
+                    + "Reads and deletes still work.");
             case CommandStatus.ClusterCorrupt:
                 throw new ProblemException(
-                    Problem.ClusterCorrupt, "Alarm CORRUPT: nothing is done until it is lifted.");
+                    Problem.ClusterCorrupt, "Alarm CORRUPT: requests fail until the alarm is cleared.");
             case CommandStatus.DuplicateKey:
                 throw new ProblemException(
                     Problem.BadBody,

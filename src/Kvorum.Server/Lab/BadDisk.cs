@@ -69,7 +69,7 @@ internal sealed class BadDisk
             }
 
             _hasFailed = true;
-            return $"fault {_fault} of the lab lets this sync fail.";
+            return $"sync failure injected by lab fault {_fault}.";
         }
     }
 }

@@ -112,7 +112,7 @@ internal static class FaultJson
         list.ValueKind is JsonValueKind.Array && list.GetArrayLength() <= ServerLimits.MembersMax
         && list.EnumerateArray().All(name => name.ValueKind is JsonValueKind.String)
             ? [.. list.EnumerateArray().Select(name => TextOf(name, where))]
-            : throw JsonInput.Wrong(where, $"a list of at most {ServerLimits.MembersMax} names of nodes");
+            : throw JsonInput.Wrong(where, $"a list of at most {ServerLimits.MembersMax} node names");
 
     public static string TextOf(JsonElement element, string where) =>
         element.ValueKind is JsonValueKind.String
@@ -165,7 +165,7 @@ internal static class FaultJson
 
         return groups.ValueKind is JsonValueKind.Array && groups.GetArrayLength() <= ServerLimits.MembersMax
             ? [.. groups.EnumerateArray().Select(group => NamesIn(group, "groups"))]
-            : throw JsonInput.Wrong("groups", "a list of groups, each a list of names of nodes");
+            : throw JsonInput.Wrong("groups", "a list of groups, each a list of node names");
     }
 
     private static DateTimeOffset? TimeOf(JsonElement element, string property)

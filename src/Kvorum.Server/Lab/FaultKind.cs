@@ -39,7 +39,7 @@ internal sealed record FaultKind(string Name, FaultTarget Target, string Text, F
 
     public static readonly FaultKind Drop = new(
         "drop", FaultTarget.Links, "drops {1} of the messages {0}",
-        new("a share from 0 to 1", 0, 1));
+        new("a fraction from 0 to 1", 0, 1));
 
     public static readonly FaultKind Bandwidth = new(
         "bandwidth", FaultTarget.Links, "limits {0} to {1} bytes/s",

@@ -35,7 +35,7 @@ internal sealed class FaultLab : IDisposable
         Faults = new FaultBook(options.Name, time, Apply, expired => _ = OnExpiredAsync(expired));
         _upkeep = time.CreateTimer(
             static lab => ((FaultLab)lab!).KeepUp(), this, LabLimits.UpkeepInterval, LabLimits.UpkeepInterval);
-        logger.HasLab(Options.IsOpenToRemote ? "anybody who reaches its client port" : "everybody on this machine");
+        logger.HasLab(Options.IsOpenToRemote ? "anyone who can reach its client port" : "anyone on this machine");
     }
 
     public LabOptions Options { get; }
@@ -51,9 +51,9 @@ internal sealed class FaultLab : IDisposable
 
     public SkewedClock Clock { get; }
 
-    public LabNews News => _news ?? throw new InvalidOperationException("The lab has not begun.");
+    public LabNews News => _news ?? throw new InvalidOperationException("The lab has not started.");
 
-    public LabNode Node => _node ?? throw new InvalidOperationException("The lab has not begun.");
+    public LabNode Node => _node ?? throw new InvalidOperationException("The lab has not started.");
 
     /// <summary>The names of all nodes, this one included, in their order.</summary>
     public IReadOnlyList<string> Names
@@ -74,7 +74,7 @@ internal sealed class FaultLab : IDisposable
     public bool LetsNodeRun => !OfThisNode().Any(
         fault => fault.Kind == FaultKind.Stop || (fault.Kind == FaultKind.FailingDisk && Disk.HasFailed));
 
-    private ServerContext Context => _context ?? throw new InvalidOperationException("The lab has not begun.");
+    private ServerContext Context => _context ?? throw new InvalidOperationException("The lab has not started.");
 
     /// <summary>What the node is given in the place of its transport.</summary>
     public ITransport Around(ITransport transport) => _transport = new FaultyTransport(transport, this, _time);

@@ -30,12 +30,12 @@ internal readonly record struct FaultWish(Fault Fault, TimeSpan? Lasts)
         };
         if (isOnLinks && !fault.From.Any(from => fault.To.Any(to => to != from)))
         {
-            throw JsonInput.Wrong("to", $"another node than in from ({string.Join(", ", fault.From)})");
+            throw JsonInput.Wrong("to", $"a node that is not in from ({string.Join(", ", fault.From)})");
         }
 
         if (kind == FaultKind.DropNext && fault.From.Count != 1)
         {
-            throw JsonInput.Wrong("from", "one node: each counts what it drops for itself");
+            throw JsonInput.Wrong("from", "one node, because each node counts its own drops");
         }
 
         return new FaultWish(fault, LastsOf(root));
@@ -105,7 +105,8 @@ internal readonly record struct FaultWish(Fault Fault, TimeSpan? Lasts)
         var text = FaultJson.TextOf(owner, "owner").Trim();
         return text.Length is > 0 and <= LabLimits.OwnerCharactersMax && !text.Any(char.IsControl)
             ? text
-            : throw JsonInput.Wrong("owner", $"1 to {LabLimits.OwnerCharactersMax} characters: who wishes this");
+            : throw JsonInput.Wrong("owner",
+                $"1 to {LabLimits.OwnerCharactersMax} characters that identify the requester");
     }
 
     private static IReadOnlyList<string> NamesOf(
@@ -115,7 +116,7 @@ internal readonly record struct FaultWish(Fault Fault, TimeSpan? Lasts)
         if (names.Count > 0 != isMeant)
         {
             throw JsonInput.Wrong(
-                property, isMeant ? $"names of nodes for '{kind.Name}'" : $"none with '{kind.Name}'");
+                property, isMeant ? $"node names for '{kind.Name}'" : $"none with '{kind.Name}'");
         }
 
         RequireKnown(property, names, known);
@@ -128,7 +129,7 @@ internal readonly record struct FaultWish(Fault Fault, TimeSpan? Lasts)
         {
             throw new ProblemException(
                 Problem.BadBody,
-                $"{property}: expected names of nodes ({string.Join(", ", known)}), found {Problem.Quote(unknown)}.");
+                $"{property}: expected node names ({string.Join(", ", known)}), found {Problem.Quote(unknown)}.");
         }
     }
 

@@ -40,8 +40,9 @@ internal sealed class LabDoor(LabOptions lab, Origins origins)
         if (!isOwn || !HasHeader(request))
         {
             throw Refused(
-                $"Browser: expected a request of this node's own page with the header {Header}: {HeaderValue}, found "
-                + (isOwn ? "none such header." : $"one of {Problem.Quote(PageOf(request))}."));
+                $"Browser: expected a request from this node's dashboard with the header {Header}: {HeaderValue}, "
+                + "found "
+                + (isOwn ? "no such header." : $"one from {Problem.Quote(PageOf(request))}."));
         }
     }
 
@@ -52,7 +53,7 @@ internal sealed class LabDoor(LabOptions lab, Origins origins)
         CheckAddress(http);
         if (IsOfPage(http.Request) || !HasHeader(http.Request))
         {
-            throw Refused($"Caller: expected a node, which says {Header}: {HeaderValue} and no origin, found another.");
+            throw Refused($"Caller: expected a node, which sends {Header}: {HeaderValue} and no Origin header.");
         }
     }
 
@@ -73,7 +74,7 @@ internal sealed class LabDoor(LabOptions lab, Origins origins)
         if (!lab.IsOpenToRemote && (address is null || !IPAddress.IsLoopback(address)))
         {
             throw Refused(
-                $"Caller: expected one on this machine, found {address}. Nodes started with --lab-remote take others.");
+                $"Caller: expected one on this machine, found {address}. Use --lab-remote to allow remote callers.");
         }
     }
 }

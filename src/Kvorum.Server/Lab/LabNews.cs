@@ -73,7 +73,7 @@ internal sealed class LabNews : IDisposable
         if (UrlOf(name) is not { } url
             || await SendAsync(url + path, [], LabLimits.TellMax).ConfigureAwait(false) is not { } answer)
         {
-            throw new ProblemException(Problem.FaultRefused, $"Node: expected an answer of {name}, found none.");
+            throw new ProblemException(Problem.FaultRefused, $"Node: {name} did not respond.");
         }
 
         if (answer.Status >= 400)
@@ -184,7 +184,7 @@ internal sealed class LabNews : IDisposable
         catch (Exception error) when (error is JsonException or ProblemException or KeyNotFoundException
             or InvalidOperationException or FormatException)
         {
-            Refused(name, $"its answer is none of a lab: {error.Message}");
+            Refused(name, $"invalid lab response: {error.Message}");
             return null;
         }
     }

@@ -37,7 +37,7 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
             {
                 throw new ProblemException(
                     Problem.TooLarge,
-                    $"Answer: expected at most {http.MaxResponseContentBufferSize} bytes, found more.");
+                    $"Response: expected at most {http.MaxResponseContentBufferSize} bytes, found more.");
             }
             catch (HttpRequestException error)
             {
@@ -45,12 +45,12 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
                 var isSent = error.HttpRequestError is not (HttpRequestError.ConnectionError
                     or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError);
                 throw new ProblemException(
-                    isSent ? Problem.NodeSilent : Problem.NodeAway, $"{node} does not answer: {error.Message}");
+                    isSent ? Problem.NodeSilent : Problem.NodeAway, $"{node} does not respond: {error.Message}");
             }
             catch (OperationCanceledException) when (!context.RequestAborted.IsCancellationRequested)
             {
                 throw new ProblemException(
-                    Problem.NodeSilent, $"{node} has not answered within {http.Timeout.TotalSeconds} s.");
+                    Problem.NodeSilent, $"{node} did not respond within {http.Timeout.TotalSeconds} s.");
             }
         }
     }
@@ -93,7 +93,7 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
         await lab.News.TellAllAsync(LabLimits.TellMax).ConfigureAwait(false);
         if (!IsProven())
         {
-            throw new ProblemException(Problem.NodeAway, $"{node} has not answered yet at its client URL.");
+            throw new ProblemException(Problem.NodeAway, $"{node} has not responded at its client URL yet.");
         }
 
         bool IsProven() => lab.UrlOf(node) is { } url && lab.News.IsProven(node, url);

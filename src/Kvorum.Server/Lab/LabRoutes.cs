@@ -67,7 +67,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
             var active = string.Join(", ", lab.Faults.Active.Select(fault => fault.Id));
             throw new ProblemException(
                 Problem.FaultNotFound,
-                $"Fault: expected one that is there ({(active.Length > 0 ? active : "none is")}), found "
+                $"Fault: expected an active one ({(active.Length > 0 ? active : "there are none")}), found "
                 + $"{Problem.Quote(id)}.");
         }
 
@@ -217,7 +217,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
 
         var fault = lab.Faults.Begin(wish.Fault, wish.Lasts) ?? throw new ProblemException(
             Problem.FaultRefused,
-            $"Faults: expected at most {LabLimits.FaultsMax} at the same time, found as many. End one, or heal all.");
+            $"Faults: at most {LabLimits.FaultsMax} can be active at once. End one, or heal all.");
 
         // Whoever is killed or paused hears of it when it is back.
         var others = await lab.News.TellAllAsync(LabLimits.TellMax, fault.Kind.NeedsOwner ? fault.Nodes : null)
@@ -279,7 +279,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         else if (!lab.Campaign(skipsPreVote, out var role))
         {
             throw new ProblemException(
-                Problem.FaultRefused, $"{name}: expected a node whose election timer runs, found {role}.");
+                Problem.FaultRefused, $"{name}: expected a node with a running election timer, found {role}.");
         }
 
         await AnswerTreatedAsync(http, fault: null, [], StatusCodes.Status200OK).ConfigureAwait(false);
@@ -291,8 +291,8 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         {
             throw new ProblemException(
                 Problem.FaultRefused,
-                $"{action}: expected nodes started by 'kvorum up --lab', which owns their processes, found others. "
-                + "'stop' and 'start' work on every node with a lab.");
+                $"{action}: requires nodes started by 'kvorum up --lab', which owns their processes. 'stop' and "
+                + "'start' work on every node with a lab.");
         }
     }
 

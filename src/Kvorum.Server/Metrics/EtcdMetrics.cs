@@ -14,26 +14,28 @@ internal static class EtcdMetrics
         var metrics = context.Metrics;
         page.Gauge("etcd_server_has_leader", "1 while a leader is known.", status.Leader is null ? 0 : 1);
         page.Gauge(
-            "etcd_server_is_leader", "1 while this node leads.", status.Role is NodeRole.Leader ? 1 : 0);
-        page.Counter("etcd_server_leader_changes_seen_total", "Changes of leader this node has seen.",
+            "etcd_server_is_leader", "1 while this node is the leader.", status.Role is NodeRole.Leader ? 1 : 0);
+        page.Counter("etcd_server_leader_changes_seen_total", "Leader changes seen by this node.",
             Volatile.Read(ref metrics.LeaderChanges));
         page.Gauge("etcd_server_proposals_committed_total", "Entries committed, as a log index.", status.CommitIndex);
         page.Gauge("etcd_server_proposals_applied_total", "Entries applied, as a log index.", status.AppliedIndex);
-        page.Counter("etcd_server_proposals_failed_total", "Proposals on this node that failed.",
+        page.Counter("etcd_server_proposals_failed_total", "Failed proposals on this node.",
             Volatile.Read(ref metrics.ProposalsFailed));
-        page.Gauge("etcd_server_proposals_pending", "Proposals on this node that wait for their answer.",
+        page.Gauge("etcd_server_proposals_pending", "Pending proposals on this node.",
             Volatile.Read(ref metrics.ProposalsPending));
         WriteRoundTrips(page, metrics);
-        page.Histogram("etcd_disk_wal_fsync_duration_seconds", "One write and sync of the log.", metrics.Sync);
-        page.Histogram("etcd_disk_backend_commit_duration_seconds", "Applying one batch of entries.", metrics.Apply);
+        page.Histogram("etcd_disk_wal_fsync_duration_seconds", "Latency of a log write and sync.", metrics.Sync);
+        page.Histogram("etcd_disk_backend_commit_duration_seconds",
+            "Latency of applying a batch of entries.", metrics.Apply);
         page.Gauge("etcd_mvcc_db_total_size_in_bytes", "Bytes held by the storage engine.", status.EngineBytes);
         page.Gauge(
-            "etcd_mvcc_db_total_size_in_use_in_bytes", "The same: memory is reused, not returned.", status.EngineBytes);
+            "etcd_mvcc_db_total_size_in_use_in_bytes",
+            "Bytes in use by the storage engine; equals the total size.", status.EngineBytes);
         page.Gauge(
-            "etcd_server_quota_backend_bytes", "Bytes the storage engine may hold before an alarm; 0 for any.",
+            "etcd_server_quota_backend_bytes", "Storage quota in bytes; 0 if unlimited.",
             status.EngineBytesMax == long.MaxValue ? 0 : status.EngineBytesMax);
-        page.Gauge("etcd_debugging_mvcc_keys_total", "Keys that exist.", status.KeyCount);
-        page.Gauge("etcd_debugging_mvcc_watcher_total", "Watchers of this node.",
+        page.Gauge("etcd_debugging_mvcc_keys_total", "Number of keys.", status.KeyCount);
+        page.Gauge("etcd_debugging_mvcc_watcher_total", "Watchers on this node.",
             Volatile.Read(ref metrics.Watchers));
         WriteCalls(page, context.Gate.GrpcCalls);
     }
@@ -41,7 +43,7 @@ internal static class EtcdMetrics
     private static void WriteRoundTrips(PrometheusWriter page, NodeMetrics metrics)
     {
         const string Name = "etcd_network_peer_round_trip_time_seconds";
-        page.Header(Name, "A heartbeat and its answer, by peer, while this node leads.", "histogram");
+        page.Header(Name, "Heartbeat round-trip time by peer, measured on the leader.", "histogram");
         foreach (var (node, times) in metrics.RoundTrips)
         {
             page.Buckets(Name, times, ("To", node.ToString("x", null)));
@@ -51,7 +53,7 @@ internal static class EtcdMetrics
     private static void WriteCalls(PrometheusWriter page, GrpcCounters calls)
     {
         const string Name = "grpc_server_handled_total";
-        page.Header(Name, "Calls that ended, of gRPC and of the JSON gateway, by method and status.", "counter");
+        page.Header(Name, "Completed gRPC and JSON gateway calls, by method and status.", "counter");
         foreach (var (method, code, count) in calls.Read())
         {
             page.Sample(Name, count,

@@ -23,7 +23,7 @@ internal static class MetricsPage
 
     private static void WriteRaft(PrometheusWriter page, NodeStatus status, ServerContext context)
     {
-        page.Header("kvorum_node_info", "Constant 1; the labels say which node and version this is.", "gauge");
+        page.Header("kvorum_node_info", "Always 1; the labels identify the node and version.", "gauge");
         page.Sample("kvorum_node_info", 1,
             ("name", status.Name),
             ("node", status.Node.ToString("x16", null)),
@@ -37,14 +37,14 @@ internal static class MetricsPage
 
         page.Gauge("kvorum_raft_term", "Current Raft term.", status.Term);
         page.Gauge("kvorum_raft_has_leader", "1 while a leader is known.", status.Leader is null ? 0 : 1);
-        page.Gauge("kvorum_raft_has_quorum", "1 while a majority answers (leader) or a leader is heard (others).",
+        page.Gauge("kvorum_raft_has_quorum", "1 while in contact with a majority (leader) or the leader (others).",
             status.HasQuorum ? 1 : 0);
-        page.Gauge("kvorum_raft_may_vote", "0: its directory is new or lost something.", status.MayVote ? 1 : 0);
-        page.Gauge("kvorum_raft_commit_index", "Highest log index known on a majority.", status.CommitIndex);
-        page.Gauge("kvorum_raft_applied_index", "Highest log index done in the state machine.", status.AppliedIndex);
+        page.Gauge("kvorum_raft_may_vote", "1 if this node may vote, else 0.", status.MayVote ? 1 : 0);
+        page.Gauge("kvorum_raft_commit_index", "Highest committed log index.", status.CommitIndex);
+        page.Gauge("kvorum_raft_applied_index", "Highest applied log index.", status.AppliedIndex);
         page.Gauge("kvorum_raft_last_log_index", "Last log index on this node.", status.LastLogIndex);
         page.Gauge("kvorum_raft_log_start_index", "Log index just before the first entry kept.", status.LogStartIndex);
-        page.Counter("kvorum_raft_leader_changes_total", "Changes of leader this node has seen.",
+        page.Counter("kvorum_raft_leader_changes_total", "Leader changes seen by this node.",
             Volatile.Read(ref context.Metrics.LeaderChanges));
     }
 
@@ -52,19 +52,19 @@ internal static class MetricsPage
     {
         page.Gauge("kvorum_store_revision", "Current revision of the key space.", status.Revision);
         page.Gauge(
-            "kvorum_store_compacted_revision", "Revisions up to this one may be gone.", status.CompactedRevision);
-        page.Gauge("kvorum_store_keys", "Keys that exist.", status.KeyCount);
+            "kvorum_store_compacted_revision", "Revision of the last compaction.", status.CompactedRevision);
+        page.Gauge("kvorum_store_keys", "Number of keys.", status.KeyCount);
         page.Gauge("kvorum_store_size_bytes", "Bytes held by the storage engine.", status.EngineBytes);
-        page.Gauge("kvorum_store_sessions", "Client sessions remembered.", status.SessionCount);
+        page.Gauge("kvorum_store_sessions", "Number of client sessions.", status.SessionCount);
         page.Gauge("kvorum_wal_size_bytes", "Bytes of log segments on disk.", status.WalBytes);
     }
 
     private static void WriteWork(PrometheusWriter page, NodeMetrics metrics)
     {
-        page.Header("kvorum_proposals_total", "Proposals on this node by how they ended.", "counter");
+        page.Header("kvorum_proposals_total", "Proposals on this node, by outcome.", "counter");
         page.Sample("kvorum_proposals_total", Volatile.Read(ref metrics.ProposalsAccepted), ("result", "accepted"));
         page.Sample("kvorum_proposals_total", Volatile.Read(ref metrics.ProposalsFailed), ("result", "failed"));
-        page.Header("kvorum_reads_total", "Linearizable reads on this node by how they ended.", "counter");
+        page.Header("kvorum_reads_total", "Linearizable reads on this node, by outcome.", "counter");
         page.Sample("kvorum_reads_total", Volatile.Read(ref metrics.ReadsConfirmed), ("result", "confirmed"));
         page.Sample("kvorum_reads_total", Volatile.Read(ref metrics.ReadsFailed), ("result", "failed"));
         page.Counter("kvorum_entries_applied_total", "Log entries applied.", Volatile.Read(ref metrics.EntriesApplied));
@@ -73,11 +73,11 @@ internal static class MetricsPage
         page.Counter("kvorum_snapshots_installed_total", "Raft snapshots received and installed.",
             Volatile.Read(ref metrics.SnapshotsInstalled));
         page.Histogram(
-            "kvorum_write_duration_seconds", "From a proposal on this node until it was applied here.", metrics.Writes);
+            "kvorum_write_duration_seconds", "Latency from proposal to apply on this node.", metrics.Writes);
         page.Histogram(
-            "kvorum_read_duration_seconds", "From a linearizable read on this node until it could run.", metrics.Reads);
-        page.Histogram("kvorum_wal_sync_duration_seconds", "One write and sync of the log.", metrics.Sync);
-        page.Histogram("kvorum_apply_duration_seconds", "Applying one batch of entries.", metrics.Apply);
+            "kvorum_read_duration_seconds", "Latency of confirming a linearizable read on this node.", metrics.Reads);
+        page.Histogram("kvorum_wal_sync_duration_seconds", "Latency of a log write and sync.", metrics.Sync);
+        page.Histogram("kvorum_apply_duration_seconds", "Latency of applying a batch of entries.", metrics.Apply);
     }
 
     private static void WritePeers(PrometheusWriter page, NodeStatus status, ServerContext context)
@@ -98,7 +98,7 @@ internal static class MetricsPage
         }
 
         const string Dropped = "kvorum_peer_frames_dropped_total";
-        page.Header(Dropped, "Frames that never left or never got in, by reason.", "counter");
+        page.Header(Dropped, "Dropped incoming and outgoing frames, by reason.", "counter");
         page.Sample(Dropped, context.OutgoingFramesDropped, ("reason", "outgoing"));
         page.Sample(Dropped, Volatile.Read(ref context.Metrics.FramesDropped), ("reason", "inbox"));
     }
@@ -106,7 +106,7 @@ internal static class MetricsPage
     private static void WriteRequests(PrometheusWriter page, RequestCounters requests)
     {
         const string Name = "kvorum_http_requests_total";
-        page.Header(Name, "HTTP requests answered, by class of route and status.", "counter");
+        page.Header(Name, "Completed HTTP requests, by route class and status.", "counter");
         requests.Visit((route, status, count) =>
             page.Sample(Name, count, ("route", route), ("status", status.ToString("D", null))));
     }
@@ -114,10 +114,10 @@ internal static class MetricsPage
     private static void WriteBudget(PrometheusWriter page, ServerContext context)
     {
         var budget = context.Budget;
-        page.Gauge("kvorum_answers_unread_bytes", "Large answers and events that their callers have yet to read.",
+        page.Gauge("kvorum_answers_unread_bytes", "Large responses and events not yet read by clients.",
             budget.BytesOf(MemoryUse.Responses));
         page.Gauge("kvorum_memory_budget_bytes", "Memory that all clients of this node share.", budget.BytesMax);
-        page.Gauge("kvorum_memory_waiting_requests", "Requests that wait for memory.", budget.Waiters);
+        page.Gauge("kvorum_memory_waiting_requests", "Requests waiting for memory.", budget.Waiters);
         page.Gauge("kvorum_memory_buffered_bytes", "Buffers of HTTP/2 connections.", context.Connections.BufferedBytes);
         WriteUses("kvorum_memory_reserved_bytes", "Memory reserved from the budget.", "gauge", budget.BytesOf);
         WriteUses("kvorum_memory_refusals_total", "Refusals for lack of memory.", "counter", budget.RefusalsOf);

@@ -10,7 +10,7 @@ internal static class ProcessMetrics
         using var process = Process.GetCurrentProcess();
         page.Counter("process_cpu_seconds_total", "User and system CPU time.", process.TotalProcessorTime.TotalSeconds);
         page.Gauge("process_resident_memory_bytes", "Resident memory.", process.WorkingSet64);
-        page.Gauge("process_start_time_seconds", "Start of the server in seconds since 1970.",
+        page.Gauge("process_start_time_seconds", "Server start time in Unix seconds.",
             startedAt.ToUnixTimeMilliseconds() / 1000.0);
         if (OperatingSystem.IsLinux())
         {
@@ -18,7 +18,7 @@ internal static class ProcessMetrics
                 Directory.EnumerateFileSystemEntries("/proc/self/fd").Count());
         }
 
-        page.Counter("dotnet_gc_pause_seconds_total", "Time all threads were stopped by the collector.",
+        page.Counter("dotnet_gc_pause_seconds_total", "Total garbage collection pause time.",
             GC.GetTotalPauseDuration().TotalSeconds);
         page.Header("dotnet_gc_collections_total", "Collections by generation.", "counter");
         for (var generation = 0; generation <= GC.MaxGeneration; generation++)
@@ -30,7 +30,7 @@ internal static class ProcessMetrics
         page.Gauge("dotnet_gc_heap_size_bytes", "Managed heap after the last collection.",
             GC.GetGCMemoryInfo().HeapSizeBytes);
         page.Counter("dotnet_gc_allocated_bytes_total", "Managed bytes allocated.", GC.GetTotalAllocatedBytes());
-        page.Gauge("dotnet_thread_pool_threads", "Threads of the thread pool.", ThreadPool.ThreadCount);
+        page.Gauge("dotnet_thread_pool_threads", "Thread pool size.", ThreadPool.ThreadCount);
         page.Gauge("dotnet_thread_pool_queue_length", "Work items waiting for a thread.",
             ThreadPool.PendingWorkItemCount);
     }

@@ -30,7 +30,7 @@ internal sealed class RefusalLog(ILogger logger, TimeProvider time)
             "ResponseMinimumDataRateNotSatisfied" => "it reads its response too slowly",
             "Http2TooManyEnhanceYourCalms" or "Http2FlowControlQueueOperationsExceeded" =>
                 "it opens and resets streams too quickly",
-            "ConnectionRejected" => "the port has reached its limit of connections",
+            "ConnectionRejected" => "the port has reached its connection limit",
             _ => null,
         };
         if (reason is not null)

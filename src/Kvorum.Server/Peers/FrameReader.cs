@@ -36,7 +36,7 @@ internal sealed class FrameReader(ulong peer, PeerGate gate)
 
             if (!gate.Receive(peer, frame))
             {
-                return $"a frame of {length} bytes that is no message";
+                return $"a frame of {length} bytes that is not a valid message";
             }
 
             input = input.Slice(PeerWire.FrameHeaderBytes + length);

@@ -46,7 +46,7 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
                 {
                     // In TLS 1.3 the dialler is through before its certificate is judged, and is not told the verdict.
                     throw new IOException(
-                        $"{error.Message}; if it refuses this node's certificate, its log says why", error);
+                        $"{error.Message}; if it refused this node's certificate, see its log", error);
                 }
             }
 
@@ -85,13 +85,13 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
         var (verdict, reason) = PeerHandshake.Examine(heard.Hello, own);
         if (verdict is not PeerVerdict.Welcome)
         {
-            throw new PeerRefusedException($"it answered, but {reason}");
+            throw new PeerRefusedException($"it responded, but {reason}");
         }
 
         if (heard.Hello.Node != peer.Node)
         {
             throw new PeerRefusedException(
-                $"another node answered: expected node id {peer.Node:x16} ({peer.Name}), found {heard.Hello.Node:x16}");
+                $"another node responded: expected {peer.Name} (id {peer.Node:x16}), found id {heard.Hello.Node:x16}");
         }
 
         // The gate may write to disk, so it gets a thread of its own for the moment.

@@ -85,7 +85,7 @@ internal static class PeerHandshake
 
         if (hello.Node == own.Node)
         {
-            return (PeerVerdict.OwnId, $"the speaker has this node's own id {own.Node:x16}");
+            return (PeerVerdict.OwnId, $"the peer has this node's own id {own.Node:x16}");
         }
 
         return hello.To == own.Node

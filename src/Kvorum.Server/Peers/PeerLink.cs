@@ -278,7 +278,7 @@ internal sealed class PeerLink
         catch (Exception error) when (error is SocketException or IOException or OperationCanceledException)
         {
             var reason = error is OperationCanceledException
-                ? $"no answer within {_transport.Options.HandshakeTimeout.TotalSeconds} s"
+                ? $"no response within {_transport.Options.HandshakeTimeout.TotalSeconds} s"
                 : error.Message;
             if (!stop.IsCancellationRequested && failures?.IsWorthLogging(reason) is true)
             {

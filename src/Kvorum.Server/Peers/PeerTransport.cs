@@ -121,7 +121,7 @@ internal sealed class PeerTransport : ITransport
         {
             if (_gate is not null)
             {
-                throw new InvalidOperationException("The transport has been started before.");
+                throw new InvalidOperationException("The transport has already started.");
             }
 
             _gate = gate;
@@ -214,7 +214,7 @@ internal sealed class PeerTransport : ITransport
 
             if (LinkOf(heard.Hello.Node) is not { } link)
             {
-                if (_strangers.IsWorthLogging("too many guests"))
+                if (_strangers.IsWorthLogging("too many unknown peers"))
                 {
                     _logger.TooManyGuests(PeerLimits.GuestsMax, from);
                 }

@@ -69,12 +69,12 @@ internal static class PeerWire
         error = null;
         if (!input.StartsWith(AnswerMagic))
         {
-            error = "the answer does not begin with KVPA (is this a peer port?)";
+            error = "the response does not begin with KVPA (is this a peer port?)";
         }
         else if (BinaryPrimitives.ReadUInt16LittleEndian(input[VersionOffset..]) is var version
             && version != AnswerVersion)
         {
-            error = $"peer protocol version {version} in the answer where {AnswerVersion} was expected";
+            error = $"peer protocol version {version} in the response where {AnswerVersion} was expected";
         }
 
         return error is null;

@@ -8,7 +8,7 @@ namespace Kvorum.Server;
 /// </summary>
 public sealed class NodeNotStartedException(string name)
     : KvorumException(
-        $"Node {name} has not started yet: it starts with the program, when that runs its host. Nothing was proposed.")
+        $"Node {name} has not started yet: it starts when the application runs its host. Nothing was proposed.")
 {
     public override bool IsSafeToRetry => true;
 }

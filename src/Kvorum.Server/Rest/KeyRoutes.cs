@@ -89,7 +89,7 @@ internal static class KeyRoutes
         KeyText.FromPath(target.Path[RestRoute.KeyPrefix.Length..], options.IsKeyBase64);
 
     private static ProblemException NotFound() =>
-        new(Problem.KeyNotFound, "Key: expected one that exists, found none.");
+        new(Problem.KeyNotFound, "The key does not exist.");
 
     private static void Answer(HttpContext http, int status, long revision, long? modRevision)
     {
@@ -126,7 +126,7 @@ internal static class KeyRoutes
         var result = await ProposeAsync(http, txn).ConfigureAwait(false);
         if (result.Detail is not TxnResult { Results: [var only] } done)
         {
-            throw new InvalidOperationException("A transaction of one operation answered with something else.");
+            throw new InvalidOperationException("A single-operation transaction returned an unexpected result.");
         }
 
         if (done.Succeeded)

@@ -56,8 +56,8 @@ internal sealed class LeaderRoutes(ServerContext context)
             }
         }
 
-        return $"{(to is { } node ? context.NameOf(node) : "Nobody else")} did not take over in time{behind}. "
-            + $"{context.NameOf(leader)} {(goesOn ? "goes on as the leader" : "leads instead")}.";
+        return $"{(to is { } node ? context.NameOf(node) : "Another voter")} did not take over in time{behind}. "
+            + $"{context.NameOf(leader)} {(goesOn ? "remains the leader" : "became leader instead")}.";
     }
 
     /// <summary>The node named by <c>{"to": "n2"}</c>; null when the body names nobody or is missing.</summary>

@@ -170,13 +170,13 @@ internal static class ListRoute
         if (!isRising && (options.From.Length > 0 || options.Delimiter.Length > 0))
         {
             throw new ProblemException(
-                Problem.BadQuery, "Query parameter 'sort': expected key beside 'from' or 'delimiter', found another.");
+                Problem.BadQuery, "Query parameter 'sort': must be key when 'from' or 'delimiter' is set.");
         }
 
         if (options is { CountOnly: true, Delimiter.Length: > 0 })
         {
             throw new ProblemException(
-                Problem.BadQuery, "Query parameter 'countOnly': expected none beside 'delimiter'.");
+                Problem.BadQuery, "Query parameter 'countOnly': cannot be combined with 'delimiter'.");
         }
 
         if (cursor is null)
@@ -199,7 +199,7 @@ internal static class ListRoute
                 ? query with { Limit = limit }
                 : throw new ProblemException(
                     Problem.BadQuery,
-                    $"Query parameter 'sort': expected at most {RangeQuery.LimitMax} items when not by key.");
+                    $"Query parameter 'sort': expected at most {RangeQuery.LimitMax} items unless sorting by key.");
         }
 
         // The next key after K is K followed by a zero byte; a range's end is excluded.

@@ -127,10 +127,10 @@ internal sealed class MembersRoutes(ServerContext context)
     {
         const string expected =
             "The change was refused: property 'name': expected the name of a new node or of a learner, found ";
-        return old.Node == there.Node ? $"{expected}{there.Name} itself: it cannot take its own place."
+        return old.Node == there.Node ? $"{expected}{there.Name} itself: a node cannot replace itself."
             : member is { IsLeaving: false }
-                ? $"{expected}{there.Name}, which votes already, beside {old.Name}. Remove {old.Name} if {there.Name} "
-                    + $"is to be there in its stead, or replace {old.Name} by a node of another name."
+                ? $"{expected}{there.Name}, which is already a voter. Remove {old.Name} to keep only {there.Name}, or "
+                    + $"replace {old.Name} with a node of another name."
             : $"{expected}{there.Name}, which is leaving. Choose another name.";
     }
 
@@ -151,8 +151,8 @@ internal sealed class MembersRoutes(ServerContext context)
         {
             throw new ProblemException(
                 Problem.MemberExists,
-                $"{wish.Name} is a member already, with its peers' address {there.PeerUrl}, not {wish.PeerUrl}. Choose "
-                + "another name for a new node; a member that moved tells its new address itself when it starts.");
+                $"{wish.Name} is already a member, with the peer URL {there.PeerUrl}, not {wish.PeerUrl}. Choose "
+                + "another name for a new node; a member that moved publishes its new address when it starts.");
         }
     }
 
@@ -181,7 +181,7 @@ internal sealed class MembersRoutes(ServerContext context)
         {
             throw new ProblemException(
                 Problem.MemberExists,
-                $"Property 'peerUrl': expected an address of its own, found {wish.PeerUrl}, which is that of "
+                $"Property 'peerUrl': expected an unused address, found {wish.PeerUrl}, which belongs to "
                 + $"{holder.Name}.");
         }
     }

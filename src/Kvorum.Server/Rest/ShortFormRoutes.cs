@@ -55,7 +55,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
         {
             throw new ProblemException(
                 Problem.BadBody,
-                "Form field 'value': expected UTF-8; other bytes go to /v1/kv/{key}.");
+                "Form field 'value': expected UTF-8; use /v1/kv/{key} for binary values.");
         }
 
         var value = Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(form).Trim());
@@ -125,7 +125,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
         var bytes = KeyText.FromPath(target.Path[1..]);
         if (!Utf8.IsValid(bytes))
         {
-            throw new ProblemException(Problem.BadTarget, "Key: expected UTF-8; other bytes go to /v1/kv/{key}.");
+            throw new ProblemException(Problem.BadTarget, "Key: expected UTF-8; use /v1/kv/{key} for binary keys.");
         }
 
         var key = Encoding.UTF8.GetString(bytes).Trim();

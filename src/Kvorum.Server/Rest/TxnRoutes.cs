@@ -17,7 +17,7 @@ internal static class TxnRoutes
         var result = await ProposeAsync(http, txn).ConfigureAwait(false);
         if (result.Detail is not TxnResult done)
         {
-            throw new InvalidOperationException("A transaction answered with something else.");
+            throw new InvalidOperationException("A transaction returned an unexpected result.");
         }
 
         using var body = new ResponseBuffer(RequestMemory.Of(http));

@@ -19,7 +19,7 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     {
         var trusted = own.Files.TrustedCaPath is null ? "this system" : $"--{own.Flags.TrustedCa}";
         Refusal = certificate is null && isOfClient
-            ? $"it shows no certificate, and {DemandText()} demands one"
+            ? $"it presented no certificate, and {DemandText()} requires one"
             : CertificateTrust.WhyRefused(sender, certificate, chain, errors, trusted);
         if (certificate is X509Certificate2 shown && own.Files.AllowedCommonName is { } allowed
             && Refusal is null && CommonNameOf(shown) != allowed)

@@ -7,12 +7,12 @@ internal static class TlsFailure
     private static readonly (string Part, string Meaning)[] Known =
     [
         ("alert bad certificate", "it does not accept this node's certificate"),
-        ("alert unknown ca", "it does not accept this node's certificate: it does not know who issued it"),
+        ("alert unknown ca", "it does not accept this node's certificate: unknown certificate authority"),
         ("alert certificate expired", "it does not accept this node's certificate: it has expired"),
         ("alert certificate unknown", "it does not accept this node's certificate"),
-        ("alert unsupported certificate", "it does not accept this node's certificate: it is for another purpose"),
-        ("frame size", "it does not speak TLS (is http:// written where https:// is meant?)"),
-        ("unsupported protocol", "it speaks no version of TLS from 1.2 on"),
+        ("alert unsupported certificate", "it does not accept this node's certificate: unsupported type or key usage"),
+        ("frame size", "it does not use TLS (check for http:// in place of https://)"),
+        ("unsupported protocol", "it does not support TLS 1.2 or later"),
         ("EOF", "it closed the connection during the handshake"),
     ];
 

@@ -49,7 +49,7 @@ internal sealed class TransportStream(IDuplexPipe transport, SemaphoreSlim turns
             transport.Input.AdvanceTo(received.GetPosition(count)); // An empty buffer asks only whether something came.
             if (read.IsCanceled)
             {
-                throw new OperationCanceledException("The reading was given up.");
+                throw new OperationCanceledException("The read was cancelled.");
             }
 
             if (received.IsEmpty && !read.IsCompleted)

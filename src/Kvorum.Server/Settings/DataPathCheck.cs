@@ -18,8 +18,8 @@ internal static class DataPathCheck
         var entry = new FileInfo(Path.TrimEndingDirectorySeparator(path));
         return entry.Exists && entry.LinkTarget is { } target
             ? throw new ArgumentException(
-                $"--data-dir: expected a directory, found that {TypedText.Quote(path)} is a symbolic link to "
-                + $"{TypedText.Quote(target)}, where there is none. Is the volume mounted?")
+                $"--data-dir: {TypedText.Quote(path)} is a symbolic link to {TypedText.Quote(target)}, which is not a "
+                + "directory. Is the volume mounted?")
             : path;
     }
 

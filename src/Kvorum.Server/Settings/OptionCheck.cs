@@ -78,15 +78,15 @@ internal static class OptionCheck
     public static void ValidateTls(TlsFiles files, TlsFlags flags)
     {
         Require(files.KeyPath is not null || files.CertificatePath is null, flags.Certificate,
-            $"--{flags.Key} beside it", "none");
+            $"--{flags.Key} as well", "none");
         Require(files.CertificatePath is not null || files.KeyPath is null, flags.Key,
-            $"--{flags.Certificate} beside it", "none");
+            $"--{flags.Certificate} as well", "none");
         Require(files.TrustedCaPath is not null || !files.DemandsCertificate, flags.Demand,
-            $"--{flags.TrustedCa} beside it, which says who vouches for certificates", "none");
+            $"--{flags.TrustedCa} as well, to specify the certificate authority", "none");
 
         // Without it nobody is asked for a certificate, and the name would be checked on the dialling end alone.
         Require(files.TrustedCaPath is not null || files.AllowedCommonName is null, flags.AllowedCommonName,
-            $"--{flags.TrustedCa} beside it, which says who vouches for certificates", "none");
+            $"--{flags.TrustedCa} as well, to specify the certificate authority", "none");
     }
 
     private static TlsFiles Resolve(TlsFiles files, TlsFlags flags)
@@ -107,7 +107,7 @@ internal static class OptionCheck
         foreach (var url in urls.Where(url => url.Scheme == Uri.UriSchemeHttps))
         {
             Require(files.CertificatePath is not null, option,
-                $"--{flags.Certificate} and --{flags.Key} beside an https:// URL", $"\"{url}\" without them");
+                $"--{flags.Certificate} and --{flags.Key} for an https:// URL", $"\"{url}\" without them");
         }
     }
 
@@ -146,7 +146,7 @@ internal static class OptionCheck
         // Members that are embedded may answer below a path.
         ValidateUrls("join", options.JoinUrls, mayBeAnyPort: false, mayHavePath: options.IsEmbedded);
         Require(options.InitialCluster.Count == 1, "join",
-            "no other node in initial-cluster: the cluster tells who it is",
+            "no other node in initial-cluster: a joining node gets the members from the cluster",
             $"{options.InitialCluster.Count} members there");
         ValidateUrls("initial-advertise-peer-urls", [options.InitialCluster[0].PeerUrl], mayBeAnyPort: false);
     }
@@ -227,7 +227,7 @@ internal static class OptionCheck
         {
             Require(url.Scheme == Uri.UriSchemeHttps || IsLoopback(url), option,
                 "an https:// URL or a loopback address, because clear text would let anyone on the network read and "
-                + "write; say https:// and give a certificate, or set --allow-insecure when the network is trusted",
+                + "write; use https:// with a certificate, or set --allow-insecure when the network is trusted",
                 $"\"{url}\"");
         }
     }

@@ -142,10 +142,10 @@ internal sealed class StatusRoutes(ServerContext context)
     {
         { IsRemoved: true } => "it was removed from the cluster",
         { Mending: { } mending } => mending,
-        { Damage: not null } => "it lost a part of its log; its own log says which",
+        { Damage: not null } => "it lost Raft log entries; see its log output",
         { AwaitedVoters.Count: > 0 } =>
-            $"its directory is new, and it has not met {NamesOf(status.AwaitedVoters)} yet",
-        _ => "its directory is new or lost something; its own log says which",
+            $"its directory is new, and it is waiting for {NamesOf(status.AwaitedVoters)}",
+        _ => "its directory is new or lost data; see its log output",
     };
 
     private string NamesOf(IEnumerable<ulong> nodes) => string.Join(", ", nodes.Select(context.NameOf));

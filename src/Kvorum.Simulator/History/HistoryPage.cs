@@ -17,7 +17,7 @@ public static class HistoryPage
         var end = EndOf(history, faults);
         var page = new StringBuilder(HistoryPageParts.Head);
         page.Append("<h1><span class=\"anomaly\">").Append(Text(verdict.Anomaly.Length > 0 ? verdict.Anomaly : "valid"))
-            .Append("</span> <small>says the judge of ").Append(Text(verdict.Judge)).Append("</small></h1>\n")
+            .Append("</span> <small>reported by the checker for ").Append(Text(verdict.Judge)).Append("</small></h1>\n")
             .Append("<p class=\"explanation\">").Append(Text(verdict.Explanation)).Append("</p>\n")
             .Append("<p class=\"replay\">Replay: <code tabindex=\"0\">").Append(Text(replayCommand))
             .Append("</code></p>\n").Append(HistoryPageParts.Legend);
@@ -84,9 +84,9 @@ public static class HistoryPage
     {
         var outcome = operation.Outcome switch
         {
-            OperationOutcome.Unknown => "no answer: it may take effect at any time, or never",
-            OperationOutcome.NoEffect => "answered: no effect",
-            _ => operation.Succeeded ? "answered" : "answered: a compare failed, nothing changed",
+            OperationOutcome.Unknown => "no response: it may take effect at any time, or never",
+            OperationOutcome.NoEffect => "refused: no effect",
+            _ => operation.Succeeded ? "answered" : "completed: a compare failed, nothing changed",
         };
         var tip = new StringBuilder();
         tip.Append(CultureInfo.InvariantCulture,
@@ -102,7 +102,7 @@ public static class HistoryPage
             tip.Append(CultureInfo.InvariantCulture, $", revision {operation.Revision}");
         }
 
-        tip.Append(operation.IsLocal ? "\nlocal: it asked for no freshness" : "");
+        tip.Append(operation.IsLocal ? "\nlocal: stale reads are allowed" : "");
         foreach (var step in operation.Steps)
         {
             tip.Append(CultureInfo.InvariantCulture, $"\n{step.Kind} {step.Key}");

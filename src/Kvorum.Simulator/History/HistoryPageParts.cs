@@ -52,8 +52,8 @@ internal static class HistoryPageParts
     public const string Legend =
         """
         <div class="legend">
-        <span class="op done">answered</span> <span class="op failed">compare failed</span>
-        <span class="op unknown">no answer</span> <span class="op refused">no effect</span>
+        <span class="op done">completed</span> <span class="op failed">compare failed</span>
+        <span class="op unknown">no response</span> <span class="op refused">no effect</span>
         <span class="op done first">first impossible</span> <span class="op done witness">witness</span>
         <span class="op band">fault</span>
         <span>Wheel or + and − zoom, drag or ← → move, 0 shows all, M returns to the mark, N and P walk the

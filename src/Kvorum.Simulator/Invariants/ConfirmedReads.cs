@@ -91,8 +91,8 @@ internal sealed class ConfirmedReads
             return null;
         }
 
-        return $"Node {node} leads term {_lead.Term} and lets a reader read; no majority of [{membership}] has "
-            + $"answered a heartbeat sent after read round {round}, the last one before the reader asked.";
+        return $"Node {node}, leader of term {_lead.Term}, served a read before a majority of [{membership}] "
+            + $"acknowledged a heartbeat sent after read round {round}, the last round before the request.";
     }
 
     private bool IsConfirmed(int node, ulong round, Membership membership) =>

@@ -19,7 +19,7 @@ internal sealed class EntryBook
         {
             return known == chain
                 ? null
-                : $"Node {node} has entry {id} with another content or another prefix than a node had before.";
+                : $"Node {node} has entry {id} with different content or a different prefix than seen earlier.";
         }
 
         _chains.Add(key, chain);

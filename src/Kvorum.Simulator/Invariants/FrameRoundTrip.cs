@@ -22,6 +22,6 @@ internal sealed class FrameRoundTrip
         MessageCodec.Encode(message, _buffer);
         return _buffer.WrittenSpan.SequenceEqual(frame)
             ? null
-            : $"Node {from} sent a {message.GetType().Name} that decodes and encodes to other bytes.";
+            : $"Node {from} sent a {message.GetType().Name} that changes when decoded and re-encoded.";
     }
 }

@@ -72,9 +72,8 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
         var due = Math.Max(time.HeardAt(expire.Id) + life, time.LeadsSince) + (2 * settings.ElectionTicks);
         if (time.Now > due)
         {
-            Report("L1", $"Node {node} proposes the end of lease {expire.Id} at its tick {time.Now}. It heard of the "
-                + $"last renewal at tick {time.HeardAt(expire.Id)}, leads since tick {time.LeadsSince}, and the lease "
-                + $"lives {life} ticks: it lived too long.");
+            Report("L1", $"Node {node} expires lease {expire.Id} too late, at tick {time.Now}: last renewal at tick "
+                + $"{time.HeardAt(expire.Id)}, leader since tick {time.LeadsSince}, time to live {life} ticks.");
         }
     }
 

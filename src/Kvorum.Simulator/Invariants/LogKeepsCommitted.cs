@@ -24,7 +24,7 @@ internal static class LogKeepsCommitted
     {
         if (start.Index < commit)
         {
-            return $"Node {node} lets its log begin anew after {start}, below its commit index {commit}.";
+            return $"Node {node} resets its log to start after {start}, below its commit index {commit}.";
         }
 
         return log.Contains(start) && log.Last.Index > start.Index
@@ -49,13 +49,12 @@ internal static class LogKeepsCommitted
     {
         if (view.Last != log.Last)
         {
-            return $"Node {node} believes that its log ends at {view.Last}; what it asked to be written ends at "
-                + $"{log.Last}.";
+            return $"Node {node} reports that its log ends at {view.Last}, but its writes end at {log.Last}.";
         }
 
         var isKnown = view.LogStart.Index < log.Start.Index || log.Contains(view.LogStart);
         return view.LogStart.Index > view.Commit || !isKnown
-            ? $"Node {node} begins its log after {view.LogStart}, which is not a committed entry of it."
+            ? $"Node {node} starts its log after {view.LogStart}, which it has not committed."
             : null;
     }
 }

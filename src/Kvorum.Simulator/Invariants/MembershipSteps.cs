@@ -26,8 +26,8 @@ internal static class MembershipSteps
 
         return Overlap(before.Membership, after)
             ? null
-            : $"Node {node} changes the membership at index {index} from [{before.Membership}] to [{after}]: "
-                + "majorities of the two need not meet.";
+            : $"Node {node} changes the membership at index {index} from [{before.Membership}] to [{after}]: their "
+                + "majorities may not overlap.";
     }
 
     /// <summary>Some set of voters that both need a majority of, or two sets that differ by one voter.</summary>

@@ -22,7 +22,7 @@ internal static class NeverBack
 
         var leads = before.Role is Role.Leader && after.Role is Role.Leader && before.Term == after.Term;
         return leads && after.Last.Index < before.Last.Index
-            ? $"Node {node} leads term {after.Term} and cut its log from {before.Last} to {after.Last}."
+            ? $"Node {node} leads term {after.Term} and truncated its log from {before.Last} to {after.Last}."
             : null;
     }
 

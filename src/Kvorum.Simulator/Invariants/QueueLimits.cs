@@ -9,21 +9,21 @@ internal sealed class QueueLimits(SimSettings settings)
     {
         if (lead.Rounds.Count > RaftNode.ReadRoundsMax)
         {
-            return $"Node {node} has {lead.Rounds.Count} read rounds under way, at most {RaftNode.ReadRoundsMax} are.";
+            return $"Node {node} has {lead.Rounds.Count} read rounds in flight; the limit is {RaftNode.ReadRoundsMax}.";
         }
 
         foreach (var peer in lead.Peers)
         {
             if (peer.Inflight.Count > settings.InflightMessagesMax)
             {
-                return $"Node {node} has {peer.Inflight.Count} unanswered messages to node {peer.Node}, at most "
-                    + $"{settings.InflightMessagesMax} are allowed.";
+                return $"Node {node} has {peer.Inflight.Count} messages in flight to node {peer.Node}; the limit is "
+                    + $"{settings.InflightMessagesMax}.";
             }
 
             if (peer.Snapshot is not null && peer.Stream.Count > settings.SnapshotChunksInflightMax)
             {
-                return $"Node {node} has {peer.Stream.Count} chunks of a snapshot under way to node {peer.Node}, at "
-                    + $"most {settings.SnapshotChunksInflightMax} are allowed.";
+                return $"Node {node} has {peer.Stream.Count} snapshot chunks in flight to node {peer.Node}; the limit "
+                    + $"is {settings.SnapshotChunksInflightMax}.";
             }
         }
 
@@ -31,7 +31,7 @@ internal sealed class QueueLimits(SimSettings settings)
     }
 
     public string? CheckMemory(int node, RaftNode raft) => raft.LogMemoryBytes > settings.MemoryBytesMax / 2
-        ? $"Node {node} holds {raft.LogMemoryBytes} bytes of its log in a memory of {settings.MemoryBytesMax}."
+        ? $"Node {node} holds {raft.LogMemoryBytes} bytes of its log in memory; the limit is {settings.MemoryBytesMax}."
         : null;
 
     public string? CheckSent(int node, Message message)

@@ -26,7 +26,7 @@ internal sealed class QuietAfterSettling
             return null;
         }
 
-        return $"Node {node} was elected in term {term}, the {_elections}th time that a majority that is whole "
-            + $"changed its leader since {_settledAt} µs.";
+        return $"Node {node} was elected in term {term}: leader change {_elections} in a healthy majority since "
+            + $"{_settledAt} µs.";
     }
 }

@@ -169,7 +169,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
         record.Begin(view, recovered);
         if (!_entries.TryFind(recovered.LogStart, out var chain))
         {
-            Report("R2", $"Node {node} starts with a log after {recovered.LogStart}, which nobody ever had.");
+            Report("R2", $"Node {node} starts with a log after {recovered.LogStart}, an entry that never existed.");
             return;
         }
 
@@ -264,7 +264,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
             var entry = effects.Apply[i];
             if (entry.Index > _committed.Last || entry.Term != _committed.TermAt(entry.Index))
             {
-                Report("R4", $"Node {node} hands out {entry.Id} for applying, which is not committed.");
+                Report("R4", $"Node {node} schedules uncommitted entry {entry.Id} to be applied.");
             }
         }
 
@@ -305,7 +305,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
             Check("R9", log.Start == start ? null : LogKeepsCommitted.CheckReset(node, log, record.View.Commit, start));
             if (!_entries.TryFind(start, out var startChain))
             {
-                Report("R2", $"Node {node} lets its log begin after {start}, which nobody ever had.");
+                Report("R2", $"Node {node} resets its log to start after {start}, an entry that never existed.");
             }
 
             log.Reset(start, startChain);
@@ -356,7 +356,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
     {
         if (!MembershipCodec.TryDecode(entry.Payload, out var membership, out var error))
         {
-            Report("R13", $"Node {node} has a membership at index {entry.Index} that nobody can read: {error}");
+            Report("R13", $"Node {node} has an unreadable membership at index {entry.Index}: {error}");
             return;
         }
 

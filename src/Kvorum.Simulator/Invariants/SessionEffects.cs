@@ -55,9 +55,9 @@ internal sealed class SessionEffects
             return true;
         }
 
-        wrong = $"The command at index {index} is a copy of the one at index {first.Index} and was answered "
-            + $"{result.Status}, revision {result.Revision}, count {result.Count}, after {first.Status}, "
-            + $"{first.Revision}, {first.Count}: it took effect twice.";
+        wrong = $"The command at index {index} duplicates the one at index {first.Index} and returned {result.Status}, "
+            + $"revision {result.Revision}, count {result.Count}, after {first.Status}, {first.Revision}, "
+            + $"{first.Count}: it took effect twice.";
         return true;
     }
 

@@ -25,7 +25,7 @@ internal sealed class StateLedger
         var place = (int)entry.Index.Value - 1;
         if (place > _results.Count)
         {
-            return ("R4", $"Node {node} applied index {entry.Index}; nobody applied the one before.");
+            return ("R4", $"Node {node} applied index {entry.Index}; no node applied the previous one.");
         }
 
         if (place < _results.Count)
@@ -78,8 +78,8 @@ internal sealed class StateLedger
     /// <summary>R12: rows, sessions and revisions, byte for byte.</summary>
     public string? CompareContent(int node, KvMachine machine) => Digest(machine) == Digest(_replay)
         ? null
-        : $"Node {node} restored a snapshot and has at index {machine.Applied} another state than a replay of all "
-            + "entries: rows, revisions or client sessions differ.";
+        : $"Node {node} restored a snapshot, and its rows, revisions or client sessions at index {machine.Applied} "
+            + "differ from a replay of the log.";
 
     /// <summary>A client was told that a write took effect at a revision.</summary>
     public string? Acknowledged(Operation operation)

@@ -29,7 +29,7 @@ internal static class VotesForNewerLogs
         var term = log.TermAt(after.Commit);
         return term == after.Term
             ? null
-            : $"Node {node} leads term {after.Term} and commits up to index {after.Commit} by counting, an entry of "
-                + $"term {term}.";
+            : $"Node {node} leads term {after.Term} and commits index {after.Commit}, an entry of term {term}, by "
+                + "counting replicas.";
     }
 }

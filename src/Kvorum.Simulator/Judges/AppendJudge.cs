@@ -88,7 +88,7 @@ internal sealed class AppendKey(string key)
     {
         if (_noList is not null && !_isOverwritten)
         {
-            return Violation("invented item", _noList, "found a value that appends cannot have made");
+            return Violation("invented item", _noList, "found a value that appends cannot have produced");
         }
 
         return FindWrongItem() ?? (_isOverwritten ? null : FindWrongOrder() ?? FindWrongPlace() ?? FindLate());
@@ -136,7 +136,7 @@ internal sealed class AppendKey(string key)
                 {
                     return Violation("incompatible order", read.Operation, string.Create(
                         CultureInfo.InvariantCulture,
-                        $"found {read.Items[i]} at place {i}, where {OperationText.Show(longest.Operation)} found "
+                        $"found {read.Items[i]} at position {i}, where {OperationText.Show(longest.Operation)} found "
                         + $"{longest.Items[i]}"), longest.Operation);
                 }
             }
@@ -172,7 +172,7 @@ internal sealed class AppendKey(string key)
                         + $"{other.Text} there"), list.Operation)
                     : Violation("wrong length", item.Operation, string.Create(
                         CultureInfo.InvariantCulture,
-                        $"was acknowledged with length {item.Length}, but that place is of "
+                        $"was acknowledged with length {item.Length}, but that position belongs to "
                         + $"{OperationText.Show(other.Operation)}"), other.Operation);
             }
         }
@@ -183,7 +183,7 @@ internal sealed class AppendKey(string key)
             {
                 return Violation("wrong length", item.Operation, string.Create(
                     CultureInfo.InvariantCulture,
-                    $"was acknowledged with length {item.Length}, but stands at place {place - 1}"));
+                    $"was acknowledged with length {item.Length}, but is at position {place - 1}"));
             }
         }
 
@@ -239,7 +239,7 @@ internal sealed class AppendKey(string key)
     {
         var witness = witnesses.First(witness => witness.Length >= place).Operation;
         return Violation("wrong length", witness,
-            "counts an item that no append can have made: none with unknown outcome is left that was invoked in time");
+            "counts an item that no append explains: no append with unknown outcome remains that was invoked in time");
     }
 
     /// <summary>Once a length was answered, later appends are longer and later reads at least as long.</summary>
@@ -291,8 +291,8 @@ internal sealed class AppendKey(string key)
         var anomaly = moment.IsAppend ? "late append" : isLost ? "lost append" : "stale read";
         return Violation(anomaly, moment.Operation, string.Create(
             CultureInfo.InvariantCulture,
-            $"tells a length of {moment.Length}, but {OperationText.Show(highest.Operation)} had told {highest.Length} "
-            + $"before it was invoked"), highest.Operation);
+            $"reports a length of {moment.Length}, but {OperationText.Show(highest.Operation)} had reported "
+            + $"{highest.Length} before it was invoked"), highest.Operation);
     }
 
     private ListRead? Longest()

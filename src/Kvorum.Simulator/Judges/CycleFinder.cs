@@ -156,8 +156,8 @@ internal sealed class CycleFinder(ListHistory history, DependencyGraph graph)
         List<DependencyGraph.Edge> rotated = [.. cycle[start..], .. cycle[..start]];
         return history.Violation(
             anomaly,
-            $"{string.Join("; ", rotated.Select(Sentence))}: no order of these {rotated.Count} operations gives these "
-            + $"answers.",
+            $"{string.Join("; ", rotated.Select(Sentence))}: no order of these {rotated.Count} operations explains the "
+            + "responses.",
             [.. rotated.Select(edge => edge.From)]);
     }
 
@@ -170,7 +170,7 @@ internal sealed class CycleFinder(ListHistory history, DependencyGraph graph)
             Dependency.Ww => $"{from} appended to {history.Lists[edge.Key].Text} before {to}",
             Dependency.Wr => $"what {from} appended to {history.Lists[edge.Key].Text} was found by {to}",
             Dependency.Rw => $"{from} read {history.Lists[edge.Key].Text} without what {to} appended",
-            _ => $"{from} was answered before {to} was invoked",
+            _ => $"{from} returned before {to} was invoked",
         };
     }
 }

@@ -49,7 +49,7 @@ public sealed class LinearizabilityJudge(int stepsMax = 5_000_000) : IJudge
         var (anomaly, reason) = Classify(compiled, operations, blocked);
         return new Verdict(Name, VerdictKind.Violation, anomaly, string.Create(
             CultureInfo.InvariantCulture,
-            $"Key {compiled.KeyText(key)}: the longest order that explains the answers has {search.LongestPrefix} of "
+            $"Key {compiled.KeyText(key)}: the longest order that explains the responses has {search.LongestPrefix} of "
             + $"{operations.Count} operations and leaves {compiled.Values.Show(search.LongestState)}; then "
             + $"{OperationText.Show(blocked.Operation)} cannot take effect before it returned{reason}."),
             [blocked.Operation.Number]);

@@ -116,7 +116,8 @@ internal sealed class ListHistory
             if (seen.Value is not null && !ListText.TryParse(seen.Value, _parsed))
             {
                 _violation = Violation("invented item",
-                    $"{Show(place)} found {ValueTable.Cut(seen.Value)} in {key.Text}, which only appends made.", place);
+                    $"{Show(place)} found {ValueTable.Cut(seen.Value)} in {key.Text}, which was only appended "
+                    + "to.", place);
                 return;
             }
 
@@ -151,7 +152,8 @@ internal sealed class ListHistory
             if (outside == 0 || key.Appends[items[outside - 1]].Text != before.Argument)
             {
                 _violation = Violation("internal",
-                    $"{Show(place)} does not find its own append of {before.Argument} where it must stand.", place);
+                    $"{Show(place)} does not find its own append of {before.Argument} at the expected "
+                    + "position.", place);
                 return;
             }
 
@@ -168,7 +170,7 @@ internal sealed class ListHistory
         if (own is not null && !own.Items.AsSpan(0, own.Outside).SequenceEqual(items.AsSpan(0, outside)))
         {
             _violation = Violation("internal",
-                $"{Show(place)} read {key.Text} twice and found different items of others.", place);
+                $"{Show(place)} read {key.Text} twice and found different items from other transactions.", place);
             return;
         }
 
@@ -204,7 +206,7 @@ internal sealed class ListHistory
             {
                 return Violation("incompatible order", string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{Show(read.Place)} found {list.Appends[read.Items[common]].Text} at place {common} of "
+                    $"{Show(read.Place)} found {list.Appends[read.Items[common]].Text} at position {common} of "
                     + $"{list.Text}, where {Show(list.LongestReader)} found "
                     + $"{list.Appends[list.Longest[common]].Text}."), read.Place, list.LongestReader);
             }

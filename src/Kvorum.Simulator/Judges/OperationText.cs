@@ -22,7 +22,7 @@ internal static class OperationText
         {
             return operation.Outcome is OperationOutcome.NoEffect
                 ? "refused: nothing was changed"
-                : "no answer: it may have taken effect, or still may";
+                : "no response: it may have taken effect, or still may";
         }
 
         if (!operation.Succeeded)
@@ -36,7 +36,7 @@ internal static class OperationText
             (StepKind.Read or StepKind.ReadAt, { } seen) => $"{step.Key} = {ShowValue(seen.Value)}; ",
             (StepKind.Append, { } seen) => string.Create(
                 CultureInfo.InvariantCulture, $"{step.Key} has length {seen.Length}; "),
-            (StepKind.Delete, { Length: 0 }) => $"{step.Key} was not there; ",
+            (StepKind.Delete, { Length: 0 }) => $"{step.Key} did not exist; ",
             _ => "",
         });
         var how = operation.IsWrite ? "done" : "read";
@@ -59,7 +59,7 @@ internal static class OperationText
         StepKind.Grant => $"grant lease {step.Key} for {step.Argument} s",
         StepKind.KeepAlive => $"keep lease {step.Key} alive",
         StepKind.Revoke => $"revoke lease {step.Key}",
-        StepKind.TimeToLive => $"ask for lease {step.Key}",
+        StepKind.TimeToLive => $"query lease {step.Key}",
         StepKind.Compact => string.Create(CultureInfo.InvariantCulture, $"compact {step.Revision}"),
         _ => string.Create(CultureInfo.InvariantCulture, $"read {step.Key} at {step.Revision}")
             + (step.Seen is { } seen ? $" = {ShowValue(seen.Value)}" : ""),

@@ -111,8 +111,8 @@ internal sealed class ReplayModel
         if (HasCompare(steps) && ComparesHold(place) != operation.Succeeded)
         {
             return Fail(place, revision, steps, "wrong compare outcome", operation.Succeeded
-                ? "a compare is false on the state before it, yet it was answered as succeeded"
-                : "its compares are true on the state before it, yet it was answered as failed");
+                ? "a compare is false on the preceding state, yet it reported success"
+                : "its compares are true on the preceding state, yet it reported failure");
         }
 
         foreach (var step in steps)
@@ -137,7 +137,7 @@ internal sealed class ReplayModel
             if (!mayChange && IsChange(step, value))
             {
                 return Fail(place, revision, steps, "reused revision",
-                    $"it changes {_order.Compiled.KeyText(step.Key)}, but the change of this revision is another's");
+                    $"it changes {_order.Compiled.KeyText(step.Key)}, but this revision belongs to another operation");
             }
 
             Change(step, value, revision);
@@ -226,7 +226,7 @@ internal sealed class ReplayModel
         + $"{_revisions[step.Key]}");
 
     private string LengthReason(in CompiledStep step, int value) => value == ValueTable.Refused
-        ? $"{_order.Compiled.KeyText(step.Key)} is {_values.Show(_state[step.Key])}, which is no list"
+        ? $"{_order.Compiled.KeyText(step.Key)} is {_values.Show(_state[step.Key])}, which is not a list"
         : string.Create(
             CultureInfo.InvariantCulture,
             $"{_order.Compiled.KeyText(step.Key)} has {_values.Length(value)} items after it, not {step.SeenLength}");

@@ -82,7 +82,7 @@ internal sealed class TotalOrder
             if (this[place].Revision < lowest)
             {
                 return Violation("impossible revision", string.Create(CultureInfo.InvariantCulture,
-                    $"{Show(place)} is told revision {this[place].Revision}, but the lowest it can have is {lowest}."),
+                    $"{Show(place)} returned revision {this[place].Revision}, but the lowest possible is {lowest}."),
                     place);
             }
 
@@ -119,8 +119,8 @@ internal sealed class TotalOrder
             var witness = Array.Find(Placed, other => !this[other].IsLocal && this[other].Revision == Floor(place)
                 && this[other].Returned < this[place].Invoked);
             return Violation(isChange ? "stale write" : "stale read", string.Create(CultureInfo.InvariantCulture,
-                $"{Show(place)} took effect at revision {revision}, but {Show(witness)} had been answered with "
-                + $"revision {Floor(place)} before it was invoked."), place, witness);
+                $"{Show(place)} took effect at revision {revision}, but {Show(witness)} had returned revision "
+                + $"{Floor(place)} before it was invoked."), place, witness);
         }
 
         return null;
@@ -144,7 +144,7 @@ internal sealed class TotalOrder
         var missing = LastRevision - EmptyRevision - claimed;
         return missing <= Unknown.Length ? null : Violation("lost revision", string.Create(
             CultureInfo.InvariantCulture,
-            $"Up to revision {LastRevision} there are {missing} changes that no answer claims, but only "
+            $"Up to revision {LastRevision} there are {missing} changes that no response accounts for, but only "
             + $"{Unknown.Length} writes have an unknown outcome."), Placed[^1]);
     }
 

@@ -64,13 +64,13 @@ internal sealed class TotalOrderEvidence
             || (_order[writer].Outcome == OperationOutcome.Done && !_order[writer].Succeeded))
         {
             return Violation("effect of a refused write", reader, step,
-                $"{_order.Show(writer)} was answered as having no effect", writer);
+                $"{_order.Show(writer)} was reported to have no effect", writer);
         }
 
         if (_order[writer].Invoked > _order[reader].Returned && !_order[reader].IsLocal)
         {
             return Violation("read from the future", reader, step,
-                $"{_order.Show(writer)} was invoked after the read had been answered", writer);
+                $"{_order.Show(writer)} was invoked after the read had returned", writer);
         }
 
         return _order.Changes[writer] == ChangeKind.None
@@ -99,7 +99,7 @@ internal sealed class TotalOrderEvidence
         {
             return Violation("wrong revision", reader, step, string.Create(
                 CultureInfo.InvariantCulture,
-                $"it is told to be of revision {step.SeenRevision}, but {_order.Show(writer)} has {written}"), writer);
+                $"its reported revision is {step.SeenRevision}, but {_order.Show(writer)} has {written}"), writer);
         }
 
         return ExamineNewer(reader, step, writer, written, readAt);
@@ -125,7 +125,7 @@ internal sealed class TotalOrderEvidence
         {
             return Violation("wrong revision", reader, step, string.Create(
                 CultureInfo.InvariantCulture,
-                $"it is told to be of revision {told}, which {_order.Show(writer)} cannot have"), writer);
+                $"its reported revision is {told}, which {_order.Show(writer)} cannot have"), writer);
         }
 
         return ExamineNewer(reader, step, writer, told, readAt);

@@ -85,8 +85,8 @@ internal sealed class TotalOrderHints
             if (search.TrySolve(UnclaimedUpTo, stepsMax, found) == false)
             {
                 return _order.Violation("lost write", $"Key {_order.Compiled.KeyText(key)}: at "
-                    + $"{_order.Show(search.Blocked)} it is {_order.Compiled.Values.Show(search.BlockedValue)} by the "
-                    + $"order of revisions, and no operation with unknown outcome explains the answer.",
+                    + $"{_order.Show(search.Blocked)} it is {_order.Compiled.Values.Show(search.BlockedValue)} in "
+                    + "revision order, and no operation with unknown outcome explains the response.",
                     search.Blocked);
             }
 

@@ -193,7 +193,7 @@ internal sealed class TotalOrderReplay
             var after = Array.Find(_order.Placed, place => _order[place].Revision >= _model.FailedRevision);
             return _order.Violation("lost revision", string.Create(
                 CultureInfo.InvariantCulture,
-                $"No operation can have made revision {_model.FailedRevision}, yet {_order.Show(after)} was told "
+                $"No operation can have created revision {_model.FailedRevision}, yet {_order.Show(after)} returned "
                 + $"revision {_order[after].Revision}."), after);
         }
 

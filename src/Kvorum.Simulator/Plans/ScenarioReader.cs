@@ -82,7 +82,7 @@ internal sealed class ScenarioReader
         {
             if (!MutantCatalog.IsBuiltIn)
             {
-                throw new FormatException("no mutant: this build has no seeded bugs, one of -p:Mutants=true has");
+                throw new FormatException("no mutant: seeded bugs require a build with -p:Mutants=true");
             }
 
             Mutant(value);
@@ -103,7 +103,7 @@ internal sealed class ScenarioReader
     {
         if (!_faultNumbers.Add(fault.Number))
         {
-            throw new FormatException("a number that no fault has yet");
+            throw new FormatException("an unused fault number");
         }
 
         _faults.Add(fault);
@@ -113,30 +113,30 @@ internal sealed class ScenarioReader
     {
         if (!_operationNumbers.Add(operation.Number))
         {
-            throw new FormatException("a number that no operation has yet");
+            throw new FormatException("an unused operation number");
         }
 
         var values = operation.Steps.Where(step => step.Kind is StepKind.Write or StepKind.Append).ToArray();
         if (!values.All(step => _values.Add(step.Argument!)))
         {
-            throw new FormatException("a value that is written nowhere else, or the judges cannot tell them apart");
+            throw new FormatException("a unique value, so that the checkers can tell writes apart");
         }
 
         CheckKeys(operation, values);
         CheckAlone(operation);
         if (operation.HasSession && ClientCommands.IsQuery(operation))
         {
-            throw new FormatException("a session of an operation that does more than one read");
+            throw new FormatException("'session' only on an operation that is more than a single read");
         }
 
         if (operation.IsLocal && operation.Steps is not [{ Kind: StepKind.Read or StepKind.ReadAt }])
         {
-            throw new FormatException("a single 'read' of what is 'local'");
+            throw new FormatException("a single 'read' in a 'local' operation");
         }
 
         if (!operation.HasSession && values.Length == 0 && ClientCommands.IsWrite(operation))
         {
-            throw new FormatException("'session': what writes no value carries nothing else to know it by in the log");
+            throw new FormatException("'session', which identifies an operation in the log when it writes no value");
         }
 
         _operations.Add(operation);
@@ -154,7 +154,7 @@ internal sealed class ScenarioReader
         {
             if (_kinds.TryGetValue(step.Key, out var kind) && kind != step.Kind)
             {
-                throw new FormatException($"'{step.Key}' only written or only appended to: it is a list, or it is not");
+                throw new FormatException($"'{step.Key}' to be either written or appended to, not both");
             }
 
             _kinds[step.Key] = step.Kind;
@@ -166,12 +166,12 @@ internal sealed class ScenarioReader
     {
         if (operation.Steps.Count > 1 && operation.Steps.Any(step => ClientCommands.IsAlone(step.Kind)))
         {
-            throw new FormatException("a step that concerns a lease itself, or a compaction, alone in its operation");
+            throw new FormatException("a lease or compaction step to be alone in its operation");
         }
 
         if (operation.Steps is [{ Kind: StepKind.Grant, Key: var lease }] && !_leases.Add(lease))
         {
-            throw new FormatException("a lease that is granted nowhere else");
+            throw new FormatException("a lease that is granted only once");
         }
     }
 
@@ -261,13 +261,13 @@ internal sealed class ScenarioReader
 
     private static int Mutant(string word)
     {
-        const string Expected = "the numbers of mutants";
+        const string Expected = "mutant numbers";
         var number = Count(word, Expected);
         return MutantCatalog.All.Any(mutant => mutant.Number == number) ? number : throw new FormatException(Expected);
     }
 
     private static int Node(string word) =>
-        (int)Number(word, 1, SimSettings.PlacesMax, $"nodes by their places, 1 to {SimSettings.PlacesMax}");
+        (int)Number(word, 1, SimSettings.PlacesMax, $"node numbers from 1 to {SimSettings.PlacesMax}");
 
     private static int Count(string word, string expected) => (int)Number(word, 0, int.MaxValue, expected);
 

@@ -71,7 +71,7 @@ public static class ScenarioText
 
         if (reading.IsEmpty)
         {
-            throw new FormatException("line 1: expected a scenario, 'seed' at least, found nothing but comments");
+            throw new FormatException("line 1: expected a scenario with at least 'seed', found only comments");
         }
 
         var scenario = reading.Scenario;
@@ -79,8 +79,8 @@ public static class ScenarioText
         return election >= 2 * heartbeat
             ? scenario
             : throw new FormatException(
-                "the whole of it: expected election-ticks of at least two heartbeats, "
-                + $"found {election} and heartbeat-ticks of {heartbeat}");
+                $"settings: expected election-ticks of at least two heartbeats, found {election} and heartbeat-ticks "
+                + $"of {heartbeat}");
     }
 
     private static void Format(StringBuilder text, Fault fault)

@@ -89,7 +89,7 @@ internal static class FaultWords
         FaultKind.AddMember => "is asked to add a node",
         FaultKind.RemoveMember => "is asked to remove a node",
         FaultKind.ReplaceMember => "is asked to replace a node",
-        FaultKind.TransferLeadership => "is asked to hand leadership over",
+        FaultKind.TransferLeadership => "is asked to transfer leadership",
         FaultKind.UpdateMember => "is asked to change an address",
         FaultKind.MoveMember => "moves to another address",
         FaultKind.TakeSnapshot => "is asked for a snapshot",
@@ -130,7 +130,7 @@ internal static class FaultWords
     }
 
     private static ToldFault OfOneWay(string id, IReadOnlyList<int> from, IReadOnlyList<int> to) =>
-        new(id, "cut", $"{List(from)} {(from.Count == 1 ? "is" : "are")} not heard by {List(to)}")
+        new(id, "cut", $"messages from {List(from)} do not reach {List(to)}")
         {
             From = from,
             To = to,
@@ -157,14 +157,14 @@ internal static class FaultWords
     {
         if (fault.Kind is FaultKind.ClientCut)
         {
-            return new ToldFault(id, "clients", $"clients do not reach {List(group)}") { Nodes = group };
+            return new ToldFault(id, "clients", $"clients cannot reach {List(group)}") { Nodes = group };
         }
 
         if (fault.Kind is FaultKind.Bridge)
         {
             var bridge = fault.Nodes[0];
             int[] side = [.. group.Where(node => node != bridge)];
-            return new ToldFault(id, "partition", $"{Apart(side, rest)}; {Name(bridge)} speaks with all")
+            return new ToldFault(id, "partition", $"{Apart(side, rest)}; {Name(bridge)} reaches all nodes")
             {
                 Groups = [side, rest],
             };
@@ -173,8 +173,8 @@ internal static class FaultWords
         var here = List(group);
         var (kind, text, amount) = fault.Kind switch
         {
-            FaultKind.Flap => ("partition", $"the links between {here} and the others come and go", (decimal?)null),
-            FaultKind.HalfOpen => ("partition", $"{Apart(group, rest)}, and their connections do not notice", null),
+            FaultKind.Flap => ("partition", $"the links between {here} and the others flap", (decimal?)null),
+            FaultKind.HalfOpen => ("partition", $"{Apart(group, rest)}, but their connections stay open", null),
             FaultKind.SlowLink => (
                 "delay", Text($"messages between {here} and the others take about {fault.Amount / 1000} ms longer"),
                 fault.Amount / 1000m),
@@ -194,25 +194,25 @@ internal static class FaultWords
                 "kill", Text($"{node} will lose power in the middle of writing, {fault.Amount} operations from now")),
             FaultKind.CrashAfterSend => ("kill", Text($"{node} will crash after {fault.Amount} more messages")),
             FaultKind.KillThenPowerLoss => ("kill", $"{node} will be killed, and lose power while it recovers"),
-            FaultKind.Pause => ("pause", $"{node} stands still"),
-            FaultKind.RestartLoop => ("kill", $"{node} crashes again and again"),
+            FaultKind.Pause => ("pause", $"{node} is paused"),
+            FaultKind.RestartLoop => ("kill", $"{node} crashes repeatedly"),
             FaultKind.PowerLoss => ("kill", "all nodes lose power"),
-            FaultKind.GracefulStop => ("stop", $"{node} is stopped in order"),
+            FaultKind.GracefulStop => ("stop", $"{node} shuts down gracefully"),
             FaultKind.SlowDisk => ("slow-disk", Text($"each sync of {node} takes {fault.Amount / 1000} ms longer")),
             FaultKind.SyncError => ("failing-disk", $"the disk of {node} fails to sync"),
             FaultKind.ReadError => ("failing-disk", $"the disk of {node} fails to read"),
             FaultKind.DiskFull or FaultKind.NoSpace => ("full-disk", $"the disk of {node} is full"),
-            FaultKind.BitRot => ("damaged-disk", $"bits rot on the disk of {node}"),
+            FaultKind.BitRot => ("damaged-disk", $"the disk of {node} corrupts data"),
             FaultKind.MisdirectedWrite => ("damaged-disk", $"the disk of {node} puts a write in the wrong place"),
-            FaultKind.LostWrite => ("damaged-disk", $"the disk of {node} loses a write and says nothing"),
+            FaultKind.LostWrite => ("damaged-disk", $"the disk of {node} silently loses a write"),
             FaultKind.WipedDirectory => ("damaged-disk", $"the data directory of {node} is deleted"),
-            FaultKind.OldBackup => ("damaged-disk", $"an old copy of the data directory of {node} is put back"),
+            FaultKind.OldBackup => ("damaged-disk", $"an old copy of the data directory of {node} is restored"),
             FaultKind.TornTail => ("damaged-disk", $"the end of the log of {node} is lost"),
             FaultKind.StaleWrite => ("damaged-disk", $"the disk of {node} has an old write where the newest should be"),
             FaultKind.WipedMajority => ("damaged-disk", $"the data directories of {node} are deleted"),
-            FaultKind.RottenCopies => ("damaged-disk", $"bits rot in every copy of the log: on {node}"),
+            FaultKind.RottenCopies => ("damaged-disk", $"every copy of the log is corrupted: on {node}"),
             FaultKind.ClockDrift => (
-                "clock", Text($"the clock of {node} runs at {100 + (fault.Amount / 10_000)} % of the right speed")),
+                "clock", Text($"the clock of {node} runs at {100 + (fault.Amount / 10_000)} % of normal speed")),
             FaultKind.ClockJump => ("clock", Text($"the clock of {node} jumps forward by {fault.Amount / 1000} ms")),
             FaultKind.OldLeaderReturns => ("isolate", $"{node}, the leader, is cut off from all others"),
             _ => ("other", $"{fault.Kind} on {node}"),

@@ -83,8 +83,8 @@ internal sealed class RunRecorder : WorldObserver
 
     public override void Mended(int node, bool mayVote) => Say(
         node, "mending", mayVote
-            ? "had a hole in its log and mended it with what its peers have"
-            : "has a hole in its log that nobody can fill: it gives up its vote and gets the log anew");
+            ? "repaired a corrupt log range from its peers"
+            : "has a corrupt log range that no peer can repair: it stops voting and fetches the log again");
 
     public override void Stepped(int node, RaftNode raft, Input input, Effects effects)
     {
@@ -133,7 +133,7 @@ internal sealed class RunRecorder : WorldObserver
         }
     }
 
-    public override void Lost(int node, Fault fault) => Say(node, "disk", "loses what its disk holds", isWarning: true);
+    public override void Lost(int node, Fault fault) => Say(node, "disk", "loses its disk contents", isWarning: true);
 
     public override void Blocked(int from, int to)
     {
@@ -151,11 +151,11 @@ internal sealed class RunRecorder : WorldObserver
 
         var text = phase switch
         {
-            SimPhase.Safety => "Faults strike: nothing wrong may ever be answered",
-            SimPhase.Liveness => "A majority is whole again: it must serve",
-            SimPhase.Convergence => "Everything is whole again: all replicas must become equal",
-            SimPhase.Restart => "All nodes lost power: what was acknowledged must be there",
-            _ => "The end: the judges look at what clients saw",
+            SimPhase.Safety => "Faults are injected: every response must be correct",
+            SimPhase.Liveness => "A majority is healthy: it must serve requests",
+            SimPhase.Convergence => "All faults are healed: the replicas must converge",
+            SimPhase.Restart => "All nodes lost power: acknowledged writes must survive",
+            _ => "End of the run: the client history is checked",
         };
         Tell(_run, "phase", json => json.WriteString("text"u8, text));
     }

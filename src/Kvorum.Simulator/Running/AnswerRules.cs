@@ -40,12 +40,12 @@ internal sealed class AnswerRules(ChangeLedger changes, LeaseLedger leases, Mark
                 var compacted = changes.Compacted;
                 return As("K5", operation, operation.Steps.Any(step => step.Revision > 0 && step.Revision <= compacted)
                     ? null
-                    : $"it was told that this is compacted; the newest that is, is {compacted}");
+                    : $"it was refused as compacted, but the compacted revision is {compacted}");
             case CommandStatus.FutureRevision:
                 var revision = result.Revision;
                 return As("K5", operation, operation.Steps.Any(step => step.Revision > revision)
                     ? null
-                    : $"it was told at revision {revision} that this is in the future");
+                    : $"it was refused at revision {revision} as a future revision");
             default:
                 return null;
         }
@@ -111,14 +111,14 @@ internal sealed class AnswerRules(ChangeLedger changes, LeaseLedger leases, Mark
             : CommandStatus.Ok;
         if (told.Status != status || (compacted != 0 && !changes.IsCompacted(compacted)))
         {
-            return $"it was told {told.Status} at revision {newest}, compacted {compacted}";
+            return $"it returned {told.Status} at revision {newest}, compacted {compacted}";
         }
 
         var expected = changes.ValueAt(step.Key, revision);
         var seen = ClientCommands.Observed(told, step.Key);
         return status is CommandStatus.Ok && (seen.Value != expected.Value || seen.ModRevision != expected.Revision)
-            ? $"it found {seen.Value ?? "nothing"} of revision {seen.ModRevision}; that was "
-                + $"{expected.Value ?? "nothing"} of revision {expected.Revision}"
+            ? $"it found {seen.Value ?? "nothing"} at revision {seen.ModRevision}; expected "
+                + $"{expected.Value ?? "nothing"} at revision {expected.Revision}"
             : null;
     }
 }

@@ -34,7 +34,7 @@ internal static class CheckerSelfTest
             if (check() is null == isWrong)
             {
                 return new Violation(
-                    "the checkers' own test", $"{planted}: {(isWrong ? "not reported" : "reported")}.", 0);
+                    "the checkers' self-test", $"{planted}: {(isWrong ? "not reported" : "reported")}.", 0);
             }
         }
 

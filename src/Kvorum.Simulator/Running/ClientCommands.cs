@@ -74,7 +74,7 @@ internal static class ClientCommands
             if (key.SequenceCompareTo(start.Span) < 0 || key.SequenceCompareTo(end.Span) >= 0)
             {
                 return $"Operation {operation.Number} read from {operation.Steps[0].Key} up to "
-                    + $"{Encoding.UTF8.GetString(end.Span)} and was answered with {Encoding.UTF8.GetString(key)}.";
+                    + $"{Encoding.UTF8.GetString(end.Span)} and received {Encoding.UTF8.GetString(key)}.";
             }
         }
 

@@ -106,7 +106,7 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
             var offset = Place(file, chance);
             file.ReadDurable(one, offset);
             one[0] ^= (byte)(1 << chance.Below(8));
-            world.Say($"a bit rots at {disk.Names.Keys[which]}, offset {offset}, of {file.DurableLength}");
+            world.Say($"bit flip in {disk.Names.Keys[which]}, offset {offset} of {file.DurableLength}");
             file.Damage(offset, one);
         }
     }

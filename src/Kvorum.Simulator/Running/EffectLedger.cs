@@ -85,7 +85,7 @@ internal sealed class EffectLedger : WorldObserver
 
         if (operation.Outcome is OperationOutcome.NoEffect && operation.IsWrite && effect is not null)
         {
-            Report("R10", $"Operation {operation.Number} was told to have no effect, but it is in the log.");
+            Report("R10", $"Operation {operation.Number} was reported to have no effect, but it is in the log.");
         }
         else if (operation.Outcome is OperationOutcome.Done && operation.IsWrite
             && effect?.Revision != operation.Revision)

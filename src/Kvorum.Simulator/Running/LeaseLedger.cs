@@ -64,7 +64,7 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
             {
                 if (!_leases.TryGetValue(change.Lease, out var lease) || lease.EndedAt > 0)
                 {
-                    return ("K4", $"{change.Key} is put on lease {change.Lease}, which is not there.");
+                    return ("K4", $"{change.Key} is attached to lease {change.Lease}, which does not exist.");
                 }
 
                 lease.Keys.Add(change.Key);
@@ -92,7 +92,7 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
     /// <summary>A client was told that there is no such lease.</summary>
     public string? Denied(long id, long invoked) =>
         _leases.TryGetValue(id, out var lease) && lease.GrantedAt < invoked && lease.EndedAt == 0
-            ? $"lease {id} is told to be gone, but the log has not ended it"
+            ? $"lease {id} is reported missing, but the log has not ended it"
             : null;
 
     /// <summary>A client was told what there is of a lease.</summary>
@@ -100,14 +100,15 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
     {
         if (!_leases.TryGetValue(view.Id, out var lease) || (lease.EndedAt > 0 && lease.EndedAt < invoked))
         {
-            return $"lease {view.Id} is told to be there, but it was over before anybody asked";
+            return $"lease {view.Id} is reported alive, but it ended before the request";
         }
 
         // What changed meanwhile may have been seen or not.
         var keys = string.Join(' ', view.Keys.Select(key => System.Text.Encoding.UTF8.GetString(key)));
         return view.TtlSeconds != lease.Seconds
             || (lease.ChangedAt < invoked && lease.EndedAt == 0 && keys != string.Join(' ', lease.Keys))
-            ? $"lease {view.Id} is told to live {view.TtlSeconds} s with keys '{keys}'; it is {lease}"
+            ? $"lease {view.Id} is reported with a time to live of {view.TtlSeconds} s and keys '{keys}'; expected "
+                + $"{lease}"
             : null;
     }
 
@@ -145,7 +146,7 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
         if (!steps.Select(step => step.Key).SequenceEqual(lease.Keys) || result.Count != steps.Count)
         {
             var gone = string.Join(' ', steps.Select(step => step.Key));
-            return ("K4", $"with {lease} went '{gone}', and {result.Count} keys were told.");
+            return ("K4", $"ending {lease} deleted '{gone}', and {result.Count} keys were reported.");
         }
 
         if (steps.Count > 0)
@@ -163,8 +164,7 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
         return lease.IsExpired && lease.RenewedAt > 0 && lease.EndedAt < lease.RenewedAt + life
             ? string.Create(
                 CultureInfo.InvariantCulture,
-                $"{lease} ended {lease.EndedAt - lease.RenewedAt} µs after a client began to ask for the last renewal "
-                + $"that was acknowledged")
+                $"{lease} ended {lease.EndedAt - lease.RenewedAt} µs after its last acknowledged renewal was requested")
             : null;
     }
 

@@ -81,7 +81,7 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
             var offset = from + chance.Below(length);
             file.ReadDurable(one, offset);
             one[0] ^= (byte)(1 << chance.Below(8));
-            world.Say($"a bit rots at {name}, offset {offset}, of {file.DurableLength}");
+            world.Say($"bit flip in {name}, offset {offset} of {file.DurableLength}");
             file.Damage(offset, one);
         }
     }

@@ -44,13 +44,13 @@ internal static class SafeHalt
         {
             if (StandOf(node) is Stand.Silent)
             {
-                return $"Node {node.Place} neither runs with its vote nor says why not"
-                    + $"{(node.Process is null ? ": it is down" : "")}.";
+                return $"Node {node.Place} is not voting and reports no "
+                    + $"reason{(node.Process is null ? ": it is down" : "")}.";
             }
 
             if (node.Process?.Raft is { Role: Role.Leader } raft)
             {
-                return $"Node {node.Place} leads term {raft.Term} although no majority remembers: {Tell(nodes)}";
+                return $"Node {node.Place} leads term {raft.Term} although no majority has intact state: {Tell(nodes)}";
             }
         }
 

@@ -86,7 +86,7 @@ public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, F
             catch (Exception e)
 #pragma warning restore CA1031
             {
-                _broken ??= new InvalidOperationException($"Seed {seed}: the simulator itself broke: {e.Message}", e);
+                _broken ??= new InvalidOperationException($"Seed {seed}: internal simulator error: {e.Message}", e);
                 _isOver = true;
             }
         }
@@ -100,7 +100,7 @@ public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, F
             var again = run(plan(seed));
             if (again.TraceHash != result.TraceHash)
             {
-                var told = $"one seed gave trace hash {result.TraceHash:x16} first and {again.TraceHash:x16} then.";
+                var told = $"the same seed gave trace hashes {result.TraceHash:x16} and {again.TraceHash:x16}.";
                 return again with { Violation = new Violation("determinism", told, again.SimulatedTime) };
             }
         }

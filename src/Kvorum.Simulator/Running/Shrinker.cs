@@ -69,7 +69,7 @@ public sealed class Shrinker(
         ArgumentNullException.ThrowIfNull(failure);
         if (failure.Violation is null)
         {
-            throw new ArgumentException("The run broke no rule.", nameof(failure));
+            throw new ArgumentException("The run violated no invariant.", nameof(failure));
         }
 
         _search = new ShrinkSearch(run, isOver, runsMax, workers, failure);

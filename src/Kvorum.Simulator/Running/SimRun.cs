@@ -251,7 +251,7 @@ internal sealed class SimRun
         var limit = _settings.LivenessPhase;
         PlanProbes(_world.Now, quorum.Count);
         RunUntil(_world.Now + limit, AreClientsIdle);
-        CheckAnswers("a whole majority");
+        CheckAnswers("a healthy majority");
     }
 
     /// <summary>Everything is whole again: all replicas come to the same state.</summary>
@@ -326,7 +326,7 @@ internal sealed class SimRun
         RunUntil(_world.Now + (4 * _leases.LongestLife) + SettleTime, () => _leases.IsEmpty && AreReplicasEqual());
         if (!_leases.IsEmpty)
         {
-            Violate("L1", "A lease is still there, although nobody keeps it alive and nothing is broken any more.");
+            Violate("L1", "A lease has not expired, although it is not renewed and all faults are healed.");
         }
 
         CheckEqual("after all leases ended");
@@ -350,7 +350,7 @@ internal sealed class SimRun
         RunUntil(_world.Now + SettleTime, () => Array.TrueForAll(_watchers, watcher => watcher.HasAll));
         if (_violation is null && Array.Find(_watchers, watcher => !watcher.HasAll) is { } behind)
         {
-            Violate("W7", $"{behind} was not told of all that was written, although nothing is broken any more.");
+            Violate("W7", $"{behind} missed events, although all faults are healed.");
         }
     }
 
@@ -435,7 +435,7 @@ internal sealed class SimRun
             }
             else if (!client.IsIdle)
             {
-                Violate("V1", $"A client still waits: {when} did not answer in time.");
+                Violate("V1", $"A client is still waiting: {when} did not respond in time.");
             }
         }
     }
@@ -464,8 +464,9 @@ internal sealed class SimRun
             {
                 Violate(
                     "V3",
-                    $"Node {node.Place} looks for node {moved.Place} at '{transport.AddressOf(moved.Place)}', where it "
-                    + $"is not: the cluster knows it at '{string.Join("', '", _roster.AddressesOf(moved))}'.");
+                    $"Node {node.Place} has a stale address for node {moved.Place}, "
+                    + $"'{transport.AddressOf(moved.Place)}': the membership lists "
+                    + $"'{string.Join("', '", _roster.AddressesOf(moved))}'.");
             }
         }
     }

@@ -215,7 +215,8 @@ internal sealed class SimWatcher
         if (compacted <= _next || !_ledger.IsCompacted(compacted))
         {
             _violate(
-                "W6", $"{this} was told that {compacted} is compacted; it is at {_next}, and {_ledger.Compacted} is.");
+                "W6", $"{this} received compacted revision {compacted}; it is at {_next}, and the compacted revision "
+                    + $"is {_ledger.Compacted}.");
             return;
         }
 
@@ -238,7 +239,7 @@ internal sealed class SimWatcher
         SkipUnwanted();
         var key = Encoding.UTF8.GetString(told.Row.Key);
         var value = told.IsDelete ? null : Encoding.UTF8.GetString(told.Row.Value);
-        var said = $"told {key} = {value ?? "nothing"} at revision {told.Revision}";
+        var said = $"received {key} = {value ?? "nothing"} at revision {told.Revision}";
         if (!Concerns(key) || (told.IsDelete ? _skipsDeletes : _skipsPuts))
         {
             return ("W1", $"{said}, which it did not ask for.");
@@ -246,7 +247,7 @@ internal sealed class SimWatcher
 
         if (told.Revision < _next)
         {
-            return ("W3", $"{said}, and has been told everything below {_next}.");
+            return ("W3", $"{said}, after receiving everything below {_next}.");
         }
 
         if (_place == _ledger.Written.Count)
@@ -264,13 +265,13 @@ internal sealed class SimWatcher
         var isCreated = !told.IsDelete && told.Row.CreateRevision == told.Row.ModRevision;
         if (isCreated != expected.IsCreated)
         {
-            return ("W8", $"{said}, created: {isCreated}; it is {expected}.");
+            return ("W8", $"{said}, created: {isCreated}; expected {expected}.");
         }
 
         // What was before an event is not kept longer than the revision before it.
         if (before != expected.Before && (before is not null || told.Revision > _ledger.Compacted))
         {
-            return ("W9", $"{said}, before it {before ?? "nothing"}; it is {expected}.");
+            return ("W9", $"{said}, previous value {before ?? "nothing"}; expected {expected}.");
         }
 
         _place++;
@@ -284,13 +285,13 @@ internal sealed class SimWatcher
         var missing = _place < _ledger.Written.Count ? _ledger.Written[_place] : default;
         if (last > 0 && missing.Revision == last)
         {
-            _violate("W4", $"{this} was told a part of revision {last} only; {missing} belongs to it.");
+            _violate("W4", $"{this} received only part of revision {last}; {missing} is missing.");
         }
         else if (progress > _ledger.Revision || (missing.Revision > 0 && missing.Revision <= progress))
         {
             _violate(
-                "W5", $"{this} was told that it has everything up to {progress}; there is {_ledger.Revision}, and it "
-                    + $"has not got {missing}.");
+                "W5", $"{this} received progress up to {progress}; the store is at {_ledger.Revision}, and {missing} "
+                    + "is missing.");
         }
 
         _next = Math.Max(_next, Math.Max(last, progress) + 1);

@@ -46,7 +46,7 @@ internal sealed record Differential(Mix[] Workloads, Rule Rules)
             if (verdict.Kind != (isPossible ? VerdictKind.Valid : VerdictKind.Violation))
             {
                 return Tell(seed, history,
-                    $"brute force says {(isPossible ? "possible" : "impossible")}, the judge {verdict}");
+                    $"brute force says {(isPossible ? "possible" : "impossible")}, the checker {verdict}");
             }
         }
 

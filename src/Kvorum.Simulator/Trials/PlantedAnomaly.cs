@@ -67,6 +67,6 @@ internal sealed record PlantedAnomaly(string Judge, string Name, string Text)
         var verdict = judge.Judge(Story.TellAfter(beginning, Text));
         var isNamed = verdict.Kind == VerdictKind.Violation && verdict.Anomaly == Name
             && verdict.Operations.All(number => number >= beginningCount);
-        return isNamed ? null : $"seed {seed}: '{Text}' behind {beginningCount} operations is '{Name}', not {verdict}";
+        return isNamed ? null : $"seed {seed}: '{Text}' after {beginningCount} operations is '{Name}', not {verdict}";
     }
 }

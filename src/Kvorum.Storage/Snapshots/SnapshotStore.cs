@@ -72,7 +72,7 @@ public sealed class SnapshotStore
         {
             if (_isWriting)
             {
-                throw new InvalidOperationException($"Group {Group}: a snapshot is being written already.");
+                throw new InvalidOperationException($"Group {Group}: a snapshot is already being written.");
             }
 
             _isWriting = true;

@@ -56,7 +56,7 @@ internal sealed class WalBatch
 
         if (_length + padded > BytesMax)
         {
-            throw new InvalidOperationException($"More than {BytesMax} bytes wait for a sync.");
+            throw new InvalidOperationException($"More than {BytesMax} bytes are waiting for a sync.");
         }
 
         if (padded > _parts[^1].Room)

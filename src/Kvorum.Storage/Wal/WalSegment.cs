@@ -83,8 +83,8 @@ internal readonly record struct WalSegmentHeader(
         if (!condition)
         {
             throw new DataDirectoryException(
-                $"{file}: expected {expected}, found {found}. Start the node with the directory and the version of "
-                + "Kvorum that belong together.");
+                $"{file}: expected {expected}, found {found}. Start the node with its own data directory and a "
+                + "matching version of Kvorum.");
         }
     }
 

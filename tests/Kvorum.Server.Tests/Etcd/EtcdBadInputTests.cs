@@ -94,7 +94,7 @@ public class EtcdBadInputTests(EtcdNodeFixture node)
             }
             catch (GrpcException failure)
             {
-                Assert.NotEqual("Unexpected failure; the node's log says more.", failure.Detail);
+                Assert.NotEqual("Unexpected failure; see the node's log.", failure.Detail);
             }
         }
 

@@ -57,7 +57,7 @@ public sealed class EtcdBrowserTests : IAsyncLifetime
         var (status, body) = await AskAsync("evil.example:2379", path, ("Accept-Language", "en"));
         Assert.Equal(403, status);
         Assert.Contains(
-            "Host: expected an address or a name of this node, or one that --cors names, found "
+            "Host: expected an address or name of this node, or one listed in --cors, found "
             + "'http://evil.example:2379'.",
             body, StringComparison.Ordinal);
     }

@@ -36,7 +36,7 @@ public sealed class ReadinessTests
     {
         _kvorum.ReadFailure = new NodeStoppedException("fdatasync /data/wal: EIO");
 
-        await AssertFailuresAsync("The node has stopped; ask another one.");
+        await AssertFailuresAsync("The node has stopped; use another node.");
     }
 
     [Fact]
@@ -55,7 +55,7 @@ public sealed class ReadinessTests
         _kvorum.ReadFailure = new NoLeaderException();
 
         Assert.True(_readiness.Live().Holds);
-        await AssertFailuresAsync("no leader is known", "a quorum is not heard", new NoLeaderException().Message);
+        await AssertFailuresAsync("no leader is known", "no contact with a quorum", new NoLeaderException().Message);
     }
 
     [Fact]
@@ -72,7 +72,7 @@ public sealed class ReadinessTests
         _kvorum.ReadFailure = new NoLeaderException();
 
         var failures = await FailuresAsync();
-        Assert.Contains("has not met n1, 00000000000000ab yet", failures[0], StringComparison.Ordinal);
+        Assert.Contains("is waiting for n1, 00000000000000ab", failures[0], StringComparison.Ordinal);
     }
 
     [Fact]

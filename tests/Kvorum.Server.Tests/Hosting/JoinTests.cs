@@ -64,7 +64,7 @@ public sealed class JoinTests
 
         var error = await Assert.ThrowsAsync<IOException>(() => cluster.StartAsync(other));
 
-        Assert.Contains("refuses node n1: n1 is a member already", error.Message, StringComparison.Ordinal);
+        Assert.Contains("refused node n1: n1 is already a member", error.Message, StringComparison.Ordinal);
         Assert.False(File.Exists(Path.Combine(other.DataPath, MemberNote.FileName)));
     }
 
@@ -99,7 +99,7 @@ public sealed class JoinTests
 
         var error = await Assert.ThrowsAsync<IOException>(() => cluster.StartAsync(cluster.Options(1)));
 
-        Assert.StartsWith($"{path}: expected who this node is", error.Message, StringComparison.Ordinal);
+        Assert.StartsWith($"{path}: cannot read the node's identity", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]

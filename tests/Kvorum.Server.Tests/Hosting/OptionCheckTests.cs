@@ -61,7 +61,7 @@ public sealed class OptionCheckTests
         + "found \"http://127.0.0.1:0/\".");
 
     [Theory]
-    [InlineData("https://127.0.0.1:1", "--cert-file and --key-file beside an https:// URL")]
+    [InlineData("https://127.0.0.1:1", "--cert-file and --key-file for an https:// URL")]
     [InlineData("unix:///tmp/socket", "expected a URL like")]
     [InlineData("http://127.0.0.1:1/path", "without path, query or user")]
     [InlineData("http://user@127.0.0.1:1", "without path, query or user")]
@@ -107,20 +107,20 @@ public sealed class OptionCheckTests
         OptionCheck.Validate(good);
         Refused(
             good with { PeerTls = new TlsFiles() },
-            "--listen-peer-urls: expected --peer-cert-file and --peer-key-file beside an https:// URL, found "
+            "--listen-peer-urls: expected --peer-cert-file and --peer-key-file for an https:// URL, found "
             + "\"https://192.0.2.1:2380/\" without them.");
         Refused(good with { ClientTls = files with { KeyPath = null } },
-            "--cert-file: expected --key-file beside it, found none.");
+            "--cert-file: expected --key-file as well, found none.");
         Refused(good with { ClientTls = files with { CertificatePath = null } },
-            "--key-file: expected --cert-file beside it, found none.");
+            "--key-file: expected --cert-file as well, found none.");
         Refused(
             good with { ClientTls = files with { DemandsCertificate = true } },
-            "--client-cert-auth: expected --trusted-ca-file beside it, which says who vouches for certificates, "
-            + "found none.");
+            "--client-cert-auth: expected --trusted-ca-file as well, to specify the certificate authority, found "
+            + "none.");
         Refused(
             good with { PeerTls = files with { AllowedCommonName = "peer" } },
-            "--peer-cert-allowed-cn: expected --peer-trusted-ca-file beside it, which says who vouches for "
-            + "certificates, found none.");
+            "--peer-cert-allowed-cn: expected --peer-trusted-ca-file as well, to specify the certificate authority, "
+            + "found none.");
     }
 
     [Theory]

@@ -49,10 +49,10 @@ public sealed class LabDoorTests
     {
         (string Path, string Wish, string Expected)[] cases =
         [
-            ("faults", """{"kind":"cut","from":["n1"],"to":["n9"]}""", "to: expected names of nodes (n1), found 'n9'"),
+            ("faults", """{"kind":"cut","from":["n1"],"to":["n9"]}""", "to: expected node names (n1), found 'n9'"),
             ("faults", """{"kind":"crush"}""", "kind: expected one of cut, delay"),
-            ("faults", """{"kind":"cut","from":["n1"],"to":["n1"]}""", "to: expected another node than in from"),
-            ("faults", """{"kind":"cut"}""", "from: expected names of nodes"),
+            ("faults", """{"kind":"cut","from":["n1"],"to":["n1"]}""", "to: expected a node that is not in from"),
+            ("faults", """{"kind":"cut"}""", "from: expected node names"),
             ("faults", """{"kind":"isolate","nodes":["n1"],"amount":3}""", "amount: expected none with 'isolate'"),
             ("faults", """{"kind":"isolate","nodes":["n1"],"seconds":0}""", "seconds: expected seconds, more than 0"),
             ("faults", """{"kind":"isolate","nodes":["n1"],"for":1}""", "expected kind, from, to, nodes, amount"),

@@ -140,7 +140,7 @@ public sealed class NodeFaultTests
         Assert.Equal(503, await cluster.PutAsync(1, "color", "red"));
 
         await LabCluster.WaitAsync("a stopped node", () => cluster.StatusOf(1).Role is NodeRole.Stopped);
-        Assert.Contains("lets this sync fail", cluster.StatusOf(1).StopReason, StringComparison.Ordinal);
+        Assert.Contains("sync failure injected", cluster.StatusOf(1).StopReason, StringComparison.Ordinal);
         var node = Assert.Single((await cluster.LabAsync(1, "GET", "/status")).GetProperty("nodes").EnumerateArray());
         Assert.Equal("stopped", node.GetProperty("raft").GetString());
         Assert.False(cluster.Servers[0].Stopped.IsCompleted); // The process goes on, so that people can look at it.
@@ -173,7 +173,7 @@ public sealed class NodeFaultTests
 
         await cluster.LabAsync(leader, "POST", $"/nodes/n{follower}/campaign");
 
-        await cluster.Logs.WaitForAsync($"A pre-vote begins for term {term + 1}");
+        await cluster.Logs.WaitForAsync($"Starting a pre-vote for term {term + 1}");
         await LabCluster.WaitAsync("the leader to be heard again", () => cluster.StatusOf(follower).Leader is not null);
         Assert.Equal((NodeRole.Leader, term), (cluster.StatusOf(leader).Role, cluster.StatusOf(leader).Term));
         using var refused = await cluster.SendAsync(follower, "POST", $"/lab/nodes/n{leader}/campaign");

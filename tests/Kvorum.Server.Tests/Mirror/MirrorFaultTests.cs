@@ -34,7 +34,7 @@ public sealed class MirrorFaultTests
         var found = await cluster.CompareAsync();
         Assert.Equal((0, 0), (found.Repaired, found.Removed));
         Assert.Equal(1, cluster.Status().Resynchronisations);
-        await cluster.Logs.WaitForAsync("goes on from revision");
+        await cluster.Logs.WaitForAsync("resuming from revision");
     }
 
     [Fact]
@@ -131,8 +131,8 @@ public sealed class MirrorFaultTests
         }
 
         Assert.Equal(0, (await redis.AskAsync("EXISTS", "foreign")).Integer);
-        await cluster.Logs.WaitForAsync("wrote 3 keys again that somebody else had changed");
-        await cluster.Logs.WaitForAsync("removed 1 key that somebody else had made, such as 'foreign'");
+        await cluster.Logs.WaitForAsync("repaired 3 keys changed by another client");
+        await cluster.Logs.WaitForAsync("removed 1 key created by another client, such as 'foreign'");
         found = await cluster.CompareAsync();
         Assert.Equal((0, 0), (found.Repaired, found.Removed));
         Assert.Equal((3, 1), (cluster.Status().Repaired, cluster.Status().Removed));

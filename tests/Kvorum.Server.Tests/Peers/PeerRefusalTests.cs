@@ -70,9 +70,9 @@ public sealed class PeerRefusalTests
         await PeerHandshake.ReadSpeakerAsync(accepted.Input, TestContext.Current.CancellationToken);
         await accepted.SendAsync(PeerWire.EncodeAnswer(PeerVerdict.Welcome, RawPeer.Speaker(3, 1)));
 
-        var message = await dialler.Logs.WaitForAsync("another node answered");
+        var message = await dialler.Logs.WaitForAsync("another node responded");
         Assert.Contains(
-            "expected node id 0000000000000002 (n2), found 0000000000000003", message, StringComparison.Ordinal);
+            "expected n2 (id 0000000000000002), found id 0000000000000003", message, StringComparison.Ordinal);
         await accepted.WaitForCloseAsync();
     }
 
@@ -86,7 +86,7 @@ public sealed class PeerRefusalTests
             Encoding.ASCII.GetBytes("GET /version HTTP/1.1\r\nHost: localhost\r\nAccept: */*\r\n\r\n"));
 
         await stranger.WaitForCloseAsync();
-        await listener.Logs.WaitForAsync("is this a client speaking to a peer port?");
+        await listener.Logs.WaitForAsync("is a client connecting to a peer port?");
     }
 
     [Fact]

@@ -236,7 +236,7 @@ public sealed class PeerTransportTests
         await peer.SendAsync([.. RawPeer.Frame(1), .. RawPeer.Frame(66), .. RawPeer.Frame(2)]);
 
         await peer.WaitForCloseAsync();
-        await node.Logs.WaitForAsync("that is no message");
+        await node.Logs.WaitForAsync("that is not a valid message");
         Assert.Equal([1], (await node.NextFrameAsync()).Frame);
         Assert.Equal([66], (await node.NextFrameAsync()).Frame);
         Assert.False(node.HasFrame);

@@ -96,11 +96,11 @@ public sealed class RestMembersTests
 
         using var other = await host.PostJsonAsync("/v1/members", """{"name":"n4","peerUrl":"http://127.0.0.1:1"}""");
         var problem = await other.IsProblemAsync(409, "member-exists");
-        Assert.Contains("n4 is a member already", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        Assert.Contains("n4 is already a member", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
         using var stolen = await host.PostJsonAsync(
             "/v1/members", """{"name":"n5","peerUrl":"http://127.0.0.1:2390/"}""");
         problem = await stolen.IsProblemAsync(409, "member-exists");
-        Assert.Contains("which is that of n2", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        Assert.Contains("which belongs to n2", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
         Assert.Single(host.Kvorum.Changes);
     }
 
@@ -218,14 +218,14 @@ public sealed class RestMembersTests
         using var answer = await host.PostJsonAsync("/v1/members/n3/replace", New);
         var problem = await answer.IsProblemAsync(409, "change-refused");
         Assert.Contains(
-            "found n4, which votes already, beside n3. Remove n3", problem.GetProperty("detail").GetString(),
+            "found n4, which is already a voter. Remove n3", problem.GetProperty("detail").GetString(),
             StringComparison.Ordinal);
         Assert.Equal(4, problem.GetProperty("votersAfter").GetArrayLength());
         using var dry = await host.PostJsonAsync("/v1/members/n3/replace?dryRun", New);
         Assert.False((await dry.JsonAsync()).GetProperty("allowed").GetBoolean());
         using var itself = await host.PostJsonAsync("/v1/members/n4/replace", New);
         problem = await itself.IsProblemAsync(409, "change-refused");
-        Assert.Contains("cannot take its own", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        Assert.Contains("cannot replace itself", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
 
         host.Kvorum.Members[2] = host.Kvorum.Members[2] with { IsLeaving = true };
         using var going = await host.PostJsonAsync("/v1/members/n3/replace", New);
@@ -310,16 +310,16 @@ public sealed class RestMembersTests
     public async Task Leadership_that_did_not_move_is_told_with_how_far_the_target_is_behind()
     {
         await using var host = await RestHost.StartAsync();
-        host.Kvorum.ChangeFailure = new OutcomeUnknownException("it did not come about in time");
+        host.Kvorum.ChangeFailure = new OutcomeUnknownException("it timed out");
 
         using var stays = await host.PostJsonAsync("/v1/leader", """{"to":"n3"}""");
         var problem = await stays.IsProblemAsync(409, "not-taken-over");
         Assert.Equal(
-            "n3 did not take over in time; it is 1 entries behind. n1 goes on as the leader.",
+            "n3 did not take over in time; it is 1 entries behind. n1 remains the leader.",
             problem.GetProperty("detail").GetString());
         using var anybody = await host.PostJsonAsync("/v1/leader", "{}");
         problem = await anybody.IsProblemAsync(409, "not-taken-over");
-        Assert.StartsWith("Nobody else did", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        Assert.StartsWith("Another voter did", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
 
         host.Kvorum.Leader = null;
         using var nobody = await host.PostJsonAsync("/v1/leader", "{}");

@@ -36,13 +36,13 @@ public sealed class LiveCredentialsTests : IDisposable
         var old = credentials.Now;
 
         _ours.Write("node.key", "no key at all");
-        var message = await _logs.WaitForAsync("New certificates are not taken");
+        var message = await _logs.WaitForAsync("Cannot reload certificates");
 
         Assert.Contains($"found no BEGIN line in '{files.KeyPath}'", message, StringComparison.Ordinal);
         Assert.Same(old, credentials.Now);
         _ours.Issue("node", name: "third");
         await _logs.WaitForAsync("a certificate for CN=third");
-        Assert.Single(_logs.Messages, line => line.Contains("are not taken", StringComparison.Ordinal));
+        Assert.Single(_logs.Messages, line => line.Contains("Cannot reload", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -94,7 +94,7 @@ public sealed class LiveCredentialsTests : IDisposable
 
         using var credentials = new LiveCredentials(files, TlsFlags.Peers, _logs, TimeProvider.System);
 
-        await _logs.WaitForAsync("--peer-key-file: every user of this machine may read the private key in ");
+        await _logs.WaitForAsync("--peer-key-file: the private key in ");
         await _logs.WaitForAsync("--peer-cert-file: the certificate in ");
     }
 

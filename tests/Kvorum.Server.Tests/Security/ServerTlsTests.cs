@@ -25,11 +25,11 @@ public sealed class ServerTlsTests : IDisposable
         };
         using (new ServerTls(options, _logs, TimeProvider.System))
         {
-            Told("--listen-client-urls: http://0.0.0.0:1/ is clear text, as --allow-insecure allows");
-            Told("--listen-client-urls: http://127.0.0.1:2/ is clear text; --cert-file is for https:// URLs");
-            Told("--listen-peer-urls: whoever reaches https://0.0.0.0:3/ may speak as a peer");
+            Told("--listen-client-urls: http://0.0.0.0:1/ is unencrypted, as permitted by --allow-insecure");
+            Told("--listen-client-urls: http://127.0.0.1:2/ is unencrypted; --cert-file applies only to https:// URLs");
+            Told("--listen-peer-urls: anyone who can reach https://0.0.0.0:3/ can act as a peer");
             Assert.DoesNotContain(
-                _logs.Messages, line => line.Contains(":2/ is clear text, as", StringComparison.Ordinal));
+                _logs.Messages, line => line.Contains(":2/ is unencrypted, as", StringComparison.Ordinal));
         }
 
         var count = _logs.Messages.Count;

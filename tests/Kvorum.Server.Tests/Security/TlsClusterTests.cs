@@ -99,7 +99,7 @@ public sealed class TlsClusterTests : IAsyncLifetime
         (exit, _) = await EtcdCtl.RunAsync(
             endpoints, "", "--cacert", _ours.RootPath, "--dial-timeout=1s", "--command-timeout=2s", "get", "a");
         Assert.NotEqual(0, exit);
-        await _cluster.Logs.WaitForAsync("it shows no certificate, and --trusted-ca-file demands one");
+        await _cluster.Logs.WaitForAsync("it presented no certificate, and --trusted-ca-file requires one");
     }
 
     [Fact]

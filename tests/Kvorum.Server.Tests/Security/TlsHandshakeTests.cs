@@ -19,7 +19,7 @@ public sealed class TlsHandshakeTests : IDisposable
     }
 
     [Theory]
-    [InlineData("none", "it shows no certificate, and --trusted-ca-file demands one")]
+    [InlineData("none", "it presented no certificate, and --trusted-ca-file requires one")]
     [InlineData("expired", "its certificate (CN=late) expired on ")]
     [InlineData("early", "its certificate (CN=early) is not valid before ")]
     [InlineData("foreign", "(CN=spy) comes from CN=Foreign CA, for whom --trusted-ca-file does not vouch")]
@@ -93,7 +93,7 @@ public sealed class TlsHandshakeTests : IDisposable
 
         await served.WaitAsync(TestNode.Patience, TestContext.Current.CancellationToken);
 
-        await _logs.WaitForAsync("it does not speak TLS (is http:// written where https:// is meant?)");
+        await _logs.WaitForAsync("it does not use TLS (check for http:// in place of https://)");
     }
 
     [Fact]

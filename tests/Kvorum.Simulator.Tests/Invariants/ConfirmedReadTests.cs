@@ -23,7 +23,7 @@ public class ConfirmedReadTests
     {
         Assert.Null(Step(Tick.Instance, Beat(1)));
         Assert.Null(Step(new ReadBarrier(7), Beat(2)));
-        Assert.Contains("no majority", Step(Reply(2, round: 1), Answer(7))!);
+        Assert.Contains("before a majority", Step(Reply(2, round: 1), Answer(7))!);
         Assert.Null(Step(Reply(3, round: 2), Answer(7)));
     }
 

@@ -81,7 +81,7 @@ public class LeaseRuleTests
         var settings = new SimSettings();
         var late = Proposal(settings, leadsFrom: 300, at: 300 + (2 * settings.ElectionTicks) + 1);
         var inTime = Proposal(settings, leadsFrom: 300, at: 300 + (2 * settings.ElectionTicks));
-        Assert.Contains("lived too long", late!, StringComparison.Ordinal);
+        Assert.Contains("too late", late!, StringComparison.Ordinal);
         Assert.Null(inTime);
     }
 

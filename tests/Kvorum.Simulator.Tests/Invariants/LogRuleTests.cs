@@ -44,7 +44,8 @@ public class LogRuleTests
         var early = new RuleBench()
             .Step(1, append: [Entry(1, 1)]).Step(2, append: [Entry(1, 1)])
             .Step(1, Role.Leader, 2).Step(1, commit: 1);
-        Assert.StartsWith("R3: Node 1 leads term 2 and commits up to index 1 by counting", Assert.Single(early.Broken));
+        Assert.StartsWith("R3: Node 1 leads term 2 and commits index 1, an entry of term 1, by "
+            + "counting", Assert.Single(early.Broken));
 
         var rightly = new RuleBench()
             .Step(1, append: [Entry(1, 1)]).Step(2, append: [Entry(1, 1), Entry(2, 2)])
@@ -68,7 +69,7 @@ public class LogRuleTests
     public void The_same_entry_with_another_content_breaks_R2()
     {
         var bench = new RuleBench().Step(1, append: [Entry(1, 1, "a")]).Step(2, append: [Entry(1, 1, "b")]);
-        Assert.StartsWith("R2: Node 2 has entry 1/1 with another content", Assert.Single(bench.Broken));
+        Assert.StartsWith("R2: Node 2 has entry 1/1 with different content", Assert.Single(bench.Broken));
     }
 
     [Fact]

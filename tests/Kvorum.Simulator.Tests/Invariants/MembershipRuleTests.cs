@@ -31,7 +31,7 @@ public class MembershipRuleTests
 
     [Fact]
     public void A_change_of_two_voters_at_once_breaks_R8() =>
-        Assert.Contains("need not meet", Check(before: 5, commit: 6, commitTerm: 2, [1, 2, 3], [1, 4, 5])!);
+        Assert.Contains("may not overlap", Check(before: 5, commit: 6, commitTerm: 2, [1, 2, 3], [1, 4, 5])!);
 
     [Fact]
     public void A_step_into_and_out_of_a_joint_membership_is_legal()

@@ -37,7 +37,7 @@ public sealed class DiagnosisTests
 
         var full = Only(well with { Mirror = mirror with { State = "full", Problem = "it has no room" } });
         Assert.Equal(("mirror-down", "n2"), (full.Code, full.Nodes.Single()));
-        Assert.Contains("redis://127.0.0.1:6379/0 stands still: it has no room.", full.What, StringComparison.Ordinal);
+        Assert.Contains("redis://127.0.0.1:6379/0 is stalled: it has no room.", full.What, StringComparison.Ordinal);
         Assert.Equal("mirror-behind", Only(well with { Mirror = mirror with { Lag = 10_000 } }).Code);
         var last = new MirrorComparisonReport(1, 100, Keys: 5, Repaired: 0, Removed: 2);
         var evicting = mirror with { EvictionPolicy = "allkeys-lru" };
@@ -50,8 +50,8 @@ public sealed class DiagnosisTests
     {
         var finding = Assert.Single(Diagnosis.Of(Ward.Checkup(Ward.Node(1), Ward.Dead(2), Ward.Node(3))));
         Assert.Equal(("node-down", Severity.Weak), (finding.Code, finding.Severity));
-        Assert.Contains("n2 (http://127.0.0.1:2389) does not answer", finding.What, StringComparison.Ordinal);
-        Assert.Contains("stops when one more voter fails", finding.What, StringComparison.Ordinal);
+        Assert.Contains("n2 (http://127.0.0.1:2389) does not respond", finding.What, StringComparison.Ordinal);
+        Assert.Contains("cannot tolerate another voter failure", finding.What, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -61,8 +61,8 @@ public sealed class DiagnosisTests
         var finding = Assert.Single(Diagnosis.Of(Ward.Checkup(left, Ward.Dead(2), Ward.Dead(3))));
         Assert.Equal(("no-quorum", Severity.Broken), (finding.Code, finding.Severity));
         Assert.Equal(["n2", "n3"], finding.Nodes);
-        Assert.StartsWith("No quorum: 1 of 3 voters work, and it takes 2.", finding.What, StringComparison.Ordinal);
-        Assert.StartsWith("Start 1 of n2, n3 again", finding.ToDo, StringComparison.Ordinal);
+        Assert.StartsWith("No quorum: 1 of 3 voters available, 2 required.", finding.What, StringComparison.Ordinal);
+        Assert.StartsWith("Restart 1 of n2, n3 with", finding.ToDo, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -98,7 +98,7 @@ public sealed class DiagnosisTests
             Ward.Dead(2),
             Ward.Node(3) with { Leader = null }));
         Assert.Equal(["no-leader", "node-down"], findings.Select(finding => finding.Code));
-        Assert.DoesNotContain("works on", findings[1].What, StringComparison.Ordinal);
+        Assert.DoesNotContain("is available", findings[1].What, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -129,7 +129,7 @@ public sealed class DiagnosisTests
         var moving = checkup with { Nodes = [.. others, new NodeCheckup(slow with { AppliedIndex = 15_000 }, slow)] };
         var behind = Assert.Single(Diagnosis.Of(moving));
         Assert.Equal(("behind", Severity.Advice), (behind.Code, behind.Severity));
-        Assert.Contains("30,000 entries behind; it took 5,000 in 2 s", behind.What, StringComparison.Ordinal);
+        Assert.Contains("30,000 entries behind; it advanced by 5,000 in 2 s", behind.What, StringComparison.Ordinal);
 
         var members = Ward.Members(Ward.Member(1), Ward.Member(2), Ward.Member(3, "learner"));
         var findings = Diagnosis.Of(checkup with { Membership = members });
@@ -159,7 +159,7 @@ public sealed class DiagnosisTests
         var late = Ward.Node(2) with { ClockOffset = TimeSpan.FromSeconds(-3) };
         var finding = Only(late);
         Assert.Equal("clocks-apart", finding.Code);
-        Assert.Contains("3.0 s ahead of that of n2 (measured to 0.001 s)", finding.What, StringComparison.Ordinal);
+        Assert.Contains("3.0 s ahead of n2 (±0.001 s)", finding.What, StringComparison.Ordinal);
         Assert.Empty(Diagnosis.Of(Ward.Checkup(
             Ward.Node(1), late with { RoundTrip = TimeSpan.FromSeconds(5) }, Ward.Node(3))));
     }

@@ -94,20 +94,20 @@ public sealed class LabCommandTests(LabCluster cluster) : IClassFixture<LabClust
 
     [Theory]
     [InlineData("TIME: expected a time with its unit", "delay", "n1", "n2", "200")]
-    [InlineData("SHARE: expected a share such as 30% or 0.3", "drop", "n1", "n2", "130%")]
+    [InlineData("SHARE: expected a fraction such as 30% or 0.3", "drop", "n1", "n2", "130%")]
     [InlineData("TIME: expected milliseconds from 1", "slow-disk", "n1", "0")]
-    [InlineData("SHARE: expected a share such as 30% or 0.3, more than none", "drop", "n1", "n2", "0")]
+    [InlineData("SHARE: expected a fraction such as 30% or 0.3, above 0", "drop", "n1", "n2", "0")]
     [InlineData("BYTES: expected bytes from 100", "bandwidth", "n1", "n2", "1")]
     [InlineData("COUNT: expected a whole number from 1", "drop-next", "n1", "n2", "0")]
     [InlineData("FACTOR: expected a factor from 0.05 to 3, found '99'", "clock", "n3", "99")]
     [InlineData("--for: expected", "isolate", "n1", "--for", "0")]
-    [InlineData("NODE: expected names of nodes (n1, n2, n3, n4, n5), found 'n9'", "isolate", "n9")]
-    [InlineData("NODE: expected names of nodes (n1, n2, n3, n4, n5), found 'n9'", "kill", "n1,n9")]
-    [InlineData("FROM: expected names of nodes (n1, n2, n3, n4, n5), found 'n9'", "cut", "n9", "n1")]
-    [InlineData("TO: expected another node than in from (n1)", "cut", "n1", "n1")]
+    [InlineData("NODE: expected node names (n1, n2, n3, n4, n5), found 'n9'", "isolate", "n9")]
+    [InlineData("NODE: expected node names (n1, n2, n3, n4, n5), found 'n9'", "kill", "n1,n9")]
+    [InlineData("FROM: expected node names (n1, n2, n3, n4, n5), found 'n9'", "cut", "n9", "n1")]
+    [InlineData("TO: expected a node that is not in from (n1)", "cut", "n1", "n1")]
     [InlineData("GROUP: expected each node once, found 'n1' twice", "partition", "n1,n2", "n1,n3")]
     [InlineData("GROUP: expected two or more", "partition", "n1,n2")]
-    [InlineData("FAULT: expected one that is there (none is), found 'n9-1'", "end", "n9-1")]
+    [InlineData("FAULT: expected an active one (there are none), found 'n9-1'", "end", "n9-1")]
     public async Task What_cannot_be_done_is_refused_with_what_was_expected(string message, params string[] arguments)
     {
         var (code, _, errors) = await cluster.TryAsync(arguments);

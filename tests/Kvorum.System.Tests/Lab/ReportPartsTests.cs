@@ -71,7 +71,7 @@ public sealed class ReportPartsTests
             Lasted = TimeSpan.FromSeconds(10),
             Deeds = [new Deed(TimeSpan.FromSeconds(1), "The network is split.")],
             Expectations = [new Expectation("One.", "two | <b>", IsMet: false)],
-            Figures = [("Longest gap of writes", "1.2 s")],
+            Figures = [("Longest write outage", "1.2 s")],
             Splits = [new Split(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(5), [["n1"], ["n<2>"]])],
             Writes = [Write("a", WriteOutcome.Acknowledged, endedAt: 1), Write("b", WriteOutcome.Unknown, endedAt: 2)],
             Lanes =

@@ -17,24 +17,24 @@ internal static class CalmExperiments
     public static async Task OneLeaderAsync(Trial trial)
     {
         var begun = trial.Now;
-        trial.Did("Every node is asked who leads, until all say the same.");
+        trial.Did("All nodes are polled until they agree on the leader.");
         var leader = await trial.LeaderAsync().ConfigureAwait(false);
         trial.Figure("Time until all agreed", Trial.Seconds(trial.Now - begun));
-        trial.Did("They are watched for a while.");
+        trial.Did("The nodes are observed for a while.");
         var reports = await trial.Watch.UntilAsync(
             _ => trial.Now - begun >= Trial.QuietTime, 2 * Trial.QuietTime, trial.Cancel).ConfigureAwait(false)
-            ?? throw await trial.EndedAsync("an answer of every node").ConfigureAwait(false);
+            ?? throw await trial.EndedAsync("a response from every node").ConfigureAwait(false);
         var leaders = reports.Values.Where(report => report.IsLeader).Select(report => report.Name).ToArray();
         trial.Expect(
-            "Exactly one node says that it leads.",
+            "Exactly one node reports itself as leader.",
             leaders.Length == 0 ? "none" : Trial.Names(leaders),
             leaders.Length == 1);
         trial.Expect(
-            "All name the same leader.",
+            "All nodes report the same leader.",
             string.Join("; ", reports.Select(node => $"{node.Key}: {node.Value.Leader ?? "none"}")),
             reports.Values.All(report => report.Leader is not null && report.Leader == leaders.FirstOrDefault()));
         trial.Expect(
-            "All are in the same term.",
+            "All nodes are in the same term.",
             string.Join("; ", reports.Select(node => $"{node.Key}: {node.Value.Term}")),
             reports.Values.All(report => report.Term == reports.Values.First().Term && report.Term >= leader.Term));
     }
@@ -77,7 +77,7 @@ internal static class CalmExperiments
         var (key, writer) = ($"{trial.Prefix}number", trial.Nodes[0]);
         var acknowledged = 0;
         using var over = new CancellationTokenSource();
-        trial.Did($"{writer} is written to: 1, 2, 3, …, one after the other. All others are read.");
+        trial.Did($"A client writes 1, 2, 3, … to {writer} while others read from the remaining nodes.");
         var readers = trial.Nodes.Skip(1).Select(ReadAsync).ToArray();
         for (var begun = trial.Now; trial.Now - begun < Trial.QuietTime;)
         {
@@ -101,7 +101,7 @@ internal static class CalmExperiments
             "A read on any other node sees at least the last number acknowledged before it began.",
             older.Length > 0
                 ? string.Join("; ", older)
-                : Trial.Text($"so it was for all {count} reads, beside {acknowledged} writes"),
+                : Trial.Text($"true for all {count} reads, during {acknowledged} writes"),
             older.Length == 0 && count > 0);
         await ExpectSpreadAsync(trial).ConfigureAwait(false);
 
@@ -156,7 +156,7 @@ internal static class CalmExperiments
             var hasNewTerm = after.Values.Any(status => status.Term != before.Values.First().Term);
             if (hasNewTerm && attempt < TriesMax)
             {
-                trial.Did("A new leader was elected meanwhile, whose first entry counts, too: once more.");
+                trial.Did("A new leader appended an entry during the measurement; repeating it.");
                 continue;
             }
 

@@ -11,14 +11,14 @@ internal static class CrashExperiment
     {
         var before = await trial.LeaderAsync().ConfigureAwait(false);
         var writer = trial.StartWriting(keepsTrying: true);
-        trial.Did("A client for each node writes, and sends what is not acknowledged again to the next node.");
+        trial.Did("One client per node writes, retrying unacknowledged writes on the next node.");
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
 
         var allDown = trial.Watch.UntilAsync(
             reports => reports.Values.All(report => report.Problem is not null), Trial.LeaderMax, trial.Cancel);
         await trial.KillAsync([.. trial.Nodes]).ConfigureAwait(false);
         trial.Expect(
-            "No node answers any more.",
+            "No node responds.",
             await allDown.ConfigureAwait(false) is not null
                 ? "none does" : await trial.PictureAsync().ConfigureAwait(false),
             await allDown.ConfigureAwait(false) is not null);
@@ -28,12 +28,12 @@ internal static class CrashExperiment
         var leader = await trial.LeaderAsync().ConfigureAwait(false);
         trial.Figure("Time until all follow a leader again", Trial.Seconds(trial.Now - downAt));
         trial.Expect(
-            "They remember their term: the new one is not lower.",
+            "The term survives the restart: it does not decrease.",
             string.Create(CultureInfo.InvariantCulture, $"term {before.Term} before, {leader.Term} now"),
             leader.Term >= before.Term);
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
         await writer.StopAsync().ConfigureAwait(false);
-        trial.Figure("Longest gap of writes", Trial.Seconds(TestWriter.LongestGap(writer.Writes)));
+        trial.Figure("Longest write outage", Trial.Seconds(TestWriter.LongestGap(writer.Writes)));
         await History.ExpectOneAsync(trial, writer).ConfigureAwait(false);
     }
 }

@@ -63,19 +63,19 @@ internal static class History
         yield return new Expectation(
             "No acknowledged write is missing.",
             missing.Count == 0
-                ? Trial.Text($"all {acknowledged.Count} are there, on every node")
+                ? Trial.Text($"all {acknowledged.Count} are present on every node")
                 : $"missing: {Some(missing)}",
             missing.Count == 0 && acknowledged.Count > 0);
         yield return new Expectation(
             "No write took effect twice.",
-            twice.Count == 0 ? "each is there once" : $"twice: {Some(twice)}",
+            twice.Count == 0 ? "each appears once" : $"twice: {Some(twice)}",
             twice.Count == 0);
 
         var refused = ItemsOf(writes, WriteOutcome.Refused);
         var done = found.Values.SelectMany(items => items).Where(refused.Contains).Distinct().ToArray();
         yield return new Expectation(
             "No refused write took effect.",
-            done.Length == 0 ? Trial.Text($"none of {refused.Count} is there") : $"there: {Some(done)}",
+            done.Length == 0 ? Trial.Text($"none of {refused.Count} is present") : $"there: {Some(done)}",
             done.Length == 0);
     }
 

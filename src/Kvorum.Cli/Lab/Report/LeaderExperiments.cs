@@ -12,7 +12,7 @@ internal static class LeaderExperiments
     {
         var old = await trial.LeaderAsync().ConfigureAwait(false);
         var writer = trial.StartWriting();
-        trial.Did("Every node is written to ten times a second.");
+        trial.Did("Every node receives ten writes per second.");
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
 
         var others = trial.Nodes.Where(node => node != old.Name).ToArray();
@@ -31,11 +31,11 @@ internal static class LeaderExperiments
         var after = writer.Writes.Where(write => write.Begun > electedAt && write.Outcome is WriteOutcome.Acknowledged)
             .GroupBy(write => write.Node).ToDictionary(node => node.Key, node => node.Count(), StringComparer.Ordinal);
         trial.Expect(
-            "Writes go on, on every other node.",
+            "Writes continue on every other node.",
             string.Join("; ", others.Select(node => $"{node}: {after.GetValueOrDefault(node)} acknowledged")),
             others.All(after.ContainsKey));
         trial.Figure("Time to a new leader", Trial.Seconds(electedAt - stoppedAt));
-        trial.Figure("Longest gap of writes", Trial.Seconds(TestWriter.LongestGap(writer.Writes)));
+        trial.Figure("Longest write outage", Trial.Seconds(TestWriter.LongestGap(writer.Writes)));
         await trial.StartAsync(old.Name).ConfigureAwait(false);
         await History.ExpectOneAsync(trial, writer).ConfigureAwait(false);
     }
@@ -53,10 +53,10 @@ internal static class LeaderExperiments
         var startedAt = trial.Now;
         await trial.StartAsync(old.Name).ConfigureAwait(false);
         await trial.SettledAsync().ConfigureAwait(false);
-        trial.Figure("Time until it was equal again", Trial.Seconds(trial.Now - startedAt));
+        trial.Figure("Time to catch up", Trial.Seconds(trial.Now - startedAt));
         var value = await trial.Cluster.ReadAsync(old.Name, key, isLocal: true, trial.Cancel).ConfigureAwait(false);
         trial.Expect(
-            $"{old.Name} itself has what was written while it was away: red.",
+            $"{old.Name} has the value written while it was down: red.",
             value is null ? "nothing" : Trial.Names(value),
             value is ["red"]);
         await ExpectNoElectionAsync(trial, leader).ConfigureAwait(false);
@@ -66,7 +66,7 @@ internal static class LeaderExperiments
     {
         var leader = await trial.LeaderAsync().ConfigureAwait(false);
         var writer = trial.StartWriting();
-        trial.Did("Every node is written to ten times a second.");
+        trial.Did("Every node receives ten writes per second.");
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
 
         // First as many as the cluster can bear, then one more: the leader.
@@ -78,7 +78,7 @@ internal static class LeaderExperiments
         var still = writer.Writes.Count(
             write => write.Begun > withoutFirst && write.Outcome is WriteOutcome.Acknowledged);
         trial.Expect(
-            $"Without {Trial.Names(first)} there is a majority, and writes go on.",
+            $"A majority remains without {Trial.Names(first)}, and writes continue.",
             Trial.Text($"{still} acknowledged"),
             still > 0);
 
@@ -109,14 +109,14 @@ internal static class LeaderExperiments
             .OrderByDescending(reason => reason.Count())
             .Select(reason => Trial.Text($"{reason.Count()} times “{reason.Key}”"));
         trial.Expect(
-            $"{Trial.Names(nodes)}: no write is acknowledged, and each answer says why.",
+            $"{Trial.Names(nodes)}: no write is acknowledged, and each response gives the reason.",
             acknowledged > 0
                 ? Trial.Text($"{acknowledged} of {writes.Count} were acknowledged")
                 : writes.Count == 0 ? "nothing was written" : string.Join("; ", reasons),
             acknowledged == 0 && writes.Count > 0);
         var slowest = writes.Select(write => write.Ended - write.Begun).DefaultIfEmpty().Max();
         trial.Expect(
-            $"Each answer comes within {Trial.Seconds(TestCluster.AnswerMax)}.",
+            $"Each response arrives within {Trial.Seconds(TestCluster.AnswerMax)}.",
             $"the slowest after {Trial.Seconds(slowest)}",
             slowest < TestCluster.AnswerMax && writes.Count > 0);
     }
@@ -127,7 +127,7 @@ internal static class LeaderExperiments
         trial.Did($"All nodes are watched for {Trial.Seconds(Trial.QuietTime)}.");
         await Task.Delay(Trial.QuietTime, trial.Cancel).ConfigureAwait(false);
         var reports = await trial.Watch.UntilAsync(_ => true, Trial.LeaderMax, trial.Cancel).ConfigureAwait(false)
-            ?? throw await trial.EndedAsync("an answer of every node").ConfigureAwait(false);
+            ?? throw await trial.EndedAsync("a response from every node").ConfigureAwait(false);
         trial.Expect(
             Trial.Text($"{leader.Name} still leads in term {leader.Term}: there was no new election."),
             string.Join("; ", reports.Values
@@ -139,7 +139,7 @@ internal static class LeaderExperiments
     private static async Task RequireAsync(Trial trial, string node, string key, string value)
     {
         var answer = await trial.Cluster.PutAsync(node, key, value, trial.Cancel).ConfigureAwait(false);
-        trial.Did($"{node} is told: {value}.");
+        trial.Did($"A client writes {value} to {node}.");
         if (answer.Outcome is not WriteOutcome.Acknowledged)
         {
             throw new TrialEndedException($"an acknowledged write on {node}", answer.Reason);
@@ -167,7 +167,7 @@ internal static class LeaderExperiments
         var statuses = await Task.WhenAll(left.Select(
             node => trial.Cluster.StatusAsync(node, trial.Cancel))).ConfigureAwait(false);
         trial.Expect(
-            Trial.Text($"Their term stays {term}, however long they are alone."),
+            Trial.Text($"Their term stays at {term} while they are isolated."),
             string.Join("; ", left.Zip(statuses, (node, status) => Trial.Text($"{node}: {status.Term}"))),
             statuses.All(status => status.Term <= term));
     }

@@ -19,7 +19,7 @@ internal static class PartitionExperiments
         var minority = Side(trial, old.Name, (trial.Nodes.Count - 1) / 2);
         var majority = trial.Nodes.Except(minority).ToArray();
         var writer = trial.StartWriting();
-        trial.Did("Every node is written to ten times a second.");
+        trial.Did("Every node receives ten writes per second.");
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
 
         await trial.PartitionAsync(minority, majority).ConfigureAwait(false);
@@ -28,7 +28,7 @@ internal static class PartitionExperiments
         trial.Figure("Time to a new leader", Trial.Seconds(trial.Now - splitAt));
         trial.Did(Trial.Text($"{leader.Name} leads the majority in term {leader.Term}."));
         await WriteOnBothSidesAsync(trial, writer, minority, majority, splitAt).ConfigureAwait(false);
-        trial.Figure("Longest gap of writes", Trial.Seconds(TestWriter.LongestGap(writer.Writes)));
+        trial.Figure("Longest write outage", Trial.Seconds(TestWriter.LongestGap(writer.Writes)));
 
         await trial.ReconnectAsync().ConfigureAwait(false);
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
@@ -36,7 +36,7 @@ internal static class PartitionExperiments
         await History.ExpectOneAsync(trial, writer).ConfigureAwait(false);
         var now = await trial.LeaderAsync().ConfigureAwait(false);
         trial.Expect(
-            $"{old.Name}, the old leader, follows.",
+            $"{old.Name}, the old leader, is a follower.",
             Trial.Text($"{now.Name} leads in term {now.Term}"),
             now.Name != old.Name && now.Term >= leader.Term);
     }
@@ -47,7 +47,7 @@ internal static class PartitionExperiments
         var majority = Side(trial, leader.Name, trial.Nodes.Count - ((trial.Nodes.Count - 1) / 2));
         var minority = trial.Nodes.Except(majority).ToArray();
         var writer = trial.StartWriting();
-        trial.Did("Every node is written to ten times a second.");
+        trial.Did("Every node receives ten writes per second.");
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
 
         await trial.PartitionAsync(majority, minority).ConfigureAwait(false);
@@ -56,7 +56,7 @@ internal static class PartitionExperiments
         // Long enough for the minority to try more than one election.
         await Task.Delay(Trial.QuietTime, trial.Cancel).ConfigureAwait(false);
         await WriteOnBothSidesAsync(trial, writer, minority, majority, splitAt).ConfigureAwait(false);
-        trial.Figure("Longest gap of writes", Trial.Seconds(TestWriter.LongestGap(writer.Writes)));
+        trial.Figure("Longest write outage", Trial.Seconds(TestWriter.LongestGap(writer.Writes)));
 
         await trial.ReconnectAsync().ConfigureAwait(false);
         await LeaderExperiments.ExpectNoElectionAsync(trial, leader).ConfigureAwait(false);
@@ -69,7 +69,7 @@ internal static class PartitionExperiments
         var old = await trial.LeaderAsync().ConfigureAwait(false);
         var others = trial.Nodes.Where(node => node != old.Name).ToArray();
         var writes = new List<LonelyWrite>();
-        trial.Did($"{old.Name}, the leader, is written to all the time.");
+        trial.Did($"{old.Name}, the leader, receives writes continuously.");
         await WriteUntilAsync(trial, old.Name, writes, isCutOff: false, Task.Delay(CalmTime, trial.Cancel))
             .ConfigureAwait(false);
         var split = trial.PartitionAsync([old.Name], others);
@@ -80,14 +80,14 @@ internal static class PartitionExperiments
             reports => UncommittedOf(reports[old.Name]) >= UncommittedMin, Trial.LeaderMax, trial.Cancel);
         await WriteUntilAsync(trial, old.Name, writes, isCutOff: true, tail).ConfigureAwait(false);
         var report = (await tail.ConfigureAwait(false))?[old.Name]
-            ?? throw await trial.EndedAsync($"entries that are not committed on {old.Name}").ConfigureAwait(false);
-        trial.Did($"The log of {old.Name} ends at {report.LastLogIndex}; committed are {report.CommitIndex}.");
+            ?? throw await trial.EndedAsync($"uncommitted entries on {old.Name}").ConfigureAwait(false);
+        trial.Did($"The log of {old.Name} ends at {report.LastLogIndex}; its commit index is {report.CommitIndex}.");
 
         var leader = await trial.LeaderAsync(others, above: old.Term).ConfigureAwait(false);
         trial.Did($"{leader.Name} leads the others in term {leader.Term}.");
         var kept = await trial.Cluster.PutAsync(others[0], KeptKey(trial), "yes", trial.Cancel).ConfigureAwait(false);
         trial.Expect(
-            "The others take a write meanwhile.",
+            "The others accept a write meanwhile.",
             kept.Outcome is WriteOutcome.Acknowledged ? "acknowledged" : kept.Reason,
             kept.Outcome is WriteOutcome.Acknowledged);
         await ExpectDiscardAsync(trial, old.Name, UncommittedOf(report), writes).ConfigureAwait(false);
@@ -136,17 +136,17 @@ internal static class PartitionExperiments
         // What was on its way when the network was cut may have reached a majority, and then it stays.
         var gone = uncommitted - (left.Count - acknowledged.Length);
         trial.Expect(
-            "When the network is whole again, these entries are nowhere.",
+            "After the partition heals, no node has these entries.",
             $"of {uncommitted} entries {Math.Max(0, gone)} are gone; all nodes have the same {left.Count} writes",
             gone > 0 && lists.All(list => (list ?? []).SequenceEqual(left)));
         trial.Expect(
-            "What was acknowledged before the cut is there.",
+            "Writes acknowledged before the partition are present.",
             Trial.Text($"{acknowledged.Count(write => left.Contains(write.Item))} of {acknowledged.Length}"),
             acknowledged.All(write => left.Contains(write.Item)));
         var kept = await trial.Cluster.ReadAsync(old, KeptKey(trial), isLocal: true, trial.Cancel)
             .ConfigureAwait(false);
         trial.Expect(
-            $"{old} has what the others wrote meanwhile.", kept is ["yes"] ? "it has" : "it has not", kept is ["yes"]);
+            $"{old} has what the others wrote meanwhile.", kept is ["yes"] ? "it has" : "it does not", kept is ["yes"]);
         trial.Figure("Discarded entries", Trial.Text($"{Math.Max(0, gone)}"));
     }
 
@@ -160,8 +160,8 @@ internal static class PartitionExperiments
         LeaderExperiments.ExpectRefusals(trial, minority, [.. writes.Where(write => minority.Contains(write.Node))]);
         var done = writes.Count(write => majority.Contains(write.Node) && write.Outcome is WriteOutcome.Acknowledged);
         trial.Expect(
-            $"{Trial.Names(majority)}: writes go on.",
-            Trial.Text($"{done} acknowledged while the network was split"),
+            $"{Trial.Names(majority)}: writes continue.",
+            Trial.Text($"{done} acknowledged during the partition"),
             done > 0);
     }
 

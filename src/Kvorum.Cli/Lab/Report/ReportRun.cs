@@ -67,22 +67,22 @@ internal sealed class ReportRun(ReportSettings settings, Func<IReadOnlyList<Uri>
         {
             throw new CommandFailedException(
                 ExitCode.Unavailable,
-                $"No node answers at {string.Join(", ", endpoints.Select(LocalNode.UrlText))}. "
-                + "Start a cluster with 'kvorum up --lab --nodes 5', or name its nodes with --endpoints.");
+                $"No node responds at {string.Join(", ", endpoints.Select(LocalNode.UrlText))}. Start a cluster with "
+                + "'kvorum up --lab --nodes 5', or list its nodes with --endpoints.");
         }
 
         if (nodes.FirstOrDefault(node => node.Problem is not null) is { } silent)
         {
             throw new CommandFailedException(
                 ExitCode.Failed,
-                $"Expected a whole cluster, found {silent.Title} not answering: {silent.Problem}. 'kvorum lab heal' "
-                + "brings back what was stopped on purpose.");
+                $"The report needs every node, but {silent.Title} does not respond: {silent.Problem}. 'kvorum lab "
+                + "heal' restarts nodes that the lab stopped.");
         }
 
         return nodes.Length >= NodesMin ? nodes : throw new CommandFailedException(
             ExitCode.Failed,
-            $"Expected a cluster of {NodesMin} nodes or more, found {nodes.Length}: without one of them nothing would "
-            + "go on. 'kvorum up --lab --nodes 5' starts one.");
+            $"Expected a cluster of {NodesMin} nodes or more, found {nodes.Length}: it must tolerate a failure. "
+            + "'kvorum up --lab --nodes 5' starts one.");
     }
 
     private async Task<IFaultDriver> FaultsAsync(KvorumClient client, CancellationToken cancel)

@@ -24,8 +24,8 @@ internal static class ReportText
         text.AppendLine("| | |").AppendLine("| --- | --- |");
         AddRow(text, "Nodes", string.Join(", ", setting.Nodes.Select(node => $"{node.Name} ({node.Url})")));
         AddRow(text, "Version", setting.Version);
-        AddRow(text, "Made on", setting.At.ToString("yyyy-MM-dd HH:mm 'UTC'", CultureInfo.InvariantCulture));
-        AddRow(text, "Faults made by", setting.Faults);
+        AddRow(text, "Created on", setting.At.ToString("yyyy-MM-dd HH:mm 'UTC'", CultureInfo.InvariantCulture));
+        AddRow(text, "Faults injected by", setting.Faults);
         text.AppendLine();
         AddSummary(text, results);
         AddMethod(text);
@@ -60,17 +60,16 @@ internal static class ReportText
 
     private static void AddMethod(StringBuilder text)
     {
-        text.AppendLine("## How it was done").AppendLine();
+        text.AppendLine("## Method").AppendLine();
         text.AppendLine(
             """
-            Every node was asked for its role and term (`GET /`) twenty times a second, which is how exactly the times
-            below are known. Log length and indexes are those of `GET /admin/status`. Clients wrote by `POST /keys/...`,
-            each to one node: a write is *acknowledged* (204), *refused* (the answer says that it had no effect), or its
-            outcome is *unknown* (nobody could say yet). What was left of the writes was read from each node's own data,
-            without asking the others.
+            Every node's role and term (`GET /`) were polled twenty times per second, which limits the precision of the
+            times below. Log lengths and indexes come from `GET /admin/status`. Each client wrote to one node with
+            `POST /keys/...`. A write is *acknowledged* (204), *refused* (it had no effect), or its outcome is
+            *unknown*. The final state was checked with a local read on each node.
 
-            In the pictures each node has a lane: its role and term above, the writes sent to it below, at the time they
-            were sent. A violet band is a split network. Numbered lines are the steps under *What was done*.
+            Each timeline has one lane per node: its role and term above, and its writes below, at the time they were
+            sent. A violet band marks a partition. Numbered lines are the steps under *What was done*.
 
             """);
     }

@@ -101,8 +101,8 @@ internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) 
             process.Kill(entireProcessTree: true);
             throw new CommandFailedException(
                 ExitCode.Failed,
-                $"{script} {Quoted(arguments)}: still runs after {ScriptMax.TotalSeconds} s. What it starts must not "
-                + "keep its output open.");
+                $"{script} {Quoted(arguments)}: still running after {ScriptMax.TotalSeconds} s. Its child processes "
+                + "must not keep its output open.");
         }
     }
 

@@ -93,14 +93,14 @@ internal sealed class Trial : IAsyncDisposable
     {
         _splits.Add(new Split(Now, null, groups)); // Before it is so: half of it must be healed, too.
         await _faults.PartitionAsync(groups, Cancel).ConfigureAwait(false);
-        Did($"The network is split: {string.Join(" | ", groups.Select(Names))}.");
+        Did($"The network is partitioned: {string.Join(" | ", groups.Select(Names))}.");
     }
 
     public async Task ReconnectAsync()
     {
         await _faults.ReconnectAsync(Cancel).ConfigureAwait(false);
         _splits[^1] = _splits[^1] with { To = Now };
-        Did("The network is whole again.");
+        Did("The partition is healed.");
     }
 
     public async Task StopAsync(params string[] nodes)
@@ -149,7 +149,7 @@ internal sealed class Trial : IAsyncDisposable
             },
             LeaderMax,
             Cancel).ConfigureAwait(false)
-            ?? throw await EndedAsync($"one leader whom {Names(nodes)} follow, within {Seconds(LeaderMax)}")
+            ?? throw await EndedAsync($"one leader for {Names(nodes)} within {Seconds(LeaderMax)}")
                 .ConfigureAwait(false);
         return leader ?? throw new InvalidOperationException("The condition holds only with a leader.");
     }
@@ -191,7 +191,7 @@ internal sealed class Trial : IAsyncDisposable
 
         var twice = Watch.Leaders.Where(term => term.Leaders.Length > 1).ToArray();
         Expect(
-            "In no term do two nodes lead.",
+            "No term has two leaders.",
             twice.Length == 0
                 ? string.Join("; ", Watch.Leaders.Select(term => $"term {term.Term}: {term.Leaders[0]}"))
                 : string.Join("; ", twice.Select(term => $"term {term.Term}: {Names(term.Leaders)}")),

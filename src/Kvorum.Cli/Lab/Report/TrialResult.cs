@@ -49,7 +49,7 @@ internal sealed record TrialResult
         }
         catch (TrialEndedException e)
         {
-            trial.Expect($"It goes on: {e.Expected}.", e.Seen, isMet: false);
+            trial.Expect($"The experiment can continue: {e.Expected}.", e.Seen, isMet: false);
         }
 
         await trial.FinishAsync().ConfigureAwait(false);

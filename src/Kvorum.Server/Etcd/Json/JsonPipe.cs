@@ -138,7 +138,7 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
         catch (JsonException e)
         {
             throw new GrpcException(
-                GrpcStatusCode.InvalidArgument, $"Body: expected JSON, found something else: {e.Message}", e);
+                GrpcStatusCode.InvalidArgument, $"Body: expected JSON, found a syntax error: {e.Message}", e);
         }
     }
 

@@ -30,7 +30,7 @@ internal static class MessageJsonReader
         {
             // How the framework says of a text it is asked for that it is no UTF-8, or half a surrogate pair.
             throw new GrpcException(
-                GrpcStatusCode.InvalidArgument, "Body: expected JSON whose texts are UTF-8, found other bytes", e);
+                GrpcStatusCode.InvalidArgument, "Body: expected JSON in UTF-8, found invalid bytes", e);
         }
     }
 
@@ -118,22 +118,22 @@ internal static class MessageJsonReader
                 return long.TryParse(
                     NumberText(json), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var i64)
                     ? i64
-                    : throw Wrong(field.Name, "a whole number of 64 bits", json);
+                    : throw Wrong(field.Name, "a 64-bit integer", json);
             case FieldType.UInt64:
                 return ulong.TryParse(NumberText(json), NumberStyles.None, CultureInfo.InvariantCulture, out var u64)
                     ? u64
-                    : throw Wrong(field.Name, "a whole number of 64 bits from 0 on", json);
+                    : throw Wrong(field.Name, "an unsigned 64-bit integer", json);
             case FieldType.Int32:
                 return int.TryParse(
                     NumberText(json), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var i32)
                     ? i32
-                    : throw Wrong(field.Name, "a whole number of 32 bits", json);
+                    : throw Wrong(field.Name, "a 32-bit integer", json);
             case FieldType.UInt32:
                 return uint.TryParse(NumberText(json), NumberStyles.None, CultureInfo.InvariantCulture, out var u32)
                     ? u32
-                    : throw Wrong(field.Name, "a whole number of 32 bits from 0 on", json);
+                    : throw Wrong(field.Name, "an unsigned 32-bit integer", json);
             default:
-                throw new NotSupportedException($"A field of the type {field.FieldType} has no JSON form here.");
+                throw new NotSupportedException($"Fields of type {field.FieldType} have no JSON mapping.");
         }
     }
 

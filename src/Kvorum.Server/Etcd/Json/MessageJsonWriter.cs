@@ -104,7 +104,7 @@ internal static class MessageJsonWriter
             case int number: json.WriteNumberValue(number); break;
             case uint number: json.WriteNumberValue(number); break;
             case Enum: WriteEnum(json, field, Convert.ToInt32(value, CultureInfo.InvariantCulture)); break;
-            default: throw new NotSupportedException($"A field of the type {value.GetType()} has no JSON form here.");
+            default: throw new NotSupportedException($"Fields of type {value.GetType()} have no JSON mapping.");
         }
 
         return [];

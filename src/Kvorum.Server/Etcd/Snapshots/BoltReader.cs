@@ -60,7 +60,7 @@ internal sealed class BoltReader
             return [];
         }
 
-        Require(value.Length >= BoltFormat.BucketBytes, $"a whole bucket '{bucket}'", $"{value.Length} bytes");
+        Require(value.Length >= BoltFormat.BucketBytes, $"a complete bucket '{bucket}'", $"{value.Length} bytes");
         var root = BinaryPrimitives.ReadUInt64LittleEndian(value.Span);
 
         // A small bucket stands in the value itself, as a page without a number.
@@ -106,7 +106,7 @@ internal sealed class BoltReader
             {
                 pagesRead++;
                 path.Push((place.Page, place.Next + 1));
-                Require(path.Count <= DepthMax && pagesRead <= _extent.PageCount, "a tree", "a page within itself");
+                Require(path.Count <= DepthMax && pagesRead <= _extent.PageCount, "a tree", "a page cycle");
                 path.Push((ReadPage(ChildOf(place.Page, place.Next)), 0));
             }
         }
@@ -183,7 +183,7 @@ internal sealed class BoltReader
 
     /// <summary>A bucket within a row has no page of its own, and the number 0.</summary>
     private string NameOf(ulong page) =>
-        page == 0 ? "a small bucket" : $"page {page} at offset {(long)page * _pageBytes}";
+        page == 0 ? "an inline bucket" : $"page {page} at offset {(long)page * _pageBytes}";
 
     private void Require(bool condition, string expected, string found)
     {

@@ -41,8 +41,8 @@ internal sealed class ScratchFile : IDisposable
         {
             throw new GrpcException(
                 GrpcStatusCode.ResourceExhausted,
-                $"kvorum: a snapshot is put in order on the node's disk; expected {_reservedBytes + bytes.Length} free "
-                + $"bytes there, found {free}");
+                "kvorum: preparing a snapshot needs temporary disk space on the node; expected "
+                + $"{_reservedBytes + bytes.Length} free bytes, found {free}");
         }
 
         RandomAccess.Write(_file, bytes, Length);

@@ -31,8 +31,8 @@ internal sealed class SnapshotCheck(FileStream file, string path, BoltReader dat
             var rest = file.Length % SectorBytes;
             throw new InvalidDataException(rest switch
             {
-                0 => $"{path}: expected a snapshot with its hash at the end, found {file.Length} bytes without. If it "
-                    + "was copied from a data directory, say --skip-hash-check.",
+                0 => $"{path}: expected a snapshot that ends in a hash, found {file.Length} bytes without one. If it "
+                    + "was copied from a data directory, use --skip-hash-check.",
                 < HashBytes => $"{path} is truncated: expected {HashBytes} bytes of hash at its end, found less at "
                     + $"offset {file.Length - rest}.",
                 _ => $"{path} is truncated, or other output was appended to it: expected {HashBytes} bytes of hash at "

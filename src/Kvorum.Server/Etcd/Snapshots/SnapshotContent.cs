@@ -86,7 +86,7 @@ internal sealed class SnapshotContent : IDisposable
         using var first = new InitialState();
         var (revision, compacted) = Fill(first, []);
         Require(
-            revision <= long.MaxValue / 2 - revisionIncrease, "a revision that can still rise", $"revision {revision}");
+            revision <= long.MaxValue / 2 - revisionIncrease, "a revision below the maximum", $"revision {revision}");
         revision += revisionIncrease;
         compacted = isCompacted ? revision : compacted;
         var live = new LiveKeys(first);
@@ -156,7 +156,7 @@ internal sealed class SnapshotContent : IDisposable
         Require(
             stored.ModRevision == at.Main && stored.CreateRevision >= 2 && stored.CreateRevision <= at.Main
                 && stored.Version >= 1,
-            "a key's own revisions", $"others at revision {at.Main}");
+            "consistent key revisions", $"a mismatch at revision {at.Main}");
         var lease = isDetached ? 0 : stored.Lease;
         state.Put(key.Span, value.Span, new RowHeader(at, stored.CreateRevision, stored.Version, lease, false));
     }

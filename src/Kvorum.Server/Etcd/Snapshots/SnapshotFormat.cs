@@ -38,7 +38,7 @@ internal static class SnapshotFormat
         _ when head.StartsWith("AAAAAAAAAAAEAAAA"u8) => "base64. Decode it first",
         [(byte)'{' or (byte)'[', ..] => "JSON. Use a file written by 'snapshot save'",
         [(byte)'<', ..] => "HTML or XML, possibly the error page of a failed download",
-        _ => "something else at offset 0",
+        _ => "unrecognized data at offset 0",
     };
 
     private static string Compressed(string tool) =>

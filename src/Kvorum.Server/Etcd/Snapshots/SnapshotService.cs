@@ -41,7 +41,7 @@ internal sealed class SnapshotService(EtcdNode node)
             {
                 throw new GrpcException(
                     GrpcStatusCode.ResourceExhausted,
-                    $"kvorum: {SnapshotsMax} snapshots of this node are being taken; wait for one, or ask another");
+                    $"kvorum: {SnapshotsMax} snapshots of this node are in progress; retry later or use another node");
             }
 
             // A backup is never refused for memory: there are few at a time, and they size their buffers to the budget.
@@ -88,7 +88,7 @@ internal sealed class SnapshotService(EtcdNode node)
         using var idle = node.Context.Time.CreateTimer(
             _ => call.End(new GrpcException(
                 GrpcStatusCode.DeadlineExceeded,
-                $"kvorum: nothing of the snapshot was taken for {IdleMax.TotalSeconds} seconds")),
+                $"kvorum: the client read no snapshot data for {IdleMax.TotalSeconds} seconds")),
             null, IdleMax, Timeout.InfiniteTimeSpan);
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var header = node.Header(file.Revision);

@@ -45,7 +45,7 @@ public sealed class EtcdImportTests : IAsyncLifetime
         var first = await _cluster.StartAsync(_cluster.Options(1));
         await _cluster.StartAsync(_cluster.Options(2));
         await _cluster.GetUntilAsync(
-            1, "/readyz", (_, body) => body.Contains("has not met n3 yet", StringComparison.Ordinal));
+            1, "/readyz", (_, body) => body.Contains("is waiting for n3", StringComparison.Ordinal));
         var third = ServerIdentity.NodeId(_cluster.Options(3).InitialClusterToken, "n3");
         Assert.Equal([third], first.Node.Status.AwaitedVoters);
         await _cluster.StartAsync(_cluster.Options(3));
