@@ -59,7 +59,7 @@ internal static class DoctorCommand
 
         var names = string.Join(", ", checkup.Answered.Select(node => node.Name));
         Console.WriteLine(findings.Count == 0
-            ? $"No problems found: {names} responded; {checkup.Answered.First().Now.Leader} is the leader."
+            ? Diagnosis.Summary(checkup)
             : $"{(findings.Count == 1 ? "1 finding" : $"{findings.Count} findings")}; "
                 + $"{(names.Length > 0 ? names : "no node")} responded.");
     }

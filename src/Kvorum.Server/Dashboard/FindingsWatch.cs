@@ -46,12 +46,7 @@ internal sealed class FindingsWatch(ServerContext context)
 
         if (findings.Count == 0)
         {
-            var names = string.Join(", ", checkup.Answered.Select(node => node.Name));
-            var leader = checkup.Answered.Select(node => node.Now.Leader).FirstOrDefault(name => name is not null);
-            var what = leader is null
-                ? "A leader is being elected. Nothing else is wrong."
-                : $"Nothing is wrong: {leader} leads, and there is an answer from {names}.";
-            Write(json, "ok", new Finding(Severity.Advice, "well", what, ""));
+            Write(json, "ok", new Finding(Severity.Advice, "well", Diagnosis.Summary(checkup), ""));
         }
 
         json.WriteEndArray();

@@ -3,6 +3,13 @@ namespace Kvorum.Server.Doctor;
 /// <summary>From what is known of a cluster to what is wrong with it. Asks nobody.</summary>
 internal static class Diagnosis
 {
+    /// <summary>Describes a cluster without findings. During an election, some nodes know no leader.</summary>
+    public static string Summary(Checkup checkup) =>
+        checkup.Answered.Select(node => node.Now.Leader).FirstOrDefault(name => name is not null) is { } leader
+            ? $"Nothing is wrong: {leader} is the leader; "
+                + $"{string.Join(", ", checkup.Answered.Select(node => node.Name))} responded."
+            : "A leader is being elected. Nothing else is wrong.";
+
     /// <summary>The worst first; empty when nothing is wrong.</summary>
     public static IReadOnlyList<Finding> Of(Checkup checkup)
     {

@@ -10,6 +10,16 @@ public sealed class DiagnosisTests
         Assert.Empty(Diagnosis.Of(Ward.Checkup(Ward.Node(1), Ward.Node(2), Ward.Node(3))));
 
     [Fact]
+    public void The_summary_names_a_leader_that_any_node_knows_or_reports_an_election()
+    {
+        var unaware = Ward.Node(1) with { Leader = null };
+        Assert.Equal(
+            "Nothing is wrong: n2 is the leader; n1, n2 responded.",
+            Diagnosis.Summary(Ward.Checkup(unaware, Ward.Node(2) with { Leader = "n2" })));
+        Assert.Equal("A leader is being elected. Nothing else is wrong.", Diagnosis.Summary(Ward.Checkup(unaware)));
+    }
+
+    [Fact]
     public void Each_ill_gets_its_own_finding()
     {
         var well = Ward.Node(2);
