@@ -24,11 +24,10 @@ internal sealed record LabNode(string Name, Uri? Url, int? Pid, bool IsUp, bool 
 /// <param name="Text">A sentence without its subject: "cuts n1 → n2".</param>
 /// <param name="Until">Null: until somebody ends it.</param>
 internal sealed record LabFault(
-    string Id, string Kind, string Text, string Owner, DateTimeOffset Started, DateTimeOffset? Until)
+    string Id, string Text, string Owner, DateTimeOffset Started, DateTimeOffset? Until)
 {
     public static LabFault Read(JsonElement fault) => new(
         fault.GetProperty("id").GetString() ?? "",
-        fault.GetProperty("kind").GetString() ?? "",
         fault.GetProperty("text").GetString() ?? "",
         fault.GetProperty("owner").GetString() ?? "",
         TimeAt(fault, "started") ?? default,

@@ -49,9 +49,6 @@ internal sealed class SessionTable
     /// <summary>Hears of what changes; null when nobody keeps it.</summary>
     public ChangedRecords? Changed { get; set; }
 
-    /// <summary>Bytes of answers kept, as counted against <see cref="KvOptions.RecordedBytesMax"/>.</summary>
-    public long RecordedBytes => _recordedBytes;
-
     /// <summary>Approximate memory. Any thread.</summary>
     public long Bytes => Volatile.Read(ref _recordedBytes) + ((long)Count * BytesPerSession);
 

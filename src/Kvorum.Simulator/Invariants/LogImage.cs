@@ -18,8 +18,6 @@ internal sealed class LogImage
 
     public EntryId Last => _count == 0 ? Start : new EntryId(new Term(_entries[_count - 1].Term), LastIndex);
 
-    public ulong LastChain => _count == 0 ? _startChain : _entries[_count - 1].Chain;
-
     private LogIndex LastIndex => Start.Index.Plus((ulong)_count);
 
     /// <summary>The chain after one more entry.</summary>

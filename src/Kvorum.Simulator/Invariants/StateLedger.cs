@@ -16,8 +16,6 @@ internal sealed class StateLedger
     private readonly KvMachine _replay = new(MemoryEngine.Create(), new KvOptions());
     private long _acknowledged;
 
-    public LogIndex Last => new((ulong)_results.Count);
-
     /// <summary>A node applied an entry.</summary>
     /// <returns>Rule and explanation; null for nothing wrong.</returns>
     public (string Rule, string Text)? Applied(int node, in LogEntry entry, in CommandResult result)

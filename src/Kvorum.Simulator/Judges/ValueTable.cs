@@ -94,8 +94,6 @@ internal sealed class ValueTable
     /// <summary>A list without its last item.</summary>
     public int Shorter(int value) => _nodes[value].Parent;
 
-    public string ItemText(int item) => _itemTexts[item];
-
     /// <summary>For explanations: the value as text, long ones cut.</summary>
     public string Show(int value)
     {

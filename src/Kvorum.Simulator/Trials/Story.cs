@@ -12,8 +12,6 @@ namespace Kvorum.Simulator;
 /// </remarks>
 internal static class Story
 {
-    public static List<Operation> Tell(string text) => TellAfter([], text);
-
     public static List<Operation> TellAfter(IReadOnlyList<Operation> beginning, string text)
     {
         List<Operation> told = [.. beginning];

@@ -138,15 +138,6 @@ internal sealed class SimFile
         Put(ref _durable, offset, bytes, bytes.Length);
     }
 
-    /// <summary>Cuts the file, durably.</summary>
-    public void CutDurable(long length)
-    {
-        Cut(_seen, Length, length);
-        Cut(_durable, DurableLength, length);
-        Length = DurableLength = length;
-        _pending.Clear();
-    }
-
     /// <summary>An equal file of what is on the medium.</summary>
     public SimFile CopyDurable()
     {

@@ -395,7 +395,7 @@ internal sealed class SimNetwork
     }
 
     /// <summary>What one process dialled to speak to another.</summary>
-    private sealed class Connection(Dial dial, SimProcess dialler, SimProcess listener, PeerGate listenerGate)
+    private sealed class Connection(Dial dial, SimProcess dialler, SimProcess listener)
     {
         /// <summary>Sleeps as long as the connection works.</summary>
         public Dial Dial => dial;
@@ -403,8 +403,6 @@ internal sealed class SimNetwork
         public SimProcess Dialler => dialler;
 
         public SimProcess Listener => listener;
-
-        public PeerGate ListenerGate => listenerGate;
 
         public int DiallerDirectory { get; } = dialler.Node.Directory;
 
@@ -526,7 +524,7 @@ internal sealed class SimNetwork
             }
 
             network._haveMet[from, peer] = true;
-            Link.Connection = new Connection(this, Process, listener, transport.Gate);
+            Link.Connection = new Connection(this, Process, listener);
             network._world.Trace(TraceKind.Connection, from, (ulong)peer, 3);
             network.TellChange(from, peer);
             network.TellChange(peer, from);

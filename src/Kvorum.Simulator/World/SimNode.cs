@@ -148,7 +148,8 @@ internal sealed class SimNode
         }
 
         HasDiskFailed = false;
-        var process = new SimProcess(this, _around, ++_starts);
+        _starts++;
+        var process = new SimProcess(this, _around);
         Process = process;
         try
         {

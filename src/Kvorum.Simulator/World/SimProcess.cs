@@ -8,7 +8,7 @@ namespace Kvorum.Simulator;
 /// One life of a node: the shipped <see cref="KvorumNode"/> with its ports. When it ends, the object is left where it
 /// is: none of its workers runs again, its disk refuses everything, what it sends is dropped.
 /// </summary>
-internal sealed class SimProcess(SimNode node, SimSurroundings around, int number) : ReplicaObserver
+internal sealed class SimProcess(SimNode node, SimSurroundings around) : ReplicaObserver
 {
     private readonly List<SimRequest> _requests = [];
     private int _workers;
@@ -19,9 +19,6 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around, int numbe
     public SimWorld World => node.World;
 
     public int Place => node.Place;
-
-    /// <summary>Counts the node's starts.</summary>
-    public int Number => number;
 
     public bool IsAlive { get; private set; } = true;
 

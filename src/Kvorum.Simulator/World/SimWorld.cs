@@ -61,8 +61,6 @@ internal sealed class SimWorld(ulong seed, Action<string>? trace)
 
     public ulong TraceHash => _hash;
 
-    public bool IsTracing => trace is not null;
-
     /// <summary>How often what was done to the cluster, by name.</summary>
     public SimCounters Injected { get; } = new();
 

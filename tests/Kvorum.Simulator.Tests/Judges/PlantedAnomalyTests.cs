@@ -14,7 +14,7 @@ public class PlantedAnomalyTests
     [Fact]
     public void The_explanation_of_a_cycle_tells_each_step_of_it()
     {
-        var history = Story.Tell("& r k - 0, a l 1 0 & r l - 0, a k 2 0 | r k [2] 0 | r l [1] 0");
+        var history = Story.TellAfter([], "& r k - 0, a l 1 0 & r l - 0, a k 2 0 | r k [2] 0 | r l [1] 0");
         var verdict = new ListAppendJudge().Judge(history);
 
         Assert.Equal([0, 1], verdict.Operations);
@@ -33,7 +33,7 @@ public class PlantedAnomalyTests
     /// <summary>Alone, and behind ten correct histories on other keys.</summary>
     private static void AssertNamed(IJudge judge, PlantedAnomaly planted)
     {
-        Assert.Equal(planted.Name, judge.Judge(Story.Tell(planted.Text)).Anomaly);
+        Assert.Equal(planted.Name, judge.Judge(Story.TellAfter([], planted.Text)).Anomaly);
         for (var seed = 1UL; seed <= 10; seed++)
         {
             Assert.Null(planted.FindMistake(judge, seed, beginningCount: 12));
