@@ -85,14 +85,15 @@ public sealed partial class KvorumNode
         _room = LogRoom.Of(options);
         _syncs = new SyncClock(time);
         _clock = new TickClock(time, options.TickInterval);
-        _ledger = new PeerLedger(recovery.Directory, newIncarnation, logger, Post)
+        var names = new NodeNames(options.Node, options.Name, options.Initial);
+        _ledger = new PeerLedger(recovery.Directory, newIncarnation, names, logger, Post)
         {
             Reason = ReasonOf(recovery),
             Awaited = recovery.Awaited,
             Found = recovery.Found,
         };
-        _refusals = new RefusalLog(time, logger);
-        _admin = new AdminDesk(executor, seed >> 1);
+        _refusals = new RefusalLog(time, names, logger);
+        _admin = new AdminDesk(executor, names, seed >> 1);
         _board = new StatusBoard(options, _ledger, recovery, _room);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
@@ -245,5 +246,5 @@ public sealed partial class KvorumNode
     private static string? ReasonOf(NodeRecovery recovery) => recovery.Damage
         ?? (recovery.Directory.Identity.MayVote
             ? null
-            : recovery.Directory.ReadExplanation() ?? "this directory lost something in an earlier process.");
+            : recovery.Directory.ReadExplanation() ?? "this directory lost data in an earlier run.");
 }

@@ -7,6 +7,7 @@ namespace Kvorum.Node.Tests;
 /// <summary>What a node remembers of its peers' directories.</summary>
 public sealed class PeerLedgerTests : IDisposable
 {
+    private readonly NodeNames _names = new(1, "n1", []);
     private readonly string _path = Directory.CreateTempSubdirectory("kvorum-ledger-").FullName;
     private readonly List<Input> _posted = [];
 
@@ -17,7 +18,7 @@ public sealed class PeerLedgerTests : IDisposable
     {
         var disk = new UnwellDisk();
         using var directory = Open(disk);
-        var ledger = new PeerLedger(directory, 12, NullLogger.Instance, static _ => { });
+        var ledger = new PeerLedger(directory, 12, _names, NullLogger.Instance, static _ => { });
         var members = new Membership([new NodeId(1), new NodeId(2)], []);
         ledger.SetMembership(members, members.Members);
 
@@ -47,7 +48,7 @@ public sealed class PeerLedgerTests : IDisposable
         ulong term, ulong acknowledgedTerm, ulong acknowledgedIndex, bool isLost)
     {
         using var directory = Open(new FileDisk());
-        var ledger = new PeerLedger(directory, 12, NullLogger.Instance, _posted.Add) { Found = (5, 40) };
+        var ledger = new PeerLedger(directory, 12, _names, NullLogger.Instance, _posted.Add) { Found = (5, 40) };
         var members = new Membership([new NodeId(1), new NodeId(2)], []);
         ledger.SetMembership(members, members.Members);
         var hello = new PeerHello(77, Node: 2, To: 1, Incarnation: 22, RememberedIncarnation: 11)
@@ -67,7 +68,7 @@ public sealed class PeerLedgerTests : IDisposable
     public void A_directory_that_replaced_another_begins_anew_under_an_incarnation_that_nobody_met()
     {
         using var directory = Open(new FileDisk());
-        var ledger = new PeerLedger(directory, 12, NullLogger.Instance, _posted.Add);
+        var ledger = new PeerLedger(directory, 12, _names, NullLogger.Instance, _posted.Add);
         var members = new Membership([new NodeId(1), new NodeId(2)], []);
         ledger.SetMembership(members, members.Members);
         var hello = new PeerHello(77, Node: 2, To: 1, Incarnation: 22, RememberedIncarnation: 10);
@@ -83,7 +84,7 @@ public sealed class PeerLedgerTests : IDisposable
     public void A_voter_that_was_sent_the_log_waits_for_nobody_it_has_not_met()
     {
         using var directory = Open(new FileDisk());
-        var ledger = new PeerLedger(directory, 12, NullLogger.Instance, _posted.Add) { Awaited = [2, 3] };
+        var ledger = new PeerLedger(directory, 12, _names, NullLogger.Instance, _posted.Add) { Awaited = [2, 3] };
         var members = new Membership([new NodeId(1), new NodeId(2), new NodeId(3)], []);
         ledger.SetMembership(members, members.Members);
         Assert.Null(ledger.Judge(new PeerHello(77, Node: 2, To: 1, Incarnation: 22, RememberedIncarnation: 11)));
@@ -102,7 +103,7 @@ public sealed class PeerLedgerTests : IDisposable
     public void A_directory_that_replaced_another_gets_no_vote_by_being_sent_the_log()
     {
         using var directory = Open(new FileDisk());
-        var ledger = new PeerLedger(directory, 12, NullLogger.Instance, _posted.Add) { Awaited = [2, 3] };
+        var ledger = new PeerLedger(directory, 12, _names, NullLogger.Instance, _posted.Add) { Awaited = [2, 3] };
         Assert.NotNull(ledger.Judge(new PeerHello(77, Node: 2, To: 1, Incarnation: 22, RememberedIncarnation: 10)));
         _posted.Clear();
 

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Node.Tests;
 
@@ -9,7 +8,7 @@ public sealed class RefusalLogTests
     private readonly LineLogger _lines = new();
     private readonly RefusalLog _log;
 
-    public RefusalLogTests() => _log = new RefusalLog(_time, _lines);
+    public RefusalLogTests() => _log = new RefusalLog(_time, new NodeNames(1, "n1", []), _lines);
 
     [Fact]
     public void Refusal_that_repeats_is_told_once_a_minute_with_its_count()
@@ -46,19 +45,5 @@ public sealed class RefusalLogTests
         _time.Advance(RefusalLog.RepeatAfter);
         _log.Refused(20_000, "no.");
         Assert.Equal("Refused node 4e20: no.", _lines.Lines[^1]);
-    }
-
-    private sealed class LineLogger : ILogger
-    {
-        public List<string> Lines { get; } = [];
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(
-            LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-            Func<TState, Exception?, string> formatter) => Lines.Add(formatter(state, exception));
     }
 }

@@ -1,6 +1,7 @@
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Storage;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Node.Tests;
@@ -20,6 +21,8 @@ internal sealed class TestCluster : IAsyncDisposable
         _size = size;
         Configure = configure ?? (options => options);
     }
+
+    public ILoggerFactory Loggers { get; init; } = NullLoggerFactory.Instance;
 
     public MemoryNetwork Network { get; } = new();
 
@@ -60,7 +63,7 @@ internal sealed class TestCluster : IAsyncDisposable
     public void Start(ulong node)
     {
         var (options, port) = (OptionsOf(node), Network.PortOf(node));
-        var (time, loggers) = (TimeProvider.System, NullLoggerFactory.Instance);
+        var (time, loggers) = (TimeProvider.System, Loggers);
         _nodes[node] = Disks.TryGetValue(node, out var disk)
             ? KvorumNode.Open(options, port, disk, new ThreadExecutor(), time, node, ++_incarnation, loggers)
             : KvorumNode.Open(options, port, time, loggers);
@@ -68,8 +71,7 @@ internal sealed class TestCluster : IAsyncDisposable
 
     /// <summary>Starts a node that knows only whom to contact.</summary>
     public void Join(ulong node) => _nodes[node] = KvorumNode.Open(
-        OptionsOf(node) with { IsJoining = true }, Network.PortOf(node), TimeProvider.System,
-        NullLoggerFactory.Instance);
+        OptionsOf(node) with { IsJoining = true }, Network.PortOf(node), TimeProvider.System, Loggers);
 
     public async Task StopAsync(ulong node)
     {

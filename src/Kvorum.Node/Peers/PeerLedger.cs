@@ -10,7 +10,7 @@ namespace Kvorum.Node;
 /// </summary>
 /// <param name="newIncarnation">What this directory is called when it loses something; not used otherwise.</param>
 internal sealed class PeerLedger(
-    DataDirectory directory, ulong newIncarnation, ILogger logger, Action<Input> post)
+    DataDirectory directory, ulong newIncarnation, NodeNames names, ILogger logger, Action<Input> post)
 {
     /// <summary>The most peers whose present directory is remembered: members, and strangers now and then.</summary>
     public const int PresentMax = 4 * Membership.NodesMax;
@@ -25,6 +25,8 @@ internal sealed class PeerLedger(
     private ulong[] _awaited = [];
     private ulong[] _heard = [];
 
+    public NodeNames Names => names;
+
     /// <summary>What peers are known to have promised.</summary>
     public PromiseBook Promises { get; } = new();
 
@@ -35,7 +37,7 @@ internal sealed class PeerLedger(
     public string? Reason
     {
         get => _reason;
-        init => _reason = value;
+        init => _reason = value is null ? null : names.Resolve(value);
     }
 
     /// <summary>
@@ -87,7 +89,7 @@ internal sealed class PeerLedger(
         {
             if (Refusal(hello) is { } reason)
             {
-                return reason;
+                return names.Resolve(reason);
             }
 
             if (LosePromise(hello) is { } loss)
@@ -111,7 +113,7 @@ internal sealed class PeerLedger(
     {
         lock (_lock)
         {
-            _membership = membership;
+            _membership = names.Membership = membership;
             _reachable = [.. reachable.Select(member => member.Node.Value)];
             Promises.Keep(_reachable);
             foreach (var node in _present.Keys.Where(node => !_reachable.Contains(node)).ToArray())
@@ -196,7 +198,7 @@ internal sealed class PeerLedger(
             if (known is not { IsReplaced: true } || known.Value.Incarnation != incarnation)
             {
                 Save(identity, new PeerIdentity(peer, incarnation, IsReplaced: true));
-                Log.PeerTailLost(logger, peer.ToString());
+                Log.PeerTailLost(logger, names.NameOrId(peer.Value));
             }
         }
     }
@@ -271,7 +273,7 @@ internal sealed class PeerLedger(
             // The first incarnation stays on record: whatever comes later lost what that one promised.
             known = known with { IsReplaced = true };
             Log.PeerReplaced(
-                logger, node.ToString("x", null), incarnation.ToString("x", null), known.Incarnation.ToString("x", null));
+                logger, names.NameOrId(node), incarnation.ToString("x", null), known.Incarnation.ToString("x", null));
         }
 
         if (known != before && record is not null)
@@ -307,7 +309,7 @@ internal sealed class PeerLedger(
             + $"{promise.AcknowledgedIndex}, acknowledged in term {promise.AcknowledgedTerm}; found were term "
             + $"{Found.Term} and entries up to {Found.LastIndex}: the disk lost entries, or an older copy of the "
             + "directory was put back.";
-        Log.PromiseLost(logger, reason);
+        Log.PromiseLost(logger, names.Resolve(reason));
         GiveUpVote(reason);
         return "this node lost durable state and reconnects as a new incarnation.";
     }
@@ -325,7 +327,7 @@ internal sealed class PeerLedger(
         var reason = $"node {hello.Node:x} knows this node with another directory: what that one promised is lost.";
         Log.SelfReplaced(
             logger, identity.Incarnation.ToString("x", null), hello.RememberedIncarnation.ToString("x", null),
-            hello.Node.ToString("x", null));
+            names.NameOrId(hello.Node));
         var named = _membership.Find(identity.Node)?.Incarnation ?? 0;
         if (named != 0 && named == identity.Incarnation)
         {
@@ -363,14 +365,14 @@ internal sealed class PeerLedger(
 
     private void Explain(string reason)
     {
-        _reason = reason;
+        _reason = names.Resolve(reason);
         directory.Explain(reason);
     }
 
-    private static string? WaitingFor(ulong[] nodes) => nodes.Length == 0
+    private string? WaitingFor(ulong[] nodes) => nodes.Length == 0
         ? null
         : "its data directory is new, so it votes only after contacting every voter of the initial cluster. Waiting "
-            + $"for: {string.Join(", ", nodes.Select(node => node.ToString("x", null)))}.";
+            + $"for: {string.Join(", ", nodes.Select(names.NameOrId))}.";
 
     private void Save(NodeIdentity identity, PeerIdentity peer)
     {

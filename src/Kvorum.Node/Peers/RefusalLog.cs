@@ -6,7 +6,7 @@ namespace Kvorum.Node;
 /// Says why peers are refused: each peer and reason at once, and at most once a minute afterwards, with how often it
 /// came meanwhile. Who knocks without end fills no log. Any thread.
 /// </summary>
-internal sealed class RefusalLog(TimeProvider time, ILogger logger)
+internal sealed class RefusalLog(TimeProvider time, NodeNames names, ILogger logger)
 {
     /// <summary>The most peers and reasons that are told apart; what comes beyond is one more of them.</summary>
     public const int KnownMax = 64;
@@ -42,11 +42,11 @@ internal sealed class RefusalLog(TimeProvider time, ILogger logger)
 
         if (silent == 0)
         {
-            Log.PeerRefused(logger, peer.ToString("x", null), reason);
+            Log.PeerRefused(logger, names.NameOrId(peer), reason);
         }
         else
         {
-            Log.PeerRefusedAgain(logger, peer.ToString("x", null), silent, reason);
+            Log.PeerRefusedAgain(logger, names.NameOrId(peer), silent, reason);
         }
     }
 

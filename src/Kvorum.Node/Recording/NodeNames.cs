@@ -2,36 +2,55 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-/// <summary>What people call the nodes: by the membership, else by this node's options, else "n" and the id.</summary>
+/// <summary>Node names for logs, errors and recordings. One thread sets the membership; any thread may read.</summary>
 internal sealed class NodeNames(ulong ownNode, string ownName, IReadOnlyList<MemberAddress> initial)
 {
+    private const int KnownMax = 4 * Membership.NodesMax;
+
+    /// <summary>Newest first. Former members stay, because they appear in logs after their removal.</summary>
+    private volatile MemberAddress[] _known = [.. initial.Where(member => member.Name.Length > 0)];
+
     /// <summary>The one in force.</summary>
-    public Membership Membership { get; set; } = Membership.Empty;
+    public Membership Membership
+    {
+        get;
+        set
+        {
+            if (!ReferenceEquals(field, value))
+            {
+                field = value;
+                var named = value.Members.Where(member => member.Name.Length > 0).Select(MemberAddress.Of);
+                _known = [.. named.Concat(_known).DistinctBy(member => member.Node).Take(KnownMax)];
+            }
+        }
+    } = Membership.Empty;
 
     /// <summary>Whether this node is meant.</summary>
     public bool IsOwn(NodeId node) => node.Value == ownNode;
 
-    public string Of(NodeId node)
+    /// <summary>For recordings: the name, else "n" and the id.</summary>
+    public string Of(NodeId node) => Find(node.Value) ?? $"n{node}";
+
+    /// <summary>For logs and errors: the name, else the id.</summary>
+    public string NameOrId(ulong node) => Find(node) ?? $"{node:x}";
+
+    /// <summary>Replaces "node ID" with "node NAME" in a reason that is stored, or sent by a peer, with ids.</summary>
+    public string Resolve(string reason) => _known.Aggregate(reason, static (text, member) => text
+        .Replace($"node {member.Node:x} ", $"node {member.Name} ", StringComparison.Ordinal)
+        .Replace($"node {member.Node:x}.", $"node {member.Name}.", StringComparison.Ordinal));
+
+    /// <summary>E.g. "n1 n2 (from n1 n2 n3), learners n4".</summary>
+    public string Describe(Membership membership)
     {
-        if (IsOwn(node))
-        {
-            return ownName;
-        }
+        string Part(string before, ReadOnlySpan<NodeId> nodes, string after = "") =>
+            nodes.IsEmpty ? "" : before + string.Join(' ', nodes.ToArray().Select(Name)) + after;
 
-        if (Membership.Find(node) is { Name.Length: > 0 } member)
-        {
-            return member.Name;
-        }
+        string Name(NodeId node) =>
+            membership.Find(node) is { Name: not "" and var name } ? name : NameOrId(node.Value);
 
-        for (var i = 0; i < initial.Count; i++)
-        {
-            if (initial[i].Node == node.Value && initial[i].Name.Length > 0)
-            {
-                return initial[i].Name;
-            }
-        }
-
-        return $"n{node}";
+        return (membership.Voters.IsEmpty ? "none" : Part("", membership.Voters))
+            + Part(" (from ", membership.OutgoingVoters, ")") + Part(", demoting ", membership.LearnersNext)
+            + Part(", learners ", membership.Learners);
     }
 
     /// <summary>Null for nobody.</summary>
@@ -47,5 +66,23 @@ internal sealed class NodeNames(ulong ownNode, string ownName, IReadOnlyList<Mem
         }
 
         return text.Length == 0 ? "nobody" : text;
+    }
+
+    private string? Find(ulong node)
+    {
+        if (node == ownNode)
+        {
+            return ownName;
+        }
+
+        foreach (var member in _known)
+        {
+            if (member.Node == node)
+            {
+                return member.Name;
+            }
+        }
+
+        return null;
     }
 }

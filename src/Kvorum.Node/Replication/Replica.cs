@@ -430,7 +430,8 @@ internal sealed class Replica
             case LeaderChanged changed:
                 _metrics.LeaderChanges++;
                 FollowLeader(changed, input);
-                Log.LeaderChanged(_logger, changed.Leader?.ToString() ?? "none", changed.Term.Value);
+                var leader = changed.Leader is { } id ? _ledger.Names.NameOrId(id.Value) : "none";
+                Log.LeaderChanged(_logger, leader, changed.Term.Value);
                 break;
             case RoleChanged changed: Log.RoleChanged(_logger, changed.Role, changed.Term.Value); break;
             case CampaignStarted campaign:
@@ -443,15 +444,15 @@ internal sealed class Replica
                 _ledger.DistrustVotes(lost.Peer, lost.Incarnation);
                 break;
             case MembershipChanged changed:
-                Log.MembershipInForce(_logger, changed.Index.Value, changed.Membership.ToString());
+                Log.MembershipInForce(_logger, changed.Index.Value, _ledger.Names.Describe(changed.Membership));
                 break;
             case MembershipCommitted committed:
-                Log.MembershipCommitted(_logger, committed.Index.Value, committed.Membership.ToString());
+                Log.MembershipCommitted(_logger, committed.Index.Value, _ledger.Names.Describe(committed.Membership));
                 break;
             case RemovedFromCluster: Log.Removed(_logger); break;
             case SnapshotTransfer transfer:
                 Log.SnapshotTransfer(
-                    _logger, transfer.IsSending ? "to" : "from", transfer.Peer.ToString(),
+                    _logger, transfer.IsSending ? "to" : "from", _ledger.Names.NameOrId(transfer.Peer.Value),
                     transfer.LastIncluded.ToString(), transfer.IsDone ? "done" : "started");
                 break;
             default: break;

@@ -7,7 +7,7 @@ namespace Kvorum.Node;
 /// follows an accepted change until it is committed. Replica thread only.
 /// </summary>
 /// <param name="lastRequestId">Where numbering goes on; differs from start to start.</param>
-internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
+internal sealed class AdminDesk(IExecutor executor, NodeNames names, ulong lastRequestId)
 {
     /// <summary>The most wishes that wait.</summary>
     public const int WishesMax = 64;
@@ -85,10 +85,10 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
                 wish.Entry = outcome.Entry;
                 break;
             case AdminResult.Refused or AdminResult.Busy when wish.IsDryRun:
-                Finish(wish, wish.Plan! with { Refusal = outcome.Reason });
+                Finish(wish, wish.Plan! with { Refusal = names.Resolve(outcome.Reason) });
                 break;
             case AdminResult.Refused:
-                Fail(wish, new MemberChangeRefusedException(outcome.Reason));
+                Fail(wish, new MemberChangeRefusedException(names.Resolve(outcome.Reason)));
                 break;
             default:
                 wish.LastReason = outcome.Result == AdminResult.Busy ? outcome.Reason : wish.LastReason;
@@ -116,7 +116,7 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
                 }
                 else if (leader is not null && leader != old && wish.HandedOverBy is not null)
                 {
-                    Fail(wish, new OutcomeUnknownException($"node {leader} became leader instead"));
+                    Fail(wish, new OutcomeUnknownException(names.Resolve($"node {leader} became leader instead")));
                 }
             }
             else if (wish.RequestId != 0)
@@ -180,7 +180,7 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
             {
                 Fail(wish, wish.RequestId != 0 || wish.Entry is not null || wish.HandedOverBy is not null
                     ? new OutcomeUnknownException("it timed out")
-                    : wish.LastReason is { } reason ? new MemberChangeRefusedException(reason)
+                    : wish.LastReason is { } reason ? new MemberChangeRefusedException(names.Resolve(reason))
                     : new NoLeaderException());
             }
         }

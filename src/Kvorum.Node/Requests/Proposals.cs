@@ -214,7 +214,7 @@ internal sealed class Proposals(
     {
         foreach (var batch in _forwarded)
         {
-            Fail(batch.Unanswered(), new OutcomeUnknownException("the leader it was sent to was lost"));
+            Fail(batch.Unanswered(), new OutcomeUnknownException("contact with the leader was lost"));
             _queue.Release(batch.Waiters.Length, batch.Bytes);
         }
 
@@ -240,7 +240,7 @@ internal sealed class Proposals(
                 }
                 else if (!waiter.IsDone)
                 {
-                    _completions.Fail(waiter, new OutcomeUnknownException("the leader did not answer in time"));
+                    _completions.Fail(waiter, new OutcomeUnknownException("the leader did not respond in time"));
                     metrics.ProposalsFailed++;
                 }
             }

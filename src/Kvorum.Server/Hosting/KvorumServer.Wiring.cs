@@ -103,7 +103,7 @@ public sealed partial class KvorumServer
                 new PeerUrlUpdate(context, logger).RunAsync(server._watchStop.Token),
                 mirror?.RunAsync(server._watchStop.Token) ?? Task.CompletedTask);
             server._logger.Serving(
-                options.Name, clients is null ? "the ports of its program" : UrlsText(Listeners.UrlsOf(clients)),
+                options.Name, clients is null ? "the host application's ports" : UrlsText(Listeners.UrlsOf(clients)),
                 UrlsText(host.PeerUrls));
             return server;
         }

@@ -166,7 +166,7 @@ internal sealed class FaultLab : IDisposable
     public bool Campaign(bool skipsPreVote, out string role)
     {
         var now = Context.Status.Role;
-        role = now is NodeRole.Leader ? "the leader" : "one that is stopped";
+        role = now is NodeRole.Leader ? "the leader" : "a stopped node";
         if (now is NodeRole.Leader or NodeRole.Stopped)
         {
             return false;
