@@ -60,7 +60,7 @@ internal sealed class SimClient
     public bool IsIdle => _current is null && _queue.Count == 0;
 
     /// <summary>How many operations asked for after <see cref="MustSucceed"/> did not.</summary>
-    public Operation? Failed { get; private set; }
+    public Operation? Failed { get; set; }
 
     /// <summary>From now on every operation invoked must be answered.</summary>
     public bool MustSucceed { get; set; }

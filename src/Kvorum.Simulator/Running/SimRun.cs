@@ -307,7 +307,13 @@ internal sealed class SimRun
             client.Arrive(new PlannedOperation(
                 -900 - node.Place, 1, _world.Now, [new Step(StepKind.Read, "probe1", null, null)], false, false));
             RunUntil(_world.Now + _settings.LivenessPhase, AreClientsIdle);
-            if (client.Failed is not null || !client.IsIdle)
+            if (!_roster.IsMember(node))
+            {
+                // A pending replacement removed it during the read, which then has to time out.
+                RunUntil(_world.Now + SettleTime, AreClientsIdle);
+                client.Failed = null;
+            }
+            else if (client.Failed is not null || !client.IsIdle)
             {
                 Violate("V4", $"Node {node.Place} serves no linearizable read in a healthy cluster: {States()}.");
             }
