@@ -81,8 +81,11 @@ public sealed class MemoryLimitTests
         }
     }
 
-    private static Dictionary<string, string> Limit(int containerMiB) =>
-        new() { ["DOTNET_GCHeapHardLimit"] = $"0x{(long)containerMiB * MiB * 3 / 4:x}" };
+    private static Dictionary<string, string> Limit(int containerMiB) => new()
+    {
+        ["DOTNET_GCHeapHardLimit"] = $"0x{(long)containerMiB * MiB * 3 / 4:x}",
+        ["DOTNET_TC_CallCounting"] = "1", // These nodes work long enough to need optimized code.
+    };
 
     private static KvorumClient ClientOf(Cluster cluster) => new(new KvorumClientOptions
     {

@@ -74,6 +74,9 @@ internal static class SimCommand
             (seed, plan, count) = (read.Seed, _ => read, 1);
         }
 
+        var investigation = new Investigation(
+            options.Directory(parsed), !parsed.GetValue(KeepLarge), options.Workers(parsed), parsed.GetValue(Scenario),
+            Wishes(parsed));
         using var trace = TraceFile.Open(parsed.GetValue(Trace), count, parsed.GetValue(Scenario));
         var workers = count == 1 ? 1 : options.Workers(parsed);
         var failuresMax = (int)(SimOptions.Number(parsed, FailuresMax, int.MaxValue) ?? 1);
@@ -84,9 +87,6 @@ internal static class SimCommand
             OnSeed = parsed.GetValue(Hashes) ? PrintHash : null,
         };
         var (totals, elapsed) = await run.RunAsync("sim", cancel).ConfigureAwait(false);
-        var investigation = new Investigation(
-            options.Directory(parsed), !parsed.GetValue(KeepLarge), options.Workers(parsed), parsed.GetValue(Scenario),
-            Wishes(parsed));
         var findings = totals.Failures.Select(failure => investigation.Make(failure, cancel)).ToArray();
         new SimOutput(seed, 1, workers, options.Format(parsed)).Print(totals, elapsed, findings);
         return findings.Length == 0 ? ExitCode.Done : ExitCode.Failed;

@@ -37,8 +37,8 @@ internal static class VerifyCommand
             var workers = options.Workers(parsed);
             var sweep = new SweepOptions(seed, seeds, workers, RunsPerSeed: 2);
             var run = new SweepRun(sweep, wanted => Simulation.Plan(wanted), options.Time(parsed));
-            var (totals, elapsed) = await run.RunAsync("verify simulation", stop).ConfigureAwait(false);
             var investigation = new Investigation(options.Directory(parsed), isShrinking: true, workers);
+            var (totals, elapsed) = await run.RunAsync("verify simulation", stop).ConfigureAwait(false);
             var findings = totals.Failures.Select(failure => investigation.Make(failure, stop)).ToArray();
             new SimOutput(seed, sweep.RunsPerSeed, workers, options.Format(parsed)).Print(totals, elapsed, findings);
             return findings.Length == 0 && totals.Seeds > 0 && HasSeenAll(totals) ? ExitCode.Done : ExitCode.Failed;
