@@ -2,13 +2,15 @@
 namespace Kvorum.Node.Tests;
 
 /// <summary>Who knocks without end does not fill the log.</summary>
-public sealed class RefusalLogTests
+public sealed class RefusalLogTests : IDisposable
 {
     private readonly HandTime _time = new();
     private readonly LineLogger _lines = new();
     private readonly RefusalLog _log;
 
     public RefusalLogTests() => _log = new RefusalLog(_time, new NodeNames(1, "n1", []), _lines);
+
+    public void Dispose() => _lines.Dispose();
 
     [Fact]
     public void Refusal_that_repeats_is_told_once_a_minute_with_its_count()
