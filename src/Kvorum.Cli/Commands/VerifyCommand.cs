@@ -53,7 +53,7 @@ internal static class VerifyCommand
         if (missed.Count > 0)
         {
             Console.Error.WriteLine(
-                $"{SimProgress.Text(totals.Seeds)} seeds should reach all {ExpectedMarks.All.Count} coverage marks, "
+                $"{SimProgress.Text(totals.Seeds)} seeds should reach all {ExpectedMarks.All.Count} coverage points, "
                 + $"but missed: {string.Join(", ", missed)}.");
         }
 

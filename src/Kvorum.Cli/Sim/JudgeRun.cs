@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Text;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Simulator;
 
 namespace Kvorum.Cli.Sim;
@@ -50,29 +49,16 @@ internal sealed class JudgeRun(ulong seed, long histories)
         }
     }
 
-    private string Json(List<JudgeTrial> rows)
+    private string Json(List<JudgeTrial> rows) => OutputFormat.Document(new JsonObject
     {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = true }))
+        ["first_seed"] = seed,
+        ["judges"] = rows.Select(row => new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteNumber("first_seed", seed);
-            json.WriteStartArray("judges");
-            foreach (var row in rows)
-            {
-                json.WriteStartObject();
-                json.WriteString("judge", row.Judge);
-                json.WriteNumber("histories", row.Histories);
-                json.WriteNumber("possible", row.Possible);
-                json.WriteNumber("planted", row.Planted);
-                json.WriteString("mistake", row.Mistake);
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        return Encoding.UTF8.GetString(buffer.ToArray());
-    }
+            ["judge"] = row.Judge,
+            ["histories"] = row.Histories,
+            ["possible"] = row.Possible,
+            ["planted"] = row.Planted,
+            ["mistake"] = row.Mistake,
+        }).ToJson(),
+    });
 }

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Text;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Serve;
 using Kvorum.Simulator;
 
@@ -144,37 +143,20 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
         return seeds.Length == 0 ? "" : $"; median {seeds[seeds.Length / 2]} seeds, at most {seeds[^1]}";
     }
 
-    private string Json(List<(Mutant Mutant, MutantVerdict Verdict, TimeSpan Time)> rows)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = true }))
+    private string Json(List<(Mutant Mutant, MutantVerdict Verdict, TimeSpan Time)> rows) =>
+        OutputFormat.Document(new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteNumber("first_seed", seed);
-            json.WriteStartArray("mutants");
-            foreach (var (mutant, verdict, time) in rows)
+            ["first_seed"] = seed,
+            ["mutants"] = rows.Select(row => new JsonObject
             {
-                json.WriteStartObject();
-                json.WriteNumber("number", mutant.Number);
-                json.WriteString("bug", mutant.Bug);
-                json.WriteString("origin", mutant.Origin);
-                json.WriteBoolean("found", verdict.Violation is not null);
-                json.WriteNumber("seeds", verdict.Seeds);
-                json.WriteNumber("seconds", Math.Round(time.TotalSeconds, 1));
-                json.WriteString("rule", verdict.Violation?.Rule);
-                json.WriteString("explanation", verdict.Violation?.Explanation);
-                if (verdict.Seed is { } found)
-                {
-                    json.WriteNumber("seed", found);
-                }
-
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        return Encoding.UTF8.GetString(buffer.ToArray());
-    }
+                ["number"] = row.Mutant.Number,
+                ["bug"] = row.Mutant.Bug,
+                ["origin"] = row.Mutant.Origin,
+                ["found"] = row.Verdict.Violation is not null,
+                ["seeds"] = row.Verdict.Seeds,
+                ["seconds"] = Math.Round(row.Time.TotalSeconds, 1),
+                ["rule"] = row.Verdict.Violation?.Rule,
+                ["explanation"] = row.Verdict.Violation?.Explanation,
+            }.WithOptional("seed", row.Verdict.Seed)).ToJson(),
+        });
 }

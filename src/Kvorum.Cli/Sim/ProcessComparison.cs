@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Up;
 using Kvorum.Simulator;
 
@@ -118,36 +118,18 @@ internal sealed class ProcessComparison(ulong seed, long seeds, int workers)
         }
     }
 
-    private string Json(List<(string Name, long Seeds, IReadOnlyList<ulong> Different)> rows, int here)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = true }))
+    private string Json(List<(string Name, long Seeds, IReadOnlyList<ulong> Different)> rows, int here) =>
+        OutputFormat.Document(new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteNumber("first_seed", seed);
-            json.WriteNumber("seeds", here);
-            json.WriteStartArray("compared_with");
-            foreach (var row in rows)
+            ["first_seed"] = seed,
+            ["seeds"] = here,
+            ["compared_with"] = rows.Select(row => new JsonObject
             {
-                json.WriteStartObject();
-                json.WriteString("process", row.Name);
-                json.WriteNumber("seeds", row.Seeds);
-                json.WriteStartArray("different");
-                foreach (var different in row.Different)
-                {
-                    json.WriteNumberValue(different);
-                }
-
-                json.WriteEndArray();
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        return System.Text.Encoding.UTF8.GetString(buffer.ToArray());
-    }
+                ["process"] = row.Name,
+                ["seeds"] = row.Seeds,
+                ["different"] = row.Different.Select(one => (JsonNode)one).ToJson(),
+            }).ToJson(),
+        });
 
     private static string Hex(ulong hash) => hash.ToString("x16", CultureInfo.InvariantCulture);
 }

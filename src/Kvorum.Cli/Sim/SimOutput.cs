@@ -1,6 +1,5 @@
 using System.Globalization;
-using System.Text;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Simulator;
 
 namespace Kvorum.Cli.Sim;
@@ -72,62 +71,35 @@ internal sealed class SimOutput(ulong firstSeed, int runsPerSeed, int workers, s
     private static string Seconds(long microseconds) =>
         string.Create(CultureInfo.InvariantCulture, $"{microseconds / 1e6:0.000000} s");
 
-    private string Json(SweepTotals totals, TimeSpan elapsed, IReadOnlyList<Finding> findings)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = true }))
+    private string Json(SweepTotals totals, TimeSpan elapsed, IReadOnlyList<Finding> findings) =>
+        OutputFormat.Document(new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteNumber("first_seed", firstSeed);
-            json.WriteNumber("seeds", totals.Seeds);
-            json.WriteNumber("runs", totals.Runs);
-            json.WriteNumber("simulated_seconds", Math.Round(totals.SimulatedSeconds, 3));
-            json.WriteNumber("elapsed_seconds", Math.Round(elapsed.TotalSeconds, 3));
-            json.WriteNumber("times_real_time", Math.Round(Speed(totals, elapsed), 1));
-            json.WriteNumber("threads", workers);
-            json.WriteNumber("operations", totals.Operations);
-            json.WriteNumber("events", totals.Events);
-            json.WriteNumber("safe_halts", totals.SafeHalts);
-            json.WriteString("hash", $"{totals.Hash:x16}");
-            Write(json, "faults", totals.Injected);
-            Write(json, "marks", totals.Marks);
-            json.WriteStartArray("violations");
-            foreach (var finding in findings)
-            {
-                Write(json, finding);
-            }
+            ["first_seed"] = firstSeed,
+            ["seeds"] = totals.Seeds,
+            ["runs"] = totals.Runs,
+            ["simulated_seconds"] = Math.Round(totals.SimulatedSeconds, 3),
+            ["elapsed_seconds"] = Math.Round(elapsed.TotalSeconds, 3),
+            ["times_real_time"] = Math.Round(Speed(totals, elapsed), 1),
+            ["threads"] = workers,
+            ["operations"] = totals.Operations,
+            ["events"] = totals.Events,
+            ["safe_halts"] = totals.SafeHalts,
+            ["hash"] = $"{totals.Hash:x16}",
+            ["faults"] = totals.Injected.ToJson(count => count.Key, count => count.Value),
+            ["marks"] = totals.Marks.ToJson(count => count.Key, count => count.Value),
+            ["violations"] = findings.Select(Json).ToJson(),
+        });
 
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        return Encoding.UTF8.GetString(buffer.ToArray());
-    }
-
-    private static void Write(Utf8JsonWriter json, string name, IReadOnlyDictionary<string, long> counts)
+    private static JsonObject Json(Finding finding) => new()
     {
-        json.WriteStartObject(name);
-        foreach (var (key, count) in counts)
-        {
-            json.WriteNumber(key, count);
-        }
-
-        json.WriteEndObject();
-    }
-
-    private static void Write(Utf8JsonWriter json, Finding finding)
-    {
-        var violation = finding.Result.Violation!;
-        json.WriteStartObject();
-        json.WriteNumber("seed", finding.Result.Plan.Seed);
-        json.WriteString("rule", violation.Rule);
-        json.WriteNumber("at_us", violation.At);
-        json.WriteString("explanation", violation.Explanation);
-        json.WriteString("replay", finding.Replay);
-        json.WriteString("scenario", finding.ScenarioFile);
-        json.WriteString("page", finding.PageFile);
-        json.WriteEndObject();
-    }
+        ["seed"] = finding.Result.Plan.Seed,
+        ["rule"] = finding.Result.Violation?.Rule,
+        ["at_us"] = finding.Result.Violation?.At,
+        ["explanation"] = finding.Result.Violation?.Explanation,
+        ["replay"] = finding.Replay,
+        ["scenario"] = finding.ScenarioFile,
+        ["page"] = finding.PageFile,
+    };
 }
 
 /// <summary>A failing seed, with what was made of it.</summary>
