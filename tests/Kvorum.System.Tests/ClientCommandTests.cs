@@ -79,7 +79,7 @@ public sealed class ClientCommandTests
                 ["put", "a", "b", "--endpoints", leader.ClientUrl, "--timeout", "3s"]);
             Assert.True(put.ExitCode is 4 or 5, $"Exit code {put.ExitCode}. {put.Errors}");
             Assert.Contains(
-            put.ExitCode == 4 ? "Unavailable" : "may have been applied", put.Errors, StringComparison.Ordinal);
+                put.ExitCode == 4 ? "Unavailable" : "may have been applied", put.Errors, StringComparison.Ordinal);
         },
         "--request-timeout", "1s");
 
