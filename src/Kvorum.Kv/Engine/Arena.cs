@@ -60,7 +60,7 @@ internal enum RowMarks : byte
 /// is none.
 /// </summary>
 /// <remarks>
-/// One writer; any number of readers follow addresses they loaded with acquire semantics. Whatever is released carries
+/// One writer; any number of readers follow addresses they loaded with acquire semantics. A released row carries
 /// the epoch of its release and is used again only when every view that could have seen it is closed.
 /// </remarks>
 internal sealed class Arena
@@ -89,10 +89,8 @@ internal sealed class Arena
     /// </summary>
     private const int SparsePercent = 45;
 
-    private readonly Queue<(long Epoch, ulong Node)> _retiredNodes = new();
     private readonly Queue<(long Epoch, int Chunk)> _drained = new();
     private readonly Queue<int> _sparse = new();
-    private readonly Stack<ulong> _freeNodes = new();
     private readonly Stack<byte[]> _spares = new();
     private readonly Stack<int> _freeNumbers = new();
     private byte[]?[] _chunks = new byte[16][];
@@ -118,7 +116,9 @@ internal sealed class Arena
     public long BytesLive { get; private set; }
 
     /// <summary>Whether something released waits for views to close.</summary>
-    public bool HasReleased => _retiredNodes.Count > 0 || _drained.Count > 0;
+    public bool HasReleased => _drained.Count > 0;
+
+    public NodePool Nodes { get; } = new();
 
     public static int RowBytes(int keyLength, int valueLength) => (RowHeadBytes + keyLength + valueLength + 7) & ~7;
 
@@ -199,7 +199,7 @@ internal sealed class Arena
 
     public ulong AllocateNode()
     {
-        if (_freeNodes.TryPop(out var free))
+        if (Nodes.TryTake(out var free))
         {
             return free;
         }
@@ -214,27 +214,9 @@ internal sealed class Arena
         return Address(_nodeChunk, offset);
     }
 
-    /// <summary>A node was replaced; in epoch 0 no view exists that could have seen it.</summary>
-    public void RetireNode(ulong address, long epoch)
-    {
-        if (epoch == 0)
-        {
-            _freeNodes.Push(address);
-        }
-        else
-        {
-            _retiredNodes.Enqueue((epoch, address));
-        }
-    }
-
     /// <summary>Makes usable again what was released before the epoch of the oldest view that may be open.</summary>
     public void Reclaim(long oldestOpenEpoch)
     {
-        while (_retiredNodes.TryPeek(out var retired) && retired.Epoch < oldestOpenEpoch)
-        {
-            _freeNodes.Push(_retiredNodes.Dequeue().Node);
-        }
-
         while (_drained.TryPeek(out var drained) && drained.Epoch < oldestOpenEpoch)
         {
             RemoveChunk(_drained.Dequeue().Chunk);

@@ -18,13 +18,14 @@ internal sealed partial class KeyTree
     private int _depth;
     private bool _isLocated;
 
-    /// <summary>The epoch that nodes replaced from now on belong to; 0 until views may see the tree.</summary>
+    /// <summary>The epoch that separators released from now on belong to; 0 until views may see the tree.</summary>
     public long Epoch { get; set; }
 
     /// <summary>Finds a key and remembers its place for the calls below.</summary>
     /// <returns>The newest row of the key, 0 when the tree does not hold it.</returns>
     public ulong Locate(ReadOnlySpan<byte> key)
     {
+        _arena.Nodes.Reclaim();
         var address = _root;
         for (_depth = 0; ; _depth++)
         {
@@ -232,7 +233,7 @@ internal sealed partial class KeyTree
             Volatile.Write(ref _arena.Node(_pathNodes[level - 1])[ChildrenAt + _pathPlaces[level - 1]], address);
         }
 
-        _arena.RetireNode(_pathNodes[level], Epoch);
+        _arena.Nodes.Retire(_pathNodes[level]);
         _pathNodes[level] = address;
     }
 
@@ -265,7 +266,7 @@ internal sealed partial class KeyTree
             SplitInner(above, place + 2 == count ? count - 2 : count / 2);
         }
 
-        _arena.RetireNode(_pathNodes[level], Epoch);
+        _arena.Nodes.Retire(_pathNodes[level]);
     }
 
     private void SplitInner(int level, int middle)
@@ -356,8 +357,8 @@ internal sealed partial class KeyTree
     /// useful.</summary>
     private void ReplaceByOne(int level, ulong joined, ulong neighbour, bool isRight)
     {
-        _arena.RetireNode(_pathNodes[level], Epoch);
-        _arena.RetireNode(neighbour, Epoch);
+        _arena.Nodes.Retire(_pathNodes[level]);
+        _arena.Nodes.Retire(neighbour);
         var above = level - 1;
         var node = _arena.Node(_pathNodes[above]);
         var removed = isRight ? _pathPlaces[above] + 1 : _pathPlaces[above];

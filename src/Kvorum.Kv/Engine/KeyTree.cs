@@ -6,8 +6,8 @@ namespace Kvorum.Kv;
 /// <summary>
 /// A B+tree from key to the address of its newest row. Readers need neither lock nor retry: a node that can be reached
 /// never changes but for single aligned words (a child, a row, the count when a leaf grows at its end); everything else
-/// replaces the node by a changed copy with one store into its parent, and the old node stays as it is until no view
-/// is open that could have seen it.
+/// replaces the node by a changed copy with one store into its parent, and the old node stays as it is until no search
+/// is running that could have seen it.
 /// </summary>
 /// <remarks>
 /// A node holds, for each key, eight bytes of it as a number: those after the prefix that all keys between the
@@ -42,6 +42,7 @@ internal sealed partial class KeyTree
     /// <summary>The newest row of a key, 0 when the tree does not hold the key. Any thread.</summary>
     public ulong Find(ReadOnlySpan<byte> key)
     {
+        using var search = _arena.Nodes.BeginSearch();
         var node = _arena.Node(Volatile.Read(ref _root));
         while (true)
         {
@@ -58,7 +59,11 @@ internal sealed partial class KeyTree
     }
 
     /// <summary>The newest row of the last key before the end of a range, 0 when there is none. Any thread.</summary>
-    public ulong FindBeforeEnd(in KeyRange range) => FindBeforeEnd(Volatile.Read(ref _root), range);
+    public ulong FindBeforeEnd(in KeyRange range)
+    {
+        using var search = _arena.Nodes.BeginSearch();
+        return FindBeforeEnd(Volatile.Read(ref _root), range);
+    }
 
     private ulong FindBeforeEnd(ulong address, in KeyRange range)
     {

@@ -1,0 +1,62 @@
+namespace Kvorum.Kv;
+
+/// <summary>
+/// Replaced tree nodes, reused as soon as the searches that could have reached them are over. Every insert replaces a
+/// node, so waiting for views or for the end of a batch would cost a kilobyte per key.
+/// </summary>
+/// <remarks>Searches register in the current phase. The writer frees a phase's nodes once it has no searches.</remarks>
+internal sealed class NodePool
+{
+    private const int NodesPerPhase = 8;
+
+    private readonly int[] _searches = new int[2];
+    private readonly Stack<ulong> _free = new();
+    private Stack<ulong> _retired = new();
+    private Stack<ulong> _retiredEarlier = new();
+    private int _phase;
+
+    /// <summary>Any thread. Nodes reached from the root stay unchanged until the result is disposed.</summary>
+    public Search BeginSearch()
+    {
+        while (true)
+        {
+            var phase = Volatile.Read(ref _phase);
+            ref var searches = ref _searches[phase & 1];
+            Interlocked.Increment(ref searches);
+            if (Volatile.Read(ref _phase) == phase)
+            {
+                return new Search(ref searches);
+            }
+
+            Interlocked.Decrement(ref searches);
+        }
+    }
+
+    public bool TryTake(out ulong node) => _free.TryPop(out node);
+
+    public void Retire(ulong node) => _retired.Push(node);
+
+    /// <summary>Called between changes of the tree, when no retired node is reachable from the root.</summary>
+    public void Reclaim()
+    {
+        if (_retired.Count < NodesPerPhase || Volatile.Read(ref _searches[~_phase & 1]) > 0)
+        {
+            return;
+        }
+
+        while (_retiredEarlier.TryPop(out var node))
+        {
+            _free.Push(node);
+        }
+
+        (_retired, _retiredEarlier) = (_retiredEarlier, _retired);
+        Interlocked.Increment(ref _phase);
+    }
+
+    public readonly ref struct Search(ref int searches)
+    {
+        private readonly ref int _searches = ref searches;
+
+        public void Dispose() => Interlocked.Decrement(ref _searches);
+    }
+}
