@@ -37,7 +37,7 @@ public sealed class TlsTests
         Assert.Equal("b", await GetWithLibraryTlsAsync(url, client));
         var refused = await Assert.ThrowsAsync<HttpRequestException>(
             () => GetWithLibraryTlsAsync(url, client with { TrustedCaPath = root.RootPath }));
-        Assert.Contains("comes from CN=Test CA", refused.GetBaseException().Message, StringComparison.Ordinal);
+        Assert.Contains("was issued by CN=Test CA", refused.GetBaseException().Message, StringComparison.Ordinal);
 
         using var unshown = await KvorumProcess.RunAsync(["get", "a", .. tls]);
         Assert.Equal(4, unshown.ExitCode);
@@ -51,7 +51,7 @@ public sealed class TlsTests
         Assert.Contains("client certificate (--cert and --key)", attempt.Problem, StringComparison.Ordinal);
         using var untrusting = await KvorumProcess.RunAsync(["put", "a", "c", "--endpoints", url]);
         Assert.Equal(4, untrusting.ExitCode); // Refused before anything was sent.
-        Assert.Contains("for whom this system does not vouch", untrusting.Errors, StringComparison.Ordinal);
+        Assert.Contains("which this system does not trust", untrusting.Errors, StringComparison.Ordinal);
 
         node.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await node.WaitForExitAsync(Wait.Usual));

@@ -13,56 +13,56 @@ internal sealed class BenchOptions
 
     private readonly Option<string> _operation = Text(
         "--op", "WHAT",
-        "put; range (linearizably); range-local (what the asked node has); txn (write if the key exists); watch (one "
-            + "writer, all clients hear of each put); mixed (one put in five, else ranges); fill (every key once).",
+        "put; range (linearizable); range-local (possibly stale); txn (write if the key exists); watch (one "
+            + "writer, all clients watch); mixed (20% puts, 80% ranges); fill (every key once).",
         "put");
 
     private readonly Option<string> _clients = Text(
-        "--clients", "LIST", "How many callers wait at the same time; one measurement per number.", "1,64,1000");
+        "--clients", "LIST", "Numbers of concurrent clients; one measurement for each.", "1,64,1000");
 
     private readonly Option<string> _seconds = Text(
         "--seconds", "N", "Length of each measurement, after a second of warm-up.", "5");
 
     private readonly Option<string?> _total = Optional(
-        "--total", "N", "Measure N calls, from the very first one, instead of a time.");
+        "--total", "N", "Measure N calls, without warm-up, instead of a duration.");
 
-    private readonly Option<string> _keys = Text("--keys", "N", "How many different keys there are.", "100000");
+    private readonly Option<string> _keys = Text("--keys", "N", "Number of distinct keys.", "100000");
 
     private readonly Option<string> _valueBytes = Text(
         "--value-size", "BYTES", "Size of each value; keys have 16 bytes.", "256");
 
     private readonly Option<string> _rangeKeys = Text(
-        "--range-keys", "N", "How many keys a range reads, the first one chosen by chance.", "1");
+        "--range-keys", "N", "Keys per range read, starting at a random key.", "1");
 
     private readonly Option<bool> _isFilled = new("--filled")
     {
-        Description = "The keys are there already (--op fill): reads begin at once.",
+        Description = "Skip prefilling; the keys exist already (--op fill).",
     };
 
     private readonly Option<string?> _endpoints = Optional(
-        "--endpoints", "URLS", "Load this running cluster: client URLs, separated by commas, all used.");
+        "--endpoints", "URLS", "Comma-separated client URLs of a running cluster to benchmark.");
 
     private readonly Option<string> _protocol = Text(
-        "--protocol", "WHICH", "With --endpoints: etcd (gRPC; loads etcd as well), or rest (HTTP/1.1).", EtcdProtocol);
+        "--protocol", "WHICH", "With --endpoints: etcd (gRPC; also works with etcd) or rest (HTTP/1.1).", EtcdProtocol);
 
     private readonly Option<string?> _connections = Optional(
-        "--connections", "N", "With --endpoints: over how many connections the callers are spread.");
+        "--connections", "N", "With --endpoints: number of connections that the clients share.");
 
     private readonly Option<string?> _pids = Optional(
-        "--pids", "LIST", "With --endpoints: the servers' processes, to measure their processor time per call.");
+        "--pids", "LIST", "With --endpoints: server process ids, to measure their CPU time per call.");
 
     private readonly Option<string?> _via = Optional(
         "--via", "WHICH",
-        "leader, or any, which spreads callers over all nodes. Without --endpoints the leader, with them any.");
+        "leader, or any, which spreads clients over all nodes. Default: any with --endpoints, otherwise leader.");
 
     private readonly Option<string> _output = OutputFormat.Option();
 
     private readonly Option<string> _directory = Text(
-        "--data-dir", "DIR", "Without --endpoints: where the logs go, in a folder that is removed at the end.", ".");
+        "--data-dir", "DIR", "Without --endpoints: where to create the temporary data directory.", ".");
 
     private readonly Option<string?> _startUp = new("--start-up")
     {
-        Description = "Instead of a load: fill N keys (1000000 if left out), weigh them, restart one node, time it.",
+        Description = "Write N keys (default 1000000), then measure memory per key and a node's restart time.",
         HelpName = "N",
         Arity = ArgumentArity.ZeroOrOne,
     };
@@ -97,18 +97,18 @@ internal sealed class BenchOptions
         var isLocal = parsed.GetValue(_endpoints) is null;
         if (operation is LoadOperation.Watch && (isLocal || IsRest(parsed)))
         {
-            throw new UsageException("--op watch: expected --endpoints and --protocol etcd with it");
+            throw new UsageException("--op watch: requires --endpoints and --protocol etcd");
         }
 
         if (IsRest(parsed) && (operation is LoadOperation.Txn || parsed.GetValue(_via) is "leader"))
         {
-            throw new UsageException("--protocol rest: expected neither --op txn nor --via leader with it");
+            throw new UsageException("--protocol rest: does not support --op txn or --via leader");
         }
 
         var rangeKeys = Number("--range-keys", parsed.GetRequiredValue(_rangeKeys), BenchSettings.RangeKeysMax);
         if (IsRest(parsed) && rangeKeys != 1)
         {
-            throw new UsageException("--protocol rest: expected no --range-keys with it");
+            throw new UsageException("--protocol rest: does not support --range-keys");
         }
 
         var keys = Number("--keys", parsed.GetRequiredValue(_keys), BenchSettings.KeysMax);

@@ -131,8 +131,8 @@ internal sealed class BenchOutput(string format, string where)
     {
         PrintLine("keys", $"{Number(report.Keys, "N0")} of 16 + {report.ValueBytes} bytes");
         PrintLine("fill", Duration(report.Fill));
-        PrintLine("heap per key", $"{Number(report.HeapBytesPerKey, "F1")} bytes above payload, mean of three");
-        PrintLine("engine per key", $"{Number(report.EngineBytesPerKey, "F1")} bytes above payload by its count");
+        PrintLine("heap per key", $"{Number(report.HeapBytesPerKey, "F1")} bytes of overhead, mean of 3 nodes");
+        PrintLine("engine per key", $"{Number(report.EngineBytesPerKey, "F1")} bytes of overhead, self-reported");
         PrintLine("start until ready", $"{Duration(report.Start)} (same process, code already compiled)");
         PrintLine("applied index", Number(report.AppliedIndex, "N0"));
         PrintLine("log on disk", $"{Number(report.WalBytes, "N0")} bytes");

@@ -27,7 +27,7 @@ internal sealed class CallerLink : GrpcLink
         {
             throw new CommandFailedException(
                 ExitCode.Usage,
-                $"--connections: {endpoint} takes {CallsMax} calls per connection, found {callers.Length}.");
+                $"--connections: {endpoint} allows {CallsMax} calls per connection, found {callers.Length}.");
         }
     }
 

@@ -21,7 +21,7 @@ internal sealed class EtcdCaller(
     /// <summary>What a call that ended well should have answered and did not.</summary>
     public string? Lack => AnswerBytes >= _call.AnswerBytesMin
         ? null
-        : $"an answer of {AnswerBytes} bytes instead of {_call.AnswerBytesMin} or more";
+        : $"a response of {AnswerBytes} bytes instead of {_call.AnswerBytesMin} or more";
 
     /// <returns>False when there is nothing more to do.</returns>
     public bool TryNext(Stage stage, out EtcdCall call, out byte[] request)

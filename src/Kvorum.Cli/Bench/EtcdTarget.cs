@@ -33,7 +33,7 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, BenchSettings set
         _entrances = settings.ViaLeader ? leaders : [.. endpoints];
         if (_entrances.Length == 0)
         {
-            throw new CommandFailedException(ExitCode.Unavailable, "--via leader: none of the endpoints leads.");
+            throw new CommandFailedException(ExitCode.Unavailable, "--via leader: no endpoint is the leader.");
         }
     }
 
@@ -81,7 +81,7 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, BenchSettings set
         catch (Exception e) when (IsLoss(e))
         {
             throw new CommandFailedException(
-                ExitCode.Unavailable, $"{endpoint}: expected a server of etcd's interface there: {e.Message}");
+                ExitCode.Unavailable, $"{endpoint}: cannot reach the etcd API: {e.Message}");
         }
     }
 

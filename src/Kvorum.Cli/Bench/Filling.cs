@@ -26,6 +26,6 @@ internal static class Filling
             ? TimeSpan.FromSeconds(report.Seconds)
             : throw new CommandFailedException(
                 ExitCode.Broken,
-                $"Not all of {settings.Keys} keys could be written: {string.Join("; ", report.Failures.Keys)}.");
+                $"Could not write all {settings.Keys} keys: {string.Join("; ", report.Failures.Keys)}.");
     }
 }

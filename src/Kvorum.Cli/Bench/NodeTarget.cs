@@ -65,7 +65,7 @@ internal sealed class NodeTarget(LocalCluster cluster, BenchSettings settings) :
             .ConfigureAwait(false);
         if (result.Status != CommandStatus.Ok)
         {
-            throw new InvalidOperationException($"A write ended with {result.Status}.");
+            throw new InvalidOperationException($"A write failed with {result.Status}.");
         }
     }
 
@@ -79,7 +79,7 @@ internal sealed class NodeTarget(LocalCluster cluster, BenchSettings settings) :
         if (result.Status != CommandStatus.Ok || result.Rows.Count == 0)
         {
             throw new InvalidOperationException(
-                $"A read of a filled key ended with {result.Status}, {result.Rows.Count} rows.");
+                $"Reading a prefilled key returned {result.Status}, {result.Rows.Count} rows.");
         }
     }
 }

@@ -71,7 +71,7 @@ internal sealed class WatchLoad(
         {
             if (WaitForAll() is > 0 and var deaf)
             {
-                _tallies[^1].RecordFailure($"not heard of within {HearingMax.TotalSeconds} s", deaf);
+                _tallies[^1].RecordFailure($"event not received within {HearingMax.TotalSeconds} s", deaf);
             }
 
             Volatile.Write(ref _deaf, watchers);
@@ -152,6 +152,6 @@ internal sealed class WatchLoad(
         }
 
         protected override void OnEnd(GrpcStream stream, string? reset) =>
-            tally.RecordFailure($"a watch ended: {reset ?? stream.Failure ?? "without a reason"}");
+            tally.RecordFailure($"a watch ended: {reset ?? stream.Failure ?? "no reason given"}");
     }
 }

@@ -15,8 +15,8 @@ internal static class BenchCommand
         var options = new BenchOptions();
         var command = new Command(
             "bench",
-            "Measure three nodes in this process (real logs, real connections, a sync before every acknowledgement), "
-                + "or a running cluster with --endpoints: Kvorum, or etcd to compare with.");
+            "Benchmark three in-process nodes (real logs, real connections, a sync before every acknowledgement), "
+                + "or a running Kvorum or etcd cluster with --endpoints.");
         options.AddTo(command);
         command.SetAction(async (parsed, cancel) =>
         {
@@ -46,7 +46,7 @@ internal static class BenchCommand
 
     private static string WhereOf(IReadOnlyList<Uri> endpoints, bool isRest) =>
         $"over {(isRest ? "HTTP/1.1" : "gRPC")}: {string.Join(", ", endpoints.Select(ServeSettings.UrlText))}; "
-        + "CPU, GC and bytes are the load generator's own";
+        + "CPU, GC and bytes refer to the load generator";
 
     private static async Task RunLocalAsync(
         BenchSettings settings, int? startUpKeys, string parent, string format, CancellationToken cancel)

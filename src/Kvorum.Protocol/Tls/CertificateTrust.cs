@@ -43,7 +43,7 @@ public static class CertificateTrust
         if (certificate is not X509Certificate2 shown || chain is null
             || errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable))
         {
-            return "it shows no certificate";
+            return "it presented no certificate";
         }
 
         var stream = sender as SslStream;
@@ -84,7 +84,7 @@ public static class CertificateTrust
         {
             return shown.Subject == shown.Issuer
                 ? $"{subject} is self-signed or has the same subject as its CA, and {trustSetting} does not list it"
-                : $"{subject} comes from {Plain(shown.Issuer)}, for whom {trustSetting} does not vouch";
+                : $"{subject} was issued by {Plain(shown.Issuer)}, which {trustSetting} does not trust";
         }
 
         // OpenSSL checks neither the dates nor, strictly, the CA flag of the last certificate in a partial chain.
@@ -95,14 +95,14 @@ public static class CertificateTrust
 
         if (path.Skip(1).FirstOrDefault(element => !IsAuthority(element.Certificate)) is { } issuer)
         {
-            return $"{subject} comes from {NameOf(issuer.Certificate)}, which is not a CA that may sign certificates";
+            return $"{subject} was issued by {NameOf(issuer.Certificate)}, which is not a CA that may sign it";
         }
 
         return found switch
         {
             X509ChainStatusFlags.NoError when anchor >= 0 => null,
             X509ChainStatusFlags.NotValidForUsage when anchor >= 0 && IsAllowedByAnyUsage(path, role) => null,
-            X509ChainStatusFlags.NotValidForUsage => $"{subject} is not made for a {role}: its extended key usage "
+            X509ChainStatusFlags.NotValidForUsage => $"{subject} is not valid for a {role}: its extended key usage "
                 + $"lacks {role}Auth, or that of its CA does",
             _ => $"{subject} is not valid: {found}",
         };
@@ -146,6 +146,6 @@ public static class CertificateTrust
     private static string Plain(string foreign)
     {
         var text = string.Concat(foreign.Take(NameCharactersMax).Where(letter => !char.IsControl(letter)));
-        return text.Length > 0 ? text : "nobody by name";
+        return text.Length > 0 ? text : "(no name)";
     }
 }

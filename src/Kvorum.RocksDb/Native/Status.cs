@@ -24,15 +24,15 @@ internal static unsafe class Status
     private static Exception Of(string text, string path) =>
         text.StartsWith("Corruption", StringComparison.Ordinal)
             ? new EngineCorruptException(
-                $"RocksDB found damaged data in '{path}': {text}. Nothing is served from it. Move the node's data "
-                + "directory away and start the node again: it gets everything from its peers "
+                $"RocksDB found corrupt data in '{path}': {text}. It will not be served. Move the node's data "
+                + "directory away and restart the node to recover from its peers "
                 + "(docs/guide/operations.md).")
             : new IOException(
                 text.Contains("No space left", StringComparison.Ordinal)
-                    ? $"RocksDB found no room in '{path}': {text}. Make room and start the node again: it goes "
-                        + "on from its log, and nothing is lost."
+                    ? $"RocksDB ran out of disk space in '{path}': {text}. Free some space and restart the node; it "
+                        + "recovers from its log without data loss."
                 : text.Contains("No such file", StringComparison.Ordinal)
-                    ? $"RocksDB lacks a file in '{path}': {text}. Put it back; or move the node's data directory "
-                        + "away and start the node again: it gets everything from its peers."
+                    ? $"RocksDB is missing a file in '{path}': {text}. Restore it, or move the node's data directory "
+                        + "away and restart the node to recover from its peers."
                 : $"RocksDB in '{path}': {text}");
 }

@@ -132,7 +132,7 @@ public sealed class TlsClusterTests : IAsyncLifetime
         });
 
         var message = await _cluster.Logs.WaitForAsync("Refused a peer at 127.0.0.1:");
-        Assert.Contains("(CN=spy) comes from CN=Foreign CA", message, StringComparison.Ordinal);
+        Assert.Contains("(CN=spy) was issued by CN=Foreign CA", message, StringComparison.Ordinal);
     }
 
     public async ValueTask DisposeAsync()

@@ -22,8 +22,8 @@ public sealed class TlsHandshakeTests : IDisposable
     [InlineData("none", "it presented no certificate, and --trusted-ca-file requires one")]
     [InlineData("expired", "its certificate (CN=late) expired on ")]
     [InlineData("early", "its certificate (CN=early) is not valid before ")]
-    [InlineData("foreign", "(CN=spy) comes from CN=Foreign CA, for whom --trusted-ca-file does not vouch")]
-    [InlineData("server", "(CN=node2) is not made for a client: its extended key usage lacks clientAuth")]
+    [InlineData("foreign", "(CN=spy) was issued by CN=Foreign CA, which --trusted-ca-file does not trust")]
+    [InlineData("server", "(CN=node2) is not valid for a client: its extended key usage lacks clientAuth")]
     public async Task A_client_that_may_not_enter_is_refused_and_the_log_says_why(string kind, string reason)
     {
         var pair = Listen(_ours.Issue("node"));
@@ -45,9 +45,9 @@ public sealed class TlsHandshakeTests : IDisposable
 
     [Theory]
     [InlineData("expired", "its certificate (CN=node) expired on ")]
-    [InlineData("foreign", "its certificate (CN=node) comes from CN=Foreign CA, for whom --cacert does not vouch")]
+    [InlineData("foreign", "its certificate (CN=node) was issued by CN=Foreign CA, which --cacert does not trust")]
     [InlineData("elsewhere", "its certificate is for 192.0.2.7, not for 127.0.0.1")]
-    [InlineData("client", "(CN=node) is not made for a server: its extended key usage lacks serverAuth")]
+    [InlineData("client", "(CN=node) is not valid for a server: its extended key usage lacks serverAuth")]
     public async Task A_node_that_is_not_who_it_should_be_is_refused_by_the_client(string kind, string reason)
     {
         var pair = Listen((kind switch

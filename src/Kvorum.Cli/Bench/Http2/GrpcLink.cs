@@ -77,7 +77,7 @@ internal abstract class GrpcLink : IDisposable
     {
         if (_nextStream >= LastStream)
         {
-            throw new IOException("The connection has no more numbers for streams.");
+            throw new IOException("The connection has run out of stream ids.");
         }
 
         stream.Begin(_nextStream, _streamSendWindow);
@@ -239,7 +239,7 @@ internal abstract class GrpcLink : IDisposable
             {
                 case Setting.HeaderTableBytes when value < Http2Frame.HeaderTableBytes:
                     throw new IOException(
-                        $"Expected a server that keeps {Http2Frame.HeaderTableBytes} bytes of headers, found {value}.");
+                        $"Expected a header table of {Http2Frame.HeaderTableBytes} bytes, found {value}.");
                 case Setting.StreamsMax:
                     _streamsMax = value;
                     break;

@@ -36,9 +36,9 @@ internal class GrpcStream
     public string? Failure => this switch
     {
         { _httpStatus: not HttpOk } => $"HTTP status {_httpStatus}",
-        { _grpcStatus: < 0 } => "an answer without grpc-status",
+        { _grpcStatus: < 0 } => "a response without grpc-status",
         { _grpcStatus: > 0 } => $"{(GrpcStatusCode)_grpcStatus}: {GrpcText.Decode(_grpcMessage)}",
-        { _partCount: > 0 } => "an answer that ends in the middle of a message",
+        { _partCount: > 0 } => "a response that ends in the middle of a message",
         _ => null,
     };
 

@@ -95,7 +95,7 @@ internal readonly ref struct Http2Frame
         var length = BinaryPrimitives.ReadInt32BigEndian(received) >>> 8;
         if (length > ContentBytesMax)
         {
-            throw new IOException($"Expected a frame of HTTP/2 of at most {ContentBytesMax} bytes, found {length}.");
+            throw new IOException($"Expected an HTTP/2 frame of at most {ContentBytesMax} bytes, found {length}.");
         }
 
         if (received.Length < HeaderBytes + length)

@@ -55,14 +55,14 @@ internal static class HuffmanText
                 first += symbols.Length;
                 if (length == BitsMax)
                 {
-                    throw new InvalidDataException("Header field: expected a text, found its end in the middle.");
+                    throw new InvalidDataException("Header field: unexpected EOS in a Huffman string.");
                 }
             }
         }
 
         return length <= PaddingBitsMax && code == (1 << length) - 1
             ? new string(text, 0, count)
-            : throw new InvalidDataException("Header field: expected a text that ends with ones, found another end.");
+            : throw new InvalidDataException("Header field: invalid Huffman padding.");
     }
 
     private static byte[][] SymbolsByLength()
