@@ -1,0 +1,73 @@
+using System.Reflection;
+using System.Text.Json;
+using Kvorum.Server.Rest;
+using Kvorum.Server.Tests.Mirror;
+using Kvorum.Server.Tests.Peers;
+
+namespace Kvorum.Server.Tests;
+
+/// <summary>The manual's reference tables match the code. KVORUM_REWRITE=1 regenerates them.</summary>
+public sealed class ReferencePageTests
+{
+    /// <summary>RestOpenApiTests checks the document against the routes that are served.</summary>
+    [Fact]
+    public void Every_route_is_listed()
+    {
+        using var document = JsonDocument.Parse(File.ReadAllText(PathOf("src/Kvorum.Server/Rest/openapi.json")));
+        var rows =
+            from path in document.RootElement.GetProperty("paths").EnumerateObject()
+            from method in path.Value.EnumerateObject()
+            where method.Name != "parameters"
+            select $"`{method.Name.ToUpperInvariant()} {path.Name}` | {method.Value.GetProperty("summary")}";
+        AssertTable("docs/http-api.md", "routes", ["Request", "Purpose"], rows);
+    }
+
+    [Fact]
+    public void Every_problem_type_is_listed()
+    {
+        var rows = typeof(Problem).GetFields(BindingFlags.Public | BindingFlags.Static)
+            .Select(field => field.GetValue(null)).OfType<Problem>()
+            .Select(problem => $"{problem.Status} | `{problem.Name}` | {problem.Title}");
+        AssertTable("docs/http-api.md", "problems", ["Status", "Type", "Title"], rows.Order(StringComparer.Ordinal));
+    }
+
+    [Fact]
+    public async Task Every_metric_is_listed()
+    {
+        // An unreachable mirror is enough to export its metrics.
+        await using var cluster = await MirrorCluster.StartAsync($"redis://127.0.0.1:{TestNode.FreePorts(1)[1]}");
+        var lines = (await cluster.GetAsync(1, "/metrics")).Body.Split('\n').Select(line => line.Split(' ', 4));
+        var rows =
+            from help in lines.Where(words => words is ["#", "HELP", _, _])
+            join type in lines.Where(words => words is ["#", "TYPE", _, _]) on help[2] equals type[2]
+            select $"`{help[2]}` | {type[3]} | {help[3]}";
+        AssertTable("docs/metrics.md", "metrics", ["Name", "Type", "Meaning"], rows);
+    }
+
+    private static void AssertTable(string file, string name, string[] columns, IEnumerable<string> rows)
+    {
+        string[] marks = [$"<!-- {name}: written by {nameof(ReferencePageTests)} -->\n", $"<!-- {name}: end -->\n"];
+        string[] lines = [string.Join(" | ", columns), string.Join(" | ", columns.Select(_ => "---")), .. rows];
+        var parts = File.ReadAllText(PathOf(file)).Split(marks, StringSplitOptions.None);
+        Assert.True(parts.Length == 3, $"{file}: expected two marks around the table of {name}.");
+        var table = $"\n{string.Concat(lines.Select(line => $"| {line} |\n"))}\n";
+        if (Environment.GetEnvironmentVariable("KVORUM_REWRITE") == "1")
+        {
+            File.WriteAllText(PathOf(file), parts[0] + marks[0] + table + marks[1] + parts[2]);
+            return;
+        }
+
+        Assert.True(parts[1] == table, $"{file}: the table of {name} is outdated; rerun with KVORUM_REWRITE=1.");
+    }
+
+    private static string PathOf(string file)
+    {
+        var folder = new DirectoryInfo(AppContext.BaseDirectory);
+        while (!File.Exists(Path.Combine(folder.FullName, "Kvorum.slnx")))
+        {
+            folder = folder.Parent ?? throw new FileNotFoundException("No Kvorum.slnx above the test program.");
+        }
+
+        return Path.Combine(folder.FullName, file);
+    }
+}
