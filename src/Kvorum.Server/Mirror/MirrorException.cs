@@ -11,4 +11,30 @@ internal sealed class MirrorException(MirrorState state, string message) : Excep
 
     /// <summary>What stands in the mirror cannot be continued: all is written anew.</summary>
     public bool LostPlace { get; init; }
+
+    /// <summary>Explains an error response of Redis.</summary>
+    public static MirrorException OfRedis(string error, string rejected = "a command")
+    {
+        error = error.Split(", with args")[0]; // An unknown command is echoed with its password or value.
+        var code = error.Split(' ')[0];
+        var isClusterMode = code is "CROSSSLOT" or "ASK" or "CLUSTERDOWN" or "TRYAGAIN"
+            || Has("MOVED ") || Has("in cluster mode");
+        return code switch
+        {
+            "LOADING" => new(MirrorState.Unreachable, "Redis is still loading its data"),
+            "WRONGPASS" => new(MirrorState.Refused, $"the user or the password in the URL is wrong ({error})"),
+            "NOAUTH" => new(MirrorState.Refused, $"Redis requires a password, and the URL has none ({error})"),
+            _ when Has("OOM ") => new(
+                MirrorState.Full,
+                $"Redis is out of memory ({error}). The mirror is paused; raise the server's maxmemory or delete keys"),
+            _ when isClusterMode => new(
+                MirrorState.Refused,
+                $"Redis runs in cluster mode ({error}). The mirror needs database 0, a prefix with a hash tag such "
+                    + "as ?prefix={kvorum}: and the address of the primary that serves the tag's slot. Or use a "
+                    + "standalone server (cluster-enabled no)"),
+            _ => new(MirrorState.Refused, $"Redis rejected {rejected}: {error}"),
+        };
+
+        bool Has(string text) => error.Contains(text, StringComparison.Ordinal);
+    }
 }

@@ -26,6 +26,9 @@ internal static class MirrorLimits
     /// <summary>Keys on leases whose expiry is moved at once.</summary>
     public const int RenewedKeysMax = 5_000;
 
+    /// <summary>Commands awaiting a response; one transaction may span several such windows.</summary>
+    public const int PipelinedRequestsMax = 2_048;
+
     /// <summary>For a connection, and for each part of an answer.</summary>
     public static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(10);
 

@@ -13,7 +13,7 @@ internal sealed class MirrorRoutes(ServerContext context)
         if (context.Mirror is not { } mirror)
         {
             throw new ProblemException(
-                Problem.MirrorNotFound, "Mirror: expected a node started with --mirror, found one without.");
+                Problem.MirrorNotFound, "This node was started without --mirror.");
         }
 
         using var body = new ResponseBuffer();

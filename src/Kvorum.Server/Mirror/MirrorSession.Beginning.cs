@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Protocol.Resp;
+using StackExchange.Redis;
 
 namespace Kvorum.Server.Mirror;
 
@@ -11,63 +11,20 @@ internal sealed partial class MirrorSession
 {
     private static readonly TimeSpan ConfirmMax = TimeSpan.FromSeconds(5);
 
-    private string ClusterId => Encoding.ASCII.GetString(Words.Hexadecimal(_kvorum.Status.ClusterId));
-
-    private async Task GreetAsync(CancellationToken cancel)
-    {
-        _requests.Clear();
-        if (_target.Password is { } password)
-        {
-            ReadOnlyMemory<byte>[] user = _target.User is { } name ? [Encoding.UTF8.GetBytes(name)] : [];
-            _requests.Add([Words.Auth, .. user, Encoding.UTF8.GetBytes(password)]);
-        }
-
-        _requests.Add(Words.Select, Words.Number(_target.Database));
-        _requests.Add(Words.Ping);
-        var answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
-        if (answers.FirstOrDefault(answer => answer.IsError) is { IsError: true } error)
-        {
-            var text = error.Text;
-            throw text.StartsWith("LOADING", StringComparison.Ordinal)
-                ? RefusalOf(text)
-                : new MirrorException(MirrorState.Refused, text switch
-                {
-                    _ when text.StartsWith("WRONGPASS", StringComparison.Ordinal) =>
-                        $"the user or the password in the URL is wrong ({text})",
-                    _ when text.StartsWith("NOAUTH", StringComparison.Ordinal) =>
-                        $"it wants a password, and the URL has none ({text})",
-                    _ => ClusterAdvice(text) ?? $"it refuses the mirror: {text}",
-                });
-        }
-
-        if (answers[^1].Text != "PONG")
-        {
-            throw new RespException($"expected PONG as the answer to PING, found '{answers[^1].Text}'");
-        }
-    }
+    private string ClusterId => $"{_kvorum.Status.ClusterId:x16}";
 
     /// <summary>From now on the session's key is watched.</summary>
     private async Task<Found> LookAsync(CancellationToken cancel)
     {
         _requests.Clear();
-        _requests.Add(Words.Watch, _keys.Session);
-        _requests.Add(
-            Words.MGet, _keys.Cluster, _keys.Session, _keys.Alive, _keys.Revision, _keys.UnleasedRevision, _keys.Node);
+        Add("WATCH", _keys.Session);
+        Add("MGET", _keys.Cluster, _keys.Session, _keys.Alive, _keys.Revision, _keys.UnleasedRevision, _keys.Node);
         var answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
-        if (answers.FirstOrDefault(answer => answer.IsError) is { IsError: true } error)
-        {
-            throw RefusalOf(error.Text);
-        }
-
-        var notes = answers[1].Items;
-        return new Found(
-            notes[0].IsNull ? null : notes[0].Text,
-            notes[1].IsNull ? null : notes[1].Bytes.ToArray(),
-            notes[2].IsNull ? null : notes[2].Text,
-            long.TryParse(
-                (notes[3].IsNull ? notes[4] : notes[3]).Text, NumberStyles.None, CultureInfo.InvariantCulture,
-                out var revision) ? revision : 0,
-            notes[5].IsNull ? null : notes[5].Text);
+        ThrowIfRejected(answers);
+        var notes = (RedisValue[]?)answers[1] ?? [];
+        _ = long.TryParse(
+            (string?)notes[3] ?? (string?)notes[4], NumberStyles.None, CultureInfo.InvariantCulture, out var revision);
+        return new Found(notes[0], notes[1], notes[2], revision, notes[5]);
     }
 
     /// <summary>Nobody's data is deleted because somebody mistyped a URL.</summary>
@@ -78,8 +35,8 @@ internal sealed partial class MirrorSession
         {
             throw new MirrorException(
                 MirrorState.Refused,
-                $"node {other.Split(' ')[0]} keeps its mirror there. Give each node a Redis server, a database or a "
-                    + "?prefix= of its own");
+                $"node {other.Split(' ')[0]} already mirrors to this location. Give each node its own Redis server, "
+                    + "database or ?prefix=");
         }
 
         if (_target.TakesOver)
@@ -91,8 +48,8 @@ internal sealed partial class MirrorSession
         {
             throw new MirrorException(
                 MirrorState.Refused,
-                $"it holds the mirror of another cluster ({named}; this one is {ClusterId}). Nothing was changed. "
-                    + "With takeover=true in the URL that mirror is deleted");
+                $"Redis holds the mirror of another cluster ({named}; this one is {ClusterId}). Nothing was changed. "
+                    + "Set takeover=true in the URL to delete that mirror");
         }
 
         if (found.Cluster is null && (found.Node ?? found.Alive) != self
@@ -100,11 +57,11 @@ internal sealed partial class MirrorSession
         {
             var place = _keys.HasPrefix
                 ? $"keys that begin with '{_target.Prefix}'"
-                : $"keys in database {_target.Database}, all of which would be the mirror's";
+                : $"keys in database {_target.Database}";
             throw new MirrorException(
                 MirrorState.Refused,
-                $"there are {place}, such as '{key}', and no mirror wrote them. Nothing was changed. Name an empty "
-                    + "database (/1) or an unused ?prefix=; with takeover=true in the URL those keys are deleted");
+                $"found existing {place}, such as '{key}'. Nothing was changed. Use an empty database (/1) or an "
+                    + "unused ?prefix=, or set takeover=true in the URL to delete those keys");
         }
     }
 
@@ -136,25 +93,24 @@ internal sealed partial class MirrorSession
 
         string? foreign = null;
         var knownSurplus = 0L;
-        var cursor = Words.Number(0);
+        var cursor = "0";
         do
         {
             (cursor, var names) = await ScanAsync(cursor, cancel).ConfigureAwait(false);
             using var view = _kvorum.OpenView();
             foreach (var name in names)
             {
-                var bytes = name.Bytes.Span;
-                var isNote = _keys.IsOwn(bytes);
-                var isKnown = isNote || view.TryGet(_keys.KeyOf(bytes), view.Revision, out _);
+                var isNote = _keys.IsOwn(name);
+                var isKnown = isNote || view.TryGet(_keys.KeyOf(name), view.Revision, out _);
                 knownSurplus += isNote ? 0 : isKnown ? 1 : -1;
-                foreign ??= isKnown ? null : name.Text;
+                foreign ??= isKnown ? null : Encoding.UTF8.GetString(name);
                 if (!mayBeRemnant && !(isClaimed && isKnown))
                 {
-                    return name.Text;
+                    return Encoding.UTF8.GetString(name);
                 }
             }
         }
-        while (cursor is not [(byte)'0']);
+        while (cursor is not "0");
 
         return knownSurplus > 0 ? null : foreign;
     }
@@ -192,7 +148,7 @@ internal sealed partial class MirrorSession
         Begin();
         if (!_isWhole)
         {
-            _requests.Add(Words.Del, _keys.Revision, _keys.AppliedIndex, _keys.StateHash);
+            Add("DEL", _keys.Revision, _keys.AppliedIndex, _keys.StateHash);
         }
 
         await CommitAsync(withNotes: true, cancel).ConfigureAwait(false); // Is there room?
@@ -229,17 +185,17 @@ internal sealed partial class MirrorSession
         _leased.Clear();
         _revision = _kvorum.Revision;
         Begin();
-        _requests.Add(Words.Del, _keys.Revision, _keys.UnleasedRevision, _keys.AppliedIndex, _keys.StateHash);
+        Add("DEL", _keys.Revision, _keys.UnleasedRevision, _keys.AppliedIndex, _keys.StateHash);
         await CommitAsync(withNotes: false, cancel).ConfigureAwait(false);
 
         var removed = 0L;
-        var cursor = Words.Number(0);
+        var cursor = "0";
         do
         {
             (cursor, var count) = await RemoveForeignAsync(cursor, revision: 0, cancel).ConfigureAwait(false);
             removed += count ?? 0;
         }
-        while (cursor is not [(byte)'0']);
+        while (cursor is not "0");
 
         await ClaimAsync(cancel).ConfigureAwait(false);
         _logger.MirrorFills(

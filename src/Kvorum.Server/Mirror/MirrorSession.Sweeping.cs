@@ -1,6 +1,7 @@
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Protocol.Resp;
+using StackExchange.Redis;
 
 namespace Kvorum.Server.Mirror;
 
@@ -16,7 +17,7 @@ internal sealed partial class MirrorSession
     private byte[] _from = [0];
 
     /// <summary>Where SCAN goes on.</summary>
-    private byte[] _cursor = Words.Number(0);
+    private string _cursor = "0";
 
     private long _sweptSince;
     private long _progressAt;
@@ -62,7 +63,7 @@ internal sealed partial class MirrorSession
                 }
 
                 _removed += removed.Value;
-                if (_cursor is [(byte)'0'])
+                if (_cursor is "0")
                 {
                     (_sweep, _from) = (Sweep.Compare, [0]);
                 }
@@ -77,7 +78,7 @@ internal sealed partial class MirrorSession
     {
         _answers = _board.Asked;
         (_compared, _repaired, _removed) = (0, 0, 0);
-        (_sweep, _cursor) = (Sweep.Foreign, Words.Number(0));
+        (_sweep, _cursor) = (Sweep.Foreign, "0");
     }
 
     private async Task<bool> SweepStoreAsync(CancellationToken cancel)
@@ -146,7 +147,7 @@ internal sealed partial class MirrorSession
             default:
                 _isWhole = _leased.IsComplete = true;
                 Begin();
-                _requests.Add(Words.Del, _keys.UnleasedRevision);
+                Add("DEL", _keys.UnleasedRevision);
                 await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
                 BeginComparing(); // Nobody knows what happened while this node was away.
                 break;
@@ -185,22 +186,22 @@ internal sealed partial class MirrorSession
             var name = _keys.Of(rows[i].Key);
             if (_target.HasLists && StringList.TryParse(rows[i].Value, out lists[i]) && lists[i] is { } list)
             {
-                _requests.Add(Words.LRange, name, Words.Number(0), Words.Number(list.Count));
+                Add("LRANGE", name, 0, list.Count);
             }
             else
             {
-                _requests.Add(Words.GetRange, name, Words.Number(0), Words.Number(rows[i].Value.Length));
+                Add("GETRANGE", name, 0, rows[i].Value.Length);
             }
         }
 
         int[] empty = [.. Enumerable.Range(0, rows.Count).Where(i => rows[i].Value.Length == 0)];
         foreach (var i in empty)
         {
-            _requests.Add(Words.Exists, _keys.Of(rows[i].Key)); // A part of nothing looks like a part of no value.
+            Add("EXISTS", _keys.Of(rows[i].Key)); // A part of nothing looks like a part of no value.
         }
 
         var answers = await AskForValuesAsync(cancel).ConfigureAwait(false);
-        var missing = empty.Where((_, at) => answers[rows.Count + at].Integer == 0).ToHashSet();
+        var missing = empty.Where((_, at) => (long)answers[rows.Count + at] == 0).ToHashSet();
         _compared += rows.Count;
         int[] wrong =
         [
@@ -226,7 +227,7 @@ internal sealed partial class MirrorSession
             WordsFor(answers[wrong[0]]));
     }
 
-    private async Task<IReadOnlyList<RespValue>> AskForValuesAsync(CancellationToken cancel)
+    private async Task<IReadOnlyList<RedisResult>> AskForValuesAsync(CancellationToken cancel)
     {
         try
         {
@@ -235,28 +236,29 @@ internal sealed partial class MirrorSession
         catch (RespException error)
         {
             // An item of a list may be of any size all the same. What is written without a look is right afterwards.
-            throw LostPlace($"somebody wrote a value that is too large to be compared ({error.Message})");
+            throw LostPlace($"another client wrote a value that is too large to be compared ({error.Message})");
         }
     }
 
-    private static bool IsSame(KeyValue row, List<string>? list, in RespValue found) =>
+    private static bool IsSame(KeyValue row, List<string>? list, RedisResult found) =>
         list is null
-            ? found is { Kind: RespKind.Bulk, IsNull: false } && found.Bytes.Span.SequenceEqual(row.Value)
-            : found is { Kind: RespKind.Array } && found.Items.Select(item => item.Text).SequenceEqual(list);
+            ? found is { Resp2Type: ResultType.BulkString, IsNull: false }
+                && ((byte[]?)found).AsSpan().SequenceEqual(row.Value)
+            : found.Resp2Type is ResultType.Array && ItemsOf(found).Select(item => item.ToString()).SequenceEqual(list);
 
-    private static string WordsFor(in RespValue found) => found switch
+    private static string WordsFor(RedisResult found) => found.Resp2Type switch
     {
-        { IsError: true } => "a value of another type",
-        { Kind: RespKind.Bulk, Bytes.Length: 0 } => "nothing",
-        { Kind: RespKind.Array, Items.Count: 0 } => "no list",
+        ResultType.Error => "a value of another type",
+        ResultType.BulkString when (byte[]?)found is [] => "nothing",
+        ResultType.Array when found.Length == 0 => "no list",
         _ => "another value",
     };
 
     /// <summary>Removes the keys of one step of SCAN that the store does not have.</summary>
     /// <param name="revision">As of which; 0 for the newest.</param>
     /// <returns>Where to go on; no number when the node, or the mirror, has to catch up first.</returns>
-    private async Task<(byte[] Cursor, int? Removed)> RemoveForeignAsync(
-        byte[] cursor, long revision, CancellationToken cancel)
+    private async Task<(string Cursor, int? Removed)> RemoveForeignAsync(
+        string cursor, long revision, CancellationToken cancel)
     {
         (var next, var names) = await ScanAsync(cursor, cancel).ConfigureAwait(false);
         var foreign = new List<byte[]>();
@@ -268,14 +270,7 @@ internal sealed partial class MirrorSession
                 return (cursor, null);
             }
 
-            foreach (var name in names)
-            {
-                var bytes = name.Bytes.Span;
-                if (!_keys.IsOwn(bytes) && !view.TryGet(_keys.KeyOf(bytes), at, out _))
-                {
-                    foreign.Add(bytes.ToArray());
-                }
-            }
+            foreign.AddRange(names.Where(name => !_keys.IsOwn(name) && !view.TryGet(_keys.KeyOf(name), at, out _)));
         }
 
         if (foreign.Count == 0)
@@ -284,7 +279,7 @@ internal sealed partial class MirrorSession
         }
 
         Begin();
-        _requests.Add([Words.Del, .. foreign.Select(name => new ReadOnlyMemory<byte>(name))]);
+        Add("DEL", [.. foreign]);
         await CommitAsync(withNotes: false, cancel).ConfigureAwait(false);
         if (_sweep is Sweep.Foreign)
         {
@@ -296,15 +291,11 @@ internal sealed partial class MirrorSession
         return (next, foreign.Count);
     }
 
-    private async Task<(byte[] Cursor, IReadOnlyList<RespValue> Names)> ScanAsync(
-        byte[] cursor, CancellationToken cancel)
+    private async Task<(string Cursor, byte[][] Names)> ScanAsync(string cursor, CancellationToken cancel)
     {
-        var requests = new RedisRequests(); // The session's own may have to be sent again.
-        requests.Add(
-            Words.Scan, cursor, Words.Match, _keys.Pattern, Words.Count, Words.Number(MirrorLimits.ScanKeys));
-        var answer = (await _connection.AskAsync(requests, cancel).ConfigureAwait(false))[0];
-        return answer is { Kind: RespKind.Array, Items: [var next, var names] }
-            ? (next.Bytes.ToArray(), names.Items)
-            : throw RefusalOf(answer.Text);
+        var scan = new RedisRequest("SCAN", cursor, "MATCH", _keys.Pattern, "COUNT", MirrorLimits.ScanKeys);
+        var responses = await _connection.AskAsync([scan], cancel).ConfigureAwait(false);
+        ThrowIfRejected(responses);
+        return (responses[0][0].ToString(), [.. ItemsOf(responses[0][1]).Select(name => (byte[]?)name ?? [])]);
     }
 }

@@ -1,9 +1,10 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Protocol.Resp;
 using Microsoft.Extensions.Logging;
+using StackExchange.Redis;
 
 namespace Kvorum.Server.Mirror;
 
@@ -17,7 +18,8 @@ namespace Kvorum.Server.Mirror;
 /// slow Redis costs the node nothing. The key <see cref="MirrorKeys.Session"/> is watched (WATCH) at all times: when
 /// somebody else begins to write, or empties the database, the next transaction has no effect.
 /// </remarks>
-internal sealed partial class MirrorSession : IDisposable
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore holds no handle; a watcher may still release it.")]
+internal sealed partial class MirrorSession
 {
     private readonly MirrorTarget _target;
     private readonly MirrorKeys _keys;
@@ -29,7 +31,7 @@ internal sealed partial class MirrorSession : IDisposable
     private readonly byte[] _token;
     private readonly MirrorClaim _claim;
     private readonly RedisConnection _connection;
-    private readonly RedisRequests _requests = new();
+    private readonly List<RedisRequest> _requests = [];
     private readonly SemaphoreSlim _told = new(0);
     private readonly LeasedKeys _leased;
 
@@ -75,7 +77,6 @@ internal sealed partial class MirrorSession : IDisposable
     /// <param name="size">When the server had no room for the last changes: it may have some for all there is.</param>
     public async Task RunAsync(bool mustFill, StoreSize? size, CancellationToken cancel)
     {
-        await GreetAsync(cancel).ConfigureAwait(false);
         var found = await LookAsync(cancel).ConfigureAwait(false);
         await RequireOwnAsync(found, cancel).ConfigureAwait(false);
         await LookForEvictionAsync(cancel).ConfigureAwait(false);
@@ -111,12 +112,6 @@ internal sealed partial class MirrorSession : IDisposable
                 _told.Release(); // For the next round, which asks without waiting.
             }
         }
-    }
-
-    public void Dispose()
-    {
-        // Not the semaphore: the watcher may release it at this moment, and it holds nothing.
-        _connection.Dispose();
     }
 
     /// <summary>Writes what the node applied since, whole revisions as one transaction.</summary>
@@ -163,7 +158,7 @@ internal sealed partial class MirrorSession : IDisposable
         if (progress.IsFromStore && progress.Revision < newest && _sweep is not Sweep.Fill
             && _kvorum.Revision - newest >= progress.Revision - _revision)
         {
-            throw LostPlace("the cluster is written faster than its history can be read");
+            throw LostPlace("writes arrive faster than the history can be read");
         }
 
         _takenRevision = progress.Revision;
@@ -229,11 +224,11 @@ internal sealed partial class MirrorSession : IDisposable
         Begin();
         foreach (var (key, milliseconds) in due)
         {
-            _requests.Add(Words.PExpire, _keys.Of(key), Words.Number(milliseconds));
+            Add("PEXPIRE", _keys.Of(key), milliseconds);
         }
 
         var answers = await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
-        var gone = due.Where((_, i) => answers[i].Integer == 0).ToList();
+        var gone = due.Where((_, i) => (long)answers[i] == 0).ToList();
         if (gone.Count == 0)
         {
             return true;
@@ -259,8 +254,10 @@ internal sealed partial class MirrorSession : IDisposable
     private void Begin()
     {
         _requests.Clear();
-        _requests.Add(Words.Multi);
+        Add("MULTI");
     }
+
+    private void Add(string command, params object[] arguments) => _requests.Add(new(command, arguments));
 
     private void Write(KeyValue row, bool isDelete)
     {
@@ -268,29 +265,28 @@ internal sealed partial class MirrorSession : IDisposable
         _leased.Note(row.Key, isDelete ? 0 : row.Lease);
         if (isDelete)
         {
-            _requests.Add(Words.Del, name);
+            Add("DEL", name);
         }
         else if (_target.HasLists && StringList.TryParse(row.Value, out List<string>? items) && items is not null)
         {
-            _requests.Add(Words.Del, name);
+            Add("DEL", name);
             if (items.Count > 0)
             {
-                var texts = items.Select(item => new ReadOnlyMemory<byte>(Encoding.UTF8.GetBytes(item)));
-                _requests.Add([Words.RPush, name, .. texts]);
+                Add("RPUSH", [name, .. items]);
             }
 
             if (row.Lease != 0)
             {
-                _requests.Add(Words.PExpire, name, Words.Number(_leased.MillisecondsLeft(row.Lease)));
+                Add("PEXPIRE", name, _leased.MillisecondsLeft(row.Lease));
             }
         }
         else if (row.Lease != 0)
         {
-            _requests.Add(Words.Set, name, row.Value, Words.Px, Words.Number(_leased.MillisecondsLeft(row.Lease)));
+            Add("SET", name, row.Value, "PX", _leased.MillisecondsLeft(row.Lease));
         }
         else
         {
-            _requests.Add(Words.Set, name, row.Value);
+            Add("SET", name, row.Value);
         }
     }
 
@@ -298,16 +294,16 @@ internal sealed partial class MirrorSession : IDisposable
     /// <param name="withNotes">Say also how far the mirror is; not when room is made in a full server.</param>
     /// <returns>The answers to what it consists of.</returns>
     /// <exception cref="MirrorException">It had no effect: no room, no right, or somebody else writes here.</exception>
-    private async Task<IReadOnlyList<RespValue>> CommitAsync(bool withNotes, CancellationToken cancel)
+    private async Task<IReadOnlyList<RedisResult>> CommitAsync(bool withNotes, CancellationToken cancel)
     {
         if (withNotes)
         {
             Note();
         }
 
-        _requests.Add(Words.Exec);
-        _requests.Add(Words.Watch, _keys.Session);
-        _requests.Add(Words.Get, _keys.Session);
+        Add("EXEC");
+        Add("WATCH", _keys.Session);
+        Add("GET", _keys.Session);
         var answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
         if (answers[^3].IsNull && await WasEvictedAsync(answers[^1], cancel).ConfigureAwait(false))
         {
@@ -316,25 +312,15 @@ internal sealed partial class MirrorSession : IDisposable
         }
 
         var executed = answers[^3];
-        if (executed.IsError)
-        {
-            // Why it was given up stands where a command was refused, or in the end itself.
-            throw RefusalOf(answers.First(answer => answer.IsError).Text);
-        }
-
+        ThrowIfRejected(answers);
         if (executed.IsNull
             || !(IsFenced(answers[^1]) || await WasEvictedAsync(answers[^1], cancel).ConfigureAwait(false)))
         {
             throw new MirrorException(
-                MirrorState.Connecting, "somebody else began to write the mirror, or emptied the database")
+                MirrorState.Connecting, "another client took over the mirror or flushed the database")
             {
                 IsBeginning = true,
             };
-        }
-
-        if (executed.Items.FirstOrDefault(answer => answer.IsError) is { IsError: true } error)
-        {
-            throw RefusalOf(error.Text);
         }
 
         if (withNotes)
@@ -346,14 +332,14 @@ internal sealed partial class MirrorSession : IDisposable
             });
         }
 
-        return executed.Items;
+        return ItemsOf(executed);
     }
 
     /// <summary>
     /// Whether eviction explains a missing session key. Starting over would not help then: a fill that is larger than
     /// the server's memory would evict the key again.
     /// </summary>
-    private async Task<bool> WasEvictedAsync(RespValue session, CancellationToken cancel) => session.IsNull
+    private async Task<bool> WasEvictedAsync(RedisResult session, CancellationToken cancel) => session.IsNull
         && await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)
             is { HasEvicted: true, EvictionPolicy: not null } report
         && report.HasKeys(_target.Database) && await HoldsOwnKeyAsync(cancel).ConfigureAwait(false);
@@ -361,18 +347,17 @@ internal sealed partial class MirrorSession : IDisposable
     /// <summary>False for a database that was flushed and is used by somebody else.</summary>
     private async Task<bool> HoldsOwnKeyAsync(CancellationToken cancel)
     {
-        var cursor = Words.Number(0);
+        var cursor = "0";
         do
         {
             (cursor, var names) = await ScanAsync(cursor, cancel).ConfigureAwait(false);
             using var view = _kvorum.OpenView();
-            if (names.Any(name =>
-                _keys.IsOwn(name.Bytes.Span) || view.TryGet(_keys.KeyOf(name.Bytes.Span), view.Revision, out _)))
+            if (names.Any(name => _keys.IsOwn(name) || view.TryGet(_keys.KeyOf(name), view.Revision, out _)))
             {
                 return true;
             }
         }
-        while (cursor is not [(byte)'0']);
+        while (cursor is not "0");
 
         return false;
     }
@@ -380,30 +365,25 @@ internal sealed partial class MirrorSession : IDisposable
     private void Note()
     {
         // Written every time, because Redis may have evicted them.
-        _requests.Add(
-            Words.MSet, _keys.Session, _token, _keys.Node, Self(), _keys.Cluster,
-            Words.Hexadecimal(_kvorum.Status.ClusterId));
+        Add("MSET", _keys.Session, _token, _keys.Node, Self(), _keys.Cluster, ClusterId);
         _fence = _token;
         _saidAliveAt = _time.GetTimestamp();
-        _requests.Add(
-            Words.Set, _keys.Alive, Self(), Words.Px, Words.Number((long)MirrorLimits.AliveMax.TotalMilliseconds));
+        Add("SET", _keys.Alive, Self(), "PX", (long)MirrorLimits.AliveMax.TotalMilliseconds);
         if (!_isWhole)
         {
             if (_sweep is Sweep.Leases)
             {
-                _requests.Add(Words.Set, _keys.UnleasedRevision, Words.Number(_revision));
+                Add("SET", _keys.UnleasedRevision, _revision);
             }
 
             return;
         }
 
-        _requests.Add(Words.Set, _keys.Revision, Words.Number(_revision));
+        Add("SET", _keys.Revision, _revision);
         if (NewIndex() is { } status)
         {
             _notedIndex = status.StateHashIndex;
-            _requests.Add(
-                Words.MSet, _keys.AppliedIndex, Words.Number((long)_notedIndex), _keys.StateHash,
-                Words.Hexadecimal(status.StateHash));
+            Add("MSET", _keys.AppliedIndex, (long)_notedIndex, _keys.StateHash, $"{status.StateHash:x16}");
             _board.Update(known => known with { AppliedIndex = _notedIndex, StateHash = status.StateHash });
         }
     }
@@ -417,26 +397,19 @@ internal sealed partial class MirrorSession : IDisposable
             ? status
             : null;
 
-    private bool IsFenced(in RespValue session) =>
-        _fence is null ? session.IsNull : !session.IsNull && session.Bytes.Span.SequenceEqual(_fence);
+    private bool IsFenced(RedisResult session) =>
+        _fence is null ? session.IsNull : !session.IsNull && ((byte[]?)session).AsSpan().SequenceEqual(_fence);
 
-    private static MirrorException RefusalOf(string error) => error.Contains("OOM", StringComparison.Ordinal)
-        ? new MirrorException(
-            MirrorState.Full,
-            $"it has no room ({error}). The mirror stays as it is; raise the server's maxmemory, or delete keys")
-        : error.StartsWith("LOADING", StringComparison.Ordinal)
-            ? new MirrorException(MirrorState.Unreachable, "it still loads its data")
-            : new MirrorException(
-                MirrorState.Refused, ClusterAdvice(error) ?? $"it refuses what the mirror writes: {error}");
+    /// <summary>Reports the first error: that of EXEC only says that there was one.</summary>
+    private static void ThrowIfRejected(IEnumerable<RedisResult> responses)
+    {
+        if (responses.FirstOrDefault(response => response.Resp2Type is ResultType.Error) is { } error)
+        {
+            throw MirrorException.OfRedis(error.ToString());
+        }
+    }
 
-    /// <summary>Null unless the error comes from cluster mode, where a transaction is confined to one slot.</summary>
-    private static string? ClusterAdvice(string error) =>
-        error.Split(' ')[0] is "CROSSSLOT" or "MOVED" or "ASK" or "CLUSTERDOWN" or "TRYAGAIN"
-        || error.Contains("in cluster mode", StringComparison.Ordinal)
-            ? $"it runs in cluster mode ({error}). There the mirror needs database 0, a prefix with a hash tag such "
-                + "as ?prefix={kvorum}: and the address of the primary that serves the tag's slot. Or use a "
-                + "standalone server (cluster-enabled no)"
-            : null;
+    private static RedisResult[] ItemsOf(RedisResult array) => (RedisResult[]?)array ?? [];
 
     private byte[] Self() => Encoding.UTF8.GetBytes(
         string.Create(CultureInfo.InvariantCulture, $"{_kvorum.Status.Name} {_kvorum.Status.Node:x16}"));

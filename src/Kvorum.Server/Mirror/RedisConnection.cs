@@ -1,31 +1,61 @@
+using System.Net;
 using System.Net.Sockets;
-using Kvorum.Protocol.Resp;
+using StackExchange.Redis;
+using StackExchange.Redis.Configuration;
 
 namespace Kvorum.Server.Mirror;
 
-/// <summary>One connection to a Redis server. One caller at a time.</summary>
+/// <param name="Arguments">Byte arrays, strings and integers.</param>
+internal readonly record struct RedisRequest(string Command, params object[] Arguments);
+
+/// <summary>StackExchange.Redis, confined to one connection. One caller at a time.</summary>
+/// <remarks>A transparent reconnect would drop the mirror's WATCH and hide a restart that lost writes.</remarks>
 internal sealed class RedisConnection : IDisposable
 {
-    private const int ReceiveBytes = 64 << 10;
+    /// <summary>The library's handshake omits whatever is not listed, so an ACL user needs nothing else.</summary>
+    private static readonly CommandMap Commands = CommandMap.Create(
+        [
+            "AUTH", "PING", "SELECT", "INFO", "SCAN", "WATCH", "MULTI", "EXEC", "GET", "MGET", "GETRANGE", "EXISTS",
+            "SET", "MSET", "DEL", "PEXPIRE", "RPUSH", "LRANGE",
+        ],
+        available: true);
 
-    private readonly Socket _socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-    private readonly RespReader _reader = new();
-    private readonly byte[] _received = new byte[ReceiveBytes];
-    private readonly TimeSpan _answerMax;
+    private readonly RedisStream _stream;
+    private readonly Task<ConnectionMultiplexer> _client;
 
-    private RedisConnection(TimeSpan answerMax) => _answerMax = answerMax;
-
-    /// <exception cref="SocketException">Nobody listens there.</exception>
-    /// <exception cref="TimeoutException">No answer within <paramref name="answerMax"/>.</exception>
-    public static async Task<RedisConnection> ConnectAsync(
-        string host, int port, TimeSpan answerMax, CancellationToken cancel)
+    private RedisConnection(MirrorTarget target, RedisStream stream)
     {
-        var connection = new RedisConnection(answerMax);
+        _stream = stream;
+        _client = ConnectionMultiplexer.ConnectAsync(new ConfigurationOptions
+        {
+            EndPoints = { { target.Host, target.Port } },
+            Defaults = new DefaultOptionsProvider(), // Not the presets for cloud host names.
+            Tunnel = new SingleUseTunnel(stream),
+            User = target.User,
+            Password = target.Password,
+            Protocol = RedisProtocol.Resp2,
+            CommandMap = Commands,
+            AllowAdmin = true, // For INFO.
+            Proxy = Proxy.Twemproxy, // Disables topology discovery: replicas and cluster nodes report their own errors.
+            HeartbeatInterval = Timeout.InfiniteTimeSpan, // A heartbeat's PING could land inside a transaction.
+            TieBreaker = "",
+            BacklogPolicy = BacklogPolicy.FailFast,
+            ConnectRetry = 1,
+            ConnectTimeout = (int)MirrorLimits.AnswerMax.TotalMilliseconds,
+            IncludeDetailInExceptions = false,
+        });
+    }
+
+    /// <summary>Connects, authenticates and selects the database.</summary>
+    public static async Task<RedisConnection> ConnectAsync(MirrorTarget target, CancellationToken cancel)
+    {
+        var stream = await RedisStream.OpenAsync(target, cancel).ConfigureAwait(false);
+        var connection = new RedisConnection(target, stream);
         try
         {
-            await connection.LimitedAsync(
-                limited => connection._socket.ConnectAsync(host, port, limited).AsTask(), cancel)
-                .ConfigureAwait(false);
+            await stream.WaitAsync(connection._client, cancel).ConfigureAwait(false);
+            await connection.AskAsync([new("SELECT", target.Database)], cancel).ConfigureAwait(false);
+            stream.EndHandshake();
             return connection;
         }
         catch
@@ -35,80 +65,63 @@ internal sealed class RedisConnection : IDisposable
         }
     }
 
-    /// <summary>Sends requests and waits for all their answers.</summary>
-    /// <exception cref="SocketException">The connection broke; what was sent may have had its effect.</exception>
-    /// <exception cref="EndOfStreamException">The server closed it; likewise.</exception>
-    /// <exception cref="TimeoutException">The server is silent; likewise.</exception>
-    /// <exception cref="RespException">It is no Redis server.</exception>
-    /// <exception cref="MirrorException">The server gave a reason and closed the connection.</exception>
-    public async Task<IReadOnlyList<RespValue>> AskAsync(RedisRequests requests, CancellationToken cancel)
+    /// <summary>
+    /// Pipelines requests and returns their responses, errors included. After an exception they may have been applied,
+    /// and the connection is unusable.
+    /// </summary>
+    public async Task<List<RedisResult>> AskAsync(IEnumerable<RedisRequest> requests, CancellationToken cancel)
     {
-        var answers = new List<RespValue>(requests.Count);
-        try
+        var database = (await _client.ConfigureAwait(false)).GetDatabase();
+        var responses = new List<RedisResult>();
+        foreach (var window in requests.Chunk(MirrorLimits.PipelinedRequestsMax))
         {
-            await SendAsync(requests.Bytes, cancel).ConfigureAwait(false);
-            await ReceiveAsync(answers, requests.Count, cancel).ConfigureAwait(false);
-            return answers;
-        }
-        catch (Exception error)
-            when (error is SocketException or EndOfStreamException && answers is [.., { IsError: true } last])
-        {
-            throw new MirrorException(MirrorState.Refused, $"it closed the connection: {last.Text}");
-        }
-    }
-
-    public void Dispose() => _socket.Dispose();
-
-    private async Task SendAsync(ReadOnlyMemory<byte> unsent, CancellationToken cancel)
-    {
-        try
-        {
-            while (!unsent.IsEmpty)
+            var batch = database.CreateBatch();
+            var calls = Array.ConvertAll(
+                window, request => batch.ExecuteAsync(request.Command, request.Arguments, CommandFlags.NoRedirect));
+            _stream.FirstError = null;
+            try
             {
-                var sent = 0;
-                await LimitedAsync(
-                    async limited => sent = await _socket.SendAsync(unsent, limited).ConfigureAwait(false), cancel)
-                    .ConfigureAwait(false);
-                unsent = unsent[sent..];
+                batch.Execute();
             }
-        }
-        catch (SocketException error)
-            when (error.SocketErrorCode is SocketError.Shutdown or SocketError.ConnectionReset)
-        {
-            // Receiving fails too, but first it reads the server's reason.
-        }
-    }
-
-    private async Task ReceiveAsync(List<RespValue> answers, int count, CancellationToken cancel)
-    {
-        while (answers.Count < count)
-        {
-            if (_reader.TryRead(out var answer))
+            catch (RedisConnectionException)
             {
-                answers.Add(answer);
-                continue;
+                // The wait reports why the connection was lost.
             }
 
-            var bytes = 0;
-            await LimitedAsync(
-                async limited => bytes = await _socket.ReceiveAsync(_received, limited).ConfigureAwait(false), cancel)
-                .ConfigureAwait(false);
-            _reader.Add(
-                bytes > 0 ? _received.AsSpan(0, bytes) : throw new EndOfStreamException("it closed the connection"));
+            await _stream.WaitAsync(Task.WhenAll(calls), cancel).ConfigureAwait(false);
+            foreach (var call in calls)
+            {
+                // The library reports ASK, and an error among the results of EXEC, as a connection failure.
+                var failure = call.Exception?.InnerException;
+                var error = failure is RedisConnectionException
+                    ? _stream.FirstError
+                    : (failure as RedisServerException)?.Message;
+                responses.Add(
+                    error is null ? await call.ConfigureAwait(false) : RedisResult.Create(error, ResultType.Error));
+            }
         }
+
+        return responses;
     }
 
-    private async Task LimitedAsync(Func<CancellationToken, Task> work, CancellationToken cancel)
+    public void Dispose()
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        limit.CancelAfter(_answerMax);
-        try
-        {
-            await work(limit.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
-        {
-            throw new TimeoutException($"it has not answered within {_answerMax.TotalSeconds:0.#} s");
-        }
+        _stream.Dispose();
+        _ = _client.ContinueWith(
+            static client => client.Result.Dispose(), CancellationToken.None,
+            TaskContinuationOptions.OnlyOnRanToCompletion, TaskScheduler.Default);
+    }
+
+    private sealed class SingleUseTunnel(Stream stream) : Tunnel
+    {
+        private Stream? _unused = stream;
+
+        /// <summary>Null: the library opens no socket.</summary>
+        public override ValueTask<EndPoint?> GetSocketConnectEndpointAsync(
+            EndPoint endpoint, CancellationToken cancellationToken) => default;
+
+        public override ValueTask<Stream?> BeforeAuthenticateAsync(
+            EndPoint endpoint, ConnectionType connectionType, Socket? socket, CancellationToken cancellationToken) =>
+            new(Interlocked.Exchange(ref _unused, null) ?? throw new IOException("the connection was lost"));
     }
 }

@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Kvorum.Node;
 using Kvorum.Protocol.Resp;
 using Microsoft.Extensions.Logging;
+using StackExchange.Redis;
 
 namespace Kvorum.Server.Mirror;
 
@@ -14,7 +15,7 @@ internal sealed class RedisMirror(
     MirrorTarget target, IKvorum kvorum, TimeSpan compareInterval, Func<CancellationToken> nodeStreamsEnd,
     string dataPath, ILogger logger, TimeProvider time)
 {
-    private readonly byte[] _token = Words.Hexadecimal(BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)));
+    private readonly byte[] _token = RandomNumberGenerator.GetItems("0123456789abcdef"u8, 16);
     private readonly RepeatedReason _reasons = new(time);
     private readonly LeasedKeys _leased = new(kvorum, time);
     private readonly StoreSize _size = new(kvorum, time);
@@ -58,9 +59,8 @@ internal sealed class RedisMirror(
         try
         {
             using var end = CancellationTokenSource.CreateLinkedTokenSource(stop, nodeStreamsEnd());
-            using var connection = await RedisConnection.ConnectAsync(
-                target.Host, target.Port, MirrorLimits.AnswerMax, end.Token).ConfigureAwait(false);
-            using var session = new MirrorSession(
+            using var connection = await RedisConnection.ConnectAsync(target, end.Token).ConfigureAwait(false);
+            var session = new MirrorSession(
                 target, kvorum, Board, _token, _claim, _leased, compareInterval, logger, time, connection);
             var size = before.State is MirrorState.Full ? _size : null;
             await session.RunAsync(mustFill, size, end.Token).ConfigureAwait(false);
@@ -113,10 +113,11 @@ internal sealed class RedisMirror(
     /// <summary>What a failure means for whoever runs the Redis server; null for one that nobody expected.</summary>
     private static MirrorException? Known(Exception error) => error switch
     {
-        RespException => new MirrorException(MirrorState.Refused, $"it is no Redis server. {error.Message}"),
+        RespException => new MirrorException(MirrorState.Refused, $"not a Redis server. {error.Message}"),
         SocketException socket => new MirrorException(
-            MirrorState.Unreachable, $"it cannot be reached: {socket.SocketErrorCode}"),
-        IOException or TimeoutException => new MirrorException(MirrorState.Unreachable, error.Message),
+            MirrorState.Unreachable, $"Redis cannot be reached: {socket.SocketErrorCode}"),
+        RedisConnectionException or TimeoutException or IOException =>
+            new MirrorException(MirrorState.Unreachable, error.Message),
         KvorumException or OperationCanceledException => new MirrorException(
             MirrorState.NodeAway, $"this node cannot be read: {error.Message}"),
         _ => null,

@@ -13,12 +13,8 @@ internal sealed class RedisReport(string text)
     public bool HasEvicted => Field("evicted_keys") is not (null or "0")
         && Field("maxmemory_policy")?.StartsWith("volatile", StringComparison.Ordinal) == false;
 
-    public static async Task<RedisReport> AskAsync(RedisConnection connection, CancellationToken cancel)
-    {
-        var request = new RedisRequests();
-        request.Add(Words.Info);
-        return new RedisReport((await connection.AskAsync(request, cancel).ConfigureAwait(false))[0].Text);
-    }
+    public static async Task<RedisReport> AskAsync(RedisConnection connection, CancellationToken cancel) =>
+        new((await connection.AskAsync([new("INFO")], cancel).ConfigureAwait(false))[0].ToString());
 
     public bool HasKeys(int database) => Field($"db{database}") is not null;
 

@@ -1,5 +1,8 @@
 using System.Globalization;
+using System.Net.Security;
+using System.Security.Authentication;
 using System.Text;
+using Kvorum.Protocol.Tls;
 
 namespace Kvorum.Server.Mirror;
 
@@ -7,7 +10,8 @@ namespace Kvorum.Server.Mirror;
 internal sealed record MirrorTarget(string Host, int Port, int Database)
 {
     public const string Expected =
-        "redis://[[USER]:PASSWORD@]HOST[:PORT][/DB][?prefix=TEXT&lists=true&takeover=true]";
+        "redis://[[USER]:PASSWORD@]HOST[:PORT][/DB][?prefix=TEXT&lists=true&takeover=true]"
+            + " or, for TLS, rediss://...[?cacert=FILE&cert=FILE&key=FILE]";
 
     private const int PortDefault = 6379;
     private const int PrefixBytesMax = 1_024;
@@ -25,21 +29,44 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
     /// <summary>Whatever is in the way may be deleted.</summary>
     public bool TakesOver { get; init; }
 
+    public bool UsesTls { get; init; }
+
+    /// <summary>Null for the system's certificate authorities.</summary>
+    public string? TrustedCaPath { get; init; }
+
+    public string? CertificatePath { get; init; }
+
+    /// <summary>Null if the certificate's file also holds the key.</summary>
+    public string? KeyPath { get; init; }
+
+    /// <summary>Reads the certificate files; null without TLS.</summary>
+    /// <exception cref="ArgumentException">A file cannot be used.</exception>
+    public SslClientAuthenticationOptions? LoadTls() => !UsesTls ? null : new()
+    {
+        TargetHost = Host,
+        AllowTlsResume = false, // A resumed session would keep a replaced certificate in use.
+        CertificateChainPolicy = CertificateTrust.PolicyOf(
+            TrustedCaPath is null ? null : PemFile.Read("--mirror cacert", TrustedCaPath).Certificates()),
+        ClientCertificateContext = CertificatePath is null ? null : KeyPair.Load(
+            PemFile.Read("--mirror cert", CertificatePath), PemFile.Read("--mirror key", KeyPath ?? CertificatePath)),
+        RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
+            CertificateTrust.WhyRefused(sender, certificate, chain, errors, "the URL's cacert") is { } reason
+                ? throw new AuthenticationException(reason)
+                : true,
+    };
+
     /// <summary>Without user and password: for logs and for whoever asks.</summary>
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
-        $"redis://{(Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]" : Host)}:{Port}/{Database}"
+        $"{(UsesTls ? "rediss" : "redis")}://"
+            + $"{(Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]" : Host)}:{Port}/{Database}"
             + $"{(Prefix.Length > 0 ? $"?prefix={Uri.EscapeDataString(Prefix)}" : "")}");
 
     /// <exception cref="FormatException">It is no such URL; the message says what was expected.</exception>
     public static MirrorTarget Parse(string text)
     {
-        if (text.StartsWith("rediss:", StringComparison.OrdinalIgnoreCase))
-        {
-            throw new FormatException($"{Expected} (TLS, as in rediss://, is not spoken)");
-        }
-
-        if (!Uri.TryCreate(text, UriKind.Absolute, out var url) || url.Scheme != "redis" || url.Host.Length == 0)
+        if (!Uri.TryCreate(text, UriKind.Absolute, out var url) || url.Scheme is not ("redis" or "rediss")
+            || url.Host.Length == 0)
         {
             throw new FormatException(Expected);
         }
@@ -49,7 +76,7 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
         if (path.Length > 0
             && !int.TryParse(path, NumberStyles.None, CultureInfo.InvariantCulture, out database))
         {
-            throw NotUnderstood(path, "number of a database");
+            throw NotUnderstood(path, "a database number");
         }
 
         var (user, password) = Credentials(url.UserInfo);
@@ -57,8 +84,12 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
         {
             User = user,
             Password = password,
+            UsesTls = url.Scheme == "rediss",
         };
-        return url.Query.TrimStart('?').Split('&', StringSplitOptions.RemoveEmptyEntries).Aggregate(target, With);
+        target = url.Query.TrimStart('?').Split('&', StringSplitOptions.RemoveEmptyEntries).Aggregate(target, With);
+        return target is { KeyPath: not null, CertificatePath: null }
+            ? throw new FormatException($"{Expected} (key requires cert)")
+            : target;
     }
 
     private static (string? User, string? Password) Credentials(string text)
@@ -81,7 +112,12 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
             "prefix" => throw new FormatException($"{Expected} (a prefix has 1 to {PrefixBytesMax} bytes)"),
             "lists" => target with { HasLists = Flag(name, value) },
             "takeover" => target with { TakesOver = Flag(name, value) },
-            _ => throw NotUnderstood(name, "option"),
+            "cacert" or "cert" or "key" when !target.UsesTls =>
+                throw new FormatException($"{Expected} ({name} requires rediss://)"),
+            "cacert" => target with { TrustedCaPath = value },
+            "cert" => target with { CertificatePath = value },
+            "key" => target with { KeyPath = value },
+            _ => throw NotUnderstood(name, "an option"),
         };
     }
 
@@ -89,7 +125,7 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
     private static FormatException NotUnderstood(string part, string expected) => new(
         part.Contains('@', StringComparison.Ordinal)
             ? $"{Expected} (in a password, / ? and @ are written %2F %3F and %40)"
-            : $"{Expected} ('{part}' is no {expected})");
+            : $"{Expected} ('{part}' is not {expected})");
 
     private static bool Flag(string name, string value) => value switch
     {

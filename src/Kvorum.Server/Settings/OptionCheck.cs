@@ -180,9 +180,9 @@ internal static class OptionCheck
         }
 
         Require(
-            options.AllowInsecure || IsLoopback(new UriBuilder("redis", target.Host).Uri), "mirror",
-            "a loopback address, because clear text would let anyone on the network read and write; set "
-                + "--allow-insecure when the network is trusted",
+            target.LoadTls() is not null || options.AllowInsecure
+                || IsLoopback(new UriBuilder("redis", target.Host).Uri),
+            "mirror", "a loopback address or rediss:// (TLS); set --allow-insecure if the network is trusted",
             target.ToString());
         Require(
             options.MirrorCompareInterval >= TimeSpan.FromSeconds(1), "mirror-compare-interval", "at least 1 s",

@@ -206,7 +206,7 @@ public sealed class MirrorFaultTests
         await using (var cluster = await MirrorCluster.StartAsync(redis.Url))
         {
             var refused = await cluster.WaitForAsync(status => status.State is MirrorState.Refused);
-            Assert.Matches("keeps its mirror there|the mirror of another cluster", refused.Problem);
+            Assert.Matches("already mirrors to this location|the mirror of another cluster", refused.Problem);
         }
     }
 
@@ -215,12 +215,12 @@ public sealed class MirrorFaultTests
     {
         await using var redis = await RedisServer.StartAsync();
         await using var cluster = await MirrorCluster.StartAsync(redis.Url, redis.Url);
-        await cluster.Logs.WaitForAsync("keeps its mirror there. Give each node a Redis server");
+        await cluster.Logs.WaitForAsync("already mirrors to this location. Give each node its own Redis server");
     }
 
     [Theory]
     [InlineData("redis://:wrong@127.0.0.1:{0}", "the user or the password in the URL is wrong")]
-    [InlineData("redis://127.0.0.1:{0}", "it wants a password, and the URL has none")]
+    [InlineData("redis://127.0.0.1:{0}", "Redis requires a password, and the URL has none")]
     [InlineData("redis://:right@127.0.0.1:{0}/99", "DB index is out of range")]
     public async Task A_redis_that_refuses_is_named_with_the_reason(string url, string reason)
     {
@@ -242,7 +242,7 @@ public sealed class MirrorFaultTests
             string.Create(CultureInfo.InvariantCulture, $"redis://127.0.0.1:{other.ClientPort(1)}"));
 
         var refused = await cluster.WaitForAsync(status => status.State is MirrorState.Refused);
-        Assert.Contains("it is no Redis server", refused.Problem, StringComparison.Ordinal);
+        Assert.Contains("not a Redis server", refused.Problem, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -28,12 +28,13 @@ public sealed class MirrorTargetTests
     [Theory]
     [InlineData("localhost:6379", "redis://")]
     [InlineData("http://localhost:6379", "redis://")]
-    [InlineData("rediss://localhost", "TLS, as in rediss://, is not spoken")]
-    [InlineData("redis://localhost/db", "'db' is no number of a database")]
+    [InlineData("redis://localhost?cacert=ca.pem", "cacert requires rediss://")]
+    [InlineData("rediss://localhost?key=key.pem", "key requires cert")]
+    [InlineData("redis://localhost/db", "'db' is not a database number")]
     [InlineData("redis://secret@localhost", "a user without a password")]
     [InlineData("redis://localhost?prefix=", "a prefix has 1 to 1024 bytes")]
     [InlineData("redis://localhost?lists=yes", "lists is true or false, not 'yes'")]
-    [InlineData("redis://localhost?ttl=1", "'ttl' is no option")]
+    [InlineData("redis://localhost?ttl=1", "'ttl' is not an option")]
     public void A_wrong_url_is_refused_and_the_message_says_why(string url, string expected) =>
         Assert.Contains(
             expected, Assert.Throws<FormatException>(() => MirrorTarget.Parse(url)).Message, StringComparison.Ordinal);

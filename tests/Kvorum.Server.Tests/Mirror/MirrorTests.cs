@@ -84,6 +84,7 @@ public sealed class MirrorTests
         await using var cluster = await MirrorCluster.StartAsync(redis.Url);
         await cluster.ProposeAsync(new LeaseGrant(7, 3), node: 1);
         await cluster.PutAsync("here", "yes", lease: 7);
+        await cluster.CaughtUpAsync();
         await redis.WaitForAsync("here", "yes");
 
         var left = (await redis.AskAsync("PTTL", "here")).Integer;
@@ -111,19 +112,19 @@ public sealed class MirrorTests
         await cluster.PutAsync("here", "yes", lease: 7);
         await cluster.PutAsync("lost", "no", lease: 7);
         await redis.WaitForAsync("lost", "no");
+        var firstExpiry = (await redis.AskAsync("PEXPIRETIME", "here")).Integer;
         await redis.AskAsync("DEL", "lost");
 
-        var left = long.MaxValue;
-        for (var hasRisen = false; !hasRisen;)
+        // Both results persist, so it does not matter when this thread gets to see them.
+        using var patience = new CancellationTokenSource(2 * Peers.TestNode.Patience);
+        while (await redis.GetAsync("lost") is null)
         {
             await cluster.ProposeAsync(new LeaseRenew(7), node: 1);
-            var now = (await redis.AskAsync("PTTL", "here")).Integer;
-            Assert.True(now > 0, $"It ended: {now}.");
-            (hasRisen, left) = (now > left, now);
-            await Task.Delay(20, TestContext.Current.CancellationToken);
+            await Task.Delay(100, patience.Token);
         }
 
-        await redis.WaitForAsync("lost", "no");
+        Assert.Equal("no", await redis.GetAsync("lost"));
+        Assert.InRange((await redis.AskAsync("PEXPIRETIME", "here")).Integer, firstExpiry + 1, long.MaxValue);
     }
 
     /// <summary>While a node is away nobody puts off the end of its leased keys in Redis.</summary>
@@ -160,6 +161,7 @@ public sealed class MirrorTests
         await using var cluster = await MirrorCluster.StartAsync($"{redis.Url}?lists=true");
         await cluster.PutAsync("pets", """["cat","d\"og"]""");
         await cluster.PutAsync("text", "[cat]");
+        await cluster.CaughtUpAsync(); // During the first fill, a later key may arrive before an earlier one.
         await redis.WaitForAsync("text", "[cat]");
 
         var pets = await redis.AskAsync("LRANGE", "pets", "0", "-1");

@@ -1,7 +1,9 @@
+using System.Buffers;
 using System.Diagnostics;
 using System.Globalization;
+using System.Net.Sockets;
+using System.Text;
 using Kvorum.Protocol.Resp;
-using Kvorum.Server.Mirror;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Peers;
 
@@ -89,10 +91,21 @@ internal sealed class RedisServer : IAsyncDisposable
 
     public async Task<RespValue> AskAsync(params string[] words)
     {
-        using var connection = await RedisConnection.ConnectAsync("127.0.0.1", Port, TestNode.Patience, Cancel);
-        var requests = new RedisRequests();
-        requests.Add([.. words.Select(word => new ReadOnlyMemory<byte>(System.Text.Encoding.UTF8.GetBytes(word)))]);
-        return (await connection.AskAsync(requests, Cancel))[0];
+        using var client = new TcpClient();
+        await client.ConnectAsync("127.0.0.1", Port, Cancel);
+        var request = new ArrayBufferWriter<byte>();
+        new RespWriter(request).WriteCommand([.. words.Select(word => Encoding.UTF8.GetBytes(word))]);
+        await client.GetStream().WriteAsync(request.WrittenMemory, Cancel);
+        var (reader, buffer) = (new RespReader(), new byte[4096]);
+        RespValue response;
+        while (!reader.TryRead(out response))
+        {
+            var count = await client.GetStream().ReadAtLeastAsync(buffer, 1, cancellationToken: Cancel).AsTask()
+                .WaitAsync(TestNode.Patience, Cancel);
+            reader.Add(buffer.AsSpan(0, count));
+        }
+
+        return response;
     }
 
     /// <summary>The value of a key; null when it has none.</summary>

@@ -75,14 +75,12 @@ public sealed class RedisSettingsTests
     {
         await using var redis = await RedisServer.StartAsync("--maxclients", "1", "--proto-max-bulk-len", "1mb");
         using var only = await RedisConnection.ConnectAsync(
-            "127.0.0.1", redis.Port, TestNode.Patience, TestContext.Current.CancellationToken);
+            MirrorTarget.Parse(redis.Url), TestContext.Current.CancellationToken);
         await using var cluster = await MirrorCluster.StartAsync(redis.Url);
-        await RefusedAsync(cluster, "it closed the connection: ERR max number of clients reached");
+        await RefusedAsync(cluster, "Redis rejected the connection: ERR max number of clients reached");
 
         // Here Redis closes while the request is still being sent.
-        var large = new RedisRequests();
-        large.Add(Words.Ping, new byte[16 << 20]);
-        large.Add(Words.Ping);
+        RedisRequest[] large = [new("PING", new byte[16 << 20]), new("PING")];
         var error = await Assert.ThrowsAsync<MirrorException>(
             () => only.AskAsync(large, TestContext.Current.CancellationToken));
         Assert.Contains("invalid bulk length", error.Message, StringComparison.Ordinal);
