@@ -147,6 +147,7 @@ public sealed class RedisConnectionTests : IDisposable
     }
 
     private Task<RedisServer> StartTlsAsync(TlsFiles files) => RedisServer.StartAsync(
-        "--tls-port", $"{_tlsPort}", "--tls-cert-file", $"{files.CertificatePath}", "--tls-key-file", $"{files.KeyPath}",
+        "--tls-port", $"{_tlsPort}", "--tls-cert-file", $"{files.CertificatePath}",
+        "--tls-key-file", $"{files.KeyPath}",
         "--tls-ca-cert-file", _authority.RootPath);
 }
