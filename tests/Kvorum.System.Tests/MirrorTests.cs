@@ -57,7 +57,7 @@ public sealed class MirrorTests : IDisposable
         await Wait.UntilAsync("word of it", Wait.Usual, () =>
             up.Errors.Contains(Line, StringComparison.Ordinal)
             && up.Errors.TrimEnd().EndsWith("--logfile redis.log", StringComparison.Ordinal));
-        Assert.Contains($"The Redis server at redis://127.0.0.1:{ports[0]} ended: exit code 0.", up.Errors);
+        Assert.Contains($"The Redis server at redis://127.0.0.1:{ports[0]} exited: exit code 0.", up.Errors);
 
         var again = up.Errors[(up.Errors.IndexOf(Line, StringComparison.Ordinal) + Line.Length)..];
         using var server = KvorumProcess.Start("sh", ["-c", again], new Dictionary<string, string>());
