@@ -8,6 +8,7 @@ internal sealed partial class NativeOptions
     private const int Lz4 = 4;
     private const int WarningsOnly = 2;
     private const int TableFormat = 5;
+    private const int TwoLevelIndex = 2;
 
     private readonly nint _table;
     private readonly nint _cache;
@@ -28,8 +29,16 @@ internal sealed partial class NativeOptions
         rocksdb_options_set_max_log_file_size(Handle, 4 << 20);
         rocksdb_options_set_stats_dump_period_sec(Handle, 0);
 
-        _cache = rocksdb_cache_create_lru((nuint)options.BlockCacheBytes);
+        // A filter or index larger than a cache shard is read from its file at every lookup. So new files have them in
+        // partitions, and shards take at least 16 MiB for files that have them whole.
+        var cache = rocksdb_lru_cache_options_create();
+        rocksdb_lru_cache_options_set_capacity(cache, (nuint)options.BlockCacheBytes);
+        rocksdb_lru_cache_options_set_num_shard_bits(cache, (int)Math.Min(6, long.Log2(options.BlockCacheBytes >> 24)));
+        _cache = rocksdb_cache_create_lru_opts(cache);
+        rocksdb_lru_cache_options_destroy(cache);
         _table = rocksdb_block_based_options_create();
+        rocksdb_block_based_options_set_index_type(_table, TwoLevelIndex);
+        rocksdb_block_based_options_set_partition_filters(_table, 1);
         rocksdb_block_based_options_set_block_cache(_table, _cache);
         rocksdb_block_based_options_set_cache_index_and_filter_blocks(_table, 1); // So that the cache bounds them, too.
         rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(_table, 1);
@@ -99,7 +108,25 @@ internal sealed partial class NativeOptions
     private static partial void rocksdb_options_set_block_based_table_factory(nint options, nint table);
 
     [LibraryImport(RocksLibrary.Name)]
-    private static partial nint rocksdb_cache_create_lru(nuint bytes);
+    private static partial nint rocksdb_lru_cache_options_create();
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_lru_cache_options_destroy(nint options);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_lru_cache_options_set_capacity(nint options, nuint bytes);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_lru_cache_options_set_num_shard_bits(nint options, int bits);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial nint rocksdb_cache_create_lru_opts(nint options);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_block_based_options_set_index_type(nint table, int type);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_block_based_options_set_partition_filters(nint table, byte isOn);
 
     [LibraryImport(RocksLibrary.Name)]
     private static partial void rocksdb_cache_destroy(nint cache);
