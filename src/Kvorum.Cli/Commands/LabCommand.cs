@@ -156,7 +156,7 @@ internal static class LabCommand
             if (names.FirstOrDefault(name => !known.Contains(name)) is { } unknown)
             {
                 throw new UsageException(
-                    $"NODE: expected names of nodes ({string.Join(", ", known)}), found '{unknown}'.");
+                    $"NODE: expected node names ({string.Join(", ", known)}), found '{unknown}'.");
             }
 
             var told = new List<(string, byte[])>();
