@@ -33,7 +33,7 @@ public sealed class OptionTests
             (options.Name, options.PeerUrl) = ("one", new Uri("http://127.0.0.1:1"));
             options.Members["one"] = Url;
         },
-        "KvorumOptions.PeerUrl: expected http://127.0.0.1:2380/, as KvorumOptions.Members says of one, found "
+        "KvorumOptions.PeerUrl: expected http://127.0.0.1:2380/, the URL of one in KvorumOptions.Members, found "
         + "http://127.0.0.1:1/.");
 
     [Fact]
