@@ -31,7 +31,7 @@ public sealed class HeaderReaderTests
 
         // Another field pushes it one place back.
         Assert.Equal("NotFound: ", FailureOf(reader, [0x88, 0x40, 1, (byte)'a', 1, (byte)'b', 0x80 | 63]));
-        Assert.Equal("an answer without grpc-status", FailureOf(reader, [0x88, 0x80 | 62]));
+        Assert.Equal("a response without grpc-status", FailureOf(reader, [0x88, 0x80 | 62]));
     }
 
     [Fact]
