@@ -1,2 +1,0 @@
-// Tests mostly wait for their processes, so two classes fit on two cores.
-[assembly: CollectionBehavior(MaxParallelThreads = 2)]
