@@ -63,7 +63,7 @@ public sealed class LockCommandTests(ClusterFixture nodes)
     public async Task Who_listens_to_an_election_hears_who_leads()
     {
         using var listener = Start("elect", "cli/elect", "--listen");
-        await WritesAsync(listener, "No leader.");
+        await WritesAsync(listener, "Nobody leads.");
         using var leader = Start("elect", "cli/elect", "host-7", "--output", "json");
         await WritesAsync(leader, "\"value\":\"host-7\"");
         await WritesAsync(listener, "): host-7");
@@ -72,7 +72,7 @@ public sealed class LockCommandTests(ClusterFixture nodes)
         Assert.Equal(0, await leader.WaitForExitAsync(Wait.Usual));
         await Wait.UntilAsync(
             "nobody leads again", Wait.Usual,
-            () => listener.Output.EndsWith("host-7\nNo leader.", StringComparison.Ordinal));
+            () => listener.Output.EndsWith("host-7\nNobody leads.", StringComparison.Ordinal));
         listener.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await listener.WaitForExitAsync(Wait.Usual));
         using var unclear = Start("elect", "cli/elect");

@@ -80,6 +80,6 @@ internal static class ElectCommand
     {
         OutputFormat.Json => "null",
         OutputFormat.Simple => "",
-        _ => "No leader.",
+        _ => "Nobody leads.",
     };
 }

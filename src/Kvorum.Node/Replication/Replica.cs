@@ -453,7 +453,7 @@ internal sealed class Replica
             case SnapshotTransfer transfer:
                 Log.SnapshotTransfer(
                     _logger, transfer.IsSending ? "to" : "from", _ledger.Names.NameOrId(transfer.Peer.Value),
-                    transfer.LastIncluded.ToString(), transfer.IsDone ? "done" : "started");
+                    transfer.LastIncluded.ToString(), transfer.IsDone ? "done" : "begins");
                 break;
             default: break;
         }
