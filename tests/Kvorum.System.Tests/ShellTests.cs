@@ -75,7 +75,7 @@ public sealed class ShellTests
             [
                 "Value {\"b\": 1} inserted to a successfully", "Value x appended to list successfully",
                 "Value \"{\"b\": 1}\" found in store", "Key a deleted from store",
-                "Using n2; 'use all' switches back to any node.", "Value \"[\"x\"]\" found in store",
+                "What follows goes to n2; 'use all' goes back to any.", "Value \"[\"x\"]\" found in store",
             ],
             well.Output.Split('\n'));
 

@@ -212,7 +212,7 @@ internal sealed class ShellSession(ShellCluster cluster)
                 {
                     isStanding = true;
                     var what = prefix.Length > 0 ? $"keys that begin with {Shown(prefix)}" : "all keys";
-                    Say($"Watching {what} after revision {told.Revision}. Press Ctrl-C to stop.");
+                    Say($"Watching {what} after revision {told.Revision}. Ctrl-C ends it.");
                 }
 
                 foreach (var change in told.Changes)
@@ -243,12 +243,12 @@ internal sealed class ShellSession(ShellCluster cluster)
         if (name == AnyNode)
         {
             await cluster.UseAsync(null, cancel).ConfigureAwait(false);
-            return Say("Using any node.");
+            return Say("What follows goes to any node.");
         }
 
         if (await cluster.UseAsync(name, cancel).ConfigureAwait(false))
         {
-            return Say($"Using {name}; 'use {AnyNode}' switches back to any node.");
+            return Say($"What follows goes to {name}; 'use {AnyNode}' goes back to any.");
         }
 
         var names = string.Join(", ", cluster.View.Answered.Select(node => node.Name));
