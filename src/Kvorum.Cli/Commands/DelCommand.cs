@@ -11,8 +11,11 @@ internal static class DelCommand
     public static Command Create()
     {
         var key = new Argument<string>("KEY") { Description = "The key, or the prefix with --prefix." };
-        var prefix = new Option<bool>("--prefix") { Description =
-            "Delete all keys with this prefix and print the count." };
+        var prefix = new Option<bool>("--prefix")
+        {
+            Description =
+            "Delete all keys with this prefix and print the count."
+        };
         var command = new Command("del", "Delete a key. Exits with 3 if it does not exist.") { key, prefix };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {

@@ -97,8 +97,11 @@ internal static class LabCommand
 
     private static Command End()
     {
-        var fault = new Argument<string>("FAULT") { Description =
-            "A fault id from 'kvorum lab status', such as n1-7." };
+        var fault = new Argument<string>("FAULT")
+        {
+            Description =
+            "A fault id from 'kvorum lab status', such as n1-7."
+        };
         return Other("end", "Clear one fault.", [fault], async (parsed, lab, cancel) =>
         {
             var id = parsed.GetRequiredValue(fault);
