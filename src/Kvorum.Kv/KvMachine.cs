@@ -67,6 +67,7 @@ public sealed class KvMachine
         if (engine.Applied > LogIndex.Zero)
         {
             _kv.Reset(engine.Applied, engine.Revision, engine.CompactedRevision, _records!.Load());
+            _kv.ClusterVersion = _records.ClusterVersion;
             Applied = engine.Applied;
         }
 
@@ -92,6 +93,9 @@ public sealed class KvMachine
     /// Running hash over the effects of every entry so far: equal at equal applied index on every replica.
     /// </summary>
     public ulong StateHash => _kv.Hash;
+
+    /// <summary>The <see cref="Kv.ClusterVersion"/> as of the last entry applied. Any thread.</summary>
+    public int ClusterVersion => _kv.ClusterVersion;
 
     public int SessionCount => _sessions.Count;
 
@@ -185,7 +189,7 @@ public sealed class KvMachine
         Applied = entry.Index;
         _kv.AddToHash(entry.Index.Value, ((ulong)entry.Kind << 8) | (ulong)result.Status);
         _kv.AddToHash((ulong)_kv.Revision, (ulong)result.Count);
-        _records?.Stage(entry.Id, _kv.Hash);
+        _records?.Stage(entry.Id, _kv.Hash, ClusterVersion);
         return _kv.Budget.IsExceeded ? result with { IsDetailDropped = true } : result;
     }
 
@@ -207,7 +211,10 @@ public sealed class KvMachine
     {
         Publish();
         var leases = _leases.All.Select(lease => ViewOf(lease, []));
-        return new KvCapture(_engine.OpenView(), _sessions.Capture(), [.. leases], _alarms.All, _kv.Hash);
+        return new KvCapture(_engine.OpenView(), _sessions.Capture(), [.. leases], _alarms.All, _kv.Hash)
+        {
+            ClusterVersion = ClusterVersion,
+        };
     }
 
     /// <summary>Replaces all state by a snapshot's.</summary>
@@ -226,9 +233,10 @@ public sealed class KvMachine
         using var reader = new SnapshotReader(source);
         var header = reader.ReadTo(_engine, _sessions, _leases, _alarms);
         _kv.Reset(header.Applied, header.Revision, header.CompactedRevision, header.StateHash);
+        _kv.ClusterVersion = header.ClusterVersion;
         Applied = header.Applied;
         _records?.SetMembers(members);
-        _records?.Stage(new EntryId(term, Applied), header.StateHash);
+        _records?.Stage(new EntryId(term, Applied), header.StateHash, ClusterVersion);
         _records?.StageState();
 
         // Last, so that no view ever shows a body that turns out to be damaged.

@@ -38,6 +38,13 @@ internal sealed class KvTransaction(
 
     public AlarmTable Alarms => alarms;
 
+    /// <summary>Any thread may read it.</summary>
+    public int ClusterVersion
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    } = Kv.ClusterVersion.Initial;
+
     /// <summary>The term of the entry that is being applied.</summary>
     public ulong Term => _entry.Term.Value;
 

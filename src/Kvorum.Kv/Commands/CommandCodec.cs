@@ -97,6 +97,8 @@ public static class CommandCodec
             CommandKind.SetAlarm when Allows(SetAlarm.FlagsAllowed, flags) => SetAlarm.Read(ref input),
             CommandKind.ExpireSessions when Allows(ExpireSessions.FlagsAllowed, flags) =>
                 ExpireSessions.Read(ref input),
+            CommandKind.SetClusterVersion when Allows(SetClusterVersion.FlagsAllowed, flags) =>
+                SetClusterVersion.Read(ref input),
             _ => null,
         };
 

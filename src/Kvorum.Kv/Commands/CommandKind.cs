@@ -15,6 +15,7 @@ public enum CommandKind : byte
     LeaseExpire = 10,
     SetAlarm = 11,
     LeaseCheckpoint = 12,
+    SetClusterVersion = 13,
 }
 
 /// <summary>Bits of a command's flags byte; which bits a kind may carry is in docs/formats.md.</summary>

@@ -70,6 +70,8 @@ public static class CommandValidation
             $"leases: expected at most {LeaseCheckpoint.LeasesMax}, found {checkpoint.Leases.Count}",
         SetAlarm { Alarm.Kind: < AlarmKind.SpaceExceeded or > AlarmKind.Corrupt } alarm =>
             $"alarm: expected 1 or 2, found {(byte)alarm.Alarm.Kind}",
+        SetClusterVersion { IsSupported: false } set =>
+            $"cluster version: expected {ClusterVersion.Initial} to {ClusterVersion.Latest}, found {set.Version}",
         _ => null,
     };
 

@@ -11,6 +11,7 @@ internal sealed class RecordKeeper
 {
     private const int StateBytes = 1 + 8 + 8 + 8;
     private const byte StateVersion = 1;
+    private const byte StateVersionWithClusterVersion = 2;
 
     private readonly IEngine _engine;
     private readonly SessionTable _sessions;
@@ -32,6 +33,9 @@ internal sealed class RecordKeeper
 
     /// <summary>The members as of that entry, as the log has them; empty when no entry named any.</summary>
     public byte[] Members { get; private set; } = [];
+
+    /// <summary>The cluster version as of that entry.</summary>
+    public int ClusterVersion { get; private set; } = Kv.ClusterVersion.Initial;
 
     /// <summary>Fills the tables from the engine; <see cref="Follow"/> comes after it.</summary>
     /// <returns>The running hash.</returns>
@@ -75,9 +79,9 @@ internal sealed class RecordKeeper
     }
 
     /// <summary>Stages what an entry changed, after all of it was applied.</summary>
-    public void Stage(EntryId last, ulong hash)
+    public void Stage(EntryId last, ulong hash, int clusterVersion)
     {
-        (Last, _hash) = (last, hash);
+        (Last, _hash, ClusterVersion) = (last, hash, clusterVersion);
         foreach (var client in _changed.Sessions)
         {
             StageSession(client);
@@ -109,12 +113,14 @@ internal sealed class RecordKeeper
     /// <summary>Stages what goes with the rows as they are; before each publish.</summary>
     public void StageState()
     {
-        Span<byte> content = stackalloc byte[StateBytes];
-        content[0] = StateVersion;
+        Span<byte> content = stackalloc byte[StateBytes + 2];
+        var isInitial = ClusterVersion == Kv.ClusterVersion.Initial;
+        content[0] = isInitial ? StateVersion : StateVersionWithClusterVersion;
         BinaryPrimitives.WriteUInt64LittleEndian(content[1..], Last.Term.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(content[9..], Last.Index.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(content[17..], _hash);
-        _engine.PutRecord(RecordTable.State, default, content);
+        BinaryPrimitives.WriteUInt16LittleEndian(content[StateBytes..], (ushort)ClusterVersion);
+        _engine.PutRecord(RecordTable.State, default, isInitial ? content[..StateBytes] : content);
     }
 
     internal static void Check(bool condition, string found)
@@ -127,7 +133,15 @@ internal sealed class RecordKeeper
 
     private void ReadState(ReadOnlySpan<byte> content)
     {
-        Check(content.Length == StateBytes && content[0] == StateVersion, "the state has an unknown format");
+        if (content is [StateVersionWithClusterVersion, ..] and { Length: StateBytes + 2 })
+        {
+            ClusterVersion = BinaryPrimitives.ReadUInt16LittleEndian(content[StateBytes..]);
+        }
+        else
+        {
+            Check(content.Length == StateBytes && content[0] == StateVersion, "the state has an unknown format");
+        }
+
         Last = new EntryId(
             new Term(BinaryPrimitives.ReadUInt64LittleEndian(content[1..])),
             new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(content[9..])));

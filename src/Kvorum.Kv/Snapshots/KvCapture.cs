@@ -38,6 +38,8 @@ public sealed class KvCapture : IDisposable
 
     public ulong StateHash { get; }
 
+    internal int ClusterVersion { get; init; } = Kv.ClusterVersion.Initial;
+
     /// <summary>All leases, by rising id, without their keys. Stays when the capture is disposed.</summary>
     public IReadOnlyList<LeaseView> Leases => _leases;
 
@@ -52,11 +54,16 @@ public sealed class KvCapture : IDisposable
     {
         using var output = new ChunkWriter(sink);
         output.U32(SnapshotFormat.Magic);
-        output.U16(SnapshotFormat.Version);
+        var isInitial = ClusterVersion == Kv.ClusterVersion.Initial;
+        output.U16(isInitial ? SnapshotFormat.VersionWithSecondsLeft : SnapshotFormat.Version);
         output.U64(Applied.Value);
         output.I64(Revision);
         output.I64(CompactedRevision);
         output.U64(StateHash);
+        if (!isInitial)
+        {
+            output.U16(ClusterVersion);
+        }
 
         var rows = new RowWriter(output);
         _view.ScanAll(ref rows);

@@ -6,7 +6,7 @@ namespace Kvorum.Kv;
 internal static class SnapshotFormat
 {
     public const uint Magic = 0x5342_564B; // "KVBS" in the file's order of bytes.
-    public const ushort Version = 4;
+    public const ushort Version = 5;
 
     /// <summary>Still read: it has no alarms, and does not say what is left of leases.</summary>
     public const ushort VersionOldest = 2;
@@ -16,6 +16,9 @@ internal static class SnapshotFormat
 
     /// <summary>The first version that says what is left of leases.</summary>
     public const ushort VersionWithSecondsLeft = 4;
+
+    /// <summary>The first version with a cluster version. Not written at the initial cluster version.</summary>
+    public const ushort VersionWithClusterVersion = 5;
 
     public const int HeaderBytes = 4 + 2 + 8 + 8 + 8 + 8;
 
@@ -46,4 +49,4 @@ internal static class SnapshotFormat
 
 /// <summary>What stands first in a snapshot body.</summary>
 internal readonly record struct SnapshotHeader(
-    ushort Version, LogIndex Applied, long Revision, long CompactedRevision, ulong StateHash);
+    ushort Version, LogIndex Applied, long Revision, long CompactedRevision, ulong StateHash, int ClusterVersion);

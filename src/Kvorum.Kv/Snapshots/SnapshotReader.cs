@@ -46,14 +46,23 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         var bytes = Take(SnapshotFormat.HeaderBytes);
         Check(BinaryPrimitives.ReadUInt32LittleEndian(bytes) == SnapshotFormat.Magic, "it starts with other bytes");
         var version = BinaryPrimitives.ReadUInt16LittleEndian(bytes[4..]);
-        Check(version is >= SnapshotFormat.VersionOldest and <= SnapshotFormat.Version, "its version is not 2 to 4");
+        Check(version is >= SnapshotFormat.VersionOldest and <= SnapshotFormat.Version, "its version is not 2 to 5");
         var applied = BinaryPrimitives.ReadUInt64LittleEndian(bytes[6..]);
         var revision = BinaryPrimitives.ReadInt64LittleEndian(bytes[14..]);
         var compactedRevision = BinaryPrimitives.ReadInt64LittleEndian(bytes[22..]);
         var stateHash = BinaryPrimitives.ReadUInt64LittleEndian(bytes[30..]);
         Check(revision >= 1, "its revision is below 1");
         Check(compactedRevision >= 0 && compactedRevision <= revision, "its compacted revision is above its revision");
-        return new SnapshotHeader(version, new LogIndex(applied), revision, compactedRevision, stateHash);
+        var cluster = ClusterVersion.Initial;
+        if (version >= SnapshotFormat.VersionWithClusterVersion)
+        {
+            cluster = BinaryPrimitives.ReadUInt16LittleEndian(Take(2));
+            Check(
+                cluster > ClusterVersion.Initial && cluster <= ClusterVersion.Latest,
+                $"it needs cluster version {cluster}, and this build supports up to {ClusterVersion.Latest}");
+        }
+
+        return new SnapshotHeader(version, new LogIndex(applied), revision, compactedRevision, stateHash, cluster);
     }
 
     private void ReadRows(IEngine engine, in SnapshotHeader header)

@@ -1,0 +1,17 @@
+namespace Kvorum.Kv;
+
+/// <summary>
+/// Cluster versions. The replicated version decides which commands, messages and file formats are in use; it rises only
+/// after every member supports the new one, and never falls.
+/// </summary>
+public static class ClusterVersion
+{
+    /// <summary>The first release, whose nodes announce no version.</summary>
+    public const int Initial = 1;
+
+    /// <summary>An append stores the item instead of the whole list.</summary>
+    public const int IncrementalAppend = 2;
+
+    /// <summary>The highest version that this build supports.</summary>
+    public static int Latest => IncrementalAppend;
+}
