@@ -15,6 +15,11 @@ public sealed partial class KvorumNode
             throw new ArgumentException(problem, nameof(command));
         }
 
+        if (command is SetClusterVersion)
+        {
+            throw new ArgumentException("Use FinalizeUpgradeAsync to raise the cluster version.", nameof(command));
+        }
+
         if (!CommandCost.ReturnsDeletedRange(command) && CostOf(command) is var cost
             && _proposalGate.HasSessionRoom(command, cost) && _proposalGate.TryAdmit(command, cost) is CommandStatus.Ok)
         {

@@ -95,7 +95,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         };
         _refusals = new RefusalLog(time, logger);
         _admin = new AdminDesk(executor, seed >> 1);
-        _board = new StatusBoard(options, _ledger, recovery, _room);
+        _fence = new VersionFence(options, recovery, transport, logger);
+        _board = new StatusBoard(options, _ledger, _fence, recovery, _room);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
         // Each worker's turn is guarded: what it throws ends the node, never just the turn.
@@ -245,13 +246,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     /// <summary>Completes at the first status that meets the condition, be it for one turn only.</summary>
     internal Task WaitForAsync(Func<NodeStatus, bool> condition) => _board.WaitForAsync(condition);
 
-    internal PeerHello HelloTo(ulong peer) => _ledger.HelloTo(peer);
+    internal PeerHello HelloTo(ulong peer) => _ledger.HelloTo(peer) with { Versions = Versions };
 
     internal string? Judge(in PeerHello hello)
     {
         try
         {
-            if (_ledger.Judge(hello) is not { } reason)
+            if (Admit(hello) is not { } reason)
             {
                 return null;
             }
@@ -275,6 +276,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     internal bool OnFrame(ulong peer, ReadOnlyMemory<byte> frame)
     {
+        if (FenceNotice.Decode(frame.Span) is { } notice)
+        {
+            _fence.Receive(peer, notice);
+            _replicaWorker.Wake();
+            return true;
+        }
+
         if (!MessageCodec.TryDecode(frame, out var message, out var error) || message is null)
         {
             _refusals.Refused(peer, $"it sent bytes that are no message: {error}");
@@ -355,6 +363,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             return;
         }
 
+        TurnFence();
         if (_mending is { } mending)
         {
             TurnMending(mending);

@@ -38,6 +38,7 @@ public sealed class DataDirectory : IDisposable
     private readonly IDisposable _lock;
     private readonly Lock _saving = new();
     private LogMarks _marks;
+    private volatile int _requiredVersion = 1;
 
     /// <summary>Replaced as a whole, once it is durable: who reads it waits for no write.</summary>
     private volatile NodeIdentity _identity;
@@ -79,13 +80,27 @@ public sealed class DataDirectory : IDisposable
     /// <summary>Whether damage was seen by an earlier process, or its repair was not finished.</summary>
     public bool IsLogDamaged => _marks.IsDamaged;
 
+    /// <summary>The cluster version that a build must support to open this directory. Any thread.</summary>
+    public int RequiredVersion => _requiredVersion;
+
+    /// <exception cref="DataDirectoryException">The data at <paramref name="path"/> needs a newer build.</exception>
+    public static void CheckVersion(string path, int required, int supported)
+    {
+        if (required > supported)
+        {
+            throw new DataDirectoryException(
+                $"{path}: the data needs cluster version {required}, but this build supports up to version "
+                + $"{supported}. Nothing was changed. Start the node with a newer build of Kvorum.");
+        }
+    }
+
     /// <summary>Whose a directory is, for who works on it without knowing.</summary>
     /// <exception cref="DataDirectoryException">It is no node's, or the file that says so is damaged.</exception>
     public static NodeIdentity ReadIdentity(IDisk disk, string path)
     {
         var file = System.IO.Path.Combine(path, IdentityName);
         return disk.Exists(file)
-            ? ReadIdentity(disk, file, out _)
+            ? ReadIdentity(disk, file, out _, out _)
             : throw new DataDirectoryException($"{path}: expected the data directory of a node, found none.");
     }
 
@@ -103,8 +118,19 @@ public sealed class DataDirectory : IDisposable
         var directory = new DataDirectory(disk, path, TakeLock(disk, path));
         try
         {
+            // Nothing is written before the version is known.
+            var exists = disk.Exists(directory.Combine(IdentityName));
+            if (exists)
+            {
+                directory.ReadIdentity(clusterId, node);
+            }
+
             directory.WriteOwnerNote(ownerNote);
-            directory.ReadOrCreateIdentity(clusterId, node, newIncarnation);
+            if (!exists)
+            {
+                directory.CreateIdentity(clusterId, node, newIncarnation);
+            }
+
             disk.CreateDirectory(directory.WalPath);
             disk.CreateDirectory(directory.SnapshotPath);
             disk.SyncDirectory(path);
@@ -127,6 +153,28 @@ public sealed class DataDirectory : IDisposable
         {
             WriteIdentity(identity, _marks);
             Identity = identity;
+        }
+    }
+
+    /// <summary>Durably raises <see cref="RequiredVersion"/>; false if it was high enough. Any thread.</summary>
+    public bool RequireVersion(int version)
+    {
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(version, IdentityFile.VersionMax);
+        if (version <= _requiredVersion)
+        {
+            return false; // Without the lock, whose holder may be waiting for the disk.
+        }
+
+        lock (_saving)
+        {
+            if (version <= _requiredVersion)
+            {
+                return false;
+            }
+
+            WriteIdentity(Identity, _marks, version);
+            _requiredVersion = version;
+            return true;
         }
     }
 
@@ -295,14 +343,8 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    private void ReadOrCreateIdentity(ulong clusterId, NodeId node, ulong newIncarnation)
+    private void CreateIdentity(ulong clusterId, NodeId node, ulong newIncarnation)
     {
-        if (_disk.Exists(Combine(IdentityName)))
-        {
-            ReadIdentity(clusterId, node);
-            return;
-        }
-
         var left = _disk.List(WalPath).Where(name => WalSegment.TryParseName(name, out _))
             .Concat(_disk.List(SnapshotPath).Where(name => name.EndsWith(".snap", StringComparison.Ordinal)))
             .FirstOrDefault();
@@ -321,12 +363,14 @@ public sealed class DataDirectory : IDisposable
         IsNew = true;
     }
 
-    private static NodeIdentity ReadIdentity(IDisk disk, string path, out LogMarks marks)
+    private static NodeIdentity ReadIdentity(IDisk disk, string path, out LogMarks marks, out int version)
     {
         using var file = disk.Open(path, create: false);
         var length = file.Length;
         var bytes = new byte[Math.Min(length, IdentityFile.BytesMax + 1)];
-        return file.Read(bytes, 0) == length && IdentityFile.TryRead(bytes, out var identity, out marks)
+        version = file.Read(bytes, 0) == length ? IdentityFile.VersionOf(bytes) : 0;
+        CheckVersion(path, version, IdentityFile.VersionMax);
+        return version > 0 && IdentityFile.TryRead(bytes, out var identity, out marks)
             ? identity
             : throw new DataDirectoryException(
                 $"{path}: damaged ({length} bytes that do not match their checksum). "
@@ -336,7 +380,8 @@ public sealed class DataDirectory : IDisposable
 
     private void ReadIdentity(ulong clusterId, NodeId node)
     {
-        Identity = ReadIdentity(_disk, Combine(IdentityName), out _marks);
+        Identity = ReadIdentity(_disk, Combine(IdentityName), out _marks, out var version);
+        _requiredVersion = version;
         if (Identity.ClusterId != clusterId || Identity.Node != node)
         {
             throw new DataDirectoryException(
@@ -367,11 +412,11 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    private void WriteIdentity(NodeIdentity identity, LogMarks marks)
+    private void WriteIdentity(NodeIdentity identity, LogMarks marks, int? version = null)
     {
         using (var file = _disk.Open(Combine(TemporaryIdentityName), create: true))
         {
-            var bytes = IdentityFile.Write(identity, marks);
+            var bytes = IdentityFile.Write(identity, marks, version ?? _requiredVersion);
             file.SetLength(0);
             file.Write(bytes, 0);
             file.Sync();

@@ -10,15 +10,16 @@ namespace Kvorum.Storage;
 /// <code>
 /// 0        8       12       16       20       24       32       40        48       52       56
 /// │ magic  │version│ length │checksum│ flags  │cluster │  node  │incarn-  │ peers  │reserved│ peers …  │
-/// │KVIDENT1│u32 = 1│  u32   │  u32   │  u32   │  u64   │  u64   │ation u64│  u32   │  u32   │ 24 each  │
+/// │KVIDENT1│  u32  │  u32   │  u32   │  u32   │  u64   │  u64   │ation u64│  u32   │  u32   │ 24 each  │
 /// </code>
+/// The version is the cluster version that the directory requires. Later layouts must keep the first 20 bytes.
 /// </remarks>
 internal static class IdentityFile
 {
     public const int PeersMax = 1024;
     public const int BytesMax = HeaderBytes + PeersMax * PeerBytes;
+    public const int VersionMax = 2;
 
-    private const uint Version = 1;
     private const int HeaderBytes = 56;
     private const int PeerBytes = 24;
     private const int ChecksumAt = 16;
@@ -30,12 +31,12 @@ internal static class IdentityFile
 
     private static ReadOnlySpan<byte> Magic => "KVIDENT1"u8;
 
-    public static byte[] Write(NodeIdentity identity, LogMarks marks)
+    public static byte[] Write(NodeIdentity identity, LogMarks marks, int version = 1)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(identity.Peers.Count, PeersMax);
         var bytes = new byte[HeaderBytes + identity.Peers.Count * PeerBytes];
         Magic.CopyTo(bytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(8), Version);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), version);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(12), (uint)bytes.Length);
         var flags = (identity.MayVote ? MayVoteFlag : 0) | (marks.HasLog ? HasLogFlag : 0)
             | (marks.IsDamaged ? IsDamagedFlag : 0) | (marks.IsMended ? IsMendedFlag : 0);
@@ -56,22 +57,33 @@ internal static class IdentityFile
         return bytes;
     }
 
+    /// <summary>The version of an intact file of any layout; 0 if it is corrupt.</summary>
+    public static int VersionOf(ReadOnlySpan<byte> input)
+    {
+        if (input.Length < ChecksumAt + 4 || !input.StartsWith(Magic))
+        {
+            return 0;
+        }
+
+        var bytes = input.ToArray();
+        bytes.AsSpan(ChecksumAt, 4).Clear();
+        return Crc32C.Of(bytes) == BinaryPrimitives.ReadUInt32LittleEndian(input[ChecksumAt..])
+            ? BinaryPrimitives.ReadInt32LittleEndian(input[8..])
+            : 0;
+    }
+
     public static bool TryRead(
         ReadOnlySpan<byte> input, [NotNullWhen(true)] out NodeIdentity? identity, out LogMarks marks)
     {
         identity = null;
         marks = default;
-        if (input.Length is < HeaderBytes or > BytesMax || !input.StartsWith(Magic))
+        if (input.Length is < HeaderBytes or > BytesMax || VersionOf(input) is < 1 or > VersionMax)
         {
             return false;
         }
 
-        var bytes = input.ToArray();
-        bytes.AsSpan(ChecksumAt, 4).Clear();
         var count = BinaryPrimitives.ReadUInt32LittleEndian(input[48..]);
-        if (Crc32C.Of(bytes) != BinaryPrimitives.ReadUInt32LittleEndian(input[ChecksumAt..])
-            || BinaryPrimitives.ReadUInt32LittleEndian(input[8..]) != Version
-            || BinaryPrimitives.ReadUInt32LittleEndian(input[12..]) != input.Length
+        if (BinaryPrimitives.ReadUInt32LittleEndian(input[12..]) != input.Length
             || count > PeersMax || input.Length != HeaderBytes + (int)count * PeerBytes)
         {
             return false;

@@ -61,6 +61,7 @@ public class CommandCodecTests
         new LeaseCheckpoint([], 0) { Session = Stamp },
         new SetAlarm(new Alarm(ulong.MaxValue, AlarmKind.SpaceExceeded), IsRaised: true),
         new SetAlarm(new Alarm(0, AlarmKind.Corrupt), IsRaised: false) { Session = Stamp },
+        new SetClusterVersion(ClusterVersion.Latest),
         new ExpireSessions(ulong.MaxValue),
         new ExpireSessions(0) { Session = new SessionStamp(UInt128.MaxValue, ulong.MaxValue) },
     ];

@@ -123,7 +123,7 @@ public sealed class MemberTests
     private static Task<MemberChangePlan> ChangeAsync(KvorumNode node, MemberChange change) =>
         node.ChangeMembersAsync(change, isDryRun: false, TestCluster.Patience, TestContext.Current.CancellationToken);
 
-    private static MemberChange Add(ulong node) =>
+    internal static MemberChange Add(ulong node) =>
         new(MemberChangeKind.Add, node, new MemberAddress(node, $"n{node}", $"http://n{node}", []));
 
     private static MemberChange Replace(ulong old, ulong node) =>

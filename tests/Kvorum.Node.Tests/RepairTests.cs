@@ -73,7 +73,7 @@ public sealed class RepairTests
             var refusal = Assert.Throws<DataDirectoryException>(() => cluster.Start(1));
             Assert.Contains("corrupt at byte", refusal.Message, StringComparison.Ordinal);
             Assert.Contains("only voter", refusal.Message, StringComparison.Ordinal);
-            Assert.Matches("entries [0-9]+ to 51", refusal.Message);
+            Assert.Matches("entries [0-9]+ to 52", refusal.Message);
             Assert.Equal(bad, File.ReadAllBytes(segment));
         }
 

@@ -134,6 +134,17 @@ public interface IKvorum
     /// <exception cref="OutcomeUnknownException">Nobody else led in time; the old leader may go on.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task TransferLeadershipAsync(ulong? to, TimeSpan timeout, CancellationToken cancel);
+
+    /// <summary>
+    /// Raises the cluster version to the highest that this build supports. Older builds cannot run in the cluster
+    /// afterwards. Works on any node, and is safe to repeat.
+    /// </summary>
+    /// <exception cref="ClusterVersionException">A member runs an older build or is not connected.</exception>
+    /// <exception cref="ReadTimeoutException">There is no quorum; nothing was changed.</exception>
+    /// <exception cref="OutcomeUnknownException">It began, and completes once every member has confirmed.</exception>
+    /// <exception cref="NodeStoppedException">The node is stopping.</exception>
+    Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel) =>
+        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(FinalizeUpgradeAsync)}.");
 }
 
 /// <summary>What a node had applied at one moment.</summary>
@@ -263,6 +274,21 @@ public sealed record NodeStatus
     public required string? StopReason { get; init; }
 
     public required IReadOnlyList<MemberStatus> Members { get; init; }
+
+    /// <summary>The replicated <see cref="Kv.ClusterVersion"/>, as far as this node has applied the log.</summary>
+    public int ClusterVersion { get; init; } = Kv.ClusterVersion.Initial;
+
+    /// <summary>The highest cluster version that this build supports.</summary>
+    public int SupportedVersion { get; init; } = Kv.ClusterVersion.Initial;
+
+    /// <summary>
+    /// The version that a build must support to open this node's data directory. It is above
+    /// <see cref="ClusterVersion"/> while an upgrade is being finalized.
+    /// </summary>
+    public int RequiredVersion { get; init; } = Kv.ClusterVersion.Initial;
+
+    /// <summary>Whether an older build can replace this one.</summary>
+    public bool IsRollbackPossible => RequiredVersion < SupportedVersion;
 }
 
 /// <summary>A member of the cluster as this node sees it.</summary>
@@ -285,4 +311,7 @@ public readonly record struct MemberStatus(
 
     /// <summary>A learner's: the voter that goes when it is promoted; null for none.</summary>
     public ulong? Replaces { get; init; }
+
+    /// <summary>The highest cluster version that it supported when last connected; null if unknown.</summary>
+    public int? SupportedVersion { get; init; }
 }

@@ -170,6 +170,9 @@ public sealed record NodeOptions
     /// <summary>Sees what the replica does, for the simulator's invariants; null in a live node.</summary>
     internal ReplicaObserver? Observer { get; init; }
 
+    /// <summary>The highest cluster version; the simulator lowers it to run a node as an older build.</summary>
+    internal int SupportedVersion { get; init; } = ClusterVersion.Latest;
+
     internal MemoryShares Memory => new(MemoryBytesMax, EngineBytesMax);
 
     /// <summary>The initial cluster, or the contacts of a joining node.</summary>

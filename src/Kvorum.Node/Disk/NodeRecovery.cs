@@ -66,6 +66,9 @@ internal sealed class NodeRecovery : IDisposable
     /// </summary>
     public IReadOnlyList<ulong> Awaited { get; private set; } = [];
 
+    /// <summary>This node is an initial member whose log is empty.</summary>
+    public bool IsBootstrapping { get; private set; }
+
     /// <summary>The term and the last index that the disk held at the start.</summary>
     public (ulong Term, ulong LastIndex) Found
     {
@@ -88,6 +91,7 @@ internal sealed class NodeRecovery : IDisposable
         IEngine? engine = null;
         try
         {
+            DataDirectory.CheckVersion(directory.Path, directory.RequiredVersion, options.SupportedVersion);
             var snapshots = new SnapshotStore(disk, directory.SnapshotPath, Group);
             foreach (var damaged in snapshots.Damaged)
             {
@@ -176,7 +180,11 @@ internal sealed class NodeRecovery : IDisposable
             wal.Sync();
         }
 
-        Awaited = AwaitedBy(_options, log, Snapshots);
+        IsBootstrapping = log.Entries.Count == 0 && !_options.IsJoining
+            && (Snapshots.Newest?.LastIncluded ?? log.LogStart).Term == InitialTerm;
+        Awaited = IsBootstrapping
+            ? [.. _options.Initial.Select(member => member.Node).Where(node => node != _options.Node)]
+            : [];
         _state = new RecoveredState(
             InTermOf(snapshot, log.HardState), logStart, snapshot, Machine.Applied,
             EngineSnapshots.MembersOf(Machine, snapshot?.Membership ?? InitialOf(_options)), entries,
@@ -192,12 +200,6 @@ internal sealed class NodeRecovery : IDisposable
     /// </summary>
     private static HardState InTermOf(SnapshotDescriptor? snapshot, HardState found) =>
         snapshot is null ? found : found.In(snapshot.LastIncluded.Term);
-
-    private static IReadOnlyList<ulong> AwaitedBy(NodeOptions options, RecoveredLog log, SnapshotStore snapshots) =>
-        log.Entries.Count == 0 && (snapshots.Newest?.LastIncluded ?? log.LogStart).Term == InitialTerm
-            && !options.IsJoining
-            ? [.. options.Initial.Select(member => member.Node).Where(node => node != options.Node)]
-            : [];
 
     private static bool Holds(RecoveredLog log, EntryId id)
     {

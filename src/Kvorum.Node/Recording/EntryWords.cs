@@ -76,6 +76,7 @@ internal static class EntryWords
         LeaseCheckpoint => "what is left of leases",
         SetAlarm { IsRaised: true } => "alarm raised",
         SetAlarm => "alarm lifted",
+        SetClusterVersion set => Text($"cluster version {set.Version}"),
         _ => Unknown,
     };
 

@@ -10,6 +10,7 @@ internal sealed class StatusBoard
     private readonly Lock _lock = new();
     private readonly NodeOptions _options;
     private readonly PeerLedger _ledger;
+    private readonly VersionFence _fence;
     private readonly NodeRecovery _recovery;
     private readonly LogRoom _room;
     private ulong[] _connected = []; // Replaced, never changed: whoever has it may read on.
@@ -19,10 +20,11 @@ internal sealed class StatusBoard
     private NodeStatus _current;
     private long _lastQuorumTick;
 
-    public StatusBoard(NodeOptions options, PeerLedger ledger, NodeRecovery recovery, LogRoom room)
+    public StatusBoard(NodeOptions options, PeerLedger ledger, VersionFence fence, NodeRecovery recovery, LogRoom room)
     {
         _options = options;
         _ledger = ledger;
+        _fence = fence;
         _recovery = recovery;
         _room = room;
         _current = Empty();
@@ -77,6 +79,8 @@ internal sealed class StatusBoard
             IsJoint = raft.Membership.IsJoint,
             Incarnation = _ledger.Identity.Incarnation,
             Members = Members(raft),
+            ClusterVersion = _recovery.Machine.ClusterVersion,
+            RequiredVersion = _fence.Own.Required,
         };
         Publish(status);
     }
@@ -167,6 +171,7 @@ internal sealed class StatusBoard
                     : record.Name.Length + record.PeerUrl.Length > 0 ? MemberAddress.Of(record) : null,
                 IsJoining = record.JoinsByItself && membership.IsLearner(record.Node),
                 Replaces = membership.IsLearner(record.Node) ? record.Replaces?.Value : null,
+                SupportedVersion = _fence.SupportedBy(record.Node.Value),
                 IsLeaving = membership.IsVoter(record.Node) && !membership.Voters.Contains(record.Node),
             };
             if (!isNew && members[i] != member)
@@ -240,5 +245,8 @@ internal sealed class StatusBoard
         Damage = _recovery.Damage,
         StopReason = null,
         Members = [],
+        ClusterVersion = _recovery.Machine.ClusterVersion,
+        SupportedVersion = _fence.Own.Supported,
+        RequiredVersion = _fence.Own.Required,
     };
 }

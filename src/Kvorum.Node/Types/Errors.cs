@@ -69,3 +69,9 @@ public sealed class MemberChangeRefusedException(string why)
 {
     public override bool IsSafeToRetry => true;
 }
+
+/// <summary>The cluster version, or a member's build, is too old for the request; nothing was changed.</summary>
+public sealed class ClusterVersionException(string message) : KvorumException(message)
+{
+    public override bool IsSafeToRetry => true;
+}

@@ -138,6 +138,10 @@ internal static partial class Log
         "The disk is full: the log cannot be written. The node is not ready until space is freed. {Reason}")]
     public static partial void LogWriteBlocked(ILogger logger, string reason);
 
+    [LoggerMessage(1200, LogLevel.Information,
+        "The data directory requires cluster version {Version}; older builds cannot open it.")]
+    public static partial void DirectoryFenced(ILogger logger, int version);
+
     [LoggerMessage(1101, LogLevel.Information, "The disk has space again: log writes resume.")]
     public static partial void LogWriteResumed(ILogger logger);
 

@@ -36,6 +36,9 @@ public readonly record struct PeerHello(
     /// </summary>
     public PeerPromise Promise { get; init; }
 
+    /// <summary>Not part of <see cref="Encode"/>: a transport carries it beside the hello.</summary>
+    public PeerVersions Versions { get; init; }
+
     private static ReadOnlySpan<byte> Magic => "KVPH"u8;
 
     /// <summary>Magic and version: enough to tell a stranger, who may send less than a whole hello and wait.</summary>

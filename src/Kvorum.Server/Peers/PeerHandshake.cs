@@ -41,9 +41,10 @@ internal static class PeerHandshake
         }
 
         var clientUrls = await ReadTextAsync(input, cancel).ConfigureAwait(false);
+        var (urls, versions) = VersionLine.Split(clientUrls ?? "");
         return clientUrls is null
             ? HeardSpeaker.Failed("a damaged list of client URLs", PeerVerdict.Malformed, isPeer: true)
-            : new HeardSpeaker(hello, clientUrls, null, PeerVerdict.Welcome, IsPeer: true);
+            : new HeardSpeaker(hello with { Versions = versions }, urls, null, PeerVerdict.Welcome, IsPeer: true);
     }
 
     /// <summary>Reads a text block; null when it is too long or damaged.</summary>

@@ -44,7 +44,7 @@ internal static class PeerWire
     /// <summary>A hello and the speaker's client URLs.</summary>
     public static byte[] EncodeSpeaker(in PeerHello hello, string clientUrls)
     {
-        var text = EncodeText(clientUrls);
+        var text = EncodeText(VersionLine.Append(clientUrls, hello.Versions));
         var bytes = new byte[PeerHello.Bytes + text.Length];
         hello.Encode(bytes);
         text.CopyTo(bytes, PeerHello.Bytes);

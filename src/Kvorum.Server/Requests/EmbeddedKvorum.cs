@@ -71,4 +71,7 @@ internal sealed class EmbeddedKvorum(string name) : IKvorum
 
     public Task TransferLeadershipAsync(ulong? to, TimeSpan timeout, CancellationToken cancel) =>
         Running.TransferLeadershipAsync(to, timeout, cancel);
+
+    public Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel) =>
+        Running.FinalizeUpgradeAsync(timeout, cancel);
 }

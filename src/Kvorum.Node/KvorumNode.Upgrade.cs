@@ -1,0 +1,69 @@
+namespace Kvorum.Node;
+
+/// <summary>Connects the <see cref="VersionFence"/> to callers, handshakes and the replica.</summary>
+public sealed partial class KvorumNode
+{
+    private readonly VersionFence _fence;
+
+    internal PeerVersions Versions => _fence.Own;
+
+    public async Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel)
+    {
+        var start = _time.GetTimestamp();
+        var version = _options.SupportedVersion;
+
+        // The check needs the current membership, and the status may be a tick behind the read.
+        await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
+        var applied = _recovery.Machine.Engine.Applied.Value;
+        if (!await ReachesAsync(status => status.AppliedIndex >= applied).ConfigureAwait(false))
+        {
+            throw new ReadTimeoutException();
+        }
+
+        if (Status.ClusterVersion < version && BeginFinalizing() is { } obstacles)
+        {
+            throw new ClusterVersionException($"Cannot finalize cluster version {version}. {obstacles}");
+        }
+
+        if (!await ReachesAsync(status => status.ClusterVersion >= version).ConfigureAwait(false))
+        {
+            throw new OutcomeUnknownException(
+                "not every member confirmed the upgrade in time. Finalization continues, and repeating it is safe");
+        }
+
+        async Task<bool> ReachesAsync(Func<NodeStatus, bool> condition)
+        {
+            await WaitForAsync(
+                status => condition(status) || status.Role is NodeRole.Stopped || _time.GetElapsedTime(start) > timeout)
+                .WaitAsync(cancel).ConfigureAwait(false);
+            return condition(Status);
+        }
+    }
+
+    /// <returns>Null if finalization has begun, else what the operator must do first.</returns>
+    internal string? BeginFinalizing()
+    {
+        var obstacles = VersionChecks.Obstacles(Status, _options.SupportedVersion);
+        if (obstacles is null)
+        {
+            _fence.Raise(_options.SupportedVersion);
+            _replicaWorker.Wake();
+        }
+
+        return obstacles;
+    }
+
+    /// <summary>The version comes first, so that the ledger never remembers the directory of a refused build.</summary>
+    private string? Admit(in PeerHello hello) =>
+        hello.ClusterId == _options.ClusterId && _fence.Refusal(hello) is { } reason
+            ? $"member {VersionChecks.NameOf(Status, hello.Node)} {reason}"
+            : _ledger.Judge(hello) ?? _fence.Accept(hello);
+
+    private void TurnFence()
+    {
+        if (_running is { } running && _fence.Turn(running.Raft, running.Replica.Now) is { } command)
+        {
+            _proposals.Add(command);
+        }
+    }
+}

@@ -1,0 +1,17 @@
+namespace Kvorum.Node;
+
+/// <summary>
+/// A frame that reports the sender's durable fence. It is not a Raft message, and goes only to peers that announced
+/// support for <paramref name="Version"/>.
+/// </summary>
+internal readonly record struct FenceNotice(int Version, bool WantsReply)
+{
+    /// <summary>Raft messages start with their encoding version, which is never this.</summary>
+    private const byte Marker = 0xFE;
+
+    public static FenceNotice? Decode(ReadOnlySpan<byte> frame) => frame is [Marker, var low, var high, 0 or 1]
+        ? new FenceNotice(low | (high << 8), frame[3] == 1)
+        : null;
+
+    public byte[] Encode() => [Marker, (byte)Version, (byte)(Version >> 8), WantsReply ? (byte)1 : (byte)0];
+}

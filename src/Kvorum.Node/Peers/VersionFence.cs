@@ -1,0 +1,236 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+using Kvorum.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Raises the cluster version in two phases. First every member fences its data directory, so that older builds cannot
+/// open it; a fence spreads to all peers that support it. Then the leader proposes <see cref="SetClusterVersion"/>. A
+/// member that is rolled back in between delays the second phase and keeps working.
+/// </summary>
+internal sealed class VersionFence
+{
+    private readonly Lock _lock = new();
+    private readonly SortedDictionary<ulong, Peer> _peers = [];
+    private readonly NodeOptions _options;
+    private readonly DataDirectory _directory;
+    private readonly KvMachine _machine;
+    private readonly ITransport _transport;
+    private readonly ILogger _logger;
+
+    /// <summary>Initial members not met yet; null unless this node is bootstrapping a new cluster.</summary>
+    private SortedSet<ulong>? _unmet;
+    private int _bootstrapVersion;
+    private int _target;
+    private long _proposeAt;
+    private long _turnAt;
+    private volatile bool _hasNews;
+
+    public VersionFence(NodeOptions options, NodeRecovery recovery, ITransport transport, ILogger logger)
+    {
+        (_options, _transport, _logger) = (options, transport, logger);
+        (_directory, _machine) = (recovery.Directory, recovery.Machine);
+        _bootstrapVersion = options.SupportedVersion;
+        if (recovery.IsBootstrapping && _directory.Identity.Peers.Count == 0)
+        {
+            _unmet = [.. recovery.Awaited];
+            Bootstrap(options.Node, options.SupportedVersion);
+        }
+    }
+
+    public PeerVersions Own => new(_options.SupportedVersion, _directory.RequiredVersion);
+
+    /// <summary>The highest version that a node supported at its last handshake; null if there was none.</summary>
+    public int? SupportedBy(ulong node)
+    {
+        lock (_lock)
+        {
+            return node == _options.Node ? Own.Supported : _peers.GetValueOrDefault(node)?.Supported;
+        }
+    }
+
+    /// <summary>Why the peer's build is too old; null if it is not.</summary>
+    /// <remarks>
+    /// A fenced node may lag, and not know that the version was raised. By then every directory that it remembers is
+    /// fenced, so an old build can only arrive with another one.
+    /// </remarks>
+    public string? Refusal(PeerHello hello)
+    {
+        var isRemembered = _directory.Identity.Peers.Any(
+            peer => peer.Node.Value == hello.Node && peer.Incarnation == hello.Incarnation);
+        var needed = isRemembered ? _machine.ClusterVersion : Own.Required;
+        return SupportedIn(hello) < needed
+            ? $"supports cluster version {SupportedIn(hello)}, but this cluster needs version {needed}: "
+                + "start it with a newer build of Kvorum."
+            : null;
+    }
+
+    /// <summary>Records an accepted hello, and adopts the peer's fence before any of its data arrives.</summary>
+    /// <returns>Null, or why the connection must be closed.</returns>
+    public string? Accept(PeerHello hello)
+    {
+        lock (_lock)
+        {
+            if (_peers.Count >= PeerLedger.PresentMax)
+            {
+                var members = _directory.Identity.Peers.Select(peer => peer.Node.Value).ToArray();
+                Array.ForEach([.. _peers.Keys.Where(node => !members.Contains(node))], node => _peers.Remove(node));
+            }
+
+            _peers[hello.Node] = new Peer(SupportedIn(hello), hello.Versions.Required);
+            Bootstrap(hello.Node, SupportedIn(hello));
+            _hasNews = true;
+        }
+
+        return hello.Versions.Required > Own.Supported || TryFence(hello.Versions.Required)
+            ? null
+            : "this node's disk is full, so it cannot record the cluster version.";
+    }
+
+    public void Receive(ulong node, FenceNotice notice)
+    {
+        lock (_lock)
+        {
+            if (_peers.TryGetValue(node, out var peer) && notice.Version <= Math.Min(peer.Supported, Own.Supported))
+            {
+                peer.Required = Math.Max(peer.Required, notice.Version);
+                peer.WantsReply |= notice.WantsReply;
+                Raise(notice.Version);
+            }
+        }
+    }
+
+    /// <summary>Starts the first phase, which cannot be undone.</summary>
+    public void Raise(int version)
+    {
+        lock (_lock)
+        {
+            _target = Math.Max(_target, version);
+            _hasNews = true;
+        }
+    }
+
+    /// <summary>Advances both phases. Replica's thread.</summary>
+    /// <returns>The command to propose, if any.</returns>
+    public SetClusterVersion? Turn(RaftNode raft, long now)
+    {
+        if (_hasNews || now >= _turnAt)
+        {
+            _hasNews = false;
+            _turnAt = now + _options.HeartbeatTicks;
+            TryFence(Math.Max(Volatile.Read(ref _target), Math.Min(_machine.ClusterVersion, Own.Supported)));
+            Spread(raft, now);
+        }
+
+        var version = Own.Required;
+        if (version <= _machine.ClusterVersion || raft.Role is not Role.Leader || now < _proposeAt
+            || !AreAllFenced(raft.Membership, version))
+        {
+            return null;
+        }
+
+        _proposeAt = now + _options.ElectionTicks;
+        return new SetClusterVersion(version);
+    }
+
+    private static int SupportedIn(in PeerHello hello) => Math.Max(ClusterVersion.Initial, hello.Versions.Supported);
+
+    /// <summary>
+    /// A new cluster starts at the highest version that all initial members support. A wiped member of an existing
+    /// cluster loses its vote when it meets a peer that remembers it.
+    /// </summary>
+    private void Bootstrap(ulong node, int supported)
+    {
+        _bootstrapVersion = Math.Min(_bootstrapVersion, supported);
+        _unmet?.Remove(node);
+        if (_unmet is { Count: 0 } && _directory.Identity.MayVote)
+        {
+            _unmet = null;
+            Raise(_bootstrapVersion);
+        }
+    }
+
+    private bool TryFence(int version)
+    {
+        try
+        {
+            if (_directory.RequireVersion(version))
+            {
+                Log.DirectoryFenced(_logger, version);
+            }
+
+            return true;
+        }
+        catch (IOException e) when (DiskErrors.IsFull(e))
+        {
+            return false;
+        }
+    }
+
+    private void Spread(RaftNode raft, long now)
+    {
+        var version = Own.Required;
+        List<(ulong Node, FenceNotice? Notice)>? work = null;
+        lock (_lock)
+        {
+            _unmet = raft.LastEntry.Term == NodeRecovery.InitialTerm ? _unmet : null;
+            for (var i = 0; i < raft.Reachable.Count && version > ClusterVersion.Initial; i++)
+            {
+                var node = raft.Reachable[i].Node.Value;
+                if (!_peers.TryGetValue(node, out var peer))
+                {
+                    continue;
+                }
+
+                var asks = peer.Required < version && now >= peer.AskAt;
+                if (peer.Supported < _machine.ClusterVersion)
+                {
+                    _peers.Remove(node); // It connected before the version rose, and must repeat its handshake.
+                    (work ??= []).Add((node, null));
+                }
+                else if (peer.Supported >= version && (asks || peer.WantsReply))
+                {
+                    (peer.WantsReply, peer.AskAt) = (false, now + _options.HeartbeatTicks);
+                    (work ??= []).Add((node, new FenceNotice(version, asks)));
+                }
+            }
+        }
+
+        // Outside the lock, because a transport may deliver on the calling thread.
+        work?.ForEach(SendOrReset);
+    }
+
+    private void SendOrReset((ulong Node, FenceNotice? Notice) work)
+    {
+        if (work.Notice is { } notice)
+        {
+            _transport.Send(work.Node, notice.Encode());
+        }
+        else
+        {
+            _transport.Reset(work.Node);
+        }
+    }
+
+    private bool AreAllFenced(Membership membership, int version)
+    {
+        lock (_lock)
+        {
+            return membership.Members.All(member => member.Node.Value == _options.Node
+                || _peers.GetValueOrDefault(member.Node.Value)?.Required >= version);
+        }
+    }
+
+    private sealed class Peer(int supported, int required)
+    {
+        public int Supported { get; } = supported;
+
+        public int Required { get; set; } = required;
+
+        public bool WantsReply { get; set; }
+
+        public long AskAt { get; set; }
+    }
+}

@@ -1,0 +1,6 @@
+namespace Kvorum.Node;
+
+/// <summary>The cluster versions that a peer announces; zeros from a build that announces none.</summary>
+/// <param name="Supported">The highest version that its build supports.</param>
+/// <param name="Required">Its fence: a build must support this version to open its data directory.</param>
+public readonly record struct PeerVersions(int Supported, int Required);

@@ -1,0 +1,39 @@
+using System.Globalization;
+using System.Text;
+using Kvorum.Node;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// Announces cluster versions in a line after the handshake's client URLs. Nodes of version 1 reject any change to the
+/// hello, but read only the first of these lines.
+/// </summary>
+internal static class VersionLine
+{
+    private const string Prefix = "\ncluster-version ";
+
+    public static string Append(string clientUrls, PeerVersions versions)
+    {
+        if (versions == default)
+        {
+            return clientUrls;
+        }
+
+        var line = string.Create(CultureInfo.InvariantCulture, $"{Prefix}{versions.Supported} {versions.Required}");
+        while (Encoding.UTF8.GetByteCount(clientUrls) + line.Length > PeerLimits.TextBytesMax)
+        {
+            clientUrls = clientUrls[..Math.Max(0, clientUrls.LastIndexOf('\n'))];
+        }
+
+        return clientUrls + line;
+    }
+
+    /// <summary>Ignores what later builds may add after the two numbers. An invalid line announces nothing.</summary>
+    public static (string ClientUrls, PeerVersions Versions) Split(string text) =>
+        text.Split(Prefix, 2) is [var urls, var line] && line.Split(' ', '\n') is [var first, var second, ..]
+        && ushort.TryParse(first, NumberStyles.None, CultureInfo.InvariantCulture, out var supported)
+        && ushort.TryParse(second, NumberStyles.None, CultureInfo.InvariantCulture, out var required)
+        && required > 0 && required <= supported
+            ? (urls, new PeerVersions(supported, required))
+            : (text, default);
+}
