@@ -61,6 +61,12 @@ public enum FaultKind : byte
     OldLeaderReturns = 85,
     UpdateMember = 86,
     MoveMember = 87,
+
+    // Upgrades. UpgradeNode takes the first old node from Nodes on. With an odd Amount, FinalizeUpgrade races with the
+    // rollback of the preceding node.
+    UpgradeNode = 100,
+    RollBackNode = 101,
+    FinalizeUpgrade = 102,
 }
 
 /// <summary>One planned fault. A plan is a list of these, so that any of them can be taken out.</summary>

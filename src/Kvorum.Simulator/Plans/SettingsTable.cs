@@ -119,6 +119,7 @@ internal static class SettingsTable
         new(
             "clock-drift-ppm", s => s.ClockDriftPerMillion,
             (s, v) => s with { ClockDriftPerMillion = (int)v }, Min: -MillionMax, Max: MillionMax),
+        new("new-builds", s => s.NewBuilds, (s, v) => s with { NewBuilds = (int)v }, Max: SimSettings.PlacesMax),
         new("watchers", s => s.Watchers, (s, v) => s with { Watchers = (int)v }, Max: 16),
         new(
             "beyond-tolerance", s => s.IsBeyondTolerance ? 1 : 0,

@@ -111,6 +111,9 @@ public sealed record SimSettings
     /// <summary>Clients that watch keys, on connections that end again and again.</summary>
     public int Watchers { get; init; }
 
+    /// <summary>Nodes up to this number start with the latest build, the others with one of version 1.</summary>
+    public int NewBuilds { get; init; }
+
     // The planned faults: at most so many per simulated minute, 0 for off. See FaultKind.
     public IReadOnlyList<FaultRate> Faults { get; init; } = [];
 

@@ -73,8 +73,25 @@ internal static class SwarmSettings
         settings = Distance(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 36), settings);
         settings = BusyJoin(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 37), settings);
         settings = Watchers(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 3), settings);
+        settings = Upgrades(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 38), settings, isCalm);
         return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
     }
+
+    /// <summary>A third of the runs mix builds; the others use the latest throughout.</summary>
+    private static SimSettings Upgrades(ChanceSource chance, SimSettings settings, bool isCalm) =>
+        chance.Below(3) != 0 || isCalm || settings.IsBeyondTolerance
+            ? settings with { NewBuilds = SimSettings.PlacesMax }
+            : settings with
+            {
+                NewBuilds = chance.Pick([0, 0, settings.Voters - 1, settings.Voters]),
+                Faults =
+                [
+                    .. settings.Faults,
+                    new(FaultKind.UpgradeNode, chance.Pick([20, 60]), 200_000),
+                    new(FaultKind.RollBackNode, chance.Pick([2, 10]), 200_000),
+                    new(FaultKind.FinalizeUpgrade, chance.Pick([2, 30, 30]), 200_000),
+                ],
+            };
 
     private static SimSettings Leases(ChanceSource chance, SimSettings settings) => settings.IsBeyondTolerance
         ? settings

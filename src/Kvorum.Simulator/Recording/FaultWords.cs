@@ -92,6 +92,9 @@ internal static class FaultWords
         FaultKind.TransferLeadership => "is asked to hand leadership over",
         FaultKind.UpdateMember => "is asked to change an address",
         FaultKind.MoveMember => "moves to another address",
+        FaultKind.UpgradeNode => "or the next node with an old build is upgraded",
+        FaultKind.RollBackNode => "is restarted with the old build",
+        FaultKind.FinalizeUpgrade => "is asked to finalize the upgrade",
         FaultKind.TakeSnapshot => "is asked for a snapshot",
         _ => null,
     };

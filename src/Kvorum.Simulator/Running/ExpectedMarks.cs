@@ -37,7 +37,7 @@ public static class ExpectedMarks
         "session.unknown", "snapshot.chunk.from.start", "snapshot.in.chunks", "snapshot.installed",
         "snapshot.restored", "snapshot.taken", "snapshot.transferred", "standing.lost",
         "transaction.at.compacted.revision", "transaction.of.several",
-        "transfer.asked", "vote.for.transfer", "vote.refused",
+        "transfer.asked", "upgrade.bootstrapped", "upgrade.finalized", "vote.for.transfer", "vote.refused",
         "watch.compacted", "watch.of.the.future", "watch.read.from.history", "watch.resumed", "watch.told",
     ];
 

@@ -19,6 +19,7 @@ internal sealed class FaultDriver
     private readonly LossFaults _losses;
     private readonly bool _isBeyondTolerance;
     private readonly LeaderFaults _leaderFaults;
+    private readonly UpgradeFaults _upgrades;
 
     public FaultDriver(
         SimWorld world, SimSettings settings, SimNetwork network, SimNode[] nodes,
@@ -36,6 +37,7 @@ internal sealed class FaultDriver
         _diskFaults = new DiskFaults(world, nodes, this);
         _memberFaults = new MemberFaults(world, nodes, network, roster, this, marks);
         _leaderFaults = new LeaderFaults(world, nodes, network, this);
+        _upgrades = new UpgradeFaults(world, nodes, this);
         _losses = new LossFaults(world, nodes, observers);
         _isBeyondTolerance = settings.IsBeyondTolerance;
     }
@@ -131,6 +133,7 @@ internal sealed class FaultDriver
 
     private void HealLinksAndDisks()
     {
+        _upgrades.Heal();
         _network.HealAll();
         _memberFaults.SettleAddresses();
         _network.HasNoise = false;
@@ -227,6 +230,11 @@ internal sealed class FaultDriver
     /// <summary>Starts what is down and is not meant to be, as a service manager would.</summary>
     private void Supervise()
     {
+        if (IsOver)
+        {
+            _upgrades.Heal();
+        }
+
         foreach (var node in _nodes)
         {
             if (!node.IsRunning && node.DownUntil <= _world.Now && node.Refusal is null)
@@ -276,6 +284,7 @@ internal sealed class FaultDriver
             case < FaultKind.ClockDrift: _diskFaults.Strike(fault); break;
             case < FaultKind.AddMember: _processFaults.StrikeOther(fault); break;
             case FaultKind.TakeSnapshot or FaultKind.OldLeaderReturns: _leaderFaults.Strike(fault); break;
+            case >= FaultKind.UpgradeNode: _upgrades.Strike(fault); break;
             default:
                 if (!IsMembershipOver)
                 {

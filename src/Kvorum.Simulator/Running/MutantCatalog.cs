@@ -92,6 +92,8 @@ public static class MutantCatalog
         new(69, "retries for ever a log that one ENOSPC made unusable", ""),
         new(70, "gives up a follower's read after two heartbeats", ""),
         new(71, "promotes only a learner that catches up within a heartbeat", "thesis §4.2.1"),
+        new(72, "raises the cluster version before every member is fenced", ""),
+        new(73, "admits an old build after the upgrade was finalized", ""),
     ];
 
     /// <summary>Switches one seeded bug on in this process, or off with 0.</summary>

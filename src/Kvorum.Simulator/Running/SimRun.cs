@@ -41,9 +41,10 @@ internal sealed class SimRun
         _leases = new LeaseLedger(plan, _marks);
         var changes = new ChangeLedger(_leases, _marks);
         var asksMore = Asks(plan, kind => kind > StepKind.CompareValue);
+        var upgrades = new UpgradeRules(_settings, _roster, _marks);
         _observers =
         [
-            _marks, new Rules(_settings), _roster, atlas, _ledger, new LearnerPromotion(_settings),
+            _marks, new Rules(_settings), _roster, atlas, _ledger, new LearnerPromotion(_settings), upgrades,
             .. observers,
         ];
         if (_settings.Watchers > 0 || asksMore)
@@ -76,6 +77,7 @@ internal sealed class SimRun
         };
         _nodes = [.. Enumerable.Range(1, count).Select(place => new SimNode(around, place, _settings.Voters))];
         _network.Place(_nodes);
+        upgrades.Nodes = _nodes;
         _history = new SimHistory(_observers, _ledger, Violate)
         {
             Rules = asksMore ? new AnswerRules(changes, _leases, _marks) : null,

@@ -40,6 +40,7 @@ internal sealed class SimNode
         Place = place;
         Contacts = [.. Enumerable.Range(1, voters).Select(voter => new MemberAddress((ulong)voter, "", "", []))];
         IsInUse = place <= voters;
+        IsOldBuild = place > around.Settings.NewBuilds;
         _chance = new ChanceSource(around.World.Chance, ChanceStream.Node, (ulong)place);
         Disk = new SimDisk(around.World, place);
         Clock = new SimClock(around.World);
@@ -70,6 +71,16 @@ internal sealed class SimNode
 
     /// <summary>Else it waits for the day it is needed, or was removed and taken away.</summary>
     public bool IsInUse { get; set; }
+
+    /// <summary>The installed build supports only the initial cluster version.</summary>
+    public bool IsOldBuild { get; set; }
+
+    /// <summary>It accepted an operator's request to finalize the upgrade.</summary>
+    public bool HasFinalized { get; set; }
+
+    /// <summary>It is running, on a directory that old builds cannot open.</summary>
+    public bool IsFenced =>
+        Process is { IsOpen: true } process && process.Kvorum.Versions.Required > ClusterVersion.Initial;
 
     /// <summary>Null while no process runs.</summary>
     public SimProcess? Process { get; private set; }
@@ -290,6 +301,13 @@ internal sealed class SimNode
     {
         World.Say($"node {Place} does not start: {reason.Message}");
         World.Injected.Add("node.refused.start");
+        if (IsOldBuild && reason.Message.Contains("needs cluster version", StringComparison.Ordinal))
+        {
+            World.Injected.Add("upgrade.rollback.refused");
+            IsOldBuild = false; // The operator follows the message.
+            return;
+        }
+
         if (HasDiskFailed)
         {
             return; // For the moment: the disk may do better later.
@@ -333,6 +351,7 @@ internal sealed class SimNode
             WatchRecentEventsMax = 64,
             WatchQueuedEventsMax = 8,
             Observer = process,
+            SupportedVersion = IsOldBuild ? ClusterVersion.Initial : ClusterVersion.Latest,
         };
     }
 }

@@ -42,4 +42,10 @@ internal static class NodeMutants
 
     /// <summary>64: votes with what is left of a damaged log, without having it mended.</summary>
     internal static bool VotesUnmended => Raft.RaftMutants.Active == 64;
+
+    /// <summary>72: raises the cluster version as soon as the leader is fenced.</summary>
+    internal static bool SkipsFences => Raft.RaftMutants.Active == 72;
+
+    /// <summary>73: admits peers whose build is older than the cluster version.</summary>
+    internal static bool AdmitsOldBuild => Raft.RaftMutants.Active == 73;
 }

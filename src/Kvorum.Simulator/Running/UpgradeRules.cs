@@ -1,0 +1,75 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+
+namespace Kvorum.Simulator;
+
+/// <summary>
+/// U1: data of a new cluster version reaches a member only after its directory is fenced. U2: a cluster that started
+/// with an old build is fenced only at an operator's request. U3: a finalization that has begun completes.
+/// </summary>
+internal sealed class UpgradeRules(SimSettings settings, SimRoster roster, Marks marks) : WorldObserver
+{
+    private readonly KvMachine?[] _machines = new KvMachine?[SimSettings.PlacesMax + 1];
+    private readonly bool[] _wasNewAtBootstrap = new bool[SimSettings.PlacesMax + 1];
+    private readonly bool[] _hasApplied = new bool[SimSettings.PlacesMax + 1];
+
+    public SimNode[] Nodes { get; set; } = [];
+
+    private bool IsNewCluster => !_wasNewAtBootstrap.AsSpan(1, settings.Voters).Contains(false);
+
+    public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
+    {
+        _machines[node] = machine;
+        _wasNewAtBootstrap[node] |= !Nodes[node - 1].IsOldBuild && !_hasApplied[node];
+    }
+
+    public override void Stepped(int node, RaftNode raft, Input input, Effects effects)
+    {
+        for (var i = 0; i < effects.Append.Count; i++)
+        {
+            if (effects.Append[i] is
+                { Kind: EntryKind.Command, Payload.Span: [_, (byte)CommandKind.SetClusterVersion, ..] })
+            {
+                RequireFence(node, "log entry");
+                marks.ReachIf(raft.Role is Role.Leader, IsNewCluster ? "upgrade.bootstrapped" : "upgrade.finalized");
+            }
+        }
+    }
+
+    public override void Applied(
+        int node, ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash)
+    {
+        _hasApplied[node] = true;
+        if (!IsNewCluster && Nodes[node - 1].IsFenced && !Array.Exists(Nodes, other => other.HasFinalized))
+        {
+            Report("U2", $"Node {node} cannot be rolled back, although no operator finalized the upgrade.");
+        }
+    }
+
+    public override void Restored(int node, SnapshotDescriptor snapshot, ulong stateHash)
+    {
+        if (_machines[node]?.ClusterVersion > ClusterVersion.Initial)
+        {
+            RequireFence(node, "snapshot");
+        }
+    }
+
+    public override void PhaseBegan(SimPhase phase)
+    {
+        var members = Array.FindAll(Nodes, roster.IsMember);
+        if (phase is SimPhase.Ended && members.Any(node => node.IsFenced)
+            && members.All(node => node is { IsRunning: true, IsOldBuild: false })
+            && members.All(node => _machines[node.Place]?.ClusterVersion == ClusterVersion.Initial))
+        {
+            Report("U3", "Finalization has begun and every member supports it, but the cluster version did not rise.");
+        }
+    }
+
+    private void RequireFence(int node, string what)
+    {
+        if (Nodes[node - 1] is { IsFenced: false, Process.IsOpen: true } member && roster.IsMember(member))
+        {
+            Report("U1", $"Node {node} holds a {what} of a new cluster version in a directory that old builds open.");
+        }
+    }
+}
