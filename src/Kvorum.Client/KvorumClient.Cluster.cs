@@ -63,7 +63,7 @@ public sealed partial class KvorumClient
                 if (done > 0)
                 {
                     throw new KvorumUnavailableException(
-                        $"The snapshot broke off after {done} bytes. {problems[^1]}", e);
+                        $"The snapshot transfer failed after {done} bytes. {problems[^1]}", e);
                 }
             }
             catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
@@ -74,6 +74,15 @@ public sealed partial class KvorumClient
 
         throw new KvorumUnavailableException($"No endpoint sent a snapshot. {string.Join(' ', problems)}");
     }
+
+    /// <summary>Calls the HTTP API with failover.</summary>
+    internal Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel) =>
+        _caller.SendAsync(request, cancel);
+
+    /// <summary>Calls the HTTP API of one node, once. The node need not be among the endpoints.</summary>
+    internal Task<Attempt<RestResponse>> SendToAsync(
+        Uri node, RestRequest request, TimeSpan limit, CancellationToken cancel) =>
+        _caller.Pool.At(node).SendAsync(request, limit, cancel);
 
     private static async Task<long> CopyAsync(
         MessageReader<V3.SnapshotResponse> reader, Stream output, Action<SnapshotProgress> onProgress,
@@ -116,7 +125,7 @@ public sealed partial class KvorumClient
         return last is not null && last.Blob.Span.SequenceEqual(hash.GetHashAndReset())
             ? revision
             : throw new InvalidDataException(
-                $"Snapshot: expected {done} bytes that fit their SHA-256, found damaged ones. Save it again.");
+                $"Snapshot: the {done} bytes received do not match their SHA-256. Save it again.");
     }
 
     /// <summary>The stream that the copy goes to failed.</summary>

@@ -61,7 +61,7 @@ public sealed partial class KvorumNode
 
     private void TurnFence()
     {
-        if (_running is { } running && _fence.Turn(running.Raft, running.Replica.Now) is { } command)
+        if (_running is { } running && _fence.Turn(running.Parts.Raft, running.Now) is { } command)
         {
             _proposals.Add(command);
         }

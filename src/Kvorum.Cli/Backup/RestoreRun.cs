@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Members;
 using Kvorum.Cli.Serve;
 using Kvorum.Cli.Sim;
@@ -28,17 +29,14 @@ internal sealed class RestoreRun
 
     private readonly Argument<string> _file = SnapshotArgument.Create();
 
-    private readonly Option<bool> _mayLackHash = new("--skip-hash-check")
-    {
-        Description = "Take a file that was copied from etcd's data directory (member/snap/db), too.",
-    };
+    private readonly Option<bool> _mayLackHash = SnapshotArgument.SkipHashCheck();
 
     private readonly Option<long?> _bump = Commands.Numbers.Option(
         "--bump-revision", 0, EtcdImportOptions.RevisionIncreaseMax);
 
     private readonly Option<bool> _markCompacted = new("--mark-compacted")
     {
-        Description = "Leave out the history; who watches from an older revision is told to read anew.",
+        Description = "Discard history; watches from older revisions fail as compacted.",
     };
 
     private readonly Option<string> _output = OutputFormat.Option();
@@ -50,22 +48,14 @@ internal sealed class RestoreRun
     {
         _name = name;
         _bumpDefault = bumpDefault;
-        _bump.Description = "Go on this far above the snapshot's revision, without its history: more than were made "
-            + "since, so that no client sees a revision a second time. 0 keeps revisions and history. "
-            + $"[default: {Text(bumpDefault)}]";
+        _bump.Description = "Add N to the revision and discard history, so clients never see a revision twice. N must "
+            + $"exceed the writes since the snapshot; 0 keeps revisions and history. [default: {Text(bumpDefault)}]";
         _bump.HelpName = "N";
-        foreach (var symbol in (Symbol[])[_file, _mayLackHash, _bump, _markCompacted, _output])
-        {
-            if (symbol is Argument argument)
-            {
-                command.Add(argument);
-            }
-            else
-            {
-                command.Add((Option)symbol);
-            }
-        }
-
+        command.Add(_file);
+        command.Add(_mayLackHash);
+        command.Add(_bump);
+        command.Add(_markCompacted);
+        command.Add(_output);
         _settings = new SettingOptions(command, setting => Shown.Contains(setting.Name));
         command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(stop => Task.FromResult(Run(parsed, stop))));
     }
@@ -81,8 +71,8 @@ internal sealed class RestoreRun
     {
         var command = new Command(
             name.Split(' ')[^1],
-            "Make the data directory of a node that begins with a snapshot, of Kvorum or of etcd. Do it for every node "
-                + "of a new cluster, with the settings of its 'serve', before the first one starts.");
+            "Create a data directory from a Kvorum or etcd snapshot. Run it for each new node, with its 'serve' "
+            + "settings, before starting any.");
         _ = new RestoreRun(command, $"kvorum {name}", bumpDefault);
         return command;
     }
@@ -95,12 +85,12 @@ internal sealed class RestoreRun
         if (settings.Join.Count > 0 || settings.InitialClusterState is ClusterState.Existing)
         {
             throw new UsageException(
-                $"{_name}: expected a new cluster, found --join or --initial-cluster-state existing. A running "
-                + "cluster keeps its keys.");
+                $"{_name}: expected a new cluster, found --join or --initial-cluster-state existing. A snapshot cannot "
+                + "be restored into a running cluster.");
         }
 
         var bump = parsed.GetValue(_bump) ?? _bumpDefault;
-        var progress = new ReadProgress();
+        var progress = new BackupProgress();
         var import = new EtcdImportOptions
         {
             MayLackHash = parsed.GetValue(_mayLackHash),
@@ -122,13 +112,12 @@ internal sealed class RestoreRun
         if (bump > 0)
         {
             Console.Error.WriteLine(
-                "To restore this file once more later, give another --initial-cluster-token and a larger "
-                + "--bump-revision.");
+                "To restore this file again, use another --initial-cluster-token and a larger --bump-revision.");
         }
         else
         {
             Console.Error.WriteLine(
-                $"Revisions go on from {Text(result.Revision)}. Where clients may have seen later ones, begin again "
+                $"Revisions continue from {Text(result.Revision)}. If clients may have seen later ones, restore again "
                 + "with --bump-revision.");
         }
 
@@ -136,7 +125,7 @@ internal sealed class RestoreRun
     }
 
     private EtcdImportResult Import(
-        ServeSettings settings, string file, EtcdImportOptions import, ReadProgress progress)
+        ServeSettings settings, string file, EtcdImportOptions import, BackupProgress progress)
     {
         try
         {
@@ -174,29 +163,27 @@ internal sealed class RestoreRun
         }
         else
         {
-            OutputFormat.Print(format, OutputFormat.Document(json =>
+            OutputFormat.Print(format, OutputFormat.Document(new JsonObject
             {
-                json.WriteStartObject();
-                json.WriteString("data_dir", dataDir);
-                json.WriteNumber("revision", result.Revision);
-                json.WriteNumber("keys", result.KeyCount);
-                json.WriteNumber("leases", result.LeaseCount);
-                json.WriteNumber("detached_keys", result.DetachedKeys);
-                json.WriteNumber("users_left_out", result.UserCount);
-                json.WriteEndObject();
+                ["data_dir"] = dataDir,
+                ["revision"] = result.Revision,
+                ["keys"] = result.KeyCount,
+                ["leases"] = result.LeaseCount,
+                ["detached_keys"] = result.DetachedKeys,
+                ["users_left_out"] = result.UserCount,
             }));
         }
 
         if (result.DetachedKeys > 0)
         {
             Console.Error.WriteLine(
-                $"Keys on leases that do not exist: {Text(result.DetachedKeys)}. They are on none now.");
+                $"Keys detached from missing leases: {Text(result.DetachedKeys)}.");
         }
 
         if (result.UserCount > 0)
         {
             Console.Error.WriteLine(
-                $"Users left out, with all roles: {Text(result.UserCount)}. Every client may do everything.");
+                $"Users dropped, with all roles: {Text(result.UserCount)}. Every client has full access.");
         }
     }
 

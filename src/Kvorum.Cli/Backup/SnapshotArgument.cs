@@ -7,8 +7,13 @@ internal static class SnapshotArgument
 {
     public static Argument<string> Create() => new("FILE")
     {
-        Description = "A snapshot of Kvorum or etcd, also in gzip, zip or tar; '-' for stdin; or the data directory "
-            + "of a stopped etcd.",
+        Description =
+            "A Kvorum or etcd snapshot (plain, gzip, zip or tar), '-' for stdin, or a stopped etcd's data directory.",
+    };
+
+    public static Option<bool> SkipHashCheck() => new("--skip-hash-check")
+    {
+        Description = "Accept a file without a trailing hash, such as etcd's member/snap/db.",
     };
 
     public static string Read(ParseResult parsed, Argument<string> file)

@@ -1,6 +1,5 @@
 using System.Globalization;
-using System.Text;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Server.Doctor;
 using Spectre.Console;
 
@@ -14,7 +13,7 @@ internal sealed class UpOutput(string format, bool isLab)
 
     public void Starting(int count, string dataDir, bool isOld)
     {
-        var what = isOld ? "Continuing" : "Starting a new cluster of";
+        var what = isOld ? "Resuming" : "Starting a new cluster of";
         _progress.WriteLine($"{what} {count} {(count == 1 ? "node" : "nodes")} in {dataDir} …");
     }
 
@@ -31,34 +30,34 @@ internal sealed class UpOutput(string format, bool isLab)
         }
 
         PrintTable(nodes, reports);
-        PrintLines("See it in a browser:", [DashboardOf(nodes)]);
+        PrintLines("Dashboard:", [DashboardOf(nodes)]);
         if (isLab)
         {
-            PrintLines("Break it, and watch it heal:", LabExamples(nodes));
+            PrintLines("Inject and clear a fault:", LabExamples(nodes));
         }
 
         if (nodes.Any(node => node.MirrorUrl is not null))
         {
-            PrintLines("Read it from the Redis server beside each node:", MirrorExamples(nodes));
+            PrintLines("Read from each node's Redis mirror:", MirrorExamples(nodes));
         }
 
-        PrintLines("Start a node again by hand (after kill -9, say):", nodes.Select(node => node.CommandLine));
+        PrintLines("Restart a node manually:", nodes.Select(node => node.CommandLine));
         PrintLines("Try:", Examples(nodes));
-        PrintLines("Add a node while it runs ('kvorum member remove NAME' takes one away):", [JoinLine(nodes)]);
+        PrintLines("Add a node ('kvorum member remove NAME' removes one):", [JoinLine(nodes)]);
         _output.WriteLine();
         _output.WriteLine($"Logs: {string.Join(' ', nodes.Select(node => node.LogPath))}");
-        _output.WriteLine("Ctrl-C stops all nodes; the data stays.");
+        _output.WriteLine("Ctrl-C stops all nodes and keeps the data.");
     }
 
     public void NodeEnded(LocalNode node)
     {
         _progress.Write(new Text(
-            $"Node {node.Name} (pid {node.Pid}) ended: {node.HowItEnded}. Its log: {node.LogPath}",
+            $"Node {node.Name} (pid {node.Pid}) exited: {node.HowItEnded}. Log: {node.LogPath}",
             new Style(Color.Yellow)));
         _progress.WriteLine();
         if (node.WasRemoved)
         {
-            Console.Error.WriteLine($"It was removed from the cluster; its data in {node.DataDir} is of no more use.");
+            Console.Error.WriteLine($"It was removed from the cluster; its data in {node.DataDir} can be deleted.");
             return;
         }
 
@@ -69,7 +68,7 @@ internal sealed class UpOutput(string format, bool isLab)
     public void RedisEnded(LocalRedis redis)
     {
         _progress.Write(new Text(
-            $"The Redis server at {redis.Url} ended: {redis.HowItEnded}. Its log: {redis.LogPath}",
+            $"The Redis server at {redis.Url} exited: {redis.HowItEnded}. Log: {redis.LogPath}",
             new Style(Color.Yellow)));
         _progress.WriteLine();
         Console.Error.WriteLine($"Start it again with:{Environment.NewLine}  {redis.CommandLine}");
@@ -79,7 +78,7 @@ internal sealed class UpOutput(string format, bool isLab)
     /// <param name="other">A node that can be asked for it; null when all have ended.</param>
     public void EndedInLab(LocalNode node, LocalNode? other)
     {
-        _progress.WriteLine($"{node.Name} (pid {node.Pid}) ended: {node.HowItEnded}. Its log: {node.LogPath}");
+        _progress.WriteLine($"{node.Name} (pid {node.Pid}) exited: {node.HowItEnded}. Log: {node.LogPath}");
         if (!node.WasRemoved && other is not null)
         {
             Console.Error.WriteLine(
@@ -94,21 +93,21 @@ internal sealed class UpOutput(string format, bool isLab)
         var what = request.Action switch
         {
             OwnerAction.Kill => $"{node.Name} (pid {formerPid}) was killed",
-            OwnerAction.Restart or OwnerAction.Start => $"{node.Name} was started again as pid {node.Pid}",
-            OwnerAction.Add => $"{node.Name} was started as pid {node.Pid}, and joins",
+            OwnerAction.Restart or OwnerAction.Start => $"{node.Name} was restarted as pid {node.Pid}",
+            OwnerAction.Add => $"{node.Name} was started as pid {node.Pid} and is joining",
             OwnerAction.Pause => $"{node.Name} (pid {formerPid}) was paused",
-            _ => $"{node.Name} (pid {formerPid}) goes on",
+            _ => $"{node.Name} (pid {formerPid}) was resumed",
         };
-        Console.Error.WriteLine($"Lab: {what}, as {request.Owner ?? "somebody"} asked {request.Asker}.");
+        Console.Error.WriteLine($"Lab: {what}, requested by {request.Owner ?? "a client"} through {request.Asker}.");
     }
 
     public static void NotOwned(OwnerRequest request) => Console.Error.WriteLine(
-        $"Lab: {request.Asker} asked for {request.Node}, which was not started here: nothing was done.");
+        $"Lab: ignored a request from {request.Asker} for {request.Node}, which this process did not start.");
 
     public static void BringingAllBack() =>
-        Console.Error.WriteLine("Lab: no node is left that could be asked for anything: all are brought back.");
+        Console.Error.WriteLine("Lab: no node is left to receive commands; restarting all nodes.");
 
-    public void AllEnded() => _progress.WriteLine("All nodes have ended.");
+    public void AllEnded() => _progress.WriteLine("All nodes have exited.");
 
     public void Stopping(IEnumerable<LocalNode> nodes)
     {
@@ -119,7 +118,8 @@ internal sealed class UpOutput(string format, bool isLab)
     }
 
     public void Killing(IEnumerable<LocalNode> nodes) =>
-        _progress.WriteLine($"Killing what did not stop in time: {string.Join(", ", nodes.Select(node => node.Name))}");
+        _progress.WriteLine(
+            $"Killing nodes that did not stop in time: {string.Join(", ", nodes.Select(node => node.Name))}");
 
     private static string[] Examples(IReadOnlyList<LocalNode> nodes)
     {
@@ -199,60 +199,28 @@ internal sealed class UpOutput(string format, bool isLab)
         }
     }
 
-    private string Json(
-        IReadOnlyList<LocalNode> nodes, NodeReport[] reports, string dataDir, ClusterFile cluster)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = true }))
+    private string Json(IReadOnlyList<LocalNode> nodes, NodeReport[] reports, string dataDir, ClusterFile cluster) =>
+        OutputFormat.Document(new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteString("data_dir", Path.GetFullPath(dataDir));
-            json.WriteString("token", cluster.Token);
-            json.WriteString("dashboard", DashboardOf(nodes));
-            json.WriteBoolean("lab", isLab);
-            json.WriteStartArray("nodes");
-            for (var i = 0; i < nodes.Count; i++)
-            {
-                WriteNode(json, nodes[i], reports[i]);
-            }
+            ["data_dir"] = Path.GetFullPath(dataDir),
+            ["token"] = cluster.Token,
+            ["dashboard"] = DashboardOf(nodes),
+            ["lab"] = isLab,
+            ["nodes"] = nodes.Zip(reports, Json).ToJson(),
+            ["examples"] = Examples(nodes).ToJson(),
+            ["join_line"] = JoinLine(nodes),
+        });
 
-            json.WriteEndArray();
-            WriteList(json, "examples", Examples(nodes));
-            json.WriteString("join_line", JoinLine(nodes));
-            json.WriteEndObject();
-        }
-
-        return Encoding.UTF8.GetString(buffer.ToArray());
-    }
-
-    private static void WriteNode(Utf8JsonWriter json, LocalNode node, NodeReport report)
+    private static JsonObject Json(LocalNode node, NodeReport report) => new JsonObject
     {
-        json.WriteStartObject();
-        json.WriteString("name", node.Name);
-        json.WriteNumber("pid", node.Pid);
-        json.WriteString("role", RoleOf(report));
-        json.WriteString("client_url", LocalNode.UrlText(node.ClientUrl));
-        json.WriteString("peer_url", LocalNode.UrlText(node.PeerUrl));
-        if (node.MirrorUrl is not null)
-        {
-            json.WriteString("mirror", node.MirrorUrl);
-        }
-
-        json.WriteString("data_dir", Path.GetFullPath(node.DataDir));
-        json.WriteString("log", Path.GetFullPath(node.LogPath));
-        WriteList(json, "serve", node.Command);
-        json.WriteString("serve_line", node.CommandLine);
-        json.WriteEndObject();
-    }
-
-    private static void WriteList(Utf8JsonWriter json, string name, IEnumerable<string> items)
-    {
-        json.WriteStartArray(name);
-        foreach (var item in items)
-        {
-            json.WriteStringValue(item);
-        }
-
-        json.WriteEndArray();
-    }
+        ["name"] = node.Name,
+        ["pid"] = node.Pid,
+        ["role"] = RoleOf(report),
+        ["client_url"] = LocalNode.UrlText(node.ClientUrl),
+        ["peer_url"] = LocalNode.UrlText(node.PeerUrl),
+        ["data_dir"] = Path.GetFullPath(node.DataDir),
+        ["log"] = Path.GetFullPath(node.LogPath),
+        ["serve"] = node.Command.ToJson(),
+        ["serve_line"] = node.CommandLine,
+    }.WithOptional("mirror", node.MirrorUrl);
 }
