@@ -12,6 +12,9 @@ public sealed class NodeLab
     /// Returns why the sync fails, upon which the node stops by itself; null to let it happen.
     /// </summary>
     public required Func<string?> BeforeSync { get; init; }
+
+    /// <summary>While it returns true, writes to the log and to snapshots fail with ENOSPC.</summary>
+    public Func<bool>? IsDiskFull { get; init; }
 }
 
 /// <summary>A disk whose syncs a lab holds up or lets fail.</summary>
@@ -41,7 +44,15 @@ internal sealed class LabDisk(IDisk disk, NodeLab lab) : IDisk
 
         public int Read(Span<byte> buffer, long offset) => file.Read(buffer, offset);
 
-        public void Write(ReadOnlySpan<byte> bytes, long offset) => file.Write(bytes, offset);
+        public void Write(ReadOnlySpan<byte> bytes, long offset)
+        {
+            if (lab.IsDiskFull?.Invoke() is true)
+            {
+                throw new IOException($"Cannot write {file.Path}: the lab simulates a full disk.", DiskErrors.NoSpace);
+            }
+
+            file.Write(bytes, offset);
+        }
 
         public void SetLength(long length) => file.SetLength(length);
 

@@ -10,11 +10,12 @@ internal sealed class BadDisk
     private TimeSpan _delay;
     private string? _fault;
     private bool _hasFailed;
+    private volatile bool _isFull;
 
     public BadDisk(TimeProvider time)
     {
         _time = time;
-        Lab = new NodeLab { BeforeSync = WaitOrFail };
+        Lab = new NodeLab { BeforeSync = WaitOrFail, IsDiskFull = () => _isFull };
     }
 
     /// <summary>What the node is given.</summary>
@@ -43,12 +44,13 @@ internal sealed class BadDisk
 
     /// <param name="delay">What each sync takes beyond its own time; those under way follow.</param>
     /// <param name="failing">The id of the fault that lets the next sync fail; null for none.</param>
-    public void Follow(TimeSpan delay, string? failing)
+    public void Follow(TimeSpan delay, string? failing, bool isFull = false)
     {
         lock (_changed)
         {
             _delay = delay;
             _fault = failing;
+            _isFull = isFull;
             Monitor.PulseAll(_changed);
         }
     }

@@ -62,6 +62,8 @@ internal sealed record FaultKind(string Name, FaultTarget Target, string Text, F
     public static readonly FaultKind FailingDisk = new(
         "failing-disk", FaultTarget.Nodes, "fails the next sync of {0}");
 
+    public static readonly FaultKind FullDisk = new("full-disk", FaultTarget.Nodes, "fills the disk of {0}");
+
     /// <summary>A node counts at most three ticks at once, so a faster clock would not run faster.</summary>
     public static readonly FaultKind Clock = new(
         "clock", FaultTarget.Nodes, "runs the election clock of {0} {1} times as fast",
@@ -78,6 +80,7 @@ internal sealed record FaultKind(string Name, FaultTarget Target, string Text, F
     public static IReadOnlyList<FaultKind> All { get; } =
     [
         Cut, Delay, Drop, Bandwidth, DropNext, Isolate, Partition, SlowDisk, FailingDisk, Clock, Stop, Pause, Kill,
+        FullDisk,
     ];
 
     /// <summary>Done by whoever started the processes, not by a node.</summary>

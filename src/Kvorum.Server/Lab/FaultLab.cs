@@ -236,7 +236,8 @@ internal sealed class FaultLab : IDisposable
             var delays = OfThisNode().Where(fault => fault.Kind == FaultKind.SlowDisk).Sum(fault => fault.Amount) ?? 0;
             Disk.Follow(
                 TimeSpan.FromMilliseconds(LetsNodeRun ? delays : 0), // Who stops does not wait for a slow disk.
-                OfThisNode().FirstOrDefault(fault => fault.Kind == FaultKind.FailingDisk)?.Id);
+                OfThisNode().FirstOrDefault(fault => fault.Kind == FaultKind.FailingDisk)?.Id,
+                OfThisNode().Any(fault => fault.Kind == FaultKind.FullDisk));
             _notes.Tell(Faults.Active);
         }
 

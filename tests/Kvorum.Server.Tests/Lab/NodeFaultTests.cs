@@ -151,6 +151,23 @@ public sealed class NodeFaultTests
     }
 
     [Fact]
+    public async Task A_node_with_a_full_disk_resumes_writing_after_the_heal()
+    {
+        await using var cluster = await LabCluster.StartAsync(nodes: 1);
+        await cluster.PutUntilDoneAsync(1, "color", "blue");
+        await cluster.BreakAsync("""{"kind":"full-disk","nodes":["n1"]}""");
+
+        var writing = cluster.PutAsync(1, "size", "large");
+        await LabCluster.WaitAsync("a full disk", () => cluster.StatusOf(1).IsDiskFull);
+        Assert.Equal(507, await cluster.PutAsync(1, "color", "red"));
+
+        await cluster.HealAsync();
+        await writing;
+        await cluster.PutUntilDoneAsync(1, "size", "small");
+        Assert.Equal("blue", await cluster.ReadAsync(1, "color"));
+    }
+
+    [Fact]
     public async Task A_leader_whose_clock_is_slow_is_late_and_replaced()
     {
         await using var cluster = await LabCluster.StartAsync();
