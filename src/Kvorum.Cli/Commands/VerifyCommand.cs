@@ -21,6 +21,7 @@ internal static class VerifyCommand
             CreateMutants(),
             CreateJudges(),
             CreateShrinking(),
+            new Verify.VerifyClusterCommand(),
         };
 
     /// <summary>"No violation, and the same seed gives the same trace."</summary>

@@ -46,7 +46,7 @@ internal sealed partial class LocalNode : IDisposable
     private bool HasData => File.Exists(Path.Combine(DataDir, MemberFile));
 
     /// <summary>The 'serve' command, word by word.</summary>
-    public IReadOnlyList<string> Command { get; private set; } = [];
+    public IReadOnlyList<string> Command { get; set; } = [];
 
     /// <summary>The Redis server that keeps its mirror; null for none.</summary>
     public string? MirrorUrl { get; private set; }
@@ -153,7 +153,7 @@ internal sealed partial class LocalNode : IDisposable
     }
 
     /// <summary>Starts its process, also again after it has ended.</summary>
-    public void Start()
+    public void Start(Action<IDictionary<string, string?>>? editEnvironment = null)
     {
         var start = new ProcessStartInfo(Command[0])
         {
@@ -168,6 +168,7 @@ internal sealed partial class LocalNode : IDisposable
             start.ArgumentList.Add(argument);
         }
 
+        editEnvironment?.Invoke(start.Environment);
         var process = Process.Start(start) ?? throw new InvalidOperationException($"'{Command[0]}' did not start.");
         _process?.Dispose();
         _process = process;
@@ -246,7 +247,7 @@ internal sealed partial class LocalNode : IDisposable
         return areOnDisk is [true] ? EngineKind.RocksDb : null;
     }
 
-    private static LocalNode At(string dataDir, string name, int port) => new(
+    public static LocalNode At(string dataDir, string name, int port) => new(
         name,
         new Uri($"http://127.0.0.1:{port}"),
         new Uri($"http://127.0.0.1:{port + 1}"),

@@ -48,4 +48,10 @@ internal static class NodeMutants
 
     /// <summary>73: admits peers whose build is older than the cluster version.</summary>
     internal static bool AdmitsOldBuild => Raft.RaftMutants.Active == 73;
+
+    /// <summary>74: skips the first revision of a watch that resumes. For 'verify cluster'.</summary>
+    internal static bool ResumedWatchSkips => Raft.RaftMutants.Active == 74;
+
+    /// <summary>75: acknowledges a renewal without extending the lease. For 'verify cluster'.</summary>
+    internal static bool RenewalIgnored => Raft.RaftMutants.Active == 75;
 }

@@ -8,7 +8,8 @@ namespace Kvorum.Raft;
 public static class RaftMutants
 {
     /// <summary>The number of the mutant that is switched on in this process; 0 for none.</summary>
-    public static int Active { get; set; }
+    /// <remarks>The environment variable reaches the nodes that 'verify cluster' starts.</remarks>
+    public static int Active { get; set; } = int.Parse(Environment.GetEnvironmentVariable("KVORUM_MUTANT") ?? "0");
 
     /// <summary>1: commits earlier terms' entries by counting (paper §5.4.2; LogCabin #44, PySyncObj #169).</summary>
     internal static bool CommitPriorTermByCounting => Active == 1;

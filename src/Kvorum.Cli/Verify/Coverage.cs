@@ -1,0 +1,35 @@
+namespace Kvorum.Cli.Verify;
+
+/// <summary>Something that a run verifies, and how much of it a pass requires.</summary>
+internal sealed record Coverage(string Name, int Min)
+{
+    public static readonly Coverage GrpcOperations = new("gRPC operations", 50);
+    public static readonly Coverage RestOperations = new("REST operations", 50);
+    public static readonly Coverage WatchEvents = new("watch events", 50);
+    public static readonly Coverage LeaseExpiries = new("lease expiries", 1);
+    public static readonly Coverage LockAcquisitions = new("lock acquisitions", 1);
+    public static readonly Coverage Upgrades = new("upgrades that a lock survived", 1);
+    public static readonly Coverage Rollbacks = new("rollbacks that a lock survived", 1);
+
+    public static IEnumerable<Coverage> Of(VerifySettings settings) =>
+    [
+        GrpcOperations, RestOperations, WatchEvents, LeaseExpiries, LockAcquisitions,
+        .. settings.OldProgram is null ? [] : new[] { Upgrades, Rollbacks },
+    ];
+
+    /// <summary>Why a run without an anomaly still does not pass.</summary>
+    public static IEnumerable<string> Gaps(VerifySettings settings, RunStatistics statistics)
+    {
+        var verified = statistics.Rounds.FindAll(round => round.IsVerified);
+        var total = statistics.Rounds.Count;
+        return
+        [
+            .. Of(settings).Where(item => statistics[item] < item.Min)
+                .Select(item => $"{statistics[item]} of {item.Min} {item.Name}"),
+            .. settings.Faults.Except(verified.Select(round => round.Fault)).Select(fault => $"no '{fault}' round"),
+
+            // An interruption leaves one round unverified.
+            .. total - verified.Count > 1 + (total / 10) ? [$"{verified.Count} of {total} rounds"] : (string[])[],
+        ];
+    }
+}
