@@ -66,6 +66,23 @@ Step[] steps =
         {Test} tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true --filter Build=mutants
         """),
     new(
+        "cluster",
+        $"""
+        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false &&
+        for engine in memory {(isLong ? "rocksdb" : "")}; do
+          {Release} verify cluster --minutes 1 --engine $engine --seed $((SEED % 1000000000)) \
+            --out "$RESULTS/$engine" || (tail -n 60 "$RESULTS/$engine"/nodes/*.log; false) || exit 1
+        done
+        """),
+    new(
+        "cluster-mutants", // Each seeded bug must be found by the check that it is aimed at.
+        $"""
+        finds() (KVORUM_MUTANT=$1 {Mutated} verify cluster --faults $2 --out "$RESULTS/$1" | grep "^Anomaly.*: $3")
+        {Build} src/Kvorum.Cli -c Release -p:Mutants=true &&
+        finds 58 partition 'history: stale read' && finds 74 kill watch: && finds 75 none lease:
+        """,
+        (isLong ? "true" : "false", "--long")),
+    new(
         "browser",
         $"cd web && {Vitest} --config vitest.browser.config.ts --outputFile=\"$RESULTS/browser.xml\" "
         + (isLong ? "" : "browser/plain browser/data"),

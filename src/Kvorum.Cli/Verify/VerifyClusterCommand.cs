@@ -9,28 +9,28 @@ namespace Kvorum.Cli.Verify;
 internal sealed class VerifyClusterCommand : Command
 {
     private readonly Option<long?> _minutes =
-        Number("--minutes", 0, 1_440, "How long to run; each fault runs at least once. Default: 1.");
+        Number("--minutes", 0, 1_440, "How long to run; each fault runs at least once. [default: 1]");
 
     private readonly Option<long?> _seed =
-        Number("--seed", 0, int.MaxValue, "Selects the faults and operations. Default: random.");
+        Number("--seed", 0, int.MaxValue, "Selects the faults and operations. [default: random]");
 
-    private readonly Option<long?> _rate = Number("--rate", 10, 1_000, "Key operations per second. Default: 200.");
-    private readonly Option<long?> _interval = Number("--interval", 1, 600, "Seconds between faults. Default: 1.");
+    private readonly Option<long?> _rate = Number("--rate", 10, 1_000, "Key operations per second. [default: 200]");
+    private readonly Option<long?> _interval = Number("--interval", 1, 600, "Seconds between faults. [default: 1]");
 
     // The default is below the ephemeral range, so no outgoing connection takes the port of a node that is down.
     private readonly Option<long?> _port =
-        Number("--port", 1_024, 65_000, "Use the first free loopback ports from this one on. Default: 23500.");
+        Number("--port", 1_024, 65_000, "Use the first free loopback ports from this one on. [default: 23500]");
 
-    private readonly Option<string?> _engine = Text("--engine", "memory|rocksdb", "Storage engine. Default: memory.");
+    private readonly Option<string?> _engine = Text("--engine", "memory|rocksdb", "Storage engine. [default: memory]");
 
     private readonly Option<string?> _faults =
-        Text("--faults", "LIST", $"Any of {string.Join(", ", FaultSchedule.Faults)}; or none. Default: all.");
+        Text("--faults", "LIST", $"Any of {string.Join(", ", FaultSchedule.Faults)}; or none. [default: all]");
 
     private readonly Option<string?> _old =
         Text("--upgrade-from", "PROGRAM", "Start with this older kvorum executable; upgrade, roll back and finalize.");
 
     private readonly Option<string?> _out =
-        Text("--out", "DIR", "A new or empty directory for the report and the nodes. Default: verify-DATE-TIME.");
+        Text("--out", "DIR", "A new or empty directory for the report and the nodes. [default: verify-DATE-TIME]");
 
     public VerifyClusterCommand()
         : base("cluster", "Run three nodes under load and faults, check their consistency, and write a report.")
