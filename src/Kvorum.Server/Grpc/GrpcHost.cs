@@ -74,7 +74,7 @@ internal sealed class GrpcHost
             await method.RunAsync(http, call, new FramePipe(http, call)).ConfigureAwait(false);
             Trailers(http)[GrpcText.StatusHeader] = OkStatus;
         }
-        catch (Exception) when (http.RequestAborted.IsCancellationRequested)
+        catch (Exception e) when (ClientAbort.Caused(e, http))
         {
             code = GrpcStatusCode.Canceled; // The caller is gone; there is nobody to answer.
         }

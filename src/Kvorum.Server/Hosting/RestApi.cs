@@ -73,7 +73,7 @@ internal sealed class RestApi
                 : Problem.HostRefused with { Status = e.StatusCode };
             await ProblemWriter.WriteAsync(http, problem, e.Message).ConfigureAwait(false);
         }
-        catch (Exception) when (http.RequestAborted.IsCancellationRequested)
+        catch (Exception e) when (ClientAbort.Caused(e, http))
         {
             // The caller is gone; there is nobody to answer.
         }

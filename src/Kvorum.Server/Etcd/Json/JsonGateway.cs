@@ -127,7 +127,7 @@ internal sealed class JsonGateway
                 _context, method.Use);
             await method.RunAsync(http, call, new JsonPipe(http, call, method.IsStreaming)).ConfigureAwait(false);
         }
-        catch (Exception) when (http.RequestAborted.IsCancellationRequested)
+        catch (Exception e) when (ClientAbort.Caused(e, http))
         {
             code = GrpcStatusCode.Canceled;
         }

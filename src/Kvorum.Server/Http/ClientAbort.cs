@@ -1,0 +1,28 @@
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server;
+
+/// <summary>Distinguishes a client's abort from a failure of the server.</summary>
+internal static class ClientAbort
+{
+    /// <remarks>
+    /// Kestrel fails the request body at once, but cancels <see cref="HttpContext.RequestAborted"/> later, on the
+    /// thread pool. In between, only the body shows the abort: every read throws the same exception.
+    /// </remarks>
+    public static bool Caused(Exception failure, HttpContext http)
+    {
+        try
+        {
+            if (failure is IOException and not BadHttpRequestException && http.Request.BodyReader.TryRead(out var read))
+            {
+                http.Request.BodyReader.AdvanceTo(read.Buffer.Start);
+            }
+
+            return http.RequestAborted.IsCancellationRequested;
+        }
+        catch (Exception e) when (e is IOException or InvalidOperationException or OperationCanceledException)
+        {
+            return e == failure || http.RequestAborted.IsCancellationRequested;
+        }
+    }
+}
