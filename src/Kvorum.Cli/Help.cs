@@ -81,6 +81,7 @@ internal static partial class Help
         kvorum sim --seed 42 --trace run.jsonl
         kvorum sim --minutes 60 --output json
         kvorum sim --scenario kvorum-sim-42.txt
+        kvorum verify cluster --minutes 10 --engine rocksdb
         kvorum verify simulation --seeds 2000
         kvorum verify determinism --seeds 100 --other ../Debug/net10.0/kvorum.dll
         kvorum verify mutants --mutants 1-24  # needs a build with -p:Mutants=true
@@ -125,6 +126,7 @@ internal static partial class Help
         kvorum lab report --partition-with ./partition.sh --reconnect-with ./reconnect.sh \
           --stop-with ./stop.sh --start-with ./start.sh --endpoints http://localhost:8080
         kvorum lab failing-disk n1
+        kvorum lab full-disk n1 --for 30s
         kvorum lab campaign n1
         kvorum lab candidate n1
         kvorum lab add

@@ -27,6 +27,7 @@ internal static class LabCommand
         OnLinks("bandwidth", "Limit bandwidth in one direction.", FaultAmount.BytesPerSecond),
         OnNodes("slow-disk", "Delay each log sync.", FaultAmount.Time),
         OnNodes("failing-disk", "Fail the next log sync, which stops the node."),
+        OnNodes("full-disk", "Fail log and snapshot writes as a full disk does."),
         OnNodes("clock", "Change the speed of the election timer.", FaultAmount.Factor),
         Do("stop", "Stop Raft on a node; HTTP keeps running.", "{0} is stopped.", isFault: true),
         Do("start", "Start Raft again.", "{0} is started."),
