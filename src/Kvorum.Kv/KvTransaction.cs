@@ -13,6 +13,8 @@ internal sealed class KvTransaction(
     /// <summary>Keys of a range that are gathered, then deleted, at a time.</summary>
     internal const int DeletedKeysBatchMax = 1_024;
 
+    private readonly ListBuffer _list = new();
+
     /// <summary>Revision before the command that is running.</summary>
     private long _before = engine.Revision;
 
@@ -54,8 +56,8 @@ internal sealed class KvTransaction(
     /// <summary>Hears of every lease that is granted, renewed or gone; null when nobody watches the clock.</summary>
     public Action<LeaseChange>? LeaseChanged { get; set; }
 
-    /// <summary>Where appends build their lists.</summary>
-    public ListBuffer ListBuffer { get; } = new();
+    /// <summary>Where appends build their deltas.</summary>
+    public ListBuffer DeltaBuffer { get; } = new();
 
     /// <summary>Ends the command before and starts the next one.</summary>
     public void Begin(LogIndex appliedBefore, EntryId entry)
@@ -93,10 +95,37 @@ internal sealed class KvTransaction(
         Put(key, value, lease, isUpdate, row.Header);
     }
 
-    public void PutKeepingLease(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    /// <param name="previous">The key's latest row, or an empty list of version 0. Its lease is kept.</param>
+    public void Append(ReadOnlySpan<byte> key, in Row previous, ListDelta delta)
     {
-        var isUpdate = engine.TryGetNewest(key, out var row);
-        Put(key, value, row.Header.Lease, isUpdate, row.Header);
+        var before = previous.Header;
+        var isUpdate = before.Version > 0;
+        if (ClusterVersion < Kv.ClusterVersion.IncrementalAppend)
+        {
+            Put(key, WholeList(previous, delta), before.Lease, isUpdate, before);
+            return;
+        }
+
+        var header = NextHeader(key, before.Lease, isUpdate, before);
+        if (engine is IDeltaEngine deltas && delta.ContinuesChain(previous, deltas.ListBytesPerDelta))
+        {
+            deltas.PutDelta(key, delta, header);
+        }
+        else
+        {
+            engine.Put(key, WholeList(previous, delta), header);
+        }
+
+        if (Written is { } written && engine.TryGetNewest(key, out var row))
+        {
+            written(row);
+        }
+
+        _writes++;
+        _hash.Add(key);
+        _hash.Add(delta.Encoded); // The same however the engine stores the list.
+        _hash.Add(header.CreateRevision, header.Version);
+        AddToHash(header.Lease, CommandKind.Append);
     }
 
     /// <returns>False when there was no such key.</returns>
@@ -250,18 +279,14 @@ internal sealed class KvTransaction(
     private void Put(
         ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, bool isUpdate, in RowHeader previous)
     {
-        Invariant.Holds(key.Length is > 0 and <= KvLimits.KeyBytesMax, "A key in the log has 1 to 65535 bytes.");
         Invariant.Holds(value.Length <= KvLimits.ValueBytesMax, "A value in the log has at most 1.5 MiB.");
-        var main = _before + 1;
-        var create = isUpdate ? previous.CreateRevision : main;
-        var version = isUpdate ? previous.Version + 1 : 1;
-        var header = new RowHeader(new Revision(main, _writes), create, version, lease, false);
+        var header = NextHeader(key, lease, isUpdate, previous);
         engine.Put(key, value, header);
         Written?.Invoke(new Row(key, value, header));
         _writes++;
         _hash.Add(key);
         _hash.Add(value);
-        _hash.Add((ulong)create, (ulong)version);
+        _hash.Add(header.CreateRevision, header.Version);
         if (lease != 0)
         {
             _hash.Add((ulong)lease, (ulong)CommandFlags.Lease);
@@ -273,6 +298,21 @@ internal sealed class KvTransaction(
             leases.Detach(leaseBefore, key);
             leases.Attach(lease, key);
         }
+    }
+
+    private RowHeader NextHeader(ReadOnlySpan<byte> key, long lease, bool isUpdate, in RowHeader previous)
+    {
+        Invariant.Holds(key.Length is > 0 and <= KvLimits.KeyBytesMax, "A key in the log has 1 to 65535 bytes.");
+        var main = _before + 1;
+        var create = isUpdate ? previous.CreateRevision : main;
+        var version = isUpdate ? previous.Version + 1 : 1;
+        return new RowHeader(new Revision(main, _writes), create, version, lease, false);
+    }
+
+    private ReadOnlySpan<byte> WholeList(in Row previous, ListDelta delta)
+    {
+        _list.Set(previous);
+        return _list.Apply(delta);
     }
 
     private void AddToHash(long lease, CommandKind kind) => _hash.Add((ulong)lease, (ulong)kind);

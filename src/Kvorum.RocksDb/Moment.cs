@@ -26,6 +26,12 @@ internal sealed class Moment
     /// <summary>Read options that see this moment.</summary>
     public nint Reads { get; }
 
+    public RowReader Reader => field ??= new RowReader(State.Generation, () =>
+    {
+        ObjectDisposedException.ThrowIf(Volatile.Read(ref _holders) == 0, this); // A row has outlived its view.
+        return Database.OpenCursor(Reads);
+    });
+
     /// <summary>Read options for a walk over everything: it leaves the cache to others.</summary>
     public nint CreateWalkReads()
     {

@@ -47,18 +47,17 @@ public sealed partial class RocksEngine
 
         var dropped = 0;
         using var cursor = _database.OpenCursor(_database.NewestReads);
-        var isAtKey = cursor.Seek(Keys.Superseded(_generation, new Revision(_supersededFrom, 0), isTombstone: false));
+        var isAtKey = cursor.Seek(Keys.Superseded(_generation, new Revision(_supersededFrom, 0), Obsolete.Row));
         while (isAtKey && Keys.IsIn(cursor.Key, _generation, Table.Superseded))
         {
             _supersededFrom = Keys.SupersededMain(cursor.Key);
-            if (_supersededFrom > _newest.State.Compacted || dropped == DroppedRowsMax)
+            if (_supersededFrom > _newest.State.Compacted || dropped >= DroppedRowsMax)
             {
                 break;
             }
 
-            _batch.Delete(cursor.Value);
+            dropped += Drop((Obsolete)cursor.Key[^1], cursor.Value);
             _batch.Delete(cursor.Key);
-            dropped++;
             isAtKey = cursor.MoveNext();
         }
 
@@ -67,7 +66,7 @@ public sealed partial class RocksEngine
             _database.Write(_batch);
         }
 
-        return dropped == DroppedRowsMax;
+        return dropped >= DroppedRowsMax;
     }
 
     public void Clear()
@@ -95,15 +94,42 @@ public sealed partial class RocksEngine
         _loadedHeader = row.Header;
         _loadedRowLength = Rows.Write(ref _loadedRow, row.Header, row.Value).Length;
         _hasLoaded = true;
-        if (_batch.Bytes >= LoadedBytesMax)
-        {
-            _database.Write(_batch);
-        }
+    }
+
+    public void LoadDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header)
+    {
+        WriteLoaded(isNewest: false, header.Mod, isExtended: true);
+        _loadedHeader = header;
+        _loadedRowLength = Rows.WriteDelta(ref _loadedRow, header, Rows.ChainStart(_loadedRow), delta).Length;
     }
 
     public void LoadCompacted(long revision) => _compacted = revision;
 
     private static Table TableOf(RecordTable table) => (Table)((int)Table.Records + (int)table);
+
+    /// <returns>The number of history rows deleted.</returns>
+    private int Drop(Obsolete kind, ReadOnlySpan<byte> entry)
+    {
+        if (kind != Obsolete.Chain)
+        {
+            _batch.Delete(entry);
+            return 1;
+        }
+
+        // Point deletes, because many range tombstones slow down every read.
+        var last = entry[(entry.Length / 2)..];
+        var count = 1;
+        using var cursor = _database.OpenCursor(_database.NewestReads);
+        for (var isAtKey = cursor.Seek(entry[..last.Length]);
+            isAtKey && cursor.Key.SequenceCompareTo(last) < 0; isAtKey = cursor.MoveNext())
+        {
+            _batch.Delete(cursor.Key);
+            count++;
+        }
+
+        _batch.Delete(last);
+        return count;
+    }
 
     private void EndLoading()
     {
@@ -115,7 +141,7 @@ public sealed partial class RocksEngine
         }
     }
 
-    private void WriteLoaded(bool isNewest, Revision since)
+    private void WriteLoaded(bool isNewest, Revision since, bool isExtended = false)
     {
         if (!_hasLoaded)
         {
@@ -134,7 +160,12 @@ public sealed partial class RocksEngine
         }
         else
         {
-            AddHistory(_batch.Put, key, _loadedRow.AsSpan(0, _loadedRowLength), since);
+            AddHistory(_batch.Put, key, _loadedRow.AsSpan(0, _loadedRowLength), since, isExtended);
+        }
+
+        if (_batch.Bytes >= LoadedBytesMax)
+        {
+            _database.Write(_batch);
         }
     }
 

@@ -10,7 +10,7 @@ namespace Kvorum.RocksDb;
 /// Nothing is durable before <see cref="Flush"/>, or before a write buffer was full: the Raft log has what is missing.
 /// A write or flush that fails throws <see cref="IOException"/> and must stop the node. Why it is built so: DESIGN.md.
 /// </remarks>
-public sealed partial class RocksEngine : IEngine
+public sealed partial class RocksEngine : IDeltaEngine
 {
     /// <summary>Milliseconds between two looks at how large it is.</summary>
     private const long MeasureInterval = 100;
@@ -98,6 +98,9 @@ public sealed partial class RocksEngine : IEngine
 
     private bool IsLoading => _generation != _newest.State.Generation;
 
+    private RowReader StagedReader =>
+        field?.Generation == _generation ? field : field = new RowReader(_generation, _staging.OpenCursor);
+
     private Moment Newest => Volatile.Read(ref _newest);
 
     /// <summary>Opens the engine in a directory, which is made when it is not there.</summary>
@@ -162,7 +165,7 @@ public sealed partial class RocksEngine : IEngine
             return false;
         }
 
-        row = new Row(_foundKey.AsSpan(Keys.PrefixBytes), stored[Rows.HeaderBytes..], Rows.Header(stored));
+        row = StagedReader.Read(_foundKey.AsSpan(Keys.PrefixBytes), stored);
         return true;
     }
 
@@ -170,7 +173,7 @@ public sealed partial class RocksEngine : IEngine
         where TVisitor : IRowVisitor, allows ref struct
     {
         using var cursor = _staging.OpenCursor();
-        RocksView.ScanNewest(cursor, _generation, range, ref visitor);
+        RocksView.ScanNewest(cursor, StagedReader, range, ref visitor);
     }
 
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header)
@@ -186,6 +189,16 @@ public sealed partial class RocksEngine : IEngine
         }
 
         _staging.Put(_foundKey, Rows.Write(ref _row, header, value));
+        _foundKey = null;
+    }
+
+    public void PutDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header)
+    {
+        CheckStaged(header.Mod.Main);
+        var exists = FindAgain(key, out var before);
+        Invariant.Holds(exists, "A delta follows a value.");
+        AddHistory(_staging.Put, key, before, header.Mod, isExtended: true);
+        _staging.Put(_foundKey, Rows.WriteDelta(ref _row, header, Rows.ChainStart(before), delta));
         _foundKey = null;
     }
 
@@ -321,11 +334,26 @@ public sealed partial class RocksEngine : IEngine
     private delegate void PutBytes(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);
 
     /// <summary>A row is not the newest from <paramref name="since"/> on.</summary>
-    private void AddHistory(PutBytes put, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, Revision since)
+    /// <param name="isExtended">The next row is a delta, so this one stays until their chain ends.</param>
+    private void AddHistory(
+        PutBytes put, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, Revision since, bool isExtended = false)
     {
         var place = Keys.History(_generation, key, Rows.Header(stored).Mod);
         put(place, Rows.WriteHistory(ref _historyRow, since.Main, stored));
-        put(Keys.Superseded(_generation, since, isTombstone: false), place);
+        if (isExtended)
+        {
+            return;
+        }
+
+        if (Rows.IsDelta(stored))
+        {
+            var first = Keys.History(_generation, key, Rows.ChainStart(stored));
+            put(Keys.Superseded(_generation, since, Obsolete.Chain), [.. first, .. place]);
+        }
+        else
+        {
+            put(Keys.Superseded(_generation, since, Obsolete.Row), place);
+        }
     }
 
     /// <summary>A tombstone is needed up to its revision, whatever comes after it.</summary>
@@ -335,6 +363,6 @@ public sealed partial class RocksEngine : IEngine
         var row = Rows.Write(ref _row, new RowHeader(revision, 0, 0, 0, IsTombstone: true), default);
         put(place, Rows.WriteHistory(ref _historyRow, Rows.Tombstone, row));
         var since = new Revision(revision.Main + 1, revision.Sub);
-        put(Keys.Superseded(_generation, since, isTombstone: true), place);
+        put(Keys.Superseded(_generation, since, Obsolete.Tombstone), place);
     }
 }

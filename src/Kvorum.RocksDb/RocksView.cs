@@ -4,7 +4,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>A view of a <see cref="RocksEngine"/>: the moment it holds. Rows it returns are copies.</summary>
+/// <summary>A view of a <see cref="RocksEngine"/>: the moment it holds.</summary>
 internal sealed class RocksView(Moment moment) : IEngineView
 {
     private Moment? _moment = moment;
@@ -30,9 +30,9 @@ internal sealed class RocksView(Moment moment) : IEngineView
         var open = Check(atRevision);
         row = default;
         var stored = open.Database.Get(open.Reads, Keys.Plain(open.State.Generation, Table.Newest, key));
-        if (stored is not null && Rows.Header(stored) is var header && header.Mod.Main <= atRevision)
+        if (stored is not null && Rows.Header(stored).Mod.Main <= atRevision)
         {
-            row = new Row(key.ToArray(), stored.AsSpan(Rows.HeaderBytes), header);
+            row = open.Reader.Read(key.ToArray(), stored);
             return true;
         }
 
@@ -46,16 +46,16 @@ internal sealed class RocksView(Moment moment) : IEngineView
         using var newest = open.Database.OpenCursor(open.Reads);
         if (atRevision == open.State.Revision)
         {
-            ScanNewest(newest, open.State.Generation, range, ref visitor);
+            ScanNewest(newest, open.Reader, range, ref visitor);
             return;
         }
 
         using var history = open.Database.OpenCursor(open.Reads);
-        var walk = new RowWalk(history, newest, open.State.Generation, range);
+        var walk = new RowWalk(history, newest, open.Reader, range);
         while (walk.MoveNext())
         {
             if (walk.Header.Mod.Main <= atRevision && atRevision < walk.Since && !walk.Header.IsTombstone
-                && !visitor.Visit(new Row(walk.Key, walk.Value, walk.Header)))
+                && !visitor.Visit(walk.Row))
             {
                 return;
             }
@@ -100,7 +100,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
         {
             using var history = open.Database.OpenCursor(reads);
             using var newest = open.Database.OpenCursor(reads);
-            var walk = new RowWalk(history, newest, open.State.Generation, range);
+            var walk = new RowWalk(history, newest, open.Reader, range);
             ScanHistory(walk, open.State.Compacted, fromRevision, ref visitor);
         }
         finally
@@ -113,15 +113,15 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
     /// <summary>Visits the newest rows of a range, from wherever the cursor reads.</summary>
     internal static void ScanNewest<TVisitor>(
-        Cursor cursor, uint generation, in KeyRange range, ref TVisitor visitor)
+        Cursor cursor, RowReader reader, in KeyRange range, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
-        var isAtKey = cursor.Seek(Keys.Plain(generation, Table.Newest, range.Start));
-        while (isAtKey && Keys.IsIn(cursor.Key, generation, Table.Newest))
+        var isAtKey = cursor.Seek(Keys.Plain(reader.Generation, Table.Newest, range.Start));
+        while (isAtKey && Keys.IsIn(cursor.Key, reader.Generation, Table.Newest))
         {
             var key = cursor.Key[Keys.PrefixBytes..];
             var stored = cursor.Value;
-            if (range.EndsBefore(key) || !visitor.Visit(new Row(key, stored[Rows.HeaderBytes..], Rows.Header(stored))))
+            if (range.EndsBefore(key) || !visitor.Visit(reader.Read(key, stored)))
             {
                 return;
             }
@@ -166,7 +166,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
             {
                 (waitingKey, waiting) = (walk.Key.ToArray(), header);
             }
-            else if (!visitor.Visit(new Row(walk.Key, walk.Value, header)))
+            else if (!visitor.Visit(walk.Row))
             {
                 return;
             }
@@ -212,8 +212,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
             return false;
         }
 
-        var copy = stored[8..].ToArray();
-        row = new Row(key.ToArray(), copy.AsSpan(Rows.HeaderBytes), Rows.Header(copy));
+        row = open.Reader.Read(key.ToArray(), stored[8..].ToArray());
         return true;
     }
 

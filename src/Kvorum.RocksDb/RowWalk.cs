@@ -9,7 +9,7 @@ namespace Kvorum.RocksDb;
 /// </summary>
 internal sealed class RowWalk
 {
-    private readonly uint _generation;
+    private readonly RowReader _reader;
     private readonly Cursor _history;
     private readonly Cursor _newest;
 
@@ -23,22 +23,20 @@ internal sealed class RowWalk
     private bool _isStarted;
     private bool _isAtHistory;
 
-    public RowWalk(Cursor history, Cursor newest, uint generation, in KeyRange range)
+    public RowWalk(Cursor history, Cursor newest, RowReader reader, in KeyRange range)
     {
         _history = history;
         _newest = newest;
-        _generation = generation;
+        _reader = reader;
         _end = range.IsUnbounded ? null : range.End.ToArray();
-        _hasHistory = HoldsHistory(history.Seek(Keys.HistoryStart(generation, range.Start).AsSpan()[..^2]));
-        _hasNewest = HoldsNewest(newest.Seek(Keys.Plain(generation, Table.Newest, range.Start)));
+        _hasHistory = HoldsHistory(history.Seek(Keys.HistoryStart(reader.Generation, range.Start).AsSpan()[..^2]));
+        _hasNewest = HoldsNewest(newest.Seek(Keys.Plain(reader.Generation, Table.Newest, range.Start)));
     }
 
-    /// <summary>Valid until the next move, like the value.</summary>
+    /// <summary>Valid until the next move, like the row.</summary>
     public ReadOnlySpan<byte> Key => _isAtHistory ? HistoryKey : NewestKey;
 
-    public ReadOnlySpan<byte> Value => _isAtHistory
-        ? _history.Value[Rows.HistoryHeaderBytes..]
-        : _newest.Value[Rows.HeaderBytes..];
+    public Row Row => _reader.Read(Key, _isAtHistory ? _history.Value[8..] : _newest.Value, Header.IsTombstone);
 
     public RowHeader Header { get; private set; }
 
@@ -84,11 +82,11 @@ internal sealed class RowWalk
     private bool IsPast(ReadOnlySpan<byte> key) => _end is not null && key.SequenceCompareTo(_end) >= 0;
 
     private bool HoldsNewest(bool isAtKey) =>
-        isAtKey && Keys.IsIn(_newest.Key, _generation, Table.Newest) && !IsPast(NewestKey);
+        isAtKey && Keys.IsIn(_newest.Key, _reader.Generation, Table.Newest) && !IsPast(NewestKey);
 
     private bool HoldsHistory(bool isAtKey)
     {
-        if (!isAtKey || !Keys.IsIn(_history.Key, _generation, Table.History))
+        if (!isAtKey || !Keys.IsIn(_history.Key, _reader.Generation, Table.History))
         {
             return false;
         }

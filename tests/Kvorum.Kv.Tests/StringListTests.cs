@@ -11,8 +11,11 @@ public class StringListTests
 
     private static string? Append(string stored, ReadOnlySpan<byte> item, out int count)
     {
-        var status = StringList.TryAppend(Utf8(stored), item, new ListBuffer(), out var list, out count);
-        return status == CommandStatus.Ok ? Text(list) : null;
+        var (row, list) = (Utf8(stored), new ListBuffer());
+        list.Set(new Row(default, row, default));
+        var status = StringList.TryAppend(new Row(default, row, default), item, new ListBuffer(), out var delta);
+        count = status == CommandStatus.Ok ? delta.ItemCount : 0;
+        return status == CommandStatus.Ok ? Text(list.Apply(delta)) : null;
     }
 
     [Theory]
@@ -157,11 +160,12 @@ public class StringListTests
     public void A_list_may_reach_the_largest_value_and_not_pass_it()
     {
         var stored = Utf8("[\"" + new string('a', KvLimits.ValueBytesMax - 9) + "\"]");
+        var row = new Row(default, stored, default);
         var buffer = new ListBuffer();
-        Assert.Equal(CommandStatus.Ok, StringList.TryAppend(stored, "xy"u8, buffer, out var list, out var count));
-        Assert.Equal((KvLimits.ValueBytesMax, 2), (list.Length, count));
-        Assert.Equal(CommandStatus.ValueTooLarge, StringList.TryAppend(stored, "xyz"u8, buffer, out list, out count));
-        Assert.Equal((0, 0), (list.Length, count));
+        Assert.Equal(CommandStatus.Ok, StringList.TryAppend(row, "xy"u8, buffer, out var delta));
+        Assert.Equal((KvLimits.ValueBytesMax, 2), (delta.ListLength, delta.ItemCount));
+        Assert.Equal(CommandStatus.ValueTooLarge, StringList.TryAppend(row, "xyz"u8, buffer, out delta));
+        Assert.True(delta.Encoded.IsEmpty);
     }
 
     /// <summary>

@@ -39,19 +39,24 @@ public sealed record Append(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Item)
 
     internal override CommandResult Apply(KvTransaction kv)
     {
-        var status = TryBuild(kv, out var list, out var count);
+        var status = TryBuild(kv, out var previous, out var delta);
         if (status != CommandStatus.Ok)
         {
             return new CommandResult(status, kv.Revision);
         }
 
-        kv.PutKeepingLease(Key.Span, list);
+        kv.Append(Key.Span, previous, delta);
+        var count = delta.ItemCount;
         return new CommandResult(CommandStatus.Ok, kv.Revision, count);
     }
 
-    private CommandStatus TryBuild(KvTransaction kv, out ReadOnlySpan<byte> list, out int count)
+    private CommandStatus TryBuild(KvTransaction kv, out Row previous, out ListDelta delta)
     {
-        var stored = kv.TryGet(Key.Span, out var row) ? row.Value : "[]"u8;
-        return StringList.TryAppend(stored, Item.Span, kv.ListBuffer, out list, out count);
+        if (!kv.TryGet(Key.Span, out previous))
+        {
+            previous = new Row(Key.Span, "[]"u8, default);
+        }
+
+        return StringList.TryAppend(previous, Item.Span, kv.DeltaBuffer, out delta);
     }
 }

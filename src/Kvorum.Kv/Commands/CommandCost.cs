@@ -49,8 +49,11 @@ public struct CommandCost
     /// <summary>Whether the whole response fits its limits and so much memory.</summary>
     public readonly bool ResponseFits(long memoryBytes) => IsWithinLimits && ResponseBytes <= memoryBytes;
 
-    private static int StoredBytes(ReadOnlyMemory<byte> key, IEngineView? view) =>
-        view is not null && view.TryGet(key.Span, view.Revision, out var row) ? row.Value.Length : 0;
+    /// <summary>Bytes of the stored value that a write stores again.</summary>
+    private static int StoredBytes(ReadOnlyMemory<byte> key, IEngineView? view, bool isAppend = false) =>
+        view is not null && view.TryGet(key.Span, view.Revision, out var row) && !(isAppend && row.IsDelta)
+            ? row.ValueLength
+            : 0;
 
     private void Add(Command? command, IEngineView? view)
     {
@@ -62,7 +65,7 @@ public struct CommandCost
                 Read(put.ReturnPrevious ? new RangeQuery(put.Key, default) : null, view);
                 break;
             case Append append:
-                Grow(append.Key.Length + append.Item.Length + StoredBytes(append.Key, view), 0);
+                Grow(append.Key.Length + append.Item.Length + StoredBytes(append.Key, view, isAppend: true), 0);
                 break;
             case LeaseGrant:
                 Grow(0, LeaseTable.BytesPerLease);

@@ -113,7 +113,7 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
             }
 
             lease = (flags & CommandFlags.KeepsLease) != 0 ? row.Header.Lease : lease;
-            value = (flags & CommandFlags.KeepsValue) != 0 ? LargeArray.Copy(row.Value) : value;
+            value = (flags & CommandFlags.KeepsValue) != 0 ? row.CopyValue() : value;
         }
 
         kv.Put(key, value, lease);

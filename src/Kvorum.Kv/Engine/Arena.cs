@@ -40,6 +40,9 @@ internal enum RowKind : byte
     Value,
     Tombstone,
     Separator,
+
+    /// <summary>Holds a <see cref="ListDelta"/> to the older version in place of a value.</summary>
+    Delta,
 }
 
 [Flags]
@@ -146,6 +149,7 @@ internal sealed class Arena
         ref var start = ref At(address);
         ref readonly var head = ref Unsafe.As<byte, RowHead>(ref start);
         ref var body = ref Unsafe.Add(ref start, RowHeadBytes);
+        var chain = head.Kind == RowKind.Delta ? new MemoryChain(this, address) : null;
         return new Row(
             MemoryMarshal.CreateReadOnlySpan(ref body, head.KeyLength),
             MemoryMarshal.CreateReadOnlySpan(ref Unsafe.Add(ref body, (nint)head.KeyLength), head.ValueLength),
@@ -154,7 +158,8 @@ internal sealed class Arena
                 head.CreateRevision,
                 head.Version,
                 head.Lease,
-                head.Kind == RowKind.Tombstone));
+                head.Kind == RowKind.Tombstone),
+            chain);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -229,16 +229,6 @@ public readonly record struct Revision(long Main, int Sub) : IComparable<Revisio
 /// <param name="IsTombstone">The key was deleted at <paramref name="Mod"/>; the value is empty.</param>
 public readonly record struct RowHeader(Revision Mod, long CreateRevision, long Version, long Lease, bool IsTombstone);
 
-/// <summary>One version of a key; spans point into the engine.</summary>
-public readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RowHeader header)
-{
-    public ReadOnlySpan<byte> Key { get; } = key;
-
-    public ReadOnlySpan<byte> Value { get; } = value;
-
-    public RowHeader Header { get; } = header;
-}
-
 /// <summary>Keys from <see cref="Start"/> (included) to <see cref="End"/> (excluded).</summary>
 public readonly ref struct KeyRange
 {

@@ -12,7 +12,7 @@ namespace Kvorum.Kv;
 /// it may look at is not used again: it holds a <see cref="Moment"/> open, and released memory waits until all moments
 /// up to its release are over. Why so, and what was measured: src/Kvorum.Kv/DESIGN.md.
 /// </remarks>
-public sealed class MemoryEngine : IEngine
+public sealed class MemoryEngine : IDeltaEngine
 {
     private const long EmptyRevision = 1;
 
@@ -23,7 +23,7 @@ public sealed class MemoryEngine : IEngine
     private Moment _newest;
     private long _stagedCompacted;
 
-    private MemoryEngine()
+    internal MemoryEngine()
     {
         _newest = new Moment(_store, 1, LogIndex.Zero, EmptyRevision, 0, 0);
         _store.Tree.Epoch = _newest.Epoch;
@@ -38,6 +38,8 @@ public sealed class MemoryEngine : IEngine
     public long KeyCount => Newest.KeyCount;
 
     public long BytesUsed => Newest.Store.BytesHeld;
+
+    public int ListBytesPerDelta { get; internal init; } = IDeltaEngine.ListBytesPerDeltaDefault;
 
     private Moment Newest => Volatile.Read(ref _newest);
 
@@ -64,6 +66,12 @@ public sealed class MemoryEngine : IEngine
     {
         CheckStaged(header.Mod.Main);
         _store.Put(key, value, header);
+    }
+
+    public void PutDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header)
+    {
+        CheckStaged(header.Mod.Main);
+        _store.Put(key, delta.Encoded, header, isDelta: true);
     }
 
     public void Delete(ReadOnlySpan<byte> key, Revision revision)
@@ -140,7 +148,10 @@ public sealed class MemoryEngine : IEngine
         Enter(new Moment(new RowStore(), _newest.Epoch + 1, Applied, Revision, CompactedRevision, KeyCount));
     }
 
-    public void Load(in Row row) => _store.Load(row);
+    public void Load(in Row row) => _store.Load(row.Key, row.Value, row.Header);
+
+    public void LoadDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header) =>
+        _store.Load(key, delta.Encoded, header, isDelta: true);
 
     public void LoadCompacted(long revision) => _stagedCompacted = revision;
 

@@ -36,11 +36,11 @@ internal sealed class RowStore
 
     public long BytesHeld => Rows.BytesHeld + _superseded.BytesHeld;
 
-    public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header)
+    public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isDelta = false)
     {
         Invariant.Holds((header.Mod.Main, header.Mod.Sub).CompareTo(_last) > 0, "Revisions of writes rise.");
         _last = (header.Mod.Main, header.Mod.Sub);
-        Add(key, value, header);
+        Add(key, value, header, isDelta);
     }
 
     public void Delete(ReadOnlySpan<byte> key, Revision revision)
@@ -49,19 +49,19 @@ internal sealed class RowStore
         _last = (revision.Main, revision.Sub);
         var newest = Add(key, default, new RowHeader(revision, 0, 0, 0, true));
         Invariant.Holds(
-            newest != 0 && Rows.Head(newest).Kind == RowKind.Value, "Only a key that exists is deleted.");
+            newest != 0 && Rows.Head(newest).Kind != RowKind.Tombstone, "Only a key that exists is deleted.");
     }
 
-    public void Load(in Row row)
+    public void Load(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isDelta = false)
     {
         _isLoading = true;
-        var main = row.Header.Mod.Main;
+        var main = header.Mod.Main;
         if (main > _last.Main)
         {
             _last = (main, int.MaxValue);
         }
 
-        Add(row.Key, row.Value, row.Header);
+        Add(key, value, header, isDelta);
     }
 
     /// <summary>After the last loaded row, before a view may see the store.</summary>
@@ -173,7 +173,7 @@ internal sealed class RowStore
         || (_superseded.Count > _trimmed && _superseded.MainAt(_trimmed) <= revision);
 
     /// <summary>Adds a version of a key and returns the one before it.</summary>
-    private ulong Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header)
+    private ulong Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isDelta = false)
     {
         Invariant.Holds(key.Length <= ushort.MaxValue, "A key has at most 65,535 bytes.");
         var newest = Tree.Locate(key);
@@ -188,7 +188,7 @@ internal sealed class RowStore
         head.Sub = header.Mod.Sub;
         head.ValueLength = value.Length;
         head.KeyLength = (ushort)key.Length;
-        head.Kind = header.IsTombstone ? RowKind.Tombstone : RowKind.Value;
+        head.Kind = header.IsTombstone ? RowKind.Tombstone : isDelta ? RowKind.Delta : RowKind.Value;
         head.Marks = RowMarks.None;
         var body = Rows.Body(row);
         key.CopyTo(body);
@@ -205,12 +205,17 @@ internal sealed class RowStore
             Invariant.Holds(
                 (head.Main, head.Sub).CompareTo((before.Main, before.Sub)) > 0, "Versions of a key rise.");
             before.Newer = row;
-            wasLive = before.Kind == RowKind.Value;
+            wasLive = before.Kind != RowKind.Tombstone;
             Tree.ReplaceLocated(row);
         }
 
         LiveKeys += (header.IsTombstone ? 0 : 1) - (wasLive ? 1 : 0);
-        if (newest != 0 || header.IsTombstone)
+        if (isDelta)
+        {
+            // Not queued: it needs the older rows. The row that ends the chain drops them all.
+            Invariant.Holds(wasLive, "A delta follows a value.");
+        }
+        else if (newest != 0 || header.IsTombstone)
         {
             head.Marks = RowMarks.Queued;
             _superseded.Add(head.Main, row);

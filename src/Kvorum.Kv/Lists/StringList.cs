@@ -60,42 +60,31 @@ public static class StringList
     }
 
     /// <summary>
-    /// Builds the list with one more item, in <paramref name="buffer"/>; the old items keep their bytes.
+    /// Builds the delta that adds an item, in <paramref name="buffer"/>; the old items keep their bytes.
     /// </summary>
     internal static CommandStatus TryAppend(
-        ReadOnlySpan<byte> stored,
-        ReadOnlySpan<byte> item,
-        ListBuffer buffer,
-        out ReadOnlySpan<byte> list,
-        out int count)
+        scoped in Row stored, scoped ReadOnlySpan<byte> item, ListBuffer buffer, out ListDelta delta)
     {
-        list = default;
-        if (!Utf8.IsValid(item) || !TryScan(stored, null, out count, out var itemsEnd))
+        delta = default;
+        var (count, itemsEnd) = stored.IsDelta ? (stored.Delta.ItemCount, stored.ValueLength - 1) : default;
+        if (!Utf8.IsValid(item) || !(stored.IsDelta || TryScan(stored.Value, null, out count, out itemsEnd)))
         {
-            count = 0;
             return CommandStatus.NotAList;
         }
 
-        var separator = count > 0 ? 1 : 0;
-        var quoted = QuotedLength(item);
-        var length = (long)itemsEnd + separator + quoted + 1;
-        if (length > KvLimits.ValueBytesMax)
+        var separator = count > 0 ? ","u8 : default;
+        var suffixLength = separator.Length + QuotedLength(item) + 1;
+        if (itemsEnd + suffixLength > KvLimits.ValueBytesMax)
         {
-            count = 0;
             return CommandStatus.ValueTooLarge;
         }
 
-        var output = buffer.Take((int)length);
-        stored[..itemsEnd].CopyTo(output);
-        if (separator > 0)
-        {
-            output[itemsEnd] = (byte)',';
-        }
-
-        WriteQuoted(item, output.Slice(itemsEnd + separator, quoted));
-        output[^1] = (byte)']';
-        list = output;
-        count++;
+        var encoded = buffer.Take(ListDelta.HeaderBytes + suffixLength);
+        var suffix = encoded[ListDelta.HeaderBytes..];
+        separator.CopyTo(suffix);
+        WriteQuoted(item, suffix[separator.Length..^1]);
+        suffix[^1] = (byte)']';
+        delta = ListDelta.Complete(encoded, itemsEnd, count + 1);
         return CommandStatus.Ok;
     }
 

@@ -27,6 +27,8 @@ public sealed record HashQuery(long AtRevision)
     /// </summary>
     private struct Visitor(long compacted, long revision) : IRowVisitor
     {
+        private readonly ListBuffer _list = new();
+        private bool _isInChain;
         private StateHash _hash;
         private byte[] _key = [];
         private StateHash _older;
@@ -75,10 +77,13 @@ public sealed record HashQuery(long AtRevision)
             }
         }
 
-        private static void Add(ref StateHash hash, in Row row)
+        private void Add(ref StateHash hash, in Row row)
         {
             hash.Add(row.Key);
-            hash.Add(row.Value);
+            hash.Add(!row.IsDelta ? row.Value
+                : _isInChain && row.IsDeltaAfter(compacted) ? _list.Apply(row.Delta)
+                : _list.Set(row));
+            _isInChain = row.IsDelta;
             hash.Add((ulong)row.Header.Mod.Main, (ulong)row.Header.Mod.Sub);
             hash.Add((ulong)row.Header.CreateRevision, (ulong)row.Header.Version);
             hash.Add((ulong)row.Header.Lease, row.Header.IsTombstone ? 1u : 0u);

@@ -13,7 +13,7 @@ public sealed record KeyEvent(KeyValue Row, bool IsDelete)
     /// <summary>A copy of a stored row.</summary>
     public static KeyEvent Of(in Row row) => row.Header.IsTombstone
         ? new KeyEvent(new KeyValue(row.Key.ToArray(), [], 0, row.Header.Mod.Main, 0, 0), IsDelete: true)
-        : new KeyEvent(KeyValue.Of(row, LargeArray.Copy(row.Value)), IsDelete: false);
+        : new KeyEvent(KeyValue.Of(row, row.CopyValue()), IsDelete: false);
 }
 
 /// <summary>Changes of a range since a revision, read from the store, oldest first.</summary>

@@ -113,7 +113,7 @@ internal struct RangeCollector : IRowVisitor
 
     private readonly KeyValue Copy(in Row row)
     {
-        var value = _query.KeysOnly && !SortsByValue ? [] : LargeArray.Copy(row.Value);
+        var value = _query.KeysOnly && !SortsByValue ? [] : row.CopyValue();
         return KeyValue.Of(row, value);
     }
 

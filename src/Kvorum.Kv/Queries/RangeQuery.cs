@@ -113,7 +113,7 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
 
     /// <summary>The bytes of a row that are copied.</summary>
     internal int BytesOf(in Row row) =>
-        row.Key.Length + (KeysOnly && SortTarget != SortTarget.Value ? 0 : row.Value.Length);
+        row.Key.Length + (KeysOnly && SortTarget != SortTarget.Value ? 0 : row.ValueLength);
 
     internal void Scan<TVisitor>(IEngineView view, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor

@@ -30,7 +30,7 @@ internal struct ResponseBudget(long bytes, long memoryBytes)
     /// <param name="isOfRange">The previous value of a single key counts against memory only.</param>
     public KeyValue? TryCopy(in Row row, bool isOfRange)
     {
-        var rowBytes = row.Key.Length + row.Value.Length;
+        var rowBytes = row.Key.Length + row.ValueLength;
         if (!(isOfRange ? Fits(1, rowBytes) : FitsMemory(1, rowBytes)))
         {
             IsExceeded = true;
@@ -39,7 +39,7 @@ internal struct ResponseBudget(long bytes, long memoryBytes)
 
         _bytesLeft -= isOfRange ? rowBytes : 0;
         MemoryBytesUsed += rowBytes + RowOverheadBytes;
-        return KeyValue.Of(row, LargeArray.Copy(row.Value));
+        return KeyValue.Of(row, row.CopyValue());
     }
 
     private readonly bool FitsMemory(long rows, long rowBytes) =>

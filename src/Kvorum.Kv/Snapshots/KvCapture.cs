@@ -48,6 +48,30 @@ public sealed class KvCapture : IDisposable
         where TVisitor : IRowVisitor, allows ref struct => _view.ScanAll(ref visitor);
 
     /// <summary>
+    /// Visits rows, in no particular order, for a format that stores every version of a list whole. The size of such
+    /// history is quadratic in the number of appends, and the quota does not bound it.
+    /// </summary>
+    /// <param name="expansionBytesMax">If whole lists add more than this, history is left out.</param>
+    /// <returns>The compacted revision of the export: <see cref="Revision"/> if history was left out.</returns>
+    public long Export<TVisitor>(long expansionBytesMax, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(expansionBytesMax);
+        var expansion = new ExpansionCounter(CompactedRevision);
+        _view.ScanAll(ref expansion);
+        if (expansion.Bytes <= expansionBytesMax)
+        {
+            _view.ScanAll(ref visitor);
+            return CompactedRevision;
+        }
+
+        // A watch may start at the compacted revision, so its deletes and the rows they delete are included.
+        _view.Scan(KeyRange.From(default), Revision - 1, ref visitor);
+        _view.ScanHistory(KeyRange.From(default), Revision, ref visitor);
+        return Revision;
+    }
+
+    /// <summary>
     /// Writes rows, compacted revision, client sessions, leases, alarms and state hash; layout in docs/formats.md.
     /// </summary>
     public void WriteTo(ByteSink sink)
@@ -65,7 +89,7 @@ public sealed class KvCapture : IDisposable
             output.U16(ClusterVersion);
         }
 
-        var rows = new RowWriter(output);
+        var rows = new RowWriter(output, CompactedRevision);
         _view.ScanAll(ref rows);
         output.U8(SnapshotFormat.EndTag);
         output.U64(rows.Count);
@@ -137,19 +161,33 @@ public sealed class KvCapture : IDisposable
         }
     }
 
-    private struct RowWriter(ChunkWriter output) : IRowVisitor
+    private struct ExpansionCounter(long compacted) : IRowVisitor
+    {
+        public long Bytes { get; private set; }
+
+        public bool Visit(in Row row)
+        {
+            Bytes += row.IsDeltaAfter(compacted) ? row.Delta.Offset : 0;
+            return true;
+        }
+    }
+
+    private struct RowWriter(ChunkWriter output, long compacted) : IRowVisitor
     {
         public ulong Count { get; private set; }
 
         public bool Visit(in Row row)
         {
             var header = row.Header;
+            var isDelta = row.IsDeltaAfter(compacted);
+            var stored = isDelta ? row.Delta.Encoded : row.Value;
             output.U8(SnapshotFormat.RowTag);
             var flags = (header.IsTombstone ? SnapshotFormat.TombstoneFlag : 0)
-                | (header.Lease != 0 ? SnapshotFormat.LeaseFlag : 0);
+                | (header.Lease != 0 ? SnapshotFormat.LeaseFlag : 0)
+                | (isDelta ? SnapshotFormat.DeltaFlag : 0);
             output.U8((byte)flags);
             output.U16(row.Key.Length);
-            output.U32((uint)row.Value.Length);
+            output.U32((uint)stored.Length);
             output.I64(header.Mod.Main);
             output.U32((uint)header.Mod.Sub);
             output.I64(header.CreateRevision);
@@ -160,7 +198,7 @@ public sealed class KvCapture : IDisposable
             }
 
             output.Bytes(row.Key);
-            output.Bytes(row.Value);
+            output.Bytes(stored);
             Count++;
             return true;
         }

@@ -27,6 +27,7 @@ internal static class SnapshotFormat
 
     public const byte TombstoneFlag = 1;
     public const byte LeaseFlag = 2;
+    public const byte DeltaFlag = 4;
     public const byte DetailFlag = 1;
     public const byte DetailDroppedFlag = 2;
 

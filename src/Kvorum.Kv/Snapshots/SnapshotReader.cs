@@ -17,6 +17,8 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
     private int _previousKeyLength;
     private Revision _previousRevision;
     private long _previousLease;
+    private int _previousValueLength;
+    private readonly ListBuffer _previousValue = new();
     private readonly List<(long Lease, byte[] Key)> _leased = [];
 
     /// <summary>Loads everything; the engine is left to be published.</summary>
@@ -96,7 +98,9 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         var create = BinaryPrimitives.ReadInt64LittleEndian(bytes[19..]);
         var version = BinaryPrimitives.ReadInt64LittleEndian(bytes[27..]);
         var isTombstone = (flags & SnapshotFormat.TombstoneFlag) != 0;
-        Check(flags <= (SnapshotFormat.TombstoneFlag | SnapshotFormat.LeaseFlag), "a row has unknown flags");
+        var isDelta = (flags & ~SnapshotFormat.LeaseFlag) == SnapshotFormat.DeltaFlag
+            && header.ClusterVersion >= ClusterVersion.IncrementalAppend;
+        Check(isDelta || flags <= (SnapshotFormat.TombstoneFlag | SnapshotFormat.LeaseFlag), "a row has unknown flags");
         Check(keyLength > 0, "a row has no key");
         Check(valueLength <= KvLimits.ValueBytesMax, "a value is too long");
         Check(main >= 2 && main <= header.Revision && sub >= 0, "a row's revision is not one of the snapshot");
@@ -108,7 +112,37 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         var revision = new Revision(main, sub);
         CheckOrder(key, revision);
         _previousLease = lease;
-        engine.Load(new Row(key, content[keyLength..], new RowHeader(revision, create, version, lease, isTombstone)));
+        var row = new Row(key, content[keyLength..], new RowHeader(revision, create, version, lease, isTombstone));
+        if (isDelta)
+        {
+            LoadDelta(engine, key, new ListDelta(row.Value), row.Header);
+            return;
+        }
+
+        engine.Load(row);
+        _previousValueLength = row.ValueLength;
+        if (engine is not IDeltaEngine)
+        {
+            _previousValue.Set(row);
+        }
+    }
+
+    private void LoadDelta(IEngine engine, ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header)
+    {
+        Check(
+            delta.Encoded.Length > ListDelta.HeaderBytes && delta.Suffix.EndsWith("\"]"u8)
+                && delta.Extends(_previousValueLength) && delta.ListLength <= KvLimits.ValueBytesMax
+                && delta.ItemCount > 0 && delta.ItemCount < delta.ListLength,
+            "a list delta does not match the previous row");
+        _previousValueLength = delta.ListLength;
+        if (engine is IDeltaEngine deltas)
+        {
+            deltas.LoadDelta(key, delta, header);
+        }
+        else
+        {
+            engine.Load(new Row(key, _previousValue.Apply(delta), header));
+        }
     }
 
     /// <summary>Rows come by key, then by rising revision.</summary>
@@ -130,6 +164,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
 
         key.CopyTo(_previousKey);
         _previousKeyLength = key.Length;
+        _previousValueLength = 0;
     }
 
     private void ReadSessions(SessionTable sessions, in SnapshotHeader header)

@@ -19,6 +19,18 @@ internal enum Table : byte
     Records = 16,
 }
 
+/// <summary>What an entry of compaction's work list drops.</summary>
+internal enum Obsolete : byte
+{
+    Row = 0,
+
+    /// <summary>Distinct from a row superseded in the revision after it.</summary>
+    Tombstone = 1,
+
+    /// <summary>A whole value and its deltas. The entry holds the first and last history key.</summary>
+    Chain = 2,
+}
+
 /// <summary>
 /// Keys as they are stored (docs/formats.md, "Engine on RocksDB"): generation, table, and what orders the rows inside.
 /// </summary>
@@ -100,14 +112,12 @@ internal static class Keys
         return length;
     }
 
-    /// <param name="isTombstone">Tells the entry of a tombstone from that of a row superseded in the revision after it.
-    /// </param>
-    public static byte[] Superseded(uint generation, Revision since, bool isTombstone)
+    public static byte[] Superseded(uint generation, Revision since, Obsolete kind)
     {
         var stored = new byte[SupersededBytes];
         WritePrefix(stored, generation, Table.Superseded);
         WriteRevision(stored.AsSpan(PrefixBytes), since);
-        stored[^1] = isTombstone ? (byte)1 : (byte)0;
+        stored[^1] = (byte)kind;
         return stored;
     }
 

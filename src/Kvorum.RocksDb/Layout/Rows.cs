@@ -15,19 +15,40 @@ internal static class Rows
     /// <summary>In that place for a tombstone: it may never be superseded.</summary>
     public const long Tombstone = -1;
 
+    /// <summary>Set in the last byte of the sub revision, which is never negative.</summary>
+    private const byte DeltaFlag = 0x80;
+
+    private const int DeltaFlagOffset = 11;
+    private const int DeltaHeaderBytes = HeaderBytes + Keys.RevisionBytes;
+
     /// <summary>Writes a row into a buffer that is made longer when it must.</summary>
     /// <returns>Its bytes.</returns>
     public static ReadOnlySpan<byte> Write(ref byte[] buffer, in RowHeader header, ReadOnlySpan<byte> value)
     {
         var bytes = Room(ref buffer, HeaderBytes + value.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes, header.Mod.Main);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes[8..], header.Mod.Sub);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes[12..], header.CreateRevision);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes[20..], header.Version);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes[28..], header.Lease);
+        WriteHeader(bytes, header);
         value.CopyTo(bytes[HeaderBytes..]);
         return bytes;
     }
+
+    /// <param name="chainStart">The <see cref="ChainStart"/> of the previous row.</param>
+    public static ReadOnlySpan<byte> WriteDelta(
+        ref byte[] buffer, in RowHeader header, Revision chainStart, ListDelta delta)
+    {
+        var bytes = Room(ref buffer, DeltaHeaderBytes + delta.Encoded.Length);
+        WriteHeader(bytes, header);
+        bytes[DeltaFlagOffset] |= DeltaFlag;
+        WriteRevision(bytes[HeaderBytes..], chainStart);
+        delta.Encoded.CopyTo(bytes[DeltaHeaderBytes..]);
+        return bytes;
+    }
+
+    public static bool IsDelta(ReadOnlySpan<byte> row) => (row[DeltaFlagOffset] & DeltaFlag) != 0;
+
+    public static ListDelta Delta(ReadOnlySpan<byte> row) => new(row[DeltaHeaderBytes..]);
+
+    /// <summary>The revision of the whole value that a delta builds on; for any other row, its own.</summary>
+    public static Revision ChainStart(ReadOnlySpan<byte> row) => ReadRevision(IsDelta(row) ? row[HeaderBytes..] : row);
 
     /// <summary>A row's bytes as they stand in the history.</summary>
     /// <param name="since">Main revision of the row that superseded it, or <see cref="Tombstone"/>.</param>
@@ -40,11 +61,29 @@ internal static class Rows
     }
 
     public static RowHeader Header(ReadOnlySpan<byte> row, bool isTombstone = false) => new(
-        new Revision(BinaryPrimitives.ReadInt64LittleEndian(row), BinaryPrimitives.ReadInt32LittleEndian(row[8..])),
+        ReadRevision(row),
         BinaryPrimitives.ReadInt64LittleEndian(row[12..]),
         BinaryPrimitives.ReadInt64LittleEndian(row[20..]),
         BinaryPrimitives.ReadInt64LittleEndian(row[28..]),
         isTombstone);
+
+    private static Revision ReadRevision(ReadOnlySpan<byte> bytes) => new(
+        BinaryPrimitives.ReadInt64LittleEndian(bytes),
+        BinaryPrimitives.ReadInt32LittleEndian(bytes[8..]) & int.MaxValue);
+
+    private static void WriteRevision(Span<byte> bytes, Revision revision)
+    {
+        BinaryPrimitives.WriteInt64LittleEndian(bytes, revision.Main);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes[8..], revision.Sub);
+    }
+
+    private static void WriteHeader(Span<byte> bytes, in RowHeader header)
+    {
+        WriteRevision(bytes, header.Mod);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[12..], header.CreateRevision);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[20..], header.Version);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[28..], header.Lease);
+    }
 
     private static Span<byte> Room(ref byte[] buffer, int length)
     {

@@ -82,7 +82,7 @@ internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
                 return false;
             }
 
-            Bytes += row.Key.Length + row.Value.Length;
+            Bytes += row.Key.Length + row.ValueLength;
             return true;
         }
     }

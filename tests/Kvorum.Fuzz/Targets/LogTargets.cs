@@ -111,6 +111,11 @@ internal sealed class StateSnapshotTarget : FuzzTarget
         var index = 0UL;
         foreach (var command in Commands())
         {
+            if (command is SetClusterVersion)
+            {
+                yield return Capture(machine);
+            }
+
             var bytes = new byte[CommandCodec.Size(command)];
             CommandCodec.Encode(command, bytes);
             machine.Apply(new LogEntry(new EntryId(new Term(1), new LogIndex(++index)), EntryKind.Command, bytes));
@@ -159,6 +164,10 @@ internal sealed class StateSnapshotTarget : FuzzTarget
         yield return put with { Session = new SessionStamp(5, 2) };
         yield return new DeleteRange("b"u8.ToArray(), default);
         yield return new Compact(3);
+        yield return new SetClusterVersion(ClusterVersion.IncrementalAppend);
+        yield return new Put("c"u8.ToArray(), StringList.Encode([new string('x', 520)]));
+        yield return new Append("c"u8.ToArray(), "1"u8.ToArray());
+        yield return new Append("c"u8.ToArray(), "2"u8.ToArray());
     }
 
     private static byte[] Capture(KvMachine machine)

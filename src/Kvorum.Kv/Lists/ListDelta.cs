@@ -1,0 +1,48 @@
+using System.Buffers.Binary;
+using System.Numerics;
+
+namespace Kvorum.Kv;
+
+/// <summary>
+/// What one append changes: the new list is the first <see cref="Offset"/> bytes of the previous one, followed by
+/// <see cref="Suffix"/>. Engines and snapshots share the encoding (docs/formats.md, "List deltas").
+/// </summary>
+public readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
+{
+    internal const int HeaderBytes = 4 + 4;
+
+    public ReadOnlySpan<byte> Encoded { get; } = encoded;
+
+    public int Offset => BinaryPrimitives.ReadInt32LittleEndian(Encoded);
+
+    /// <summary>The separator, the quoted item and the closing bracket.</summary>
+    public ReadOnlySpan<byte> Suffix => Encoded[HeaderBytes..];
+
+    /// <summary>Items in the new list, so that the next append need not parse it.</summary>
+    internal int ItemCount => BinaryPrimitives.ReadInt32LittleEndian(Encoded[4..]);
+
+    internal int ListLength => Offset + Suffix.Length;
+
+    /// <summary>Fills in the header before a suffix.</summary>
+    internal static ListDelta Complete(Span<byte> encoded, int offset, int itemCount)
+    {
+        BinaryPrimitives.WriteInt32LittleEndian(encoded, offset);
+        BinaryPrimitives.WriteInt32LittleEndian(encoded[4..], itemCount);
+        return new ListDelta(encoded);
+    }
+
+    /// <summary>Whether it replaces exactly the last byte of a value, as every stored delta does.</summary>
+    internal bool Extends(int previousLength) => Offset > 0 && Offset == previousLength - 1;
+
+    /// <summary>Whether to store the delta, as opposed to the whole list, which starts a new chain.</summary>
+    /// <remarks>
+    /// The interval between whole lists grows with the list, so their cost per append is constant. It depends only on
+    /// replicated state, so replicas write equal snapshots. The key's hash staggers lists that grow in step.
+    /// </remarks>
+    internal bool ContinuesChain(in Row previous, int listBytesPerDelta)
+    {
+        var interval = BitOperations.RoundUpToPowerOf2((uint)(Offset / (listBytesPerDelta + previous.Key.Length)));
+        return interval > 1 && Extends(previous.ValueLength)
+            && unchecked(StateHash.Of(0, previous.Key) + (ulong)previous.Header.Version) % interval != 0;
+    }
+}
