@@ -247,6 +247,32 @@ public class WatchHubTests
     }
 
     [Fact]
+    public void Unwatched_appends_make_no_events_and_a_later_watcher_misses_none()
+    {
+        using var world = new World();
+        world.Apply(new SetClusterVersion(ClusterVersion.IncrementalAppend));
+        var list = $"[\"{new string('x', 100_000)}\"";
+        world.Put("list", list + "]");
+        world.Publish();
+        var other = world.Watch("other", "", 0);
+        world.TakeAll(other);
+        var append = new Append(Bytes("list"), Bytes("y"));
+        world.Apply(append);
+        var allocated = GC.GetAllocatedBytesForCurrentThread();
+        world.Apply(append);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, list.Length / 2);
+
+        var late = world.Watch("list", "", 4);
+        world.Put("other", "1");
+        world.Publish();
+        Assert.Equal([$"list={list},\"y\",\"y\"]@4"], world.TakeAll(late));
+        world.Apply(append);
+        world.Publish();
+        Assert.Equal([$"list={list},\"y\",\"y\",\"y\"]@6"], world.TakeAll(late));
+        Assert.Equal(["other=1@5"], world.TakeAll(other));
+    }
+
+    [Fact]
     public void The_queues_of_slow_watchers_share_a_limit_and_lose_nothing()
     {
         using var world = new World(bytesMax: 64_000);

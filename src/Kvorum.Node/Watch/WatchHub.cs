@@ -35,6 +35,7 @@ internal sealed class WatchHub
     private List<KeyEvent> _matching = [];
     private long _publishedRevision;
     private long _matchedRevision;
+    private long _omittedRevision;
     private long _droppedWhenSwept;
     private long _stagedBytes;
     private long _publishedBytes;
@@ -99,7 +100,7 @@ internal sealed class WatchHub
     /// <summary>A row was written; nobody hears of it before it is published. Applier thread.</summary>
     public void Written(in Row row)
     {
-        if (!IsOverflowing)
+        if (!IsOverflowing && !(row.IsDelta && TryOmit(row)))
         {
             _staged.Add(KeyEvent.Of(row));
             _stagedBytes += _staged[^1].Bytes;
@@ -260,13 +261,33 @@ internal sealed class WatchHub
                 return TakeQueued(watcher, events);
             }
 
-            if (_isKeeping && watcher.Next >= _recent.FirstRevision)
+            if (_isKeeping && watcher.Next >= _recent.FirstRevision && watcher.Next > _omittedRevision)
             {
                 return TakeRecent(watcher, events);
             }
         }
 
         return ReadHistory(watcher, events);
+    }
+
+    /// <summary>
+    /// An event holds the whole list, so none is made for an append that nobody watches. Later watchers read such
+    /// revisions from the store. Nothing is omitted while a watcher catches up, so that it can finish.
+    /// </summary>
+    private bool TryOmit(in Row row)
+    {
+        lock (_lock)
+        {
+            _found.Clear();
+            _index.Find(row.Key.ToArray(), _found);
+            if (_found.Count > 0 || _index.Count < _watchers)
+            {
+                return false;
+            }
+
+            _omittedRevision = row.Header.Mod.Main;
+            return true;
+        }
     }
 
     private WatchProgress TakeQueued(Watcher watcher, List<KeyEvent> events)
