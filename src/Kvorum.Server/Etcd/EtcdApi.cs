@@ -12,7 +12,7 @@ internal static class EtcdApi
     /// <summary>Takes gRPC calls and those of the JSON gateway out of the pipeline; all else goes on.</summary>
     public static void UseEtcd(this IApplicationBuilder app, ServerContext context, ILogger logger)
     {
-        var methods = Methods(context);
+        var methods = Methods(context, logger);
         context.Gate.GrpcCalls.Register(
             methods.Select(one => new CountedMethod(one.Path, one.Service, one.Name, one.Kind)));
         var host = new GrpcHost(methods, context, logger);
@@ -30,7 +30,7 @@ internal static class EtcdApi
             : next(http));
     }
 
-    public static List<GrpcMethod> Methods(ServerContext context)
+    public static List<GrpcMethod> Methods(ServerContext context, ILogger logger)
     {
         var node = new EtcdNode(context);
         List<GrpcMethod> methods =
@@ -40,7 +40,7 @@ internal static class EtcdApi
             .. new WatchService(node).Methods(),
             .. new ClusterService(node).Methods(),
             .. new MaintenanceService(node).Methods(),
-            .. new SnapshotService(node).Methods(),
+            .. new SnapshotService(node, logger).Methods(),
             .. new AuthService(node).Methods(),
             .. new LockService(node).Methods(),
             .. new ElectionService(node).Methods(),

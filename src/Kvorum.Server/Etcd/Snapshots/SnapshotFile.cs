@@ -17,6 +17,11 @@ internal sealed class SnapshotFile : IDisposable
     /// <summary>Index and term of an entry, ids of leases: most significant byte first.</summary>
     private const int NumberBytes = 8;
 
+    private const long ExpansionBytesMin = 16 << 20;
+
+    /// <summary>etcd's default quota.</summary>
+    private const long ExpansionBytesMax = 2L << 30;
+
     private readonly ScratchFile _scratch;
     private readonly SortedRows _rows;
     private readonly IReadOnlyList<LeaseView> _leases;
@@ -43,6 +48,13 @@ internal sealed class SnapshotFile : IDisposable
 
     public long Bytes => _extent.Bytes;
 
+    /// <summary>Old revisions were left out; see <see cref="KvCapture.Export"/>.</summary>
+    public bool OmitsHistory { get; private init; }
+
+    /// <summary>What whole lists may add to a backup: half the free quota, so a similar node restores it.</summary>
+    public static long ExpansionBytesFor(NodeStatus node) =>
+        Math.Clamp((node.EngineBytesMax - node.EngineBytes) / 2, ExpansionBytesMin, ExpansionBytesMax);
+
     /// <summary>
     /// Puts the rows of a captured moment in order and lets go of it. Blocks for as long as it takes to write them to
     /// the disk.
@@ -51,18 +63,21 @@ internal sealed class SnapshotFile : IDisposable
     /// <param name="scratch">The file takes it over.</param>
     public static SnapshotFile Create(
         NodeCapture capture, IReadOnlyList<MemberStatus> members, ScratchFile scratch, CancellationToken cancel,
-        int batchBytes = RowSorter.BatchBytes)
+        int batchBytes = RowSorter.BatchBytes, long expansionBytesMax = ExpansionBytesMax)
     {
         try
         {
             using (capture)
             {
                 var sorter = new RowSorter(scratch, batchBytes, cancel);
-                capture.State.ScanAll(ref sorter);
-                var meta = MetaOf(capture, members);
+                var compacted = capture.State.Export(expansionBytesMax, ref sorter);
+                var meta = MetaOf(capture, members, compacted);
                 var rows = sorter.End();
                 capture.Dispose(); // Before the rest: while it is open, memory is kept for it.
-                return new SnapshotFile(scratch, rows, capture, SnapshotMember.ToRows(members), meta, cancel);
+                return new SnapshotFile(scratch, rows, capture, SnapshotMember.ToRows(members), meta, cancel)
+                {
+                    OmitsHistory = compacted > capture.State.CompactedRevision,
+                };
             }
         }
         catch
@@ -87,16 +102,17 @@ internal sealed class SnapshotFile : IDisposable
 
     public void Dispose() => _scratch.Dispose();
 
-    private static List<BucketRow> MetaOf(NodeCapture capture, IReadOnlyList<MemberStatus> members)
+    private static List<BucketRow> MetaOf(
+        NodeCapture capture, IReadOnlyList<MemberStatus> members, long compactedRevision)
     {
         var compacted = new byte[EtcdRow.RevisionBytes];
-        EtcdRow.WriteRevision(compacted, new Revision(capture.State.CompactedRevision, 0), isTombstone: false);
+        EtcdRow.WriteRevision(compacted, new Revision(compactedRevision, 0), isTombstone: false);
         List<BucketRow> rows =
         [
             new("confState"u8.ToArray(), ConfStateOf(members)),
             new("consistent_index"u8.ToArray(), NumberOf(capture.State.AppliedIndex)),
         ];
-        if (capture.State.CompactedRevision > 0)
+        if (compactedRevision > 0)
         {
             rows.Add(new("finishedCompactRev"u8.ToArray(), compacted));
             rows.Add(new("scheduledCompactRev"u8.ToArray(), compacted));

@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Grpc;
+using Microsoft.Extensions.Logging;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd.Snapshots;
@@ -11,7 +12,7 @@ namespace Kvorum.Server.Etcd.Snapshots;
 /// etcd's Maintenance.Snapshot: a copy of all that the asked node has applied, as a database file of etcd. Writes go on
 /// meanwhile, however slowly the copy is taken.
 /// </summary>
-internal sealed class SnapshotService(EtcdNode node)
+internal sealed class SnapshotService(EtcdNode node, ILogger logger)
 {
     /// <summary>Copies at a time: each keeps all rows on the disk once more.</summary>
     public const int SnapshotsMax = 2;
@@ -67,13 +68,20 @@ internal sealed class SnapshotService(EtcdNode node)
                 .. node.Status.Members.Select(
                     member => member with { Address = node.Context.AddressOf(member) }),
             ];
+            var expansionBytesMax = SnapshotFile.ExpansionBytesFor(node.Status);
             var capture = await call.CaptureAsync().ConfigureAwait(false);
 
             // It waits for the disk, for seconds: on a thread of its own. Begun in any case, or nobody would let go of
             // what was captured.
-            return await Task.Factory.StartNew(
-                () => SnapshotFile.Create(capture, members, scratch, call.Cancel, _batchBytes),
+            var file = await Task.Factory.StartNew(
+                () => SnapshotFile.Create(capture, members, scratch, call.Cancel, _batchBytes, expansionBytesMax),
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
+            if (file.OmitsHistory)
+            {
+                logger.BackupOmitsHistory(file.Revision, expansionBytesMax);
+            }
+
+            return file;
         }
         catch
         {

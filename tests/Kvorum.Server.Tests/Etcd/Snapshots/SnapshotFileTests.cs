@@ -56,6 +56,31 @@ public sealed class SnapshotFileTests : IDisposable
             """{"voters":[1,2,3],"auto_leave":false}""", Encoding.ASCII.GetString(file.Buckets["meta"][0].Value));
     }
 
+    [Theory]
+    [InlineData(1_000_000, 1)]
+    [InlineData(100_000, 100)]
+    public async Task Lists_are_saved_whole_and_without_history_if_it_is_too_large(long expansionBytesMax, int oldest)
+    {
+        var item = new string('x', 100);
+        await ProposeAsync(new SetClusterVersion(ClusterVersion.IncrementalAppend));
+        await ProposeAsync(new Put("k"u8.ToArray(), default));
+        for (var i = 0; i < 100; i++)
+        {
+            await ProposeAsync(new Append("list"u8.ToArray(), Encoding.ASCII.GetBytes(item)));
+        }
+
+        await ProposeAsync(new DeleteRange("k"u8.ToArray(), default));
+        var file = await ReadAsync(RowSorter.BatchBytes, expansionBytesMax);
+
+        var rows = file.Buckets["key"];
+        Assert.Equal((2, 103), (RevisionOf(rows[0].Key).Main, RevisionOf(rows[^1].Key).Main));
+        Assert.Equal(
+            Enumerable.Range(oldest, 101 - oldest).Select(count => StringList.Encode(Enumerable.Repeat(item, count))),
+            rows.Skip(1).SkipLast(1).Select(row => ValueOf(row).Value.ToByteArray()));
+        var compacted = file.Buckets["meta"].Where(row => row.Key.AsSpan().EndsWith("CompactRev"u8));
+        Assert.Equal(oldest == 1 ? [] : [103, 103], compacted.Select(row => RevisionOf(row.Value).Main));
+    }
+
     [Fact]
     public async Task Etcd_8_11_an_empty_store_has_all_buckets()
     {
@@ -133,11 +158,12 @@ public sealed class SnapshotFileTests : IDisposable
     private async Task ProposeAsync(Command command) =>
         Assert.Equal(CommandStatus.Ok, (await _kvorum.ProposeAsync(command, default, Cancel)).Status);
 
-    private async Task<BoltFile> ReadAsync(int batchBytes)
+    private async Task<BoltFile> ReadAsync(int batchBytes, long expansionBytesMax = long.MaxValue)
     {
         var capture = await _kvorum.CaptureAsync(Cancel);
         var scratch = new ScratchFile(_directory.FullName, reservedBytes: 1);
-        using var snapshot = SnapshotFile.Create(capture, _kvorum.Status.Members, scratch, Cancel, batchBytes);
+        using var snapshot = SnapshotFile.Create(
+            capture, _kvorum.Status.Members, scratch, Cancel, batchBytes, expansionBytesMax);
         using var file = new MemoryStream();
         foreach (var part in snapshot.Read())
         {

@@ -8,6 +8,7 @@ using Kvorum.Server.Grpc;
 using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Rest;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Server.Tests.Etcd.Snapshots;
 
@@ -34,7 +35,7 @@ public sealed class SnapshotIdleTests : IDisposable
         };
         using var call = new GrpcCall(new DefaultHttpContext(), null, isJson: false, CancellationToken.None, context);
         var caller = new StuckCaller();
-        var method = Assert.Single(new SnapshotService(new EtcdNode(context)).Methods());
+        var method = Assert.Single(new SnapshotService(new EtcdNode(context), NullLogger.Instance).Methods());
         var running = method.RunAsync(new DefaultHttpContext(), call, caller);
 
         await caller.IsStuck.WaitAsync(Peers.TestNode.Patience, GrpcClient.Cancel);
