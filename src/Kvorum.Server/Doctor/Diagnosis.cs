@@ -38,6 +38,7 @@ internal static class Diagnosis
             .. QuorumFindings.Of(checkup)
                 .Concat(NodeFindings.Of(checkup))
                 .Concat(DiskFindings.Of(checkup))
+                .Concat(HistoryFindings.Of(checkup))
                 .Concat(MirrorFindings.Of(checkup))
                 .Concat(SettingFindings.Of(checkup))
                 .OrderBy(finding => finding.Severity),

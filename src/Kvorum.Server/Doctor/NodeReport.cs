@@ -36,6 +36,8 @@ internal sealed record NodeReport
 
     public long Revision { get; init; }
 
+    public long CompactedRevision { get; init; }
+
     public long KeyCount { get; init; }
 
     public long StoreBytes { get; init; }
@@ -135,6 +137,7 @@ internal sealed record NodeReport
             AppliedIndex = Number(status, "last_applied"),
             LastLogIndex = Number(status, "last_log_index"),
             Revision = (long)Number(status, "revision"),
+            CompactedRevision = (long)Number(status, "compacted_revision"),
             KeyCount = (long)Number(status, "keys"),
             StoreBytes = (long)Number(status, "engine_bytes"),
             StoreBytesMax = NumberOrNull(status, "engine_bytes_max"),

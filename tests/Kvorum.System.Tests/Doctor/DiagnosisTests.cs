@@ -10,6 +10,20 @@ public sealed class DiagnosisTests
         Assert.Empty(Diagnosis.Of(Ward.Checkup(Ward.Node(1), Ward.Node(2), Ward.Node(3))));
 
     [Fact]
+    public void Uncompacted_history_is_reported_at_half_the_quota_with_the_setting()
+    {
+        var filling = Ward.Node(2) with { StoreBytes = 520 << 20, Revision = 9_000, KeyCount = 100 };
+        Assert.Contains("--auto-compaction-retention", Only(filling).ToDo, StringComparison.Ordinal);
+        Assert.Equal("history-uncompacted", Only(filling with { CompactedRevision = 1_000 }).Code);
+        Assert.All(
+            [
+                filling with { StoreBytes = 500 << 20 }, filling with { StoreBytesMax = null },
+                filling with { CompactedRevision = 8_950 },
+            ],
+            node => Assert.Empty(Diagnosis.Of(Ward.Checkup(Ward.Node(1), node, Ward.Node(3)))));
+    }
+
+    [Fact]
     public void Each_ill_gets_its_own_finding()
     {
         var well = Ward.Node(2);
