@@ -7,6 +7,7 @@ using Kvorum.Server.Rest;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Lab;
 using Kvorum.Server.Tests.Rest;
+using Microsoft.Extensions.Logging.Abstractions;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Tests.Hosting;
@@ -34,7 +35,7 @@ public sealed class RequestGateTests
         }
 
         using var grpc = new GrpcClient(url);
-        foreach (var method in EtcdApi.Methods(context))
+        foreach (var method in EtcdApi.Methods(context, NullLogger.Instance))
         {
             using var call = await grpc.OpenAsync(method.Path, V3.PutResponse.Parser);
             call.EndRequests();
