@@ -13,7 +13,7 @@ internal sealed class StateLedger
     private readonly Dictionary<ulong, (ulong Hash, int Node)> _hashes = [];
     private readonly RevisionSteps _revisions = new();
     private readonly SessionEffects _sessions = new();
-    private readonly KvMachine _replay = new(MemoryEngine.Create(), new KvOptions());
+    private readonly KvMachine _replay = new(SimEngine.Create(), new KvOptions());
     private long _acknowledged;
 
     public LogIndex Last => new((ulong)_results.Count);

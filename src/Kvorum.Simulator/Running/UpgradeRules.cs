@@ -48,9 +48,10 @@ internal sealed class UpgradeRules(SimSettings settings, SimRoster roster, Marks
 
     public override void Restored(int node, SnapshotDescriptor snapshot, ulong stateHash)
     {
-        if (_machines[node]?.ClusterVersion > ClusterVersion.Initial)
+        if (_machines[node] is { ClusterVersion: > ClusterVersion.Initial } machine)
         {
             RequireFence(node, "snapshot");
+            marks.ReachIf(SimEngine.HasDeltas(machine.Engine), "snapshot.with.list.deltas");
         }
     }
 

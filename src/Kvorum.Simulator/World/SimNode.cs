@@ -334,7 +334,7 @@ internal sealed class SimNode
             IsJoining = JoinsAnew || Place > settings.Voters,
             DataPath = DataPath,
             OwnerNote = $"process {_starts}",
-            OpenEngine = MemoryEngine.Create,
+            OpenEngine = SimEngine.Create,
             TickInterval = TimeSpan.FromMicroseconds(settings.TickMicroseconds),
             HeartbeatTicks = settings.HeartbeatTicks,
             ElectionTicks = settings.ElectionTicks,
