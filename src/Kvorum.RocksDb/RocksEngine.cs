@@ -153,7 +153,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         if (free < needed)
         {
             throw new IOException(
-                $"'{_path}' has {free >> 20} MiB of room left; its next files may need {needed >> 20} MiB.", noSpace);
+                $"'{_path}' has {free >> 20} MiB free; its next files may need {needed >> 20} MiB.", noSpace);
         }
     }
 

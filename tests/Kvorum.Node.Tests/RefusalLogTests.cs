@@ -1,15 +1,16 @@
-using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Node.Tests;
 
 /// <summary>Who knocks without end does not fill the log.</summary>
-public sealed class RefusalLogTests
+public sealed class RefusalLogTests : IDisposable
 {
     private readonly HandTime _time = new();
     private readonly LineLogger _lines = new();
     private readonly RefusalLog _log;
 
-    public RefusalLogTests() => _log = new RefusalLog(_time, _lines);
+    public RefusalLogTests() => _log = new RefusalLog(_time, new NodeNames(1, "n1", []), _lines);
+
+    public void Dispose() => _lines.Dispose();
 
     [Fact]
     public void Refusal_that_repeats_is_told_once_a_minute_with_its_count()
@@ -21,7 +22,7 @@ public sealed class RefusalLogTests
         }
 
         Assert.Equal(
-            ["Node 7 is refused: it is not a member.", "Node 7 is refused, 59 times more since: it is not a member."],
+            ["Refused node 7: it is not a member.", "Refused node 7 59 more times: it is not a member."],
             _lines.Lines);
     }
 
@@ -45,20 +46,6 @@ public sealed class RefusalLogTests
         Assert.Equal(RefusalLog.KnownMax + 1, _lines.Lines.Count);
         _time.Advance(RefusalLog.RepeatAfter);
         _log.Refused(20_000, "no.");
-        Assert.Equal("Node 4e20 is refused: no.", _lines.Lines[^1]);
-    }
-
-    private sealed class LineLogger : ILogger
-    {
-        public List<string> Lines { get; } = [];
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(
-            LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-            Func<TState, Exception?, string> formatter) => Lines.Add(formatter(state, exception));
+        Assert.Equal("Refused node 4e20: no.", _lines.Lines[^1]);
     }
 }

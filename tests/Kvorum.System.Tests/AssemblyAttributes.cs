@@ -1,2 +1,2 @@
-// Each test runs real processes on two cores: one test at a time.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+// Tests mostly wait for their processes, so two classes fit on two cores.
+[assembly: CollectionBehavior(MaxParallelThreads = 2)]

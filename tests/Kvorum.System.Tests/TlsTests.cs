@@ -37,7 +37,7 @@ public sealed class TlsTests
         Assert.Equal("b", await GetWithLibraryTlsAsync(url, client));
         var refused = await Assert.ThrowsAsync<HttpRequestException>(
             () => GetWithLibraryTlsAsync(url, client with { TrustedCaPath = root.RootPath }));
-        Assert.Contains("comes from CN=Test CA", refused.GetBaseException().Message, StringComparison.Ordinal);
+        Assert.Contains("was issued by CN=Test CA", refused.GetBaseException().Message, StringComparison.Ordinal);
 
         using var unshown = await KvorumProcess.RunAsync(["get", "a", .. tls]);
         Assert.Equal(4, unshown.ExitCode);
@@ -51,11 +51,11 @@ public sealed class TlsTests
         Assert.Contains("client certificate (--cert and --key)", attempt.Problem, StringComparison.Ordinal);
         using var untrusting = await KvorumProcess.RunAsync(["put", "a", "c", "--endpoints", url]);
         Assert.Equal(4, untrusting.ExitCode); // Refused before anything was sent.
-        Assert.Contains("for whom this system does not vouch", untrusting.Errors, StringComparison.Ordinal);
+        Assert.Contains("which this system does not trust", untrusting.Errors, StringComparison.Ordinal);
 
         node.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await node.WaitForExitAsync(Wait.Usual));
-        Assert.Contains("no certificate, and --client-cert-auth demands one", node.Errors, StringComparison.Ordinal);
+        Assert.Contains("no certificate, and --client-cert-auth requires one", node.Errors, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class TlsTests
         ];
         using var refused = await KvorumProcess.RunAsync(serve);
         Assert.Equal(2, refused.ExitCode);
-        Assert.Contains("give a certificate, or set --allow-insecure", refused.Errors, StringComparison.Ordinal);
+        Assert.Contains("with a certificate, or set --allow-insecure", refused.Errors, StringComparison.Ordinal);
 
         using var allowed = KvorumProcess.Start([.. serve, "--allow-insecure"]);
         using var put = await KvorumProcess.RunAsync(
@@ -93,7 +93,7 @@ public sealed class TlsTests
         Assert.Equal(0, put.ExitCode);
         allowed.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await allowed.WaitForExitAsync(Wait.Usual));
-        Assert.Contains("is clear text, as --allow-insecure allows", allowed.Errors, StringComparison.Ordinal);
+        Assert.Contains("is unencrypted, as permitted by --allow-insecure", allowed.Errors, StringComparison.Ordinal);
     }
 
     private static async Task<string> GetWithLibraryTlsAsync(string url, TlsFiles files)

@@ -38,8 +38,8 @@ internal static class VerifyCommand
             var workers = options.Workers(parsed);
             var sweep = new SweepOptions(seed, seeds, workers, RunsPerSeed: 2);
             var run = new SweepRun(sweep, wanted => Simulation.Plan(wanted), options.Time(parsed));
-            var (totals, elapsed) = await run.RunAsync("verify simulation", stop).ConfigureAwait(false);
             var investigation = new Investigation(options.Directory(parsed), isShrinking: true, workers);
+            var (totals, elapsed) = await run.RunAsync("verify simulation", stop).ConfigureAwait(false);
             var findings = totals.Failures.Select(failure => investigation.Make(failure, stop)).ToArray();
             new SimOutput(seed, sweep.RunsPerSeed, workers, options.Format(parsed)).Print(totals, elapsed, findings);
             return findings.Length == 0 && totals.Seeds > 0 && HasSeenAll(totals) ? ExitCode.Done : ExitCode.Failed;
@@ -54,7 +54,7 @@ internal static class VerifyCommand
         if (missed.Count > 0)
         {
             Console.Error.WriteLine(
-                $"{SimProgress.Text(totals.Seeds)} seeds should reach all {ExpectedMarks.All.Count} coverage marks, "
+                $"{SimProgress.Text(totals.Seeds)} seeds should reach all {ExpectedMarks.All.Count} coverage points, "
                 + $"but missed: {string.Join(", ", missed)}.");
         }
 

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Text;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Cli.Serve;
 using Kvorum.Simulator;
 
@@ -70,7 +69,7 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
                 ExitCode.Failed,
                 $"""
                 Seed {found} breaks {own.Rule} without a seeded bug, too: {own.Explanation}
-                This is a bug of Kvorum or of the simulator. See it again with: kvorum sim --seed {found}
+                This is a bug in Kvorum or the simulator. Reproduce it with: kvorum sim --seed {found}
                 """);
         }
     }
@@ -106,7 +105,7 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
             throw new CommandFailedException(
                 ExitCode.Usage,
                 $"""
-                This build has no seeded bugs in it. Make one that has, in folders of its own:
+                This build has no seeded bugs. This command builds and runs a separate one that does:
                   dotnet run -c Release -p:Mutants=true --project src/Kvorum.Cli -- verify {command}
                 """);
         }
@@ -134,7 +133,7 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
 
         return wanted.Count > 0
             ? wanted
-            : throw new UsageException($"--mutants: no seeded bug has a number of '{list}'");
+            : throw new UsageException($"--mutants: no seeded bug matches '{list}'");
     }
 
     private static string Median(List<(Mutant Mutant, MutantVerdict Verdict, TimeSpan Time)> rows)
@@ -144,37 +143,20 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
         return seeds.Length == 0 ? "" : $"; median {seeds[seeds.Length / 2]} seeds, at most {seeds[^1]}";
     }
 
-    private string Json(List<(Mutant Mutant, MutantVerdict Verdict, TimeSpan Time)> rows)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = true }))
+    private string Json(List<(Mutant Mutant, MutantVerdict Verdict, TimeSpan Time)> rows) =>
+        OutputFormat.Document(new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteNumber("first_seed", seed);
-            json.WriteStartArray("mutants");
-            foreach (var (mutant, verdict, time) in rows)
+            ["first_seed"] = seed,
+            ["mutants"] = rows.Select(row => new JsonObject
             {
-                json.WriteStartObject();
-                json.WriteNumber("number", mutant.Number);
-                json.WriteString("bug", mutant.Bug);
-                json.WriteString("origin", mutant.Origin);
-                json.WriteBoolean("found", verdict.Violation is not null);
-                json.WriteNumber("seeds", verdict.Seeds);
-                json.WriteNumber("seconds", Math.Round(time.TotalSeconds, 1));
-                json.WriteString("rule", verdict.Violation?.Rule);
-                json.WriteString("explanation", verdict.Violation?.Explanation);
-                if (verdict.Seed is { } found)
-                {
-                    json.WriteNumber("seed", found);
-                }
-
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        return Encoding.UTF8.GetString(buffer.ToArray());
-    }
+                ["number"] = row.Mutant.Number,
+                ["bug"] = row.Mutant.Bug,
+                ["origin"] = row.Mutant.Origin,
+                ["found"] = row.Verdict.Violation is not null,
+                ["seeds"] = row.Verdict.Seeds,
+                ["seconds"] = Math.Round(row.Time.TotalSeconds, 1),
+                ["rule"] = row.Verdict.Violation?.Rule,
+                ["explanation"] = row.Verdict.Violation?.Explanation,
+            }.WithOptional("seed", row.Verdict.Seed)).ToJson(),
+        });
 }

@@ -7,7 +7,7 @@ namespace Kvorum.Node;
 /// follows an accepted change until it is committed. Replica thread only.
 /// </summary>
 /// <param name="lastRequestId">Where numbering goes on; differs from start to start.</param>
-internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
+internal sealed class AdminDesk(IExecutor executor, NodeNames names, ulong lastRequestId)
 {
     /// <summary>The most wishes that wait.</summary>
     public const int WishesMax = 64;
@@ -26,7 +26,7 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
         {
             if (_wishes.Count >= WishesMax)
             {
-                Settle(wish, null, new OverloadedException("the queue of changes"));
+                Settle(wish, null, new OverloadedException("the membership change queue"));
             }
             else
             {
@@ -85,10 +85,10 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
                 wish.Entry = outcome.Entry;
                 break;
             case AdminResult.Refused or AdminResult.Busy when wish.IsDryRun:
-                Finish(wish, wish.Plan! with { Refusal = outcome.Reason });
+                Finish(wish, wish.Plan! with { Refusal = names.Resolve(outcome.Reason) });
                 break;
             case AdminResult.Refused:
-                Fail(wish, new MemberChangeRefusedException(outcome.Reason));
+                Fail(wish, new MemberChangeRefusedException(names.Resolve(outcome.Reason)));
                 break;
             default:
                 wish.LastReason = outcome.Result == AdminResult.Busy ? outcome.Reason : wish.LastReason;
@@ -116,7 +116,7 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
                 }
                 else if (leader is not null && leader != old && wish.HandedOverBy is not null)
                 {
-                    Fail(wish, new OutcomeUnknownException($"node {leader} leads instead"));
+                    Fail(wish, new OutcomeUnknownException(names.Resolve($"node {leader} became leader instead")));
                 }
             }
             else if (wish.RequestId != 0)
@@ -127,7 +127,7 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
                 }
                 else
                 {
-                    Fail(wish, new OutcomeUnknownException("the leader it was sent to was lost"));
+                    Fail(wish, new OutcomeUnknownException("contact with the leader was lost"));
                 }
             }
         }
@@ -160,8 +160,8 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
             else
             {
                 Fail(wish, entry.Index < raft.LogStart.Index
-                    ? new OutcomeUnknownException("a snapshot jumped over it")
-                    : new MemberChangeRefusedException("a change of leader dropped it before it was committed."));
+                    ? new OutcomeUnknownException("a snapshot replaced its log entry")
+                    : new MemberChangeRefusedException("a leader change dropped it before it was committed."));
             }
         }
     }
@@ -179,8 +179,8 @@ internal sealed class AdminDesk(IExecutor executor, ulong lastRequestId)
             else if (wish.DeadlineTick <= tick)
             {
                 Fail(wish, wish.RequestId != 0 || wish.Entry is not null || wish.HandedOverBy is not null
-                    ? new OutcomeUnknownException("it did not come about in time")
-                    : wish.LastReason is { } reason ? new MemberChangeRefusedException(reason)
+                    ? new OutcomeUnknownException("it timed out")
+                    : wish.LastReason is { } reason ? new MemberChangeRefusedException(names.Resolve(reason))
                     : new NoLeaderException());
             }
         }

@@ -3,6 +3,13 @@ namespace Kvorum.Server.Doctor;
 /// <summary>From what is known of a cluster to what is wrong with it. Asks nobody.</summary>
 internal static class Diagnosis
 {
+    /// <summary>Describes a cluster without findings. During an election, some nodes know no leader.</summary>
+    public static string Summary(Checkup checkup) =>
+        checkup.Answered.Select(node => node.Now.Leader).FirstOrDefault(name => name is not null) is { } leader
+            ? $"Nothing is wrong: {leader} is the leader; "
+                + $"{string.Join(", ", checkup.Answered.Select(node => node.Name))} responded."
+            : "A leader is being elected. Nothing else is wrong.";
+
     /// <summary>The worst first; empty when nothing is wrong.</summary>
     public static IReadOnlyList<Finding> Of(Checkup checkup)
     {
@@ -12,9 +19,9 @@ internal static class Diagnosis
             [
                 new Finding(
                     Severity.Broken, "no-answer",
-                    "No node answers: "
+                    "No node responds: "
                         + $"{string.Join("; ", checkup.Nodes.Select(node => $"{node.Name}: {node.Now.Problem}"))}.",
-                    "Check the --endpoints, and that the nodes run ('kvorum up', 'kvorum serve')."),
+                    "Check --endpoints, and that the nodes are running ('kvorum up', 'kvorum serve')."),
             ];
         }
 
@@ -28,8 +35,8 @@ internal static class Diagnosis
                 new Finding(
                     Severity.Broken, "two-clusters",
                     $"These endpoints belong to different clusters: {string.Join(" | ", groups)}.",
-                    "Name the endpoints of one cluster. Nodes that should be one began apart: with different "
-                        + "--initial-cluster or --initial-cluster-token, or each with a directory of its own."),
+                    "List the endpoints of one cluster. If these nodes should form one, they were bootstrapped "
+                        + "separately: check --initial-cluster, --initial-cluster-token and their data directories."),
             ];
         }
 

@@ -16,8 +16,6 @@ internal sealed class StateLedger
     private readonly KvMachine _replay = new(SimEngine.Create(), new KvOptions());
     private long _acknowledged;
 
-    public LogIndex Last => new((ulong)_results.Count);
-
     /// <summary>A node applied an entry.</summary>
     /// <returns>Rule and explanation; null for nothing wrong.</returns>
     public (string Rule, string Text)? Applied(int node, in LogEntry entry, in CommandResult result)
@@ -25,7 +23,7 @@ internal sealed class StateLedger
         var place = (int)entry.Index.Value - 1;
         if (place > _results.Count)
         {
-            return ("R4", $"Node {node} applied index {entry.Index}; nobody applied the one before.");
+            return ("R4", $"Node {node} applied index {entry.Index}; no node applied the previous one.");
         }
 
         if (place < _results.Count)
@@ -78,8 +76,8 @@ internal sealed class StateLedger
     /// <summary>R12: rows, sessions and revisions, byte for byte.</summary>
     public string? CompareContent(int node, KvMachine machine) => Digest(machine) == Digest(_replay)
         ? null
-        : $"Node {node} restored a snapshot and has at index {machine.Applied} another state than a replay of all "
-            + "entries: rows, revisions or client sessions differ.";
+        : $"Node {node} restored a snapshot, and its rows, revisions or client sessions at index {machine.Applied} "
+            + "differ from a replay of the log.";
 
     /// <summary>A client was told that a write took effect at a revision.</summary>
     public string? Acknowledged(Operation operation)

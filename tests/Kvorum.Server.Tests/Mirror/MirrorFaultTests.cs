@@ -34,7 +34,7 @@ public sealed class MirrorFaultTests
         var found = await cluster.CompareAsync();
         Assert.Equal((0, 0), (found.Repaired, found.Removed));
         Assert.Equal(1, cluster.Status().Resynchronisations);
-        await cluster.Logs.WaitForAsync("goes on from revision");
+        await cluster.Logs.WaitForAsync("resuming from revision");
     }
 
     [Fact]
@@ -131,8 +131,8 @@ public sealed class MirrorFaultTests
         }
 
         Assert.Equal(0, (await redis.AskAsync("EXISTS", "foreign")).Integer);
-        await cluster.Logs.WaitForAsync("wrote 3 keys again that somebody else had changed");
-        await cluster.Logs.WaitForAsync("removed 1 key that somebody else had made, such as 'foreign'");
+        await cluster.Logs.WaitForAsync("repaired 3 keys changed by another client");
+        await cluster.Logs.WaitForAsync("removed 1 key created by another client, such as 'foreign'");
         found = await cluster.CompareAsync();
         Assert.Equal((0, 0), (found.Repaired, found.Removed));
         Assert.Equal((3, 1), (cluster.Status().Repaired, cluster.Status().Removed));
@@ -206,7 +206,7 @@ public sealed class MirrorFaultTests
         await using (var cluster = await MirrorCluster.StartAsync(redis.Url))
         {
             var refused = await cluster.WaitForAsync(status => status.State is MirrorState.Refused);
-            Assert.Matches("keeps its mirror there|the mirror of another cluster", refused.Problem);
+            Assert.Matches("already mirrors to this location|the mirror of another cluster", refused.Problem);
         }
     }
 
@@ -215,12 +215,12 @@ public sealed class MirrorFaultTests
     {
         await using var redis = await RedisServer.StartAsync();
         await using var cluster = await MirrorCluster.StartAsync(redis.Url, redis.Url);
-        await cluster.Logs.WaitForAsync("keeps its mirror there. Give each node a Redis server");
+        await cluster.Logs.WaitForAsync("already mirrors to this location. Give each node its own Redis server");
     }
 
     [Theory]
     [InlineData("redis://:wrong@127.0.0.1:{0}", "the user or the password in the URL is wrong")]
-    [InlineData("redis://127.0.0.1:{0}", "it wants a password, and the URL has none")]
+    [InlineData("redis://127.0.0.1:{0}", "Redis requires a password, and the URL has none")]
     [InlineData("redis://:right@127.0.0.1:{0}/99", "DB index is out of range")]
     public async Task A_redis_that_refuses_is_named_with_the_reason(string url, string reason)
     {
@@ -242,7 +242,7 @@ public sealed class MirrorFaultTests
             string.Create(CultureInfo.InvariantCulture, $"redis://127.0.0.1:{other.ClientPort(1)}"));
 
         var refused = await cluster.WaitForAsync(status => status.State is MirrorState.Refused);
-        Assert.Contains("it is no Redis server", refused.Problem, StringComparison.Ordinal);
+        Assert.Contains("not a Redis server", refused.Problem, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -99,7 +99,7 @@ public sealed class TlsClusterTests : IAsyncLifetime
         (exit, _) = await EtcdCtl.RunAsync(
             endpoints, "", "--cacert", _ours.RootPath, "--dial-timeout=1s", "--command-timeout=2s", "get", "a");
         Assert.NotEqual(0, exit);
-        await _cluster.Logs.WaitForAsync("it shows no certificate, and --trusted-ca-file demands one");
+        await _cluster.Logs.WaitForAsync("it presented no certificate, and --trusted-ca-file requires one");
     }
 
     [Fact]
@@ -132,7 +132,7 @@ public sealed class TlsClusterTests : IAsyncLifetime
         });
 
         var message = await _cluster.Logs.WaitForAsync("Refused a peer at 127.0.0.1:");
-        Assert.Contains("(CN=spy) comes from CN=Foreign CA", message, StringComparison.Ordinal);
+        Assert.Contains("(CN=spy) was issued by CN=Foreign CA", message, StringComparison.Ordinal);
     }
 
     public async ValueTask DisposeAsync()
