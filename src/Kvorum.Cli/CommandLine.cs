@@ -31,6 +31,7 @@ internal static class CommandLine
         DoctorCommand.Create(),
         MemberCommand.Create(),
         LeaderCommand.Create(),
+        UpgradeCommand.Create(),
         LabCommand.Create(),
         LockCommand.Create(),
         ElectCommand.Create(),

@@ -72,6 +72,8 @@ internal static partial class Help
         kvorum leader show
         kvorum leader move n2
         kvorum leader move
+        kvorum upgrade status
+        kvorum upgrade finalize
         kvorum lock reports  # held until Ctrl-C
         kvorum lock reports -- sh -c 'echo "$KVORUM_LOCK_KEY, token $KVORUM_LOCK_TOKEN"'
         kvorum lock reports --wait 5s -- date

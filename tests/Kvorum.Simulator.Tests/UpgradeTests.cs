@@ -23,6 +23,21 @@ public class UpgradeTests
         Assert.All(result.History, operation => Assert.Equal(OperationOutcome.Done, operation.Outcome));
     }
 
+    [Fact]
+    public void Finalization_resumes_after_a_power_loss_at_each_disk_operation_of_a_member()
+    {
+        for (var operation = 1; operation <= 7; operation++)
+        {
+            var plan = Plan(
+                new Fault(2, FaultKind.CrashAtDiskOperation, 6_999_000, 1_000, [2], operation),
+                new Fault(3, FaultKind.FinalizeUpgrade, 7_000_000, 1, [1], 0));
+            var result = Simulation.Run(plan with { Operations = [] });
+            Assert.Null(result.Violation);
+            Assert.Contains("crash.disk.operation", result.Injected);
+            Assert.Contains("upgrade.finalized", result.Marks);
+        }
+    }
+
     [Theory]
     [InlineData(72)]
     [InlineData(73)]

@@ -29,6 +29,38 @@ public sealed class DataDirectoryTests : IDisposable
     }
 
     [Fact]
+    public void A_required_version_is_stored_as_the_identity_version_and_never_falls()
+    {
+        using (var directory = Open(incarnation: 11))
+        {
+            Assert.True(directory.RequireVersion(2));
+            Assert.False(directory.RequireVersion(1));
+            directory.Save(directory.Identity);
+        }
+
+        Assert.Equal(
+            "4B564944454E54310200000038000000193B8D45"
+            + "01000000070000000000000003000000000000000B000000000000000000000000000000",
+            Convert.ToHexString(File.ReadAllBytes($"{Path}/identity")));
+        using var again = Open();
+        Assert.Equal(2, again.RequiredVersion);
+    }
+
+    [Fact]
+    public void A_directory_of_a_later_version_names_it_and_stays_unchanged()
+    {
+        var identity = Convert.FromHexString("4B564944454E54316300000016000000709C57976162");
+        Directory.CreateDirectory(Path);
+        File.WriteAllBytes($"{Path}/identity", identity);
+        File.WriteAllText($"{Path}/lock", "last owner");
+
+        Assert.Contains("needs cluster version 99", Assert.Throws<DataDirectoryException>(() => Open()).Message);
+        Assert.Equal(identity, File.ReadAllBytes($"{Path}/identity"));
+        Assert.Equal("last owner", File.ReadAllText($"{Path}/lock"));
+        Assert.Equal(2, Directory.GetFileSystemEntries(Path).Length);
+    }
+
+    [Fact]
     public void A_saved_identity_is_found_again()
     {
         var peers = new[] { new PeerIdentity(new NodeId(1), 5, false), new PeerIdentity(new NodeId(2), 6, true) };

@@ -83,6 +83,11 @@ internal static class StatusCommand
                 break;
             default:
                 PrintTable(view);
+                if (view.Answered.Any())
+                {
+                    Console.WriteLine(UpgradeFindings.Summary([.. view.Answered]));
+                }
+
                 break;
         }
     }
@@ -144,6 +149,9 @@ internal static class StatusCommand
             });
             json["pid"] = report.Pid;
             json["version"] = report.Version;
+            json["cluster_version"] = report.ClusterVersion;
+            json["supported_version"] = report.SupportedVersion;
+            json["rollback_possible"] = report.RequiredVersion < report.SupportedVersion;
         }
 
         return json.WithOptional("problem", report.Problem);

@@ -33,6 +33,10 @@ public static class DirectoryNote
             : throw new IOException($"{path}: the file changed while being read.");
     }
 
+    /// <exception cref="IOException">This build does not support the cluster version that a note names.</exception>
+    public static void CheckVersion(string dataPath, int version) =>
+        DataDirectory.CheckVersion(dataPath, version, Kv.ClusterVersion.Latest);
+
     /// <summary>Replaces the note durably; after a crash on the way it is the old or the new one.</summary>
     /// <exception cref="IOException">It could not be made durable.</exception>
     public static void Save(string dataPath, string name, ReadOnlySpan<byte> bytes)

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using Kvorum.Kv;
 using Kvorum.Node;
 
 namespace Kvorum.Server;
@@ -21,7 +22,11 @@ internal sealed record MemberNote(
     /// </summary>
     public string? Snapshot { get; init; }
 
-    private const int FormatVersion = 1;
+    /// <summary>
+    /// Follows the cluster version that the directory requires. The identity file enforces that version, but a build
+    /// of version 1 would report it as corrupt, and reads this file first.
+    /// </summary>
+    public int Format { get; init; } = ClusterVersion.Initial;
 
     /// <summary>A node that was not among the voters of a new cluster, but asked to join an old one.</summary>
     public bool IsJoined => Token is null;
@@ -58,6 +63,7 @@ internal sealed record MemberNote(
         try
         {
             using var document = SavedText.ParseJson(bytes);
+            DirectoryNote.CheckVersion(dataPath, document.RootElement.GetProperty("format").GetInt32());
             return Parse(document.RootElement);
         }
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
@@ -76,7 +82,7 @@ internal sealed record MemberNote(
         using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = true }))
         {
             json.WriteStartObject();
-            json.WriteNumber("format", FormatVersion);
+            json.WriteNumber("format", Format);
             json.WriteString("name", Name);
             json.WriteString("node", Hexadecimal(Node));
             json.WriteString("cluster", Hexadecimal(ClusterId));
@@ -106,7 +112,7 @@ internal sealed record MemberNote(
     private static MemberNote Parse(JsonElement root)
     {
         var format = root.GetProperty("format").GetInt32();
-        return format == FormatVersion
+        return format >= ClusterVersion.Initial
             ? new MemberNote(
                 Text(root, "name") ?? throw new FormatException("no name"),
                 Number(root, "node"),
@@ -115,9 +121,10 @@ internal sealed record MemberNote(
                 [.. root.GetProperty("members").EnumerateArray().Select(member => new ServerMember(
                     Text(member, "name") ?? "", Number(member, "node"), Url(Text(member, "peerUrl"))))])
             {
+                Format = format,
                 Snapshot = root.TryGetProperty("snapshot", out var snapshot) ? snapshot.GetString() : null,
             }
-            : throw new FormatException($"format {format} where {FormatVersion} was expected");
+            : throw new FormatException($"invalid format {format}");
     }
 
     private static string Hexadecimal(ulong number) => number.ToString("x16", null);

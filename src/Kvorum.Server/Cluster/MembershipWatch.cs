@@ -24,6 +24,7 @@ internal sealed class MembershipWatch(
     private long? _removedSince;
     private long? _disownedSince;
     private long _toldAt;
+    private int _noteFormat = Kv.ClusterVersion.Initial;
     private TimeSpan _tellAgainAfter = TimeSpan.Zero;
 
     /// <summary>Ends when this node is no member any more, with a message for people.</summary>
@@ -37,6 +38,7 @@ internal sealed class MembershipWatch(
             {
                 await Task.Delay(Interval, time, stop).ConfigureAwait(false);
                 LookForRemoval();
+                UpdateNoteFormat();
                 await TellAddressesAsync(stop).ConfigureAwait(false);
             }
         }
@@ -44,6 +46,24 @@ internal sealed class MembershipWatch(
         {
             // The server stops.
         }
+    }
+
+    private void UpdateNoteFormat()
+    {
+        var required = node.Status.RequiredVersion;
+        try
+        {
+            if (_noteFormat < required && MemberNote.Load(options.DataPath) is { } note && note.Format < required)
+            {
+                (note with { Format = required }).Save(options.DataPath);
+            }
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // Only an old build's error message depends on it, and the next start tries again.
+        }
+
+        _noteFormat = required;
     }
 
     private void LookForRemoval()

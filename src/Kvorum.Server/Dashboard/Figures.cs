@@ -58,6 +58,9 @@ internal sealed class Figures(ServerContext context)
         json.WriteNumber("store_bytes"u8, status.EngineBytes);
         json.WriteNumber("log_bytes"u8, status.WalBytes);
         json.WriteNumber("memory_bytes"u8, Environment.WorkingSet);
+        json.WriteNumber("cluster_version"u8, status.ClusterVersion);
+        json.WriteNumber("supported_version"u8, status.SupportedVersion);
+        json.WriteNumber("required_version"u8, status.RequiredVersion);
         WriteProcessorShare(json);
     }
 

@@ -47,6 +47,7 @@ internal static class Diagnosis
                 .Concat(DiskFindings.Of(checkup))
                 .Concat(HistoryFindings.Of(checkup))
                 .Concat(MirrorFindings.Of(checkup))
+                .Concat(UpgradeFindings.Of(checkup))
                 .Concat(SettingFindings.Of(checkup))
                 .OrderBy(finding => finding.Severity),
         ];

@@ -81,6 +81,13 @@ internal sealed record NodeReport
 
     public string Version { get; init; } = "";
 
+    /// <summary>This and the next two are as in the node's status. A node of version 1 reports none of them.</summary>
+    public long ClusterVersion { get; init; } = 1;
+
+    public long SupportedVersion { get; init; } = 1;
+
+    public long RequiredVersion { get; init; } = 1;
+
     /// <summary>Its clock minus ours, to half of <see cref="RoundTrip"/>; null when it does not tell.</summary>
     public TimeSpan? ClockOffset { get; init; }
 
@@ -162,6 +169,9 @@ internal sealed record NodeReport
             Mirror = MirrorReport.Of(status),
             Pid = (int)Number(status, "pid"),
             Version = Text(status, "version") ?? "",
+            ClusterVersion = NumberOrNull(status, "cluster_version") ?? 1,
+            SupportedVersion = NumberOrNull(status, "supported_version") ?? 1,
+            RequiredVersion = NumberOrNull(status, "required_version") ?? 1,
             ClockOffset = DateTimeOffset.TryParse(
                 Text(status, "time"), CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)
                 ? time - (receivedAt - (roundTrip / 2))

@@ -80,6 +80,7 @@ internal static class EtcdErrors
         NoLeaderException => (GrpcStatusCode.Unavailable, NoLeaderText),
         OverloadedException => (GrpcStatusCode.ResourceExhausted, "etcdserver: too many requests"),
         ExceedsBudgetException => (GrpcStatusCode.ResourceExhausted, $"kvorum: {failure.Message}"),
+        ClusterVersionException => (GrpcStatusCode.FailedPrecondition, $"kvorum: {failure.Message}"),
         DiskFullException => (GrpcStatusCode.ResourceExhausted, SpaceExceededText),
         ClusterCorruptException => (GrpcStatusCode.DataLoss, ClusterCorruptText),
         ProposalDroppedException => (GrpcStatusCode.Unavailable, "etcdserver: leader changed"),

@@ -24,6 +24,7 @@ internal sealed class RestApi
     private readonly RequestGate _gate;
     private readonly MembersRoutes _membersRoutes;
     private readonly LeaderRoutes _leaderRoutes;
+    private readonly UpgradeRoutes _upgradeRoutes;
     private readonly MirrorRoutes _mirrorRoutes;
     private readonly StatusRoutes _statusRoutes;
     private readonly ShortFormRoutes _shortFormRoutes;
@@ -38,6 +39,7 @@ internal sealed class RestApi
         _gate = context.Gate;
         _membersRoutes = new MembersRoutes(context);
         _leaderRoutes = new LeaderRoutes(context);
+        _upgradeRoutes = new UpgradeRoutes(context);
         _mirrorRoutes = new MirrorRoutes(context);
         _statusRoutes = new StatusRoutes(context);
         _shortFormRoutes = new ShortFormRoutes(context);
@@ -144,6 +146,8 @@ internal sealed class RestApi
             _ when route == RestRoute.Replace && isPost => _membersRoutes.ReplaceAsync(http, target),
             _ when route == RestRoute.Leader && isGet => _leaderRoutes.GetAsync(http, target),
             _ when route == RestRoute.Leader && isPost => _leaderRoutes.PostAsync(http, target),
+            _ when route == RestRoute.Upgrade && isGet => _upgradeRoutes.GetAsync(http, target),
+            _ when route == RestRoute.FinalizeUpgrade && isPost => _upgradeRoutes.FinalizeAsync(http, target),
             _ when route == RestRoute.MirrorCompare && isPost => _mirrorRoutes.PostAsync(http, target),
             _ when route == RestRoute.Status && isGet => GetRootAsync(http, target),
             _ when route == RestRoute.AdminStatus && isGet => _statusRoutes.GetTextAsync(http, target),

@@ -70,6 +70,9 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
     public static readonly Problem MemberExists =
         new("member-exists", 409, "The name or address belongs to a member", Outcome.NotProposed);
 
+    public static readonly Problem ClusterVersion =
+        new("cluster-version", 409, "The cluster is not fully upgraded", Outcome.NotProposed);
+
     public static readonly Problem ChangeRefused =
         new("change-refused", 409, "The change is not allowed now", Outcome.NotProposed);
 

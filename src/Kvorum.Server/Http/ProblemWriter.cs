@@ -29,6 +29,7 @@ internal static class ProblemWriter
         ReadTimeoutException => Problem.ReadTimeout,
         NodeStoppedException => Problem.NodeStopped,
         MemberChangeRefusedException => Problem.ChangeRefused,
+        ClusterVersionException => Problem.ClusterVersion,
         _ => Problem.Internal,
     };
 

@@ -25,6 +25,10 @@ internal sealed record RestRoute(string Template, string Allow)
 
     public static readonly RestRoute Leader = new("/v1/leader", "GET, HEAD, POST, OPTIONS");
 
+    public static readonly RestRoute Upgrade = new("/v1/upgrade", "GET, HEAD, OPTIONS");
+
+    public static readonly RestRoute FinalizeUpgrade = new("/v1/upgrade/finalize", "POST, OPTIONS");
+
     public static readonly RestRoute MirrorCompare = new("/v1/mirror/compare", "POST, OPTIONS");
 
     public static readonly RestRoute Keys = new("/keys/{key}", "GET, HEAD, POST, OPTIONS");
@@ -99,7 +103,7 @@ internal sealed record RestRoute(string Template, string Allow)
     public static IReadOnlyList<RestRoute> All { get; } =
     [
         Status, OpenApi, List, Key, Txn, Compact, Members, Member, Promote, Replace, Leader, MirrorCompare, Keys,
-        AdminStatus, ShortForm, DashboardFile, Feed, Stream, Recording, About, .. OfLab,
+        AdminStatus, ShortForm, DashboardFile, Feed, Stream, Recording, About, Upgrade, FinalizeUpgrade, .. OfLab,
     ];
 
     /// <summary>
@@ -143,6 +147,8 @@ internal sealed record RestRoute(string Template, string Allow)
             case "/v1/compact": return Compact;
             case "/v1/members": return Members;
             case "/v1/leader": return Leader;
+            case "/v1/upgrade": return Upgrade;
+            case "/v1/upgrade/finalize": return FinalizeUpgrade;
             case "/v1/mirror/compare": return MirrorCompare;
             case "/admin/status": return AdminStatus;
             case "/openapi.json": return OpenApi;

@@ -17,6 +17,7 @@ internal static class MetricsPage
         WriteRequests(page, context.Gate.Requests);
         WriteBudget(page, context);
         Mirror.MirrorMetrics.Write(page, context.Mirror?.Current, status.Revision);
+        VersionMetrics.Write(page, status, context);
         EtcdMetrics.Write(page, status, context);
         ProcessMetrics.Write(page, context.StartedAt);
     }

@@ -147,6 +147,8 @@ internal class ClientRequest : IDisposable
 
     public Task TransferLeadershipAsync(ulong? to) => Node.TransferLeadershipAsync(to, Remaining, Cancel);
 
+    public Task FinalizeUpgradeAsync() => Node.FinalizeUpgradeAsync(Remaining, Cancel);
+
     /// <summary>
     /// Reserves what a command would return on this node's current state. It comes before the proposal, because a
     /// write can be refused only then.

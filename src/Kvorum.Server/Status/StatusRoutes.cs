@@ -84,6 +84,9 @@ internal sealed class StatusRoutes(ServerContext context)
         json.WriteNumber("sessions"u8, status.SessionCount);
 
         // As text: a number of 64 bits does not survive most readers of JSON.
+        json.WriteNumber("cluster_version"u8, status.ClusterVersion);
+        json.WriteNumber("supported_version"u8, status.SupportedVersion);
+        json.WriteNumber("required_version"u8, status.RequiredVersion);
         json.WriteString("state_hash"u8, Hexadecimal(status.StateHash));
         json.WriteNumber("state_hash_index"u8, status.StateHashIndex);
         json.WriteBoolean("has_quorum"u8, status.HasQuorum);

@@ -23,6 +23,7 @@ internal sealed class PeerHelloTarget : FuzzTarget
         new PeerHello(1, 2, 3, 4, 5).Encode(hello);
         yield return hello;
         yield return PeerWire.EncodeText("http://127.0.0.1:2379");
+        yield return "http://a\ncluster-version 2 1"u8.ToArray();
         yield return PeerWire.EncodeAnswer(PeerVerdict.Malformed, PeerWire.EncodeText("no"));
     }
 
@@ -38,6 +39,7 @@ internal sealed class PeerHelloTarget : FuzzTarget
             outcome += PeerWire.TryDecodeText(input, out _) ? ", text" : "";
         }
 
+        outcome += VersionLine.Split(System.Text.Encoding.UTF8.GetString(input)).Versions == default ? "" : ", version";
         return outcome;
     }
 }

@@ -20,6 +20,13 @@ public sealed class OutputTests(CommandFixture kvorum)
     }
 
     [Fact]
+    public async Task Finalizing_a_new_cluster_succeeds_and_shows_its_version()
+    {
+        Assert.Contains("Cluster version 2.", await kvorum.RunAsync(["upgrade", "finalize"]), StringComparison.Ordinal);
+        Assert.False((await kvorum.JsonAsync(["upgrade", "status"])).GetProperty("rollback_possible").GetBoolean());
+    }
+
+    [Fact]
     public async Task Long_work_has_the_three_forms()
     {
         string[][] commands =

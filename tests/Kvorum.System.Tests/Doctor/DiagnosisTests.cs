@@ -177,6 +177,21 @@ public sealed class DiagnosisTests
         Assert.All(findings, finding => Assert.Contains(advice!, finding.ToDo, StringComparison.Ordinal));
     }
 
+    [Theory]
+    [InlineData(1, 1, 1, "upgrade-not-finalized", "(supported: 1 on n3; 2 on n1, n2). Rollback is possible.")]
+    [InlineData(1, 1, 2, "upgrade-not-finalized", "Rollback is possible.")]
+    [InlineData(1, 2, 2, "upgrade-finalizing", "is not possible.")]
+    [InlineData(2, 2, 1, "build-too-old", "The build on n3")]
+    [InlineData(2, 2, 2, null, "")]
+    public void An_unfinished_upgrade_is_reported(int version, int required, int third, string? code, string text)
+    {
+        NodeReport Upgraded(int node) =>
+            Ward.Node(node) with { ClusterVersion = version, RequiredVersion = required, SupportedVersion = 2 };
+        var findings = Diagnosis.Of(Ward.Checkup(Upgraded(1), Upgraded(2), third == 1 ? Ward.Node(3) : Upgraded(3)));
+        Assert.Equal(code, findings.SingleOrDefault()?.Code);
+        Assert.All(findings, finding => Assert.Contains(text, finding.What, StringComparison.Ordinal));
+    }
+
     [Fact]
     public void Clocks_are_apart_only_beyond_what_could_be_measured()
     {

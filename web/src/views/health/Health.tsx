@@ -14,6 +14,7 @@ import { Chart } from './Chart';
 import { describe, nameOfFigure, percentiles, say, shown, type Figure, type Percentile } from './figures';
 import { FigureTable } from './FigureTable';
 import { Findings } from './Findings';
+import { describeVersions } from './versions';
 import './health.css';
 
 const spans = [5, 15, 60, 360, 1440].map((minutes) => ({ value: String(minutes), text: duration(minutes * 60_000) }));
@@ -45,6 +46,7 @@ export function Health(_: { rest: string[] }) {
     <div class="health">
       <h1 class="unseen">Health</h1>
       <Findings />
+      <p class="small soft">{describeVersions([...frame.state.nodes.values()].sort((a, b) => byName(a.name, b.name)))}</p>
       <div class="health-head">
         <Nodes frame={frame} marked={marked} onMark={mark} />
         <span class="push" />

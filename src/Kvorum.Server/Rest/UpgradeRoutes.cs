@@ -1,0 +1,61 @@
+using Kvorum.Node;
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server.Rest;
+
+/// <summary>Shows and raises the cluster version: <c>/v1/upgrade</c>.</summary>
+internal sealed class UpgradeRoutes(ServerContext context)
+{
+    public async Task GetAsync(HttpContext http, RequestTarget target)
+    {
+        var options = QueryOptions.Parse(target.Query, QueryFields.Consistency);
+        await ClientRequest.Of(http).CatchUpAsync(options.Consistency).ConfigureAwait(false);
+        await RespondAsync(http).ConfigureAwait(false);
+    }
+
+    public async Task FinalizeAsync(HttpContext http, RequestTarget target)
+    {
+        QueryOptions.Parse(target.Query, QueryFields.None);
+        await ClientRequest.Of(http).FinalizeUpgradeAsync().ConfigureAwait(false);
+        await RespondAsync(http).ConfigureAwait(false);
+    }
+
+    private async Task RespondAsync(HttpContext http)
+    {
+        var status = context.Status;
+        var isCurrent = status.ClusterVersion >= status.SupportedVersion;
+        using var body = new ResponseBuffer();
+        using (var json = body.OpenJson())
+        {
+            json.WriteStartObject();
+            json.WriteNumber("clusterVersion"u8, status.ClusterVersion);
+            json.WriteNumber("supportedVersion"u8, status.SupportedVersion);
+            json.WriteBoolean("rollbackPossible"u8, status.IsRollbackPossible);
+            json.WriteString("advice"u8, isCurrent ? null : status.UpgradeAdvice(status.SupportedVersion));
+            json.WriteStartArray("members"u8);
+            foreach (var member in status.Members.OrderBy(one => context.NameOf(one.Node), StringComparer.Ordinal))
+            {
+                json.WriteStartObject();
+                json.WriteString("name"u8, context.NameOf(member.Node));
+                json.WriteString("id"u8, MembersJson.IdText(member.Node));
+                if (member.SupportedVersion is { } version)
+                {
+                    json.WriteNumber("version"u8, version);
+                }
+                else
+                {
+                    json.WriteNull("version"u8);
+                }
+
+                json.WriteBoolean("connected"u8, member.IsConnected);
+                json.WriteEndObject();
+            }
+
+            json.WriteEndArray();
+            json.WriteEndObject();
+        }
+
+        http.Response.Headers.CacheControl = "no-store";
+        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+    }
+}

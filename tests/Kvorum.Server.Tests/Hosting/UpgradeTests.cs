@@ -1,0 +1,86 @@
+using Kvorum.Node;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Kvorum.Server.Tests.Hosting;
+
+/// <summary>Version announcements, and a server that starts on a directory of cluster version 1.</summary>
+public sealed class UpgradeTests
+{
+    private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task An_upgraded_node_is_finalized_on_request_once_no_member_is_absent()
+    {
+        await using var cluster = new TestCluster(2);
+        var options = cluster.Options(1) with { InitialCluster = [cluster.Options(1).InitialCluster[0]] };
+        await CreateAtVersion1Async(options);
+        await cluster.StartAsync(options);
+        Assert.StartsWith(
+            """{"clusterVersion":1,"supportedVersion":2,"rollbackPossible":true""",
+            await cluster.GetUntilAsync(1, "/v1/upgrade", 200));
+
+        var learner = $$"""{"name":"n2","peerUrl":"http://127.0.0.1:{{cluster.PeerPort(2)}}"}""";
+        await PostAsync(cluster, "/v1/members", 201, learner);
+        Assert.Contains("not connected: n2.", await PostAsync(cluster, "/v1/upgrade/finalize", 409));
+        var metrics = await cluster.GetUntilAsync(1, "/metrics", 200);
+        Assert.Contains("\nkvorum_rollback_possible 1\n", metrics);
+        Assert.Contains("""kvorum_member_supported_version{member="n2"} 0""", metrics);
+        Assert.Equal(1, MemberNote.Load(options.DataPath)?.Format);
+
+        await cluster.StartAsync(cluster.Options(2) with { IsExistingCluster = true });
+        await cluster.GetUntilAsync(1, "/v1/upgrade", body => body.Contains("\"Run ", StringComparison.Ordinal));
+        Assert.StartsWith(
+            """{"clusterVersion":2,"supportedVersion":2,"rollbackPossible":false,"advice":null""",
+            await PostAsync(cluster, "/v1/upgrade/finalize", 200));
+        await cluster.GetUntilAsync(2, "/metrics", body =>
+            body.Contains("\nkvorum_cluster_version 2\n", StringComparison.Ordinal)
+            && MemberNote.Load(options.DataPath)?.Format == 2);
+    }
+
+    [Fact]
+    public async Task A_note_of_a_later_version_names_the_version_it_needs()
+    {
+        await using var cluster = new TestCluster(1);
+        DirectoryNote.Save(cluster.Options(1).DataPath, MemberNote.FileName, """{"format":99}"""u8);
+        var error = await Assert.ThrowsAnyAsync<IOException>(() => cluster.StartAsync(cluster.Options(1)));
+        Assert.Contains("needs cluster version 99", error.Message);
+    }
+
+    [Theory]
+    [InlineData("http://a", 0, 0)]
+    [InlineData("\ncluster-version 2 1", 2, 1)]
+    [InlineData("http://a\nhttp://b\ncluster-version 3 2 more\nlines", 3, 2)]
+    [InlineData("http://a\ncluster-version 2", 0, 0)]
+    [InlineData("http://a\ncluster-version 1 2", 0, 0)]
+    [InlineData("http://a\ncluster-version 99999999999 -1", 0, 0)]
+    public void Only_a_valid_line_announces_versions(string text, int supported, int required) =>
+        Assert.Equal(new PeerVersions(supported, required), VersionLine.Split(text).Versions);
+
+    [Fact]
+    public void The_announcement_follows_the_first_url_and_displaces_those_that_do_not_fit() => Assert.Equal(
+        "http://a\ncluster-version 2 1",
+        VersionLine.Append("http://a\n" + new string('b', PeerLimits.TextBytesMax - 10), new PeerVersions(2, 1)));
+
+    private static async Task CreateAtVersion1Async(ServerOptions options)
+    {
+        var note = MemberNote.Initial(options, snapshot: null);
+        note.Save(options.DataPath);
+        var transport = new PeerTransport(
+            new() { ClusterId = note.ClusterId, Node = note.Node, Peers = [], AdvertiseClientUrls = [] },
+            NullLogger<PeerTransport>.Instance, TimeProvider.System);
+        await using var node = KvorumNode.Open(
+            KvorumServer.NodeOptionsOf(options, note) with { SupportedVersion = 1 }, transport, TimeProvider.System,
+            NullLoggerFactory.Instance);
+        await node.ProposeAsync(new Kv.Put("k"u8.ToArray(), default), TimeSpan.FromSeconds(30), Cancel);
+    }
+
+    private static async Task<string> PostAsync(TestCluster cluster, string path, int status, string json = "")
+    {
+        using var request = new HttpRequestMessage(HttpMethod.Post, cluster.Url(1, path));
+        request.Content = new StringContent(json, null, "application/json");
+        using var response = await cluster.Http.SendAsync(request, Cancel);
+        var body = await response.Content.ReadAsStringAsync(Cancel);
+        Assert.True(status == (int)response.StatusCode, body);
+        return body;
+    }
+}
