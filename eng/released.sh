@@ -1,0 +1,27 @@
+#!/usr/bin/env bash
+# Builds the released program and libraries from git history, once, and prints the program's path.
+# Exits with 3 if this clone lacks the commit.
+set -euo pipefail
+commit=8ebd899
+root=$(cd "$(dirname "$0")/.." && pwd)
+target=$root/out/released/$commit
+
+mkdir -p "$root/out/released"
+exec 9> "$target.lock"
+flock 9
+if [ ! -d "$target" ]; then
+  if ! git -C "$root" cat-file -e "$commit^{commit}" 2> /dev/null; then
+    echo "This clone lacks commit $commit. Fetch the history: git fetch --unshallow" >&2
+    exit 3
+  fi
+
+  source=$(mktemp -d)
+  trap 'rm -rf "$source" "$target.new"' EXIT
+  git -C "$root" archive "$commit" | tar -x -C "$source"
+  projects=$(printf '<Project Path="src/Kvorum.%s/Kvorum.%s.csproj" />' {Cli,Testing,Client.AspNetCore}{,})
+  echo "<Solution>$projects</Solution>" > "$source/Released.slnx"
+  # The compiler server outlives the build and must not inherit the lock.
+  dotnet build "$source/Released.slnx" -c Release -m:1 -v quiet -p:RunAnalyzers=false -p:OutDir="$target.new/" >&2 9>&-
+  mv "$target.new" "$target"
+fi
+echo "$target/kvorum"
