@@ -7,6 +7,7 @@ using Kvorum.Cli.Sim;
 using Kvorum.Client;
 using Kvorum.Server;
 using Kvorum.Server.Doctor;
+using Kvorum.Storage;
 using Spectre.Console;
 
 namespace Kvorum.Cli.Commands;
@@ -82,11 +83,17 @@ internal static class SnapshotCommand
             return;
         }
 
+        var fullPath = Path.GetFullPath(path);
+        if (fullPath.Split('/') is ["", "proc", ..] or ["", "dev", not "shm", ..])
+        {
+            throw new UsageException($"FILE: expected a regular file path, found {fullPath}; '-' writes to stdout.");
+        }
+
         long revision, bytes;
         var link = new FileInfo(path).LinkTarget;
         try
         {
-            using var saved = new SavedFile(path);
+            using var saved = new SavedFile(path, new FileDisk());
             revision = await SaveAsync(cluster, saved.Content, stop).ConfigureAwait(false);
             bytes = saved.Content.Length;
             saved.Publish();

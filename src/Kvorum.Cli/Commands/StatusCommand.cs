@@ -43,6 +43,7 @@ internal static class StatusCommand
             Console.Error.WriteLine($"{report.Title}: {report.Problem}");
         }
 
+        PrintBackups(view);
         PrintMirrors(view);
     }
 
@@ -57,6 +58,19 @@ internal static class StatusCommand
                     $"Mirror of {report.Name} at {mirror.Url}: {mirror.State}, "
                         + (mirror.Problem ?? $"revision {Plain(mirror.Revision)}, {Plain(mirror.Lag)} behind")
                         + (mirror.EvictionPolicy is null ? "" : "; keys may be evicted (see 'kvorum doctor')"));
+            }
+        }
+    }
+
+    private static void PrintBackups(ClusterView view)
+    {
+        foreach (var report in view.Answered)
+        {
+            if (report.Backup is { } backup)
+            {
+                Console.WriteLine(
+                    $"Backups of {report.Name} in {backup.Directory}: {backup.Summary}"
+                        + (backup.Problem is null ? "" : $"; failed: {backup.Problem}"));
             }
         }
     }
@@ -147,6 +161,7 @@ internal static class StatusCommand
                 ["revision"] = mirror.Revision,
                 ["lag"] = mirror.Lag,
             });
+            json.WithOptional("backup", report.Backup?.ToJson());
             json["pid"] = report.Pid;
             json["version"] = report.Version;
             json["cluster_version"] = report.ClusterVersion;

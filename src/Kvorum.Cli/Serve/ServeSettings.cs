@@ -112,6 +112,12 @@ internal sealed record ServeSettings
 
     public TimeSpan MirrorCompareInterval { get; init; } = TimeSpan.FromMinutes(10);
 
+    public string? BackupDir { get; init; }
+
+    public TimeSpan? BackupInterval { get; init; }
+
+    public int? BackupKeep { get; init; }
+
     public LogFormat LogFormat { get; init; } = LogFormat.Text;
 
     public LogLevel LogLevel { get; init; } = LogLevel.Information;
@@ -210,6 +216,9 @@ internal sealed record ServeSettings
         ClientTls = ClientTls,
         PeerTls = PeerTls,
         AllowInsecure = AllowInsecure,
+        BackupPath = BackupDir,
+        BackupInterval = BackupInterval,
+        BackupsKept = BackupKeep,
         Mirror = Mirror,
         MirrorCompareInterval = MirrorCompareInterval,
         Lab = HasLab ? new LabOptions { IsOpenToRemote = IsLabRemote, AskOwner = askOwner } : null,

@@ -90,6 +90,7 @@ internal static class ServeSettingsTable
         new("allow-insecure", "true|false", "Allow plaintext on non-loopback addresses.", "false",
             (settings, text) => settings with { AllowInsecure = SettingText.Boolean(text) })
         { IsSwitch = true },
+        .. Backup(),
         .. Mirror(),
         new("lab", "true|false", "Enable fault injection; not for production data.", "false",
             (settings, text) => settings with { HasLab = SettingText.Boolean(text) })
@@ -115,6 +116,16 @@ internal static class ServeSettingsTable
         new("engine-buffer-bytes", "BYTES", "RocksDB write buffer size.",
             "64MiB, at most 1/48 of memory",
             (settings, text) => settings with { EngineBufferBytes = SettingText.Bytes(text, 64 << 10, 1L << 34) }),
+    ];
+
+    private static Setting[] Backup() =>
+    [
+        new("backup-dir", "DIR", "Directory for scheduled backups; created if missing.", "none",
+            (settings, text) => settings with { BackupDir = SettingText.NotEmpty(text, "a directory") }),
+        new("backup-interval", "TIME", "Time between backups, such as 30m or 24h.", "1h",
+            (settings, text) => settings with { BackupInterval = SettingText.Interval(text) }),
+        new("backup-keep", "COUNT", "How many of its backups this node keeps.", "24",
+            (settings, text) => settings with { BackupKeep = (int)SettingText.Count(text, 1, BackupSettings.KeptMax) }),
     ];
 
     private static Setting[] Mirror() =>

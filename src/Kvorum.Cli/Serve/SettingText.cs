@@ -144,6 +144,11 @@ internal static class SettingText
             : throw new FormatException(Expected);
     }
 
+    /// <summary>Requires a unit: a bare number means milliseconds in some settings and hours in another.</summary>
+    public static TimeSpan Interval(string text) => text is [.., 's' or 'm' or 'h']
+        ? Retention(text)
+        : throw new FormatException("a duration in s, m or h, such as 30m or 24h");
+
     public static long Bytes(string text, long bytesMin, long bytesMax)
     {
         var expected = $"bytes from {bytesMin} to {bytesMax}, or with a unit such as 512KiB or 64MiB";

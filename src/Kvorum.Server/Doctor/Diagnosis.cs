@@ -48,6 +48,7 @@ internal static class Diagnosis
                 .Concat(HistoryFindings.Of(checkup))
                 .Concat(MirrorFindings.Of(checkup))
                 .Concat(UpgradeFindings.Of(checkup))
+                .Concat(BackupFindings.Of(checkup))
                 .Concat(SettingFindings.Of(checkup))
                 .OrderBy(finding => finding.Severity),
         ];

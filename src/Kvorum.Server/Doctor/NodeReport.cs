@@ -77,6 +77,8 @@ internal sealed record NodeReport
     /// <summary>Null when it has none, or does not tell.</summary>
     public MirrorReport? Mirror { get; init; }
 
+    public BackupStatus? Backup { get; init; }
+
     public int Pid { get; init; }
 
     public string Version { get; init; } = "";
@@ -167,6 +169,7 @@ internal sealed record NodeReport
                 ? roundTrips.EnumerateObject().ToDictionary(peer => peer.Name, peer => peer.Value.GetInt64())
                 : [],
             Mirror = MirrorReport.Of(status),
+            Backup = BackupStatus.Of(status),
             Pid = (int)Number(status, "pid"),
             Version = Text(status, "version") ?? "",
             ClusterVersion = NumberOrNull(status, "cluster_version") ?? 1,

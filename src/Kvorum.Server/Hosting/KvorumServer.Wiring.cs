@@ -82,6 +82,8 @@ public sealed partial class KvorumServer
         lab?.Begin(context, new LabNode(lab, host, context, logger));
         var mirror = RedisMirror.Of(context, loggers);
         context.Mirror = mirror?.Board;
+        var backups = BackupSchedule.Of(context, logger);
+        context.Backup = () => backups?.Status();
         var watch = new MembershipWatch(
             context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time);
         var clients = options.ListenClientUrls.Count == 0
@@ -101,6 +103,7 @@ public sealed partial class KvorumServer
             server._watching = Task.WhenAll(
                 watch.RunAsync(server._watchStop.Token), new Figures(context).RunAsync(server._watchStop.Token),
                 new PeerUrlUpdate(context, logger).RunAsync(server._watchStop.Token),
+                backups?.RunAsync(server._watchStop.Token) ?? Task.CompletedTask,
                 mirror?.RunAsync(server._watchStop.Token) ?? Task.CompletedTask);
             server._logger.Serving(
                 options.Name, clients is null ? "the host application's ports" : UrlsText(Listeners.UrlsOf(clients)),

@@ -77,6 +77,9 @@ internal sealed class ServerContext : IDisposable
     /// <summary>What the node's mirror tells; null on a node without one.</summary>
     public Mirror.MirrorBoard? Mirror { get; set; }
 
+    /// <summary>Returns null on a node without scheduled backups.</summary>
+    public Func<BackupStatus?> Backup { get; set; } = () => null;
+
     /// <summary>True once the server stops: it is not ready any more and takes no new work.</summary>
     public bool IsDraining => _draining.IsCancellationRequested;
 

@@ -86,6 +86,15 @@ public sealed class KvorumOptions
     /// </summary>
     public long? HistoryRevisions { get; set; }
 
+    /// <summary>The directory for scheduled backups, relative to the content root. Default: no backups.</summary>
+    public string? BackupPath { get; set; }
+
+    /// <summary>Time between backups, from 1 second to 366 days. Default: 1 hour.</summary>
+    public TimeSpan? BackupInterval { get; set; }
+
+    /// <summary>How many of its backups this node keeps, from 1 to 10,000. Default: 24.</summary>
+    public int? BackupsKept { get; set; }
+
     /// <summary>Log bytes after which the state is written down as a whole. Default: 256 MiB.</summary>
     public long SnapshotLogBytes { get; set; } = 256L * 1024 * 1024;
 

@@ -58,6 +58,7 @@ internal static class OptionCheck
             options.AllowedOrigins.All(IsOrigin), "cors", "* or origins such as https://ops.example",
             string.Join(',', options.AllowedOrigins));
         ValidateMirror(options);
+        _ = BackupSettings.Of(options);
         if (!options.AllowInsecure)
         {
             RefuseClearText("listen-client-urls", options.ListenClientUrls);
@@ -244,7 +245,7 @@ internal static class OptionCheck
 
     private static bool IsNameCharacter(char value) => char.IsAsciiLetterOrDigit(value) || value is '-' or '_' or '.';
 
-    private static void Require(bool holds, string option, string expected, string found)
+    public static void Require(bool holds, string option, string expected, string found)
     {
         if (!holds)
         {

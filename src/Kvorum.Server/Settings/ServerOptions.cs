@@ -90,6 +90,15 @@ public sealed record ServerOptions
     /// </summary>
     public long? HistoryRevisions { get; init; }
 
+    /// <summary>The directory for scheduled backups, outside of the data directory. Default: no backups.</summary>
+    public string? BackupPath { get; init; }
+
+    /// <summary>Time between backups, from 1 second to 366 days. Default: 1 hour.</summary>
+    public TimeSpan? BackupInterval { get; init; }
+
+    /// <summary>How many of its backups this node keeps, from 1 to 10,000. Default: 24.</summary>
+    public int? BackupsKept { get; init; }
+
     /// <summary>
     /// How often a watcher that asks for it hears how far it is while nothing happens. Default 10 min, as etcd's.
     /// </summary>

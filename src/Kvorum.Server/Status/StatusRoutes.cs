@@ -100,6 +100,7 @@ internal sealed class StatusRoutes(ServerContext context)
 
         json.WriteEndArray();
         MirrorJson.Write(json, context.Mirror?.Current, status.Revision);
+        context.Backup()?.Write(json);
         json.WriteString("time"u8, context.Time.GetUtcNow());
         json.WriteNumber("uptime_seconds"u8, UptimeSeconds(context));
         json.WriteStartArray("client_urls"u8);

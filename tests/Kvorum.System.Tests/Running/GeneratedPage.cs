@@ -20,7 +20,7 @@ internal static class GeneratedPage
         Assert.True(written == File.ReadAllText(path), $"{file} is out of date: run this test with KVORUM_REWRITE=1.");
     }
 
-    private static string FindRoot()
+    public static string FindRoot()
     {
         for (var folder = new DirectoryInfo(AppContext.BaseDirectory); folder is not null; folder = folder.Parent)
         {

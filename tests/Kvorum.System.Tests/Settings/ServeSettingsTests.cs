@@ -24,6 +24,14 @@ public sealed class ServeSettingsTests : IDisposable
     }
 
     [Fact]
+    public void Backup_settings_reach_the_server_and_the_interval_needs_a_unit()
+    {
+        var settings = Read(Flags(("backup-dir", "'/mnt/b'\r"), ("backup-interval", "1h30m"), ("backup-keep", "7")));
+        Assert.Equal(new("/mnt/b", TimeSpan.FromMinutes(90), 7), BackupSettings.Of(settings.ToServerOptions()));
+        Assert.Throws<UsageException>(() => Read(Flags(("backup-dir", "b"), ("backup-interval", "60"))));
+    }
+
+    [Fact]
     public void Flags_win_over_environment_over_file_over_defaults()
     {
         var file = WriteFile("""{"election-timeout": 2001, "heartbeat-interval": 101, "request-timeout": 3001}""");

@@ -36,7 +36,7 @@ internal sealed record ProjectRule(
             ["Kvorum.Protocol", "Kvorum.Retries"], ["Google.Protobuf", "Microsoft.Extensions.Logging.Abstractions"]),
         new("Kvorum.Client.AspNetCore", "Kvorum.Client.AspNetCore", ["Kvorum.Client"], []),
         new("Kvorum.Server", "Kvorum.Server",
-            ["Kvorum.Node", "Kvorum.Kv", "Kvorum.Protocol"],
+            ["Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Protocol"],
             ["Google.Protobuf", "Microsoft.AspNetCore.OpenApi", "StackExchange.Redis"]),
         new("Kvorum.Testing", "Kvorum.Testing", ["Kvorum.Server", "Kvorum.Node"], []),
         new("Kvorum.Cli", "kvorum",

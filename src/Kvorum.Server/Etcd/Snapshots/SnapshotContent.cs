@@ -11,8 +11,7 @@ internal sealed class SnapshotContent : IDisposable
     private readonly string _path;
     private readonly FileStream _source;
     private readonly BoltReader _file;
-    private readonly CancellationToken _cancel;
-    private readonly IProgress<EtcdSnapshotProgress>? _progress;
+    private readonly Action<EtcdSnapshotProgress> _onProgress;
 
     /// <summary>Of checking and reading together.</summary>
     private readonly long _bytesTotal;
@@ -24,20 +23,28 @@ internal sealed class SnapshotContent : IDisposable
     public SnapshotContent(
         string path, bool mayLackHash, IProgress<EtcdSnapshotProgress>? progress = null, string? scratchPath = null,
         CancellationToken cancel = default)
+        : this(
+            new SnapshotSource(path, scratchPath ?? Path.GetTempPath(), cancel).Open(),
+            path == SnapshotSource.StandardInput ? "stdin" : path,
+            mayLackHash || Directory.Exists(path), // The database in a data directory never has a hash.
+            done =>
+            {
+                cancel.ThrowIfCancellationRequested();
+                progress?.Report(done);
+            })
     {
-        _path = path == SnapshotSource.StandardInput ? "stdin" : path;
-        _progress = progress;
-        _cancel = cancel;
-        _source = new SnapshotSource(path, scratchPath ?? Path.GetTempPath(), cancel).Open();
+    }
+
+    private SnapshotContent(FileStream source, string path, bool mayLackHash, Action<EtcdSnapshotProgress> onProgress)
+    {
+        (_source, _path, _onProgress) = (source, path, onProgress);
         try
         {
             _file = new BoltReader(_source, _path);
             FileBytes = _source.Length;
             _bytesTotal = FileBytes + _file.End;
-
-            // The database in a data directory never has a hash.
             var check = new SnapshotCheck(_source, _path, _file);
-            (Hash, HasHash) = check.Run(mayLackHash || Directory.Exists(path), Report);
+            (Hash, HasHash) = check.Run(mayLackHash, Report);
         }
         catch
         {
@@ -77,6 +84,14 @@ internal sealed class SnapshotContent : IDisposable
     /// <summary>Users in the file; nothing is made of them.</summary>
     public int UserCount => _file.Read("authUsers").Count();
 
+    /// <summary>Checks the hash, pages, rows and leases of an open file without loading them into memory.</summary>
+    /// <exception cref="InvalidDataException">A restore would reject the file.</exception>
+    public static void Verify(FileStream file, string name, Action onProgress)
+    {
+        file.Position = 0;
+        new SnapshotContent(file, name, mayLackHash: false, _ => onProgress()).Fill(null, []);
+    }
+
     /// <summary>Reads all rows and leases.</summary>
     /// <param name="revisionIncrease">By how much the next revision is higher than in the snapshot.</param>
     /// <param name="isCompacted">What was before the newest revision is forgotten.</param>
@@ -104,13 +119,14 @@ internal sealed class SnapshotContent : IDisposable
     public void Dispose() => _source.Dispose();
 
     /// <param name="detached">Rows that are put on no lease, whatever they say.</param>
-    private (long Revision, long Compacted) Fill(InitialState state, HashSet<Revision> detached)
+    private (long Revision, long Compacted) Fill(InitialState? state, HashSet<Revision> detached)
     {
         foreach (var row in _file.Read("lease"))
         {
             var lease = LeaseOf(row.Value);
             Require(lease.Ttl is > 0 and <= LeaseGrant.TtlSecondsMax, "a lease with a time to live", $"{lease.Ttl} s");
-            Require(state.Grant(lease.Id, lease.Ttl), "at most 1,000,000 leases, each once", $"{lease.Id:x} beyond");
+            var isGranted = state?.Grant(lease.Id, lease.Ttl) ?? true;
+            Require(isGranted, "at most 1,000,000 leases, each once", $"{lease.Id:x} beyond");
         }
 
         // The first write of an empty store makes revision 2.
@@ -133,13 +149,9 @@ internal sealed class SnapshotContent : IDisposable
         return (Math.Max(revision, compacted), compacted);
     }
 
-    private void Report(long bytesDone)
-    {
-        _cancel.ThrowIfCancellationRequested();
-        _progress?.Report(new(bytesDone, _bytesTotal));
-    }
+    private void Report(long bytesDone) => _onProgress(new(bytesDone, _bytesTotal));
 
-    private void Add(InitialState state, in BucketRow row, Revision at, bool isDetached)
+    private void Add(InitialState? state, in BucketRow row, Revision at, bool isDetached)
     {
         var stored = Parse(row.Value);
         var (key, value) = (stored.Key, stored.Value);
@@ -147,7 +159,7 @@ internal sealed class SnapshotContent : IDisposable
             $"one of {key.Length} at revision {at.Main}");
         if (row.Key.Length > EtcdRow.RevisionBytes)
         {
-            state.Delete(key.Span, at);
+            state?.Delete(key.Span, at);
             return;
         }
 
@@ -158,7 +170,7 @@ internal sealed class SnapshotContent : IDisposable
                 && stored.Version >= 1,
             "consistent key revisions", $"a mismatch at revision {at.Main}");
         var lease = isDetached ? 0 : stored.Lease;
-        state.Put(key.Span, value.Span, new RowHeader(at, stored.CreateRevision, stored.Version, lease, false));
+        state?.Put(key.Span, value.Span, new RowHeader(at, stored.CreateRevision, stored.Version, lease, false));
     }
 
     private V3.KeyValue Parse(ReadOnlyMemory<byte> value)

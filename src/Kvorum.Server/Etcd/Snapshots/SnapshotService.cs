@@ -23,8 +23,11 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
     /// <summary>A caller that takes nothing for this long is given up.</summary>
     private static readonly TimeSpan IdleMax = TimeSpan.FromMinutes(1);
 
-    private readonly int _batchBytes = (int)Math.Min(node.Context.Budget.BytesMax / 16, RowSorter.BatchBytes);
     private int _open;
+
+    /// <summary>What taking one snapshot needs: a batch of rows, and as much again for sorting it.</summary>
+    public static int MemoryBytesOf(ServerContext context) =>
+        2 * (int)Math.Min(context.Budget.BytesMax / 16, RowSorter.BatchBytes);
 
     public IEnumerable<GrpcMethod> Methods()
     {
@@ -46,9 +49,9 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
             }
 
             // A backup is never refused for memory: there are few at a time, and they size their buffers to the budget.
-            call.Memory.Overdraw(2 * _batchBytes);
+            call.Memory.Overdraw(MemoryBytesOf(node.Context));
             call.Memory.MustRespond = true;
-            using var file = await TakeAsync(call).ConfigureAwait(false);
+            using var file = await TakeAsync(node.Context, call.CaptureAsync, logger, call.Cancel).ConfigureAwait(false);
             await SendAsync(file, responses, call).ConfigureAwait(false);
         }
         finally
@@ -57,24 +60,24 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
         }
     }
 
-    private async Task<SnapshotFile> TakeAsync(GrpcCall call)
+    public static async Task<SnapshotFile> TakeAsync(
+        ServerContext context, Func<Task<NodeCapture>> captureAsync, ILogger logger, CancellationToken cancel)
     {
-        var options = node.Context.Options;
+        var (options, batchBytes) = (context.Options, MemoryBytesOf(context) / 2);
         var scratch = new ScratchFile(options.DataPath, ReservedSegments * options.WalSegmentBytes);
         try
         {
             MemberStatus[] members =
             [
-                .. node.Status.Members.Select(
-                    member => member with { Address = node.Context.AddressOf(member) }),
+                .. context.Status.Members.Select(member => member with { Address = context.AddressOf(member) }),
             ];
-            var expansionBytesMax = SnapshotFile.ExpansionBytesFor(node.Status);
-            var capture = await call.CaptureAsync().ConfigureAwait(false);
+            var expansionBytesMax = SnapshotFile.ExpansionBytesFor(context.Status);
+            var capture = await captureAsync().ConfigureAwait(false);
 
             // It waits for the disk, for seconds: on a thread of its own. Begun in any case, or nobody would let go of
             // what was captured.
             var file = await Task.Factory.StartNew(
-                () => SnapshotFile.Create(capture, members, scratch, call.Cancel, _batchBytes, expansionBytesMax),
+                () => SnapshotFile.Create(capture, members, scratch, cancel, batchBytes, expansionBytesMax),
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
             if (file.OmitsHistory)
             {

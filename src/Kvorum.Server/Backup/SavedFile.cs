@@ -1,6 +1,6 @@
 using Kvorum.Storage;
 
-namespace Kvorum.Cli.Backup;
+namespace Kvorum.Server;
 
 /// <summary>
 /// A file that appears under its name when it is whole and on the disk, or not at all. Until then it is a locked
@@ -10,7 +10,7 @@ internal sealed class SavedFile : IDisposable
 {
     private const string TemporaryPrefix = ".kvorum-save-";
 
-    private readonly FileDisk _disk = new();
+    private readonly IDisk _disk;
     private readonly string _path;
     private readonly string _directory;
     private readonly string _temporaryPath;
@@ -19,15 +19,11 @@ internal sealed class SavedFile : IDisposable
     private readonly IDiskFile _file;
 
     /// <exception cref="IOException">The folder does not exist or cannot be written.</exception>
-    public SavedFile(string path)
+    public SavedFile(string path, IDisk disk)
     {
+        _disk = disk;
         _path = Path.GetFullPath(path);
         _directory = Path.GetDirectoryName(_path) ?? "/";
-        if (_path.Split('/') is ["", "proc", ..] or ["", "dev", not "shm", ..])
-        {
-            throw new UsageException($"FILE: expected a regular file path, found {_path}; '-' writes to stdout.");
-        }
-
         if (Directory.Exists(_path) || !Directory.Exists(_directory))
         {
             throw new IOException(Directory.Exists(_path)
@@ -41,7 +37,7 @@ internal sealed class SavedFile : IDisposable
         try
         {
             var share = OperatingSystem.IsWindows() ? FileShare.ReadWrite | FileShare.Delete : FileShare.None;
-            Content = new FileStream(_temporaryPath, FileMode.Open, FileAccess.Write, share, bufferSize: 0);
+            Content = new FileStream(_temporaryPath, FileMode.Open, FileAccess.ReadWrite, share, bufferSize: 0);
             Content.SetLength(1); // Tells other saves that the lock was taken.
         }
         catch
@@ -51,19 +47,21 @@ internal sealed class SavedFile : IDisposable
         }
     }
 
-    public Stream Content { get; } = Stream.Null;
+    public FileStream Content { get; }
 
     /// <summary>Makes the file durable and gives it its name.</summary>
-    public void Publish()
+    /// <param name="verify">Runs after the sync; it throws to reject the file.</param>
+    public void Publish(Action? verify = null)
     {
         _file.Sync();
+        verify?.Invoke();
         _disk.Rename(_temporaryPath, _path);
         _disk.SyncDirectory(_directory);
     }
 
     public void Dispose()
     {
-        Content.Dispose();
+        Content?.Dispose(); // Null if the constructor failed.
         _file.Dispose();
         File.Delete(_temporaryPath);
     }

@@ -1,0 +1,97 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Storage;
+
+namespace Kvorum.Server;
+
+/// <param name="Time">The backup holds every write that was acknowledged before this time.</param>
+internal sealed record BackupFile(string Name, DateTimeOffset Time, long Revision);
+
+/// <summary>
+/// One node's backups in a directory that others may share. A file gets its name only once it is verified, so the
+/// names are the schedule's whole state. Every method blocks on the disk.
+/// </summary>
+internal sealed class BackupDirectory(ServerContext context, BackupSettings settings, IDisk disk)
+{
+    private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
+    private const long SpaceCheckBytes = 1 << 20;
+
+    private readonly string _prefix = $"{context.Options.Name}-{context.Status.ClusterId:x16}-";
+
+    /// <summary>Newest first: by revision, because the clock may have been wrong.</summary>
+    public IEnumerable<BackupFile> List() => !Directory.Exists(settings.Directory)
+        ? []
+        : Directory.EnumerateFiles(settings.Directory, $"{_prefix}*.db").Select(Parse).OfType<BackupFile>()
+            .OrderByDescending(file => (file.Revision, file.Time));
+
+    /// <param name="onProgress">Called often; it throws to abandon the backup.</param>
+    public BackupFile Save(SnapshotFile snapshot, DateTimeOffset time, Action onProgress)
+    {
+        if (!Directory.Exists(settings.Directory))
+        {
+            disk.CreateDirectory(settings.Directory); // An existing one keeps its permissions.
+        }
+
+        var backup = FileOf(time, snapshot.Revision);
+        using var file = new SavedFile(Path.Combine(settings.Directory, backup.Name), disk);
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var nextCheck = 0L;
+        foreach (var part in snapshot.Read())
+        {
+            onProgress();
+            if (file.Content.Position >= nextCheck)
+            {
+                ProtectDataDisk(snapshot.Bytes - file.Content.Position);
+                nextCheck = file.Content.Position + SpaceCheckBytes;
+            }
+
+            hash.AppendData(part.Span);
+            file.Content.Write(part.Span);
+        }
+
+        file.Content.Write(hash.GetHashAndReset());
+        file.Publish(verify: () => SnapshotContent.Verify(file.Content, backup.Name, onProgress));
+        return backup;
+    }
+
+    /// <summary>Spares higher revisions: they hold data that this node has lost, as after a wiped disk.</summary>
+    public void Prune(BackupFile newest, Action onProgress)
+    {
+        var older = List().Where(file => file.Name != newest.Name && file.Revision <= newest.Revision);
+        foreach (var file in older.Skip(settings.Kept - 1))
+        {
+            onProgress();
+            disk.Delete(Path.Combine(settings.Directory, file.Name));
+        }
+    }
+
+    /// <summary>Leaves room for the log and the next Raft snapshot or engine compaction.</summary>
+    private void ProtectDataDisk(long remainingBytes)
+    {
+        var options = context.Options;
+        var (data, backups) = (new DriveInfo(options.DataPath), new DriveInfo(settings.Directory));
+        var free = backups.AvailableFreeSpace;
+
+        // Volumes of one pool have different device ids, but report the same size or the same free space.
+        var isShared = free == data.AvailableFreeSpace || backups.TotalSize == data.TotalSize;
+        var reserved = (Int128)options.SnapshotLogBytes + (2 * (options.WalSegmentBytes + context.Status.EngineBytes));
+        if (isShared && free - remainingBytes < reserved)
+        {
+            throw new IOException(
+                $"{settings.Directory} appears to share the data disk: expected {remainingBytes} free bytes for the "
+                + $"backup and {reserved} for the node, found {free}.");
+        }
+    }
+
+    private BackupFile FileOf(DateTimeOffset time, long revision) =>
+        new($"{_prefix}{time.ToString(TimeFormat, CultureInfo.InvariantCulture)}-r{revision}.db", time, revision);
+
+    private BackupFile? Parse(string path) =>
+        Path.GetFileNameWithoutExtension(path)[_prefix.Length..].Split("-r") is [var timeText, var revisionText]
+        && DateTimeOffset.TryParseExact(
+            timeText, TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)
+        && long.TryParse(revisionText, NumberStyles.None, CultureInfo.InvariantCulture, out var revision)
+            ? new BackupFile(Path.GetFileName(path), time, revision)
+            : null;
+}

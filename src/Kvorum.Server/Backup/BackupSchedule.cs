@@ -1,0 +1,125 @@
+using Kvorum.Kv;
+using Kvorum.Node;
+using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+/// <summary>Takes a backup whenever the last good one is an interval old. No failure reaches the node.</summary>
+internal sealed class BackupSchedule(
+    ServerContext context, BackupSettings settings, IDisk disk, TimeProvider time, ILogger logger)
+{
+    private static readonly TimeSpan RetryMin = TimeSpan.FromSeconds(5);
+
+    /// <summary>Limits the backoff, and how long a clock change or a suspended machine goes unnoticed.</summary>
+    private static readonly TimeSpan WaitMax = TimeSpan.FromMinutes(15);
+
+    private static readonly RangeQuery AnyKey = new(new byte[] { 0 }, default) { CountOnly = true };
+
+    private readonly BackupDirectory _directory = new(context, settings, disk);
+    private readonly BackupWorker _worker = new(time);
+    private volatile BackupFile? _last;
+    private volatile string? _problem;
+    private long _failures;
+    private TimeSpan _backoff = RetryMin;
+
+    /// <summary>Null also for a backup dated in the future, whose age is unknown.</summary>
+    private TimeSpan? Age => _last is { } last && time.GetUtcNow() - last.Time is { Ticks: >= 0 } age ? age : null;
+
+    private TimeSpan UntilDue => settings.Interval - Age is { Ticks: > 0 } left ? left : TimeSpan.Zero;
+
+    public static BackupSchedule? Of(ServerContext context, ILogger logger) =>
+        BackupSettings.Of(context.Options) is { } settings
+            ? new BackupSchedule(context, settings, new FileDisk(), context.Time, logger)
+            : null;
+
+    public BackupStatus Status() => new(
+        settings.Directory, (long)settings.Interval.TotalSeconds, _last?.Name, (long?)Age?.TotalSeconds, _problem,
+        Volatile.Read(ref _failures));
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        try
+        {
+            while (true)
+            {
+                var wait = await StepAsync(stop).ConfigureAwait(false);
+                await Task.Delay(Min(wait, WaitMax), time, stop).ConfigureAwait(false);
+            }
+        }
+        catch (Exception) when (stop.IsCancellationRequested)
+        {
+            await _worker.DrainAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Takes a backup if one is due, and returns the time until the next attempt.</summary>
+    public async Task<TimeSpan> StepAsync(CancellationToken stop)
+    {
+        try
+        {
+            if (_last is null)
+            {
+                await _worker.RunAsync(_ => FindLast(), stop).ConfigureAwait(false);
+                _problem = UntilDue > TimeSpan.Zero ? null : _problem;
+            }
+
+            if (UntilDue == TimeSpan.Zero)
+            {
+                await BackUpAsync(stop).ConfigureAwait(false);
+                (_problem, _backoff) = (null, RetryMin);
+            }
+
+            return UntilDue;
+        }
+        catch (Exception e) when (!stop.IsCancellationRequested)
+        {
+            Interlocked.Increment(ref _failures);
+            var problem = TypedText.Escape(e.Message);
+            if (problem != _problem)
+            {
+                logger.BackupFailed(problem);
+            }
+
+            // Waiting for a quorum is cheap; other attempts may copy the whole store.
+            (_problem, _backoff) = (problem, e is KvorumException ? RetryMin : Min(2 * _backoff, WaitMax));
+            return Min(_backoff, settings.Interval);
+        }
+    }
+
+    private static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
+
+    private void FindLast() =>
+        _last = _directory.List().Where(file => file.Time <= time.GetUtcNow()).MaxBy(file => file.Time);
+
+    private async Task BackUpAsync(CancellationToken stop)
+    {
+        _worker.ThrowIfStalled();
+
+        // This read fails without a quorum or under the CORRUPT alarm: such state must not displace a good backup.
+        var (node, started) = (context.Gate.ForServer(), time.GetUtcNow());
+        await node.ReadAsync(AnyKey, Consistency.Linearizable, context.Gate.Timeout, stop).ConfigureAwait(false);
+
+        var memoryBytes = SnapshotService.MemoryBytesOf(context);
+        context.Budget.Overdraw(MemoryUse.Streams, memoryBytes);
+        try
+        {
+            // The engine view is released before the backup disk is touched.
+            using var snapshot = await SnapshotService.TakeAsync(context, () => node.CaptureAsync(stop), logger, stop)
+                .ConfigureAwait(false);
+            await _worker.RunAsync(onProgress => Save(snapshot, started, onProgress), stop).ConfigureAwait(false);
+        }
+        finally
+        {
+            context.Budget.Release(MemoryUse.Streams, memoryBytes);
+        }
+    }
+
+    private void Save(SnapshotFile snapshot, DateTimeOffset started, Action onProgress)
+    {
+        var saved = _last = _directory.Save(snapshot, started, onProgress);
+        logger.BackupSaved(saved.Name);
+        _directory.Prune(saved, onProgress);
+    }
+}

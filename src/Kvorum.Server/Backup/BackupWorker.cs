@@ -1,0 +1,55 @@
+namespace Kvorum.Server;
+
+/// <summary>
+/// Runs one operation at a time on a disk that may hang. A blocked system call cannot be cancelled, so its thread is
+/// abandoned, and no other starts until it returns.
+/// </summary>
+internal sealed class BackupWorker(TimeProvider time)
+{
+    public static readonly TimeSpan StallMax = TimeSpan.FromMinutes(10);
+
+    private static readonly TimeSpan CleanUpMax = TimeSpan.FromSeconds(1);
+
+    private Task _running = Task.CompletedTask;
+
+    /// <param name="operation">Reports progress through its argument, which throws once it is abandoned.</param>
+    /// <exception cref="IOException">It made no progress for <see cref="StallMax"/>.</exception>
+    public async Task RunAsync(Action<Action> operation, CancellationToken stop)
+    {
+        ThrowIfStalled();
+        using var stall = new CancellationTokenSource(StallMax, time);
+        using var link = stop.Register(stall.Cancel);
+        var abandon = stall.Token;
+        _running = Task.Factory.StartNew(
+            () => operation(OnProgress), abandon, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        try
+        {
+            await _running.WaitAsync(abandon).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        }
+        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+        {
+            throw Stalled();
+        }
+
+        void OnProgress()
+        {
+            abandon.ThrowIfCancellationRequested();
+            stall.CancelAfter(StallMax);
+        }
+    }
+
+    public void ThrowIfStalled()
+    {
+        if (!_running.IsCompleted)
+        {
+            throw Stalled();
+        }
+    }
+
+    /// <summary>Gives a cancelled operation a moment to remove its temporary file.</summary>
+    public async Task DrainAsync() =>
+        await _running.WaitAsync(CleanUpMax).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private static IOException Stalled() =>
+        new($"The backup disk has not responded for at least {StallMax.TotalMinutes} minutes.");
+}

@@ -1,0 +1,12 @@
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+internal static partial class Log
+{
+    [LoggerMessage(2600, LogLevel.Information, "Saved and verified the backup {File}.")]
+    public static partial void BackupSaved(this ILogger logger, string file);
+
+    [LoggerMessage(2601, LogLevel.Warning, "The scheduled backup failed and will be retried: {Reason}")]
+    public static partial void BackupFailed(this ILogger logger, string reason);
+}

@@ -1,0 +1,17 @@
+namespace Kvorum.Server;
+
+internal static class BackupMetrics
+{
+    public static void Write(PrometheusWriter page, BackupStatus? backup)
+    {
+        if (backup is null)
+        {
+            return;
+        }
+
+        page.Gauge("kvorum_backup_age_seconds", "Age of the last verified backup; +Inf while there is none.",
+            backup.AgeSeconds ?? double.PositiveInfinity);
+        page.Gauge("kvorum_backup_interval_seconds", "Configured time between backups.", backup.IntervalSeconds);
+        page.Counter("kvorum_backup_failures_total", "Failed backup attempts.", backup.Failures);
+    }
+}
