@@ -40,6 +40,8 @@ public sealed class PackageFeed : IAsyncLifetime
         }
     }
 
+    public string FileOf(string id) => Path($"feed/{id}.{Version}.nupkg");
+
     /// <summary>An empty folder outside of the repository that knows the feed.</summary>
     public string NewFolder(string name)
     {

@@ -1,3 +1,5 @@
+using System.IO.Compression;
+
 namespace Kvorum.Simulator.Tests;
 
 /// <summary>Plans survive the way through text, and a wrong line is named.</summary>
@@ -19,6 +21,18 @@ public class ScenarioTextTests
             Assert.Equal(plan.Faults.Count, again.Plan.Faults.Count);
             Assert.Equal(plan.Operations.Count, again.Plan.Operations.Count);
         }
+    }
+
+    /// <summary>That build wrote its bundled scenarios and the shortened plans of seeds 1 to 40.</summary>
+    [Fact]
+    public void Scenario_files_of_the_released_build_are_read_without_loss()
+    {
+        using var file = File.OpenRead(Path.Combine(AppContext.BaseDirectory, "Released/8ebd899-scenarios.txt.gz"));
+        using var reader = new StreamReader(new GZipStream(file, CompressionMode.Decompress));
+        var texts = reader.ReadToEnd().Split("----\n");
+
+        Assert.Equal(72, texts.Length);
+        Assert.All(texts, text => Assert.Equal(text, ScenarioText.Format(ScenarioText.Parse(text))));
     }
 
     [Fact]

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Kvorum.Cli.Serve;
+using Kvorum.Cli.Up;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.RocksDb;
@@ -72,6 +73,50 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         Extract(engine);
         EtcdImport.Run(Options("restored", engine), _directory.At("snapshot.db"));
         await AssertContentAsync(Open("restored", engine), hash, lease);
+    }
+
+    [Fact]
+    public void A_released_local_cluster_keeps_its_size_ports_and_token()
+    {
+        var directory = Path.Combine(GeneratedPage.FindRoot(), "tests/Kvorum.System.Tests/Released/8ebd899");
+        Assert.Equal(
+            new ClusterFile(3, 18100, "up-6ee91504aed04e70"),
+            ClusterFile.OpenOrDraw(new UpSettings(directory, null, null, IsLab: false, "table")));
+    }
+
+    /// <summary>strace kills the conversion at its first such system call, then at its second, and so on.</summary>
+    [Theory]
+    [Trait("Campaign", "long")]
+    [InlineData("memory", "rocksdb", "/^rename", 6304ul, 0x815fe4f7877896a9ul)]
+    [InlineData("memory", "rocksdb", "fsync", 6304ul, 0x815fe4f7877896a9ul)]
+    [InlineData("rocksdb", "memory", "/^rename", 9017ul, 0xa68e7d568206335eul)]
+    [InlineData("rocksdb", "memory", "fsync", 9017ul, 0xa68e7d568206335eul)]
+    public async Task A_killed_engine_conversion_resumes(string from, string to, string call, ulong index, ulong hash)
+    {
+        Assert.SkipUnless(File.Exists("/usr/bin/strace"), "Install strace.");
+        Assert.SkipWhen(RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");
+        for (var step = 1; ; step++)
+        {
+            var root = Directory.CreateDirectory(_directory.At($"{step}")).FullName;
+            ReleasedData.Extract(from, root);
+            Directory.Move($"{root}/n1", _directory.At($"killed-{step}"));
+            string[] convert = ["engine", "convert", "--data-dir", _directory.At($"killed-{step}"), "--to", to];
+            using var killed = KvorumProcess.Start(
+                "strace",
+                ["-fe", $"trace={call}", $"--inject={call}:signal=KILL:when={step}", KvorumProcess.Binary, .. convert],
+                new Dictionary<string, string>());
+            if (await killed.WaitForExitAsync(Wait.Usual) != 128 + 9)
+            {
+                Assert.True(killed.ExitCode == 0 && step > 1, killed.Errors);
+                return;
+            }
+
+            using var again = await KvorumProcess.RunAsync(convert);
+            Assert.True(again.ExitCode == 0 || again.Errors.Contains("already uses"), again.Errors);
+            var node = Open($"killed-{step}", to);
+            await Wait.UntilAsync("recovery", Wait.Usual, () => node.Status.StateHashIndex >= index);
+            Assert.Equal((index, hash), (node.Status.StateHashIndex, node.Status.StateHash));
+        }
     }
 
     private void Extract(string engine)

@@ -1,0 +1,68 @@
+using System.IO.Compression;
+using Kvorum.SystemTests.Released;
+using Kvorum.SystemTests.Running;
+
+namespace Kvorum.Package.Tests;
+
+[Collection(PackageCollection.Name)]
+[Trait("Campaign", "sample")]
+public sealed class ReleasedProgramTests(PackageFeed feed)
+{
+    /// <summary>Both runs use this server, and the second opens the first one's embedded node.</summary>
+    [Fact]
+    public async Task A_program_compiled_against_the_release_runs_with_its_libraries_and_with_these_packages()
+    {
+        var released = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync());
+        var folder = feed.NewFolder("released");
+        await File.WriteAllTextAsync(Path.Combine(folder, "shop.csproj"), $"""
+            <Project Sdk="Microsoft.NET.Sdk.Web">
+              <PropertyGroup>
+                <TargetFramework>net10.0</TargetFramework>
+                <ImplicitUsings>enable</ImplicitUsings>
+                <InvariantGlobalization>true</InvariantGlobalization>
+                <GenerateDependencyFile>false</GenerateDependencyFile>
+              </PropertyGroup>
+              <ItemGroup>
+                <Compile Include="{Repository.Root}/tests/Kvorum.Package.Tests/ReleasedProgram.txt" />
+                <Reference Include="{released}/Kvorum.*.dll;{released}/Google.Protobuf.dll" />
+              </ItemGroup>
+            </Project>
+            """);
+        await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:RunAnalyzers=false", "-p:UseSharedCompilation=false");
+
+        await Cluster.RunAsync(1, async cluster =>
+        {
+            var url = (await cluster.LeaderAsync()).ClientUrl;
+            Assert.Equal(Expected(run: 1), await Tool.DotnetAsync(folder, "out/shop.dll", url));
+            ReplaceLibraries(Path.Combine(folder, "out"));
+            Assert.Equal(Expected(run: 2), await Tool.DotnetAsync(folder, "out/shop.dll", url));
+        });
+    }
+
+    private static string Expected(int run) => $"""
+        txn True coffee
+        watch 2
+        lease True
+        lock held
+        collections 3 {run}
+        hosting coffee cached
+        embedded {new string('x', run)}
+        testing 2
+
+        """;
+
+    private void ReplaceLibraries(string output)
+    {
+        const string Protobuf = "Google.Protobuf.dll";
+        Array.ForEach(Directory.GetFiles(output, "Kvorum.*"), File.Delete);
+        File.Copy(Path.Combine(AppContext.BaseDirectory, Protobuf), Path.Combine(output, Protobuf), overwrite: true);
+        foreach (var id in PackageFeed.Ids)
+        {
+            using var package = ZipFile.OpenRead(feed.FileOf(id));
+            foreach (var entry in package.Entries.Where(entry => Path.GetExtension(entry.Name) == ".dll"))
+            {
+                entry.ExtractToFile(Path.Combine(output, entry.Name), overwrite: true);
+            }
+        }
+    }
+}
