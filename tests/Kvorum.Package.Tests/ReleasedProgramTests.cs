@@ -53,9 +53,13 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
 
     private void ReplaceLibraries(string output)
     {
-        const string Protobuf = "Google.Protobuf.dll";
         Array.ForEach(Directory.GetFiles(output, "Kvorum.*"), File.Delete);
-        File.Copy(Path.Combine(AppContext.BaseDirectory, Protobuf), Path.Combine(output, Protobuf), overwrite: true);
+        foreach (var dependency in new DirectoryInfo(AppContext.BaseDirectory).GetFiles("*.dll")
+            .Where(file => file.Name.Split('.')[0] is not ("Kvorum" or "kvorum" or "Microsoft" or "xunit")))
+        {
+            dependency.CopyTo(Path.Combine(output, dependency.Name), overwrite: true);
+        }
+
         foreach (var id in PackageFeed.Ids)
         {
             using var package = ZipFile.OpenRead(feed.FileOf(id));

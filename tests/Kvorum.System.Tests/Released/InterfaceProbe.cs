@@ -37,6 +37,7 @@ internal sealed class InterfaceProbe : IDisposable
         ["kvorum", .. var words, "&"] => await FirstLineAsync(words),
         ["kvorum", .. var words] => await (_client == KvorumProcess.Binary ? CallAsync(words) : SpawnAsync(words, "")),
         ["constants", var assembly, var type] => Constants(assembly, type),
+        ["until", var path, var name] => await UntilAsync(path, name),
         ["routes"] => InterfaceNames.OfOpenApi(await _http.GetStringAsync(new Uri($"{Url}/openapi.json"))),
         [var method, var path, .. var body] => await RequestAsync(method, path, body),
         _ => throw new FormatException(probe),
@@ -96,6 +97,12 @@ internal sealed class InterfaceProbe : IDisposable
             .. response.Headers.Select(header => header.Key).Except(["Date", "Transfer-Encoding", "Connection"]),
             .. InterfaceNames.Of(await response.Content.ReadAsStringAsync()),
         ];
+    }
+
+    private async Task<string[]> UntilAsync(string path, string name)
+    {
+        await Wait.UntilAsync(name, Wait.Usual, async () => (await RequestAsync("GET", path, [])).Contains(name));
+        return [name];
     }
 
     private IEnumerable<string> Constants(string assembly, string type)
