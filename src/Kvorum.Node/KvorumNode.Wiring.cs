@@ -157,8 +157,8 @@ public sealed partial class KvorumNode
             IsStateKept = machine.Engine.KeepsRecords,
         };
         var writer = new LogWriter(
-            NodeRecovery.Group, _recovery.Wal, _room, _syncs, new Outbox(_transport), _time, Metrics, Post,
-            PrepareSegment)
+            NodeRecovery.Group, _recovery.Wal, _room, _syncs, new Outbox(_transport, _fence.Withholds), _time, Metrics,
+            Post, PrepareSegment)
         {
             Logger = _logger,
             Observer = _options.Observer,
@@ -203,7 +203,7 @@ public sealed partial class KvorumNode
         {
             Raft = raft,
             Inbox = _inbox,
-            Outbox = new Outbox(_transport),
+            Outbox = new Outbox(_transport, _fence.Withholds),
             Writer = writer,
             WriterWorker = _writerWorker,
             Applier = applier,

@@ -6,12 +6,18 @@ namespace Kvorum.Node;
 /// <summary>
 /// Encodes messages and gives them to the transport. One per thread that sends: it reuses one buffer.
 /// </summary>
-internal sealed class Outbox(ITransport transport)
+/// <param name="withholds">Selects messages to drop, as a network might.</param>
+internal sealed class Outbox(ITransport transport, Func<Message, bool>? withholds = null)
 {
     private readonly ArrayBufferWriter<byte> _frame = new(4 * 1024);
 
     public void Send(Message message)
     {
+        if (withholds?.Invoke(message) == true)
+        {
+            return;
+        }
+
         _frame.ResetWrittenCount();
         MessageCodec.Encode(message, _frame);
         Invariant.Holds(_frame.WrittenCount <= PeerGate.FrameBytesMax, "A message fits a frame.");

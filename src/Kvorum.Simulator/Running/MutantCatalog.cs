@@ -23,7 +23,9 @@ public static class MutantCatalog
     public static bool IsBuiltIn => false;
 #endif
 
-    public static IReadOnlyList<Mutant> All { get; } =
+    public static IReadOnlyList<Mutant> All { get; } = [.. UpTo40, .. From41];
+
+    private static Mutant[] UpTo40 =>
     [
         new(1, "commits an entry of an earlier term by counting", "LogCabin #44, PySyncObj #169"),
         new(2, "does not write its vote", "PySyncObj #84"),
@@ -65,6 +67,10 @@ public static class MutantCatalog
         new(38, "drops session responses when it restores a snapshot", ""),
         new(39, "proposes a forwarded batch again when its leader is lost", ""),
         new(40, "depends on hash table iteration order", ""),
+    ];
+
+    private static Mutant[] From41 =>
+    [
         new(41, "counts a revision for a change that failed", "etcd #13766"),
         new(42, "drops a delete at the revision that is compacted", "etcd #18089, #19179"),
         new(43, "sends a watcher duplicate events", "etcd #15271"),

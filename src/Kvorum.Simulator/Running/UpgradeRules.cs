@@ -31,7 +31,10 @@ internal sealed class UpgradeRules(SimSettings settings, SimRoster roster, Marks
                 { Kind: EntryKind.Command, Payload.Span: [_, (byte)CommandKind.SetClusterVersion, ..] })
             {
                 RequireFence(node, "log entry");
-                marks.ReachIf(raft.Role is Role.Leader, IsNewCluster ? "upgrade.bootstrapped" : "upgrade.finalized");
+                if (raft.Role is Role.Leader)
+                {
+                    CheckProposal(raft.Membership);
+                }
             }
         }
     }
@@ -63,6 +66,20 @@ internal sealed class UpgradeRules(SimSettings settings, SimRoster roster, Marks
             && members.All(node => _machines[node.Place]?.ClusterVersion == ClusterVersion.Initial))
         {
             Report("U3", "Finalization has begun and every member supports it, but the cluster version did not rise.");
+        }
+    }
+
+    /// <summary>Later members are exempt: one may be added between the leader's decision and its entry.</summary>
+    private void CheckProposal(Membership membership)
+    {
+        marks.ReachIf(true, IsNewCluster ? "upgrade.bootstrapped" : "upgrade.finalized");
+        foreach (var node in Nodes.Take(settings.Voters))
+        {
+            if (node is { IsFenced: false, IsDamaged: false, Process.IsOpen: true }
+                && membership.Contains(new NodeId((ulong)node.Place)))
+            {
+                Report("U1", $"The leader raises the cluster version before node {node.Place} is fenced.");
+            }
         }
     }
 

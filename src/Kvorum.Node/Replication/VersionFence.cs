@@ -102,6 +102,27 @@ internal sealed class VersionFence
         }
     }
 
+    /// <summary>
+    /// Whether a message would take a peer past its fence. A node that connected before it became a member may have
+    /// been neither waited for nor refused.
+    /// </summary>
+    public bool Withholds(Message message)
+    {
+        if (message is not (AppendEntries or InstallSnapshot) || Own.Required == ClusterVersion.Initial)
+        {
+            return false;
+        }
+
+        int fence;
+        lock (_lock)
+        {
+            fence = Math.Max(ClusterVersion.Initial, _peers.GetValueOrDefault(message.To.Value)?.Required ?? 0);
+        }
+
+        return fence < Own.Required
+            && (fence < _machine.ClusterVersion || (message is AppendEntries append && RaisesAbove(append, fence)));
+    }
+
     /// <summary>Starts the first phase, which cannot be undone.</summary>
     public void Raise(int version)
     {
@@ -133,6 +154,20 @@ internal sealed class VersionFence
 
         _proposeAt = now + _options.ElectionTicks;
         return new SetClusterVersion(version);
+    }
+
+    private static bool RaisesAbove(AppendEntries append, int version)
+    {
+        foreach (ref readonly var entry in append.Entries.Span)
+        {
+            if (entry.Kind is EntryKind.Command && CommandCodec.TryDecode(entry.Payload, out var command)
+                && command is SetClusterVersion set && set.Version > version)
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     private static int SupportedIn(in PeerHello hello) => Math.Max(ClusterVersion.Initial, hello.Versions.Supported);
