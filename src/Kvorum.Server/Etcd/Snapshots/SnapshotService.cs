@@ -51,7 +51,8 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
             // A backup is never refused for memory: there are few at a time, and they size their buffers to the budget.
             call.Memory.Overdraw(MemoryBytesOf(node.Context));
             call.Memory.MustRespond = true;
-            using var file = await TakeAsync(node.Context, call.CaptureAsync, logger, call.Cancel).ConfigureAwait(false);
+            using var file = await TakeAsync(node.Context, call.CaptureAsync, logger, call.Cancel)
+                .ConfigureAwait(false);
             await SendAsync(file, responses, call).ConfigureAwait(false);
         }
         finally
