@@ -1,3 +1,5 @@
+using Kvorum.Raft;
+
 namespace Kvorum.Kv.Tests;
 
 /// <summary>The cluster version in the log, the state hash and snapshots.</summary>
