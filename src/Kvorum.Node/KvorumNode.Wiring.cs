@@ -94,7 +94,8 @@ public sealed partial class KvorumNode
         };
         _refusals = new RefusalLog(time, names, logger);
         _admin = new AdminDesk(executor, names, seed >> 1);
-        _board = new StatusBoard(options, _ledger, recovery, _room);
+        _fence = new VersionFence(options, recovery, transport, logger);
+        _board = new StatusBoard(options, _ledger, _fence, recovery, _room);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
         // Each worker's turn is guarded: what it throws ends the node, never just the turn.
@@ -156,8 +157,8 @@ public sealed partial class KvorumNode
             IsStateKept = machine.Engine.KeepsRecords,
         };
         var writer = new LogWriter(
-            NodeRecovery.Group, _recovery.Wal, _room, _syncs, new Outbox(_transport), _time, Metrics, Post,
-            PrepareSegment)
+            NodeRecovery.Group, _recovery.Wal, _room, _syncs, new Outbox(_transport, _fence.Withholds), _time, Metrics,
+            Post, PrepareSegment)
         {
             Logger = _logger,
             Observer = _options.Observer,
@@ -202,7 +203,7 @@ public sealed partial class KvorumNode
         {
             Raft = raft,
             Inbox = _inbox,
-            Outbox = new Outbox(_transport),
+            Outbox = new Outbox(_transport, _fence.Withholds),
             Writer = writer,
             WriterWorker = _writerWorker,
             Applier = applier,

@@ -137,13 +137,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     /// <summary>Completes at the first status that meets the condition, be it for one turn only.</summary>
     internal Task WaitForAsync(Func<NodeStatus, bool> condition) => _board.WaitForAsync(condition);
 
-    internal PeerHello HelloTo(ulong peer) => _ledger.HelloTo(peer);
+    internal PeerHello HelloTo(ulong peer) => _ledger.HelloTo(peer) with { Versions = Versions };
 
     internal string? Judge(in PeerHello hello)
     {
         try
         {
-            if (_ledger.Judge(hello) is not { } reason)
+            if (Admit(hello) is not { } reason)
             {
                 return null;
             }
@@ -167,6 +167,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     internal bool OnFrame(ulong peer, ReadOnlyMemory<byte> frame)
     {
+        if (FenceNotice.Decode(frame.Span) is { } notice)
+        {
+            _fence.Receive(peer, notice);
+            _replicaWorker.Wake();
+            return true;
+        }
+
         if (!MessageCodec.TryDecode(frame, out var message, out var error) || message is null)
         {
             _refusals.Refused(peer, $"it sent a malformed message: {error}");
@@ -210,6 +217,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             return;
         }
 
+        TurnFence();
         if (_mending is { } mending)
         {
             TurnMending(mending);

@@ -43,6 +43,7 @@ internal static class StatusCommand
             Console.Error.WriteLine($"{report.Title}: {report.Problem}");
         }
 
+        PrintBackups(view);
         PrintMirrors(view);
     }
 
@@ -57,6 +58,19 @@ internal static class StatusCommand
                     $"Mirror of {report.Name} at {mirror.Url}: {mirror.State}, "
                         + (mirror.Problem ?? $"revision {Plain(mirror.Revision)}, {Plain(mirror.Lag)} behind")
                         + (mirror.EvictionPolicy is null ? "" : "; keys may be evicted (see 'kvorum doctor')"));
+            }
+        }
+    }
+
+    private static void PrintBackups(ClusterView view)
+    {
+        foreach (var report in view.Answered)
+        {
+            if (report.Backup is { } backup)
+            {
+                Console.WriteLine(
+                    $"Backups of {report.Name} in {backup.Directory}: {backup.Summary}"
+                        + (backup.Problem is null ? "" : $"; failed: {backup.Problem}"));
             }
         }
     }
@@ -83,6 +97,11 @@ internal static class StatusCommand
                 break;
             default:
                 PrintTable(view);
+                if (view.Answered.Any())
+                {
+                    Console.WriteLine(UpgradeFindings.Summary([.. view.Answered]));
+                }
+
                 break;
         }
     }
@@ -142,8 +161,12 @@ internal static class StatusCommand
                 ["revision"] = mirror.Revision,
                 ["lag"] = mirror.Lag,
             });
+            json.WithOptional("backup", report.Backup?.ToJson());
             json["pid"] = report.Pid;
             json["version"] = report.Version;
+            json["cluster_version"] = report.ClusterVersion;
+            json["supported_version"] = report.SupportedVersion;
+            json["rollback_possible"] = report.RequiredVersion < report.SupportedVersion;
         }
 
         return json.WithOptional("problem", report.Problem);

@@ -76,6 +76,7 @@ internal static class EntryWords
         LeaseCheckpoint => "lease checkpoint",
         SetAlarm { IsRaised: true } => "alarm raised",
         SetAlarm => "alarm cleared",
+        SetClusterVersion set => Text($"cluster version {set.Version}"),
         _ => Unknown,
     };
 

@@ -36,6 +36,8 @@ internal sealed record NodeReport
 
     public long Revision { get; init; }
 
+    public long CompactedRevision { get; init; }
+
     public long KeyCount { get; init; }
 
     public long StoreBytes { get; init; }
@@ -75,9 +77,18 @@ internal sealed record NodeReport
     /// <summary>Null when it has none, or does not tell.</summary>
     public MirrorReport? Mirror { get; init; }
 
+    public BackupStatus? Backup { get; init; }
+
     public int Pid { get; init; }
 
     public string Version { get; init; } = "";
+
+    /// <summary>This and the next two are as in the node's status. A node of version 1 reports none of them.</summary>
+    public long ClusterVersion { get; init; } = 1;
+
+    public long SupportedVersion { get; init; } = 1;
+
+    public long RequiredVersion { get; init; } = 1;
 
     /// <summary>Its clock minus ours, to half of <see cref="RoundTrip"/>; null when it does not tell.</summary>
     public TimeSpan? ClockOffset { get; init; }
@@ -135,6 +146,7 @@ internal sealed record NodeReport
             AppliedIndex = Number(status, "last_applied"),
             LastLogIndex = Number(status, "last_log_index"),
             Revision = (long)Number(status, "revision"),
+            CompactedRevision = (long)Number(status, "compacted_revision"),
             KeyCount = (long)Number(status, "keys"),
             StoreBytes = (long)Number(status, "engine_bytes"),
             StoreBytesMax = NumberOrNull(status, "engine_bytes_max"),
@@ -157,8 +169,12 @@ internal sealed record NodeReport
                 ? roundTrips.EnumerateObject().ToDictionary(peer => peer.Name, peer => peer.Value.GetInt64())
                 : [],
             Mirror = MirrorReport.Of(status),
+            Backup = BackupStatus.Of(status),
             Pid = (int)Number(status, "pid"),
             Version = Text(status, "version") ?? "",
+            ClusterVersion = NumberOrNull(status, "cluster_version") ?? 1,
+            SupportedVersion = NumberOrNull(status, "supported_version") ?? 1,
+            RequiredVersion = NumberOrNull(status, "required_version") ?? 1,
             ClockOffset = DateTimeOffset.TryParse(
                 Text(status, "time"), CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)
                 ? time - (receivedAt - (roundTrip / 2))

@@ -17,7 +17,9 @@ internal static class MetricsPage
         WriteRequests(page, context.Gate.Requests);
         WriteBudget(page, context);
         Mirror.MirrorMetrics.Write(page, context.Mirror?.Current, status.Revision);
+        VersionMetrics.Write(page, status, context);
         EtcdMetrics.Write(page, status, context);
+        BackupMetrics.Write(page, context.Backup());
         ProcessMetrics.Write(page, context.StartedAt);
     }
 

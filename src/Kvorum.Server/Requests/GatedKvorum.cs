@@ -54,4 +54,7 @@ internal sealed class GatedKvorum(Caller caller, Func<RequestGate> gate) : IKvor
 
     public Task TransferLeadershipAsync(ulong? to, TimeSpan timeout, CancellationToken cancel) =>
         Running.TransferLeadershipAsync(to, timeout, cancel);
+
+    public Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel) =>
+        Running.FinalizeUpgradeAsync(timeout, cancel);
 }

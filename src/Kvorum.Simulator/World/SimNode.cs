@@ -40,6 +40,7 @@ internal sealed class SimNode
         Place = place;
         Contacts = [.. Enumerable.Range(1, voters).Select(voter => new MemberAddress((ulong)voter, "", "", []))];
         IsInUse = place <= voters;
+        IsOldBuild = place > around.Settings.NewBuilds;
         _chance = new ChanceSource(around.World.Chance, ChanceStream.Node, (ulong)place);
         Disk = new SimDisk(around.World, place);
         Clock = new SimClock(around.World);
@@ -70,6 +71,16 @@ internal sealed class SimNode
 
     /// <summary>Else it waits for the day it is needed, or was removed and taken away.</summary>
     public bool IsInUse { get; set; }
+
+    /// <summary>The installed build supports only the initial cluster version.</summary>
+    public bool IsOldBuild { get; set; }
+
+    /// <summary>It accepted an operator's request to finalize the upgrade.</summary>
+    public bool HasFinalized { get; set; }
+
+    /// <summary>It is running, on a directory that old builds cannot open.</summary>
+    public bool IsFenced =>
+        Process is { IsOpen: true } process && process.Kvorum.Versions.Required > ClusterVersion.Initial;
 
     /// <summary>Null while no process runs.</summary>
     public SimProcess? Process { get; private set; }
@@ -291,6 +302,13 @@ internal sealed class SimNode
     {
         World.Say($"node {Place} does not start: {reason.Message}");
         World.Injected.Add("node.refused.start");
+        if (IsOldBuild && reason.Message.Contains("needs cluster version", StringComparison.Ordinal))
+        {
+            World.Injected.Add("upgrade.rollback.refused");
+            IsOldBuild = false; // The operator follows the message.
+            return;
+        }
+
         if (HasDiskFailed)
         {
             return; // For the moment: the disk may do better later.
@@ -317,7 +335,7 @@ internal sealed class SimNode
             IsJoining = JoinsAnew || Place > settings.Voters,
             DataPath = DataPath,
             OwnerNote = $"process {_starts}",
-            OpenEngine = MemoryEngine.Create,
+            OpenEngine = SimEngine.Create,
             TickInterval = TimeSpan.FromMicroseconds(settings.TickMicroseconds),
             HeartbeatTicks = settings.HeartbeatTicks,
             ElectionTicks = settings.ElectionTicks,
@@ -334,6 +352,7 @@ internal sealed class SimNode
             WatchRecentEventsMax = 64,
             WatchQueuedEventsMax = 8,
             Observer = process,
+            SupportedVersion = IsOldBuild ? ClusterVersion.Initial : ClusterVersion.Latest,
         };
     }
 }

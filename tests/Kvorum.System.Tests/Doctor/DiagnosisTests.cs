@@ -10,6 +10,20 @@ public sealed class DiagnosisTests
         Assert.Empty(Diagnosis.Of(Ward.Checkup(Ward.Node(1), Ward.Node(2), Ward.Node(3))));
 
     [Fact]
+    public void Uncompacted_history_is_reported_at_half_the_quota_with_the_setting()
+    {
+        var filling = Ward.Node(2) with { StoreBytes = 520 << 20, Revision = 9_000, KeyCount = 100 };
+        Assert.Contains("--auto-compaction-retention", Only(filling).ToDo, StringComparison.Ordinal);
+        Assert.Equal("history-uncompacted", Only(filling with { CompactedRevision = 1_000 }).Code);
+        Assert.All(
+            [
+                filling with { StoreBytes = 500 << 20 }, filling with { StoreBytesMax = null },
+                filling with { CompactedRevision = 8_950 },
+            ],
+            node => Assert.Empty(Diagnosis.Of(Ward.Checkup(Ward.Node(1), node, Ward.Node(3)))));
+    }
+
+    [Fact]
     public void The_summary_names_a_leader_that_any_node_knows_or_reports_an_election()
     {
         var unaware = Ward.Node(1) with { Leader = null };
@@ -161,6 +175,21 @@ public sealed class DiagnosisTests
         var findings = Diagnosis.Of(Ward.Checkup(Measuring(1, roundTripMs), formerLeader, Ward.Node(3)));
         Assert.Equal(advice is null ? [] : ["high-latency"], findings.Select(finding => finding.Code));
         Assert.All(findings, finding => Assert.Contains(advice!, finding.ToDo, StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(1, 1, 1, "upgrade-not-finalized", "(supported: 1 on n3; 2 on n1, n2). Rollback is possible.")]
+    [InlineData(1, 1, 2, "upgrade-not-finalized", "Rollback is possible.")]
+    [InlineData(1, 2, 2, "upgrade-finalizing", "is not possible.")]
+    [InlineData(2, 2, 1, "build-too-old", "The build on n3")]
+    [InlineData(2, 2, 2, null, "")]
+    public void An_unfinished_upgrade_is_reported(int version, int required, int third, string? code, string text)
+    {
+        NodeReport Upgraded(int node) =>
+            Ward.Node(node) with { ClusterVersion = version, RequiredVersion = required, SupportedVersion = 2 };
+        var findings = Diagnosis.Of(Ward.Checkup(Upgraded(1), Upgraded(2), third == 1 ? Ward.Node(3) : Upgraded(3)));
+        Assert.Equal(code, findings.SingleOrDefault()?.Code);
+        Assert.All(findings, finding => Assert.Contains(text, finding.What, StringComparison.Ordinal));
     }
 
     [Fact]

@@ -42,4 +42,16 @@ internal static class NodeMutants
 
     /// <summary>64: votes with what is left of a damaged log, without having it mended.</summary>
     internal static bool VotesUnmended => Raft.RaftMutants.Active == 64;
+
+    /// <summary>72: raises the cluster version as soon as the leader is fenced.</summary>
+    internal static bool SkipsFences => Raft.RaftMutants.Active == 72;
+
+    /// <summary>73: admits peers whose build is older than the cluster version.</summary>
+    internal static bool AdmitsOldBuild => Raft.RaftMutants.Active == 73;
+
+    /// <summary>74: skips the first revision of a watch that resumes. For 'verify cluster'.</summary>
+    internal static bool ResumedWatchSkips => Raft.RaftMutants.Active == 74;
+
+    /// <summary>75: acknowledges a renewal without extending the lease. For 'verify cluster'.</summary>
+    internal static bool RenewalIgnored => Raft.RaftMutants.Active == 75;
 }

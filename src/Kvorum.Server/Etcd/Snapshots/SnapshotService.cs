@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Grpc;
+using Microsoft.Extensions.Logging;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd.Snapshots;
@@ -11,7 +12,7 @@ namespace Kvorum.Server.Etcd.Snapshots;
 /// etcd's Maintenance.Snapshot: a copy of all that the asked node has applied, as a database file of etcd. Writes go on
 /// meanwhile, however slowly the copy is taken.
 /// </summary>
-internal sealed class SnapshotService(EtcdNode node)
+internal sealed class SnapshotService(EtcdNode node, ILogger logger)
 {
     /// <summary>Copies at a time: each keeps all rows on the disk once more.</summary>
     public const int SnapshotsMax = 2;
@@ -22,8 +23,11 @@ internal sealed class SnapshotService(EtcdNode node)
     /// <summary>A caller that takes nothing for this long is given up.</summary>
     private static readonly TimeSpan IdleMax = TimeSpan.FromMinutes(1);
 
-    private readonly int _batchBytes = (int)Math.Min(node.Context.Budget.BytesMax / 16, RowSorter.BatchBytes);
     private int _open;
+
+    /// <summary>What taking one snapshot needs: a batch of rows, and as much again for sorting it.</summary>
+    public static int MemoryBytesOf(ServerContext context) =>
+        2 * (int)Math.Min(context.Budget.BytesMax / 16, RowSorter.BatchBytes);
 
     public IEnumerable<GrpcMethod> Methods()
     {
@@ -45,9 +49,10 @@ internal sealed class SnapshotService(EtcdNode node)
             }
 
             // A backup is never refused for memory: there are few at a time, and they size their buffers to the budget.
-            call.Memory.Overdraw(2 * _batchBytes);
+            call.Memory.Overdraw(MemoryBytesOf(node.Context));
             call.Memory.MustRespond = true;
-            using var file = await TakeAsync(call).ConfigureAwait(false);
+            using var file = await TakeAsync(node.Context, call.CaptureAsync, logger, call.Cancel)
+                .ConfigureAwait(false);
             await SendAsync(file, responses, call).ConfigureAwait(false);
         }
         finally
@@ -56,24 +61,31 @@ internal sealed class SnapshotService(EtcdNode node)
         }
     }
 
-    private async Task<SnapshotFile> TakeAsync(GrpcCall call)
+    public static async Task<SnapshotFile> TakeAsync(
+        ServerContext context, Func<Task<NodeCapture>> captureAsync, ILogger logger, CancellationToken cancel)
     {
-        var options = node.Context.Options;
+        var (options, batchBytes) = (context.Options, MemoryBytesOf(context) / 2);
         var scratch = new ScratchFile(options.DataPath, ReservedSegments * options.WalSegmentBytes);
         try
         {
             MemberStatus[] members =
             [
-                .. node.Status.Members.Select(
-                    member => member with { Address = node.Context.AddressOf(member) }),
+                .. context.Status.Members.Select(member => member with { Address = context.AddressOf(member) }),
             ];
-            var capture = await call.CaptureAsync().ConfigureAwait(false);
+            var expansionBytesMax = SnapshotFile.ExpansionBytesFor(context.Status);
+            var capture = await captureAsync().ConfigureAwait(false);
 
             // It waits for the disk, for seconds: on a thread of its own. Begun in any case, or nobody would let go of
             // what was captured.
-            return await Task.Factory.StartNew(
-                () => SnapshotFile.Create(capture, members, scratch, call.Cancel, _batchBytes),
+            var file = await Task.Factory.StartNew(
+                () => SnapshotFile.Create(capture, members, scratch, cancel, batchBytes, expansionBytesMax),
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
+            if (file.OmitsHistory)
+            {
+                logger.BackupOmitsHistory(file.Revision, expansionBytesMax);
+            }
+
+            return file;
         }
         catch
         {
