@@ -1,7 +1,7 @@
 using Kvorum.SystemTests.Running;
 
-// Each cluster is three real processes on two cores: one test at a time.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+// Tests mostly wait for their processes, so two classes fit on two cores.
+[assembly: CollectionBehavior(MaxParallelThreads = 2)]
 
 namespace Kvorum.Client.Tests;
 

@@ -4,6 +4,8 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests;
 
 /// <summary>kill -9 and restart under load: nothing acknowledged is lost, nothing is applied twice.</summary>
+[CollectionDefinition(nameof(KillTests), DisableParallelization = true)] // Its load needs both cores.
+[Collection(nameof(KillTests))]
 public sealed class KillTests
 {
     private const int Warm = 300;

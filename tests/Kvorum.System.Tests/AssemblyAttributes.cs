@@ -1,0 +1,2 @@
+// Tests mostly wait for their processes, so two classes fit on two cores.
+[assembly: CollectionBehavior(MaxParallelThreads = 2)]
