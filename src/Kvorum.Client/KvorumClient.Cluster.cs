@@ -68,7 +68,8 @@ public sealed partial class KvorumClient
             }
             catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
             {
-                problems.Add($"{endpoint.Name}: no connection within {_options.PingInterval.TotalSeconds:0.0} s.");
+                var limit = _options.ConnectTimeout ?? _options.PingInterval;
+                problems.Add($"{endpoint.Name}: no connection within {limit.TotalSeconds:0.0} s.");
             }
         }
 

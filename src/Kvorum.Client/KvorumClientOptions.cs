@@ -37,6 +37,12 @@ public sealed record KvorumClientOptions
     /// <summary>The clock for timeouts and leases. Default the machine's.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
+    /// <summary>Limits the TCP and TLS handshakes; null for <see cref="PingInterval"/>.</summary>
+    internal TimeSpan? ConnectTimeout { get; init; }
+
+    /// <summary>Where the user sets a client certificate, for error messages.</summary>
+    internal string CertificateSetting { get; init; } = $"{nameof(KvorumClientOptions)}.{nameof(Tls)}";
+
     /// <summary>
     /// Reads endpoints as the command line takes them: URLs with commas between; no scheme means http.
     /// </summary>

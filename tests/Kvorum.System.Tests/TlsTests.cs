@@ -48,7 +48,7 @@ public sealed class TlsTests
         });
         var attempt = await trusting.SendToAsync(
             new Uri(url), RestRequest.Get("/"), Wait.Usual, CancellationToken.None);
-        Assert.Contains("client certificate (--cert and --key)", attempt.Problem, StringComparison.Ordinal);
+        Assert.Contains("client certificate (KvorumClientOptions.Tls)", attempt.Problem, StringComparison.Ordinal);
         using var untrusting = await KvorumProcess.RunAsync(["put", "a", "c", "--endpoints", url]);
         Assert.Equal(4, untrusting.ExitCode); // Refused before anything was sent.
         Assert.Contains("which this system does not trust", untrusting.Errors, StringComparison.Ordinal);

@@ -57,7 +57,7 @@ internal sealed class ClientOptions
 
     /// <summary>The same, for endpoints that were found out.</summary>
     public KvorumClient Open(ParseResult parsed, IReadOnlyList<Uri> endpoints, TimeSpan timeout) =>
-        new(new KvorumClientOptions { Endpoints = endpoints, Timeout = timeout, Tls = _tls.Read(parsed) });
+        new(Read(parsed, endpoints, timeout));
 
     /// <summary>
     /// For commands that go on for long: also the client URLs that members advertise, so that it does not matter
@@ -69,6 +69,16 @@ internal sealed class ClientOptions
         using var http = Open(parsed, given, SurveyTimeout);
         var view = await ClusterView.AskAsync(http, given, SurveyTimeout, cancel).ConfigureAwait(false);
         var found = view.Answered.Select(node => node.Endpoint).OfType<Uri>();
-        return Open(parsed, [.. given.Concat(found).DistinctBy(url => url.Authority)], Timeout(parsed));
+        var options = Read(parsed, [.. given.Concat(found).DistinctBy(url => url.Authority)], Timeout(parsed));
+        return new(options with { ConnectTimeout = null }); // Streams must skip an unreachable node quickly.
     }
+
+    public KvorumClientOptions Read(ParseResult parsed, IReadOnlyList<Uri> endpoints, TimeSpan timeout) => new()
+    {
+        Endpoints = endpoints,
+        Timeout = timeout,
+        ConnectTimeout = timeout,
+        Tls = _tls.Read(parsed),
+        CertificateSetting = "--cert and --key",
+    };
 }

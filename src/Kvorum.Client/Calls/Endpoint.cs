@@ -18,6 +18,12 @@ internal sealed class Endpoint : IDisposable
     /// <summary>A connection has come about, TLS included: what is sent since may have arrived.</summary>
     private volatile bool _wasReached;
 
+    /// <summary>
+    /// In TLS 1.3 a server rejects a client certificate only after the client has finished its handshake, which looks
+    /// like a broken connection. Empty once a response has ruled that out.
+    /// </summary>
+    private volatile string _certificateHint;
+
     /// <param name="url">Scheme, host and port; the host is what a certificate must be for.</param>
     /// <param name="address">Where to connect; null for whatever the host resolves to.</param>
     public Endpoint(Uri url, IPAddress? address, KvorumClientOptions options)
@@ -25,6 +31,9 @@ internal sealed class Endpoint : IDisposable
         Url = url;
         _address = address;
         _time = options.Time;
+        _certificateHint = url.Scheme == Uri.UriSchemeHttps
+            ? $" The node may require a client certificate ({options.CertificateSetting}); see its log."
+            : "";
         _http = new HttpMessageInvoker(new SocketsHttpHandler
         {
             AllowAutoRedirect = false,
@@ -32,7 +41,7 @@ internal sealed class Endpoint : IDisposable
             UseCookies = false,
             AutomaticDecompression = DecompressionMethods.None,
             EnableMultipleHttp2Connections = true,
-            ConnectTimeout = options.PingInterval,
+            ConnectTimeout = options.ConnectTimeout ?? options.PingInterval,
             KeepAlivePingDelay = options.PingInterval,
             KeepAlivePingTimeout = options.PingInterval,
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
@@ -87,7 +96,7 @@ internal sealed class Endpoint : IDisposable
                     KvorumMetadata.Sequence, once.Sequence.ToString(CultureInfo.InvariantCulture));
             }
 
-            using var response = await _http.SendAsync(request, token).ConfigureAwait(false);
+            using var response = await ExchangeAsync(request, token).ConfigureAwait(false);
             var stream = await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false);
             var reader = new MessageReader<TResponse>(response, stream, method.Parser);
             var answer = await reader.ReadAsync(token).ConfigureAwait(false);
@@ -109,7 +118,7 @@ internal sealed class Endpoint : IDisposable
         AttemptAsync(limit, async token =>
         {
             using var message = request.ToMessage(Url);
-            using var http = await _http.SendAsync(message, token).ConfigureAwait(false);
+            using var http = await ExchangeAsync(message, token).ConfigureAwait(false);
             await http.Content.LoadIntoBufferAsync(RestResponse.BytesMax, token).ConfigureAwait(false);
             var body = await http.Content.ReadAsByteArrayAsync(token).ConfigureAwait(false);
             var response = new RestResponse((int)http.StatusCode, body);
@@ -123,13 +132,20 @@ internal sealed class Endpoint : IDisposable
     {
         var request = Request(path, requests);
         request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
-        return await _http.SendAsync(request, cancel).ConfigureAwait(false);
+        return await ExchangeAsync(request, cancel).ConfigureAwait(false);
     }
 
     public void Dispose() => _http.Dispose();
 
     /// <summary>What an exception of the framework's HTTP client is about.</summary>
     public static string ReasonOf(HttpRequestException e) => e.GetBaseException().Message;
+
+    private async Task<HttpResponseMessage> ExchangeAsync(HttpRequestMessage request, CancellationToken cancel)
+    {
+        var response = await _http.SendAsync(request, cancel).ConfigureAwait(false);
+        _certificateHint = "";
+        return response;
+    }
 
     /// <summary>Turns transport failures and the timeout into failed attempts.</summary>
     private async Task<Attempt<TResponse>> AttemptAsync<TResponse>(
@@ -143,10 +159,7 @@ internal sealed class Endpoint : IDisposable
         }
         catch (HttpRequestException e)
         {
-            // In TLS 1.3 a server rejects a client certificate only after the client has finished its handshake.
-            var hint = WasSent(e) && Url.Scheme == Uri.UriSchemeHttps
-                ? " The node may require a client certificate (--cert and --key); see its log."
-                : "";
+            var hint = WasSent(e) ? _certificateHint : "";
             return Attempt<TResponse>.Failed(hadNoEffect: !WasSent(e), ReasonOf(e) + hint);
         }
         catch (Exception e) when (e is IOException or GrpcException)

@@ -33,7 +33,7 @@ internal sealed class EndpointPool : IDisposable
 
     /// <summary>Any member, outside failover: only the limit of a request bounds the time to connect.</summary>
     public Endpoint At(Uri url) => _direct.GetOrAdd(
-        url, _ => new Endpoint(url, address: null, _options with { PingInterval = Timeout.InfiniteTimeSpan }));
+        url, _ => new Endpoint(url, address: null, _options with { ConnectTimeout = Timeout.InfiniteTimeSpan }));
 
     /// <summary>This one has answered.</summary>
     public void Prefer(int endpoint) => _preferred = endpoint;
