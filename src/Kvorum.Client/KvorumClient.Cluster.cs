@@ -46,10 +46,11 @@ public sealed partial class KvorumClient
                     .ConfigureAwait(false);
                 var stream = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
                 var reader = new MessageReader<V3.SnapshotResponse>(response, stream, EtcdMethods.Snapshot.Parser);
+                var omitsHistory = response.Headers.Contains(KvorumMetadata.OmitsHistory);
                 return await CopyAsync(reader, output, told =>
                 {
                     done = told.BytesDone;
-                    progress?.Report(told);
+                    progress?.Report(told with { OmitsHistory = omitsHistory });
                 }, cancel).ConfigureAwait(false);
             }
             catch (CopyFailedException e)

@@ -1,3 +1,6 @@
+using System.Text;
+using Kvorum.Cli.Commands;
+using Kvorum.Client;
 using Kvorum.SystemTests.Checking;
 using Kvorum.SystemTests.Running;
 
@@ -52,6 +55,30 @@ public sealed class SnapshotTests
             await StoreCheck.HoldsAsync(cluster, load);
         },
         SmallLog);
+
+    [Fact]
+    public Task Saving_a_backup_warns_if_it_omits_history() => Cluster.RunAsync(
+        1,
+        async cluster =>
+        {
+            using var directory = new TemporaryDirectory();
+            var url = (await cluster.LeaderAsync()).ClientUrl;
+            string[] save = ["snapshot", "save", directory.At("backup.db"), "--endpoints", url];
+            using var complete = await KvorumProcess.RunAsync(save);
+            Assert.Equal((0, ""), (complete.ExitCode, complete.Errors));
+
+            using var client = new KvorumClient(url);
+            for (var i = 0; i < 50; i++)
+            {
+                var item = Encoding.UTF8.GetBytes(new string('x', i == 0 ? 1_000_000 : 1));
+                Assert.True((await client.SendAsync(AppendCommand.CallOf("list", item), default)).IsSuccess);
+            }
+
+            using var partial = await KvorumProcess.RunAsync(save);
+            Assert.Equal(0, partial.ExitCode);
+            Assert.Contains("no history before revision 51", partial.Errors, StringComparison.Ordinal);
+        },
+        "--quota-backend-bytes", "64MiB");
 
     /// <summary>The value of a counter without labels, or the sum over its labels.</summary>
     private static async Task<double> MetricAsync(ClusterNode node, string name)

@@ -10,6 +10,8 @@ internal sealed class BackupProgress : IProgress<EtcdSnapshotProgress>, IProgres
     private long _done;
     private long _total = 1;
 
+    public bool OmitsHistory { get; private set; }
+
     public ProgressLine Show(string what) => ProgressLine.Bar(
         what,
         () => (double)Volatile.Read(ref _done) / Volatile.Read(ref _total),
@@ -21,5 +23,6 @@ internal sealed class BackupProgress : IProgress<EtcdSnapshotProgress>, IProgres
     {
         Volatile.Write(ref _total, Math.Max(1, value.BytesTotal));
         Volatile.Write(ref _done, value.BytesDone);
+        OmitsHistory = value.OmitsHistory;
     }
 }

@@ -116,10 +116,21 @@ internal static class SnapshotCommand
     {
         using var output = new BackupOutput(target);
         var progress = new BackupProgress();
+        long revision;
         using (progress.Show("saving"))
         {
-            return await cluster.SaveSnapshotAsync(output, progress, stop).ConfigureAwait(false);
+            revision = await cluster.SaveSnapshotAsync(output, progress, stop).ConfigureAwait(false);
         }
+
+        if (progress.OmitsHistory)
+        {
+            await Console.Error.WriteLineAsync(
+                $"Warning: the snapshot has all keys and leases, but no history before revision {revision}: old "
+                + "versions of lists would make it too large. Set or shorten --auto-compaction-retention on the nodes.")
+                .ConfigureAwait(false);
+        }
+
+        return revision;
     }
 
     private static void Print(string format, string path, long revision, long bytes)

@@ -7,4 +7,8 @@ public sealed record ClusterMember(
 
 /// <summary>How far a snapshot is.</summary>
 /// <param name="BytesTotal">As the node said at the beginning.</param>
-public readonly record struct SnapshotProgress(long BytesDone, long BytesTotal);
+public readonly record struct SnapshotProgress(long BytesDone, long BytesTotal)
+{
+    /// <summary>The snapshot has all keys and leases but no old revisions, which long lists made too large.</summary>
+    public bool OmitsHistory { get; init; }
+}

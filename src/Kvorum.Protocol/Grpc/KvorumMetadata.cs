@@ -21,6 +21,9 @@ public static class KvorumMetadata
     /// <summary>In an answer: the URL of the leader, when another node answers.</summary>
     public const string Leader = "kvorum-leader";
 
+    /// <summary>"true" in the response to Snapshot: the file has all keys and leases, but no old revisions.</summary>
+    public const string OmitsHistory = "kvorum-omits-history";
+
     /// <summary>
     /// In the answer to a failed call that another attempt may better: <see cref="NoEffect"/>, or "unknown".
     /// </summary>

@@ -92,6 +92,15 @@ internal sealed class GrpcCall : ClientRequest
         return IsJson && headers.TryGetValue(MetadataPrefix + name, out values) && values.Count > 0 ? values[0] : null;
     }
 
+    /// <summary>No effect after the first message, or on a WebSocket.</summary>
+    public void SetResponseMetadata(string name, string value)
+    {
+        if (!Http.Response.HasStarted)
+        {
+            Http.Response.Headers[name] = value;
+        }
+    }
+
     /// <summary>Reads <c>grpc-timeout</c>.</summary>
     /// <exception cref="GrpcException">Internal: it is malformed.</exception>
     public static TimeSpan? TimeoutOf(HttpRequest request)

@@ -53,6 +53,11 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
             call.Memory.MustRespond = true;
             using var file = await TakeAsync(node.Context, call.CaptureAsync, logger, call.Cancel)
                 .ConfigureAwait(false);
+            if (file.OmitsHistory)
+            {
+                call.SetResponseMetadata(KvorumMetadata.OmitsHistory, "true");
+            }
+
             await SendAsync(file, responses, call).ConfigureAwait(false);
         }
         finally
