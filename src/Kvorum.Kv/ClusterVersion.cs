@@ -12,6 +12,9 @@ public static class ClusterVersion
     /// <summary>An append stores the item instead of the whole list.</summary>
     public const int IncrementalAppend = 2;
 
+    /// <summary>Users, roles and tokens, and commands that name their sender.</summary>
+    public const int Authentication = 3;
+
     /// <summary>The highest version that this build supports.</summary>
-    public static int Latest => IncrementalAppend;
+    public static int Latest => Authentication;
 }

@@ -63,11 +63,12 @@ public sealed class KvMachine
         _sessions = new SessionTable(options);
         _leases = new LeaseTable(options.LeasesMax);
         _records = engine.KeepsRecords ? new RecordKeeper(engine, _sessions, _leases, _alarms) : null;
-        _kv = new KvTransaction(engine, _sessions, _leases, _alarms, _records);
+        _kv = new KvTransaction(engine, _sessions, _leases, _alarms, _records) { Auth = new(OnAuthChanged) };
         if (engine.Applied > LogIndex.Zero)
         {
             _kv.Reset(engine.Applied, engine.Revision, engine.CompactedRevision, _records!.Load());
             _kv.ClusterVersion = _records.ClusterVersion;
+            _kv.Auth.Load(_records.LoadAuth());
             Applied = engine.Applied;
         }
 
@@ -96,6 +97,9 @@ public sealed class KvMachine
 
     /// <summary>The <see cref="Kv.ClusterVersion"/> as of the last entry applied. Any thread.</summary>
     public int ClusterVersion => _kv.ClusterVersion;
+
+    /// <summary>Users, roles and tokens as of the last entry applied, never older than a view. Any thread.</summary>
+    public AuthState Auth => _kv.Auth.State;
 
     public int SessionCount => _sessions.Count;
 
@@ -156,9 +160,13 @@ public sealed class KvMachine
     /// <summary>The ids of all leases, rising. On the applying thread.</summary>
     public IReadOnlyList<long> LeaseIds() => [.. _leases.All.Select(lease => lease.Id)];
 
+    /// <summary>Whether a user may read every key of every lease. On the applying thread.</summary>
+    public bool AreLeasedKeysReadable(AuthUser user) =>
+        user.IsRoot || _leases.All.All(lease => user.ReadableKeys.Covers(lease.Keys));
+
     /// <summary>Applies one entry, in log order. Not visible to views before <see cref="Publish"/>.</summary>
     /// <remarks>
-    /// One exception: a transaction that reads at an old revision publishes what was applied before it.
+    /// An <see cref="AuthChange"/>, or a transaction that reads at an old revision, publishes the entries before it.
     /// </remarks>
     /// <returns>The command's result; default for entries that are not commands.</returns>
     /// <exception cref="InvariantException">
@@ -214,6 +222,7 @@ public sealed class KvMachine
         return new KvCapture(_engine.OpenView(), _sessions.Capture(), [.. leases], _alarms.All, _kv.Hash)
         {
             ClusterVersion = ClusterVersion,
+            Auth = Auth,
         };
     }
 
@@ -236,11 +245,13 @@ public sealed class KvMachine
         _kv.ClusterVersion = header.ClusterVersion;
         Applied = header.Applied;
         _records?.SetMembers(members);
+        _records?.Stage(ClusterVersion >= Kv.ClusterVersion.Authentication ? AuthRecord.All(reader.Auth) : []);
         _records?.Stage(new EntryId(term, Applied), header.StateHash, ClusterVersion);
         _records?.StageState();
 
         // Last, so that no view ever shows a body that turns out to be damaged.
         _engine.LoadCompacted(header.CompactedRevision);
+        _kv.Auth.Load(reader.Auth);
         _engine.Publish(header.Applied, header.Revision);
         TellLeases();
     }
@@ -262,20 +273,38 @@ public sealed class KvMachine
         var input = new ByteReader(payload);
         var envelope = CommandCodec.ReadEnvelope(ref input);
         Invariant.Holds(!input.IsFailed, "A command in the log has a well-formed envelope of a known version.");
+        if (envelope.Authenticate(Auth, out var user) is not CommandStatus.Ok and var refusal)
+        {
+            // The session stays usable for the next command, but reveals no result.
+            if (envelope.Session is { } refused && _kv.FindAnswer(refused, 0, index, out _) is SessionAnswer.Run)
+            {
+                _kv.OpenSession(refused, index);
+            }
+
+            return new CommandResult(refusal, _kv.Revision);
+        }
+
+        _kv.User = user;
         if (envelope.Session is not { } stamp)
         {
             return Run(envelope, ref input);
         }
 
-        var fingerprint = Fingerprint(envelope, input.Rest);
+        var fingerprint = envelope.Fingerprint(input.Rest);
         if (_kv.FindAnswer(stamp, fingerprint, index, out var result) == SessionAnswer.Answered)
         {
+            if (user is not null && envelope.IsBlindPut && result != new CommandResult(result.Status, result.Revision))
+            {
+                return new CommandResult(CommandStatus.SequenceReused, _kv.Revision); // A forged fingerprint.
+            }
+
             // A refusal was not recorded under this sequence, so it has no revision of its own.
             return result.Revision == 0 ? result with { Revision = _kv.Revision } : result;
         }
 
         result = Run(envelope, ref input);
-        if (result.Status is CommandStatus.SpaceExceeded or CommandStatus.ClusterCorrupt)
+        if (result.Status is CommandStatus.SpaceExceeded or CommandStatus.ClusterCorrupt
+            or CommandStatus.PermissionDenied)
         {
             _kv.OpenSession(stamp, index); // For the next command; this one may still come again, and run.
             return result;
@@ -299,11 +328,20 @@ public sealed class KvMachine
             _kv.Budget = ResponseBudget.Fixed; // A cut result may be small enough to record: all must cut alike.
         }
 
-        var refusal = _alarms.Check(command);
+        if (command is AuthChange)
+        {
+            Publish(); // A grant must not expose rows that earlier entries have deleted.
+        }
+
+        var isDenied = _kv.User is { } user && !user.Permits(command, _leases);
+        var refusal = isDenied ? CommandStatus.PermissionDenied : _alarms.Check(command);
         return refusal == CommandStatus.Ok ? command.Apply(_kv) : new CommandResult(refusal, _kv.Revision);
     }
 
-    /// <summary>Tells two commands apart that a client sent under one sequence number.</summary>
-    private static ulong Fingerprint(in CommandEnvelope envelope, ReadOnlySpan<byte> body) =>
-        Kv.StateHash.Of(((ulong)envelope.Kind << 8) | (ulong)envelope.BodyFlags, body);
+    private void OnAuthChanged(AuthRecord record)
+    {
+        var (id, content) = record.Digest();
+        _kv.AddToHash(id, content);
+        _records?.Stage(record);
+    }
 }

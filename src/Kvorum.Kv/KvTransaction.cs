@@ -40,6 +40,11 @@ internal sealed class KvTransaction(
 
     public AlarmTable Alarms => alarms;
 
+    public required AuthTable Auth { get; init; }
+
+    /// <summary>The sender of the running command; null if it is trusted or authentication is off.</summary>
+    public AuthUser? User { get; set; }
+
     /// <summary>Any thread may read it.</summary>
     public int ClusterVersion
     {

@@ -56,6 +56,11 @@ public sealed partial class KvorumNode
     public async Task<NodeCapture> CaptureAsync(CancellationToken cancel)
     {
         var running = _running ?? throw new NoLeaderException(); // Its log is being mended.
+        if (!IsAuthKnown)
+        {
+            throw new NoLeaderException(); // A backup of this state could restore a protected store as an open one.
+        }
+
         var pending = new ApplierQuestion<NodeCapture>(
             machine => new NodeCapture(running.Parts.Applier.LastTerm, machine.Capture()));
         running.Parts.Applier.Ask(pending);

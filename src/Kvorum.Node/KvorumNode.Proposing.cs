@@ -20,6 +20,17 @@ public sealed partial class KvorumNode
             throw new ArgumentException("Use FinalizeUpgradeAsync to raise the cluster version.", nameof(command));
         }
 
+        if (!SupportsAuth)
+        {
+            if (command is AuthChange or TokenChange)
+            {
+                return ProposeOnceAuthIsSupportedAsync(command, timeout, cancel);
+            }
+
+            // Older builds cannot decode a sender. If this node lags and authentication is on, applying refuses it.
+            command = command.Identity is null ? command : command with { Identity = null };
+        }
+
         if (!CommandCost.ReturnsDeletedRange(command) && CostOf(command) is var cost
             && _proposalGate.HasSessionRoom(command, cost) && _proposalGate.TryAdmit(command, cost) is CommandStatus.Ok)
         {
@@ -102,7 +113,7 @@ public sealed partial class KvorumNode
         TaskCompletionSource<CommandResult> pending;
         try
         {
-            pending = _proposals.Submit(command, DeadlineTick(timeout), _time.GetTimestamp());
+            pending = _proposals.Submit(command, DeadlineTick(timeout), _time.GetTimestamp(), MayRereadRows(command));
         }
         catch when (ProposalGate.IsReserved(cost))
         {

@@ -73,6 +73,7 @@ public sealed partial class KvorumNode
             IsCorrupt = () => recovery.Machine.IsCorrupt,
             ResponseBytesMax = options.Memory.ResponseBytes,
         };
+        _auth = new AuthProgress(recovery.Machine);
         _proposalGate = new ProposalGate(recovery.Machine, options);
         recovery.Machine.ResultBytesMax = options.Memory.ResultBytes;
         _raftOptions = options.ToRaft(NodeRecovery.Group, seed);
@@ -131,6 +132,7 @@ public sealed partial class KvorumNode
         }
         else
         {
+            _auth.Inspect(_recovery.Broken);
             _mending = new Mending(
                 _recovery, _options, _inbox, _transport, _ledger, _proposals, _reads, _admin, _clock, _logger);
             _mending.MeetPeers();
@@ -148,6 +150,7 @@ public sealed partial class KvorumNode
     {
         var (state, machine, now) = (_recovery.State, _recovery.Machine, _mending?.Now ?? 0);
         var raft = new RaftNode(_raftOptions with { Incarnation = _recovery.Directory.Identity.Incarnation }, state);
+        _auth.Inspect(state);
         _leases.Begin(now);
         _checkpoints.Begin(now, raft.LastEntry.Index.Value);
         FollowLeases(); // Nobody could renew a lease here while the log was being repaired.
@@ -169,6 +172,7 @@ public sealed partial class KvorumNode
             NewCompletions(), _time, Metrics, Post)
         {
             Readable = _readable,
+            Auth = _auth,
             Memory = _options.Memory,
             IsStateCaptured = () => _running?.Parts.Snapshots.HoldsState == true,
             Observer = _options.Observer,

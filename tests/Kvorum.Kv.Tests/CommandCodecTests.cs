@@ -62,6 +62,9 @@ public class CommandCodecTests
         new SetAlarm(new Alarm(ulong.MaxValue, AlarmKind.SpaceExceeded), IsRaised: true),
         new SetAlarm(new Alarm(0, AlarmKind.Corrupt), IsRaised: false) { Session = Stamp },
         new SetClusterVersion(ClusterVersion.Latest),
+        new AuthChange(AuthAction.AddUser) { User = "é😀", PasswordHash = "", Identity = AuthIdentity.Trusted },
+        AuthCommands.Grant("role", KeyAccess.ReadWrite, "a", "b") with { Session = Stamp, Identity = new("root", 7) },
+        new TokenChange(TokenAction.Issue, new UInt128(1, 2), 3, 4) { Identity = new(new string('u', 255), 0) },
         new ExpireSessions(ulong.MaxValue),
         new ExpireSessions(0) { Session = new SessionStamp(UInt128.MaxValue, ulong.MaxValue) },
     ];
@@ -259,7 +262,7 @@ public class CommandCodecTests
                 }
 
                 break;
-            case Command or Compare or TxnOperation or RangeQuery:
+            case Command or Compare or TxnOperation or RangeQuery or KeyPermission:
                 Assert.Equal(expected.GetType(), actual?.GetType());
                 foreach (var property in expected.GetType().GetProperties(BindingFlags.Public | BindingFlags.Instance))
                 {

@@ -31,6 +31,23 @@ public sealed class MendingTests
     }
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Permissions_are_unknown_during_repair_only_in_a_protected_store(bool isProtected)
+    {
+        await using var cluster = await FilledAsync();
+        await (isProtected ? AuthTests.EnableAsync(cluster[1]) : Task.CompletedTask);
+        await cluster.ConvergedAsync();
+        await StopAllAsync(cluster);
+        Rot(cluster, 1, "value 20");
+        cluster.Start(1);
+        Assert.Equal((true, !isProtected), (cluster[1].Status.Mending is not null, cluster[1].IsAuthKnown));
+        cluster.Start(2);
+        await TestCluster.UntilAsync("known permissions", () => cluster[1].IsAuthKnown);
+        Assert.Equal(isProtected, cluster[1].Auth.IsEnabled);
+    }
+
+    [Theory]
     [InlineData("value 10", "value 30", null)]
     [InlineData("value 30", "value 10", null)]
     [InlineData("value 20", "value 21", null)]

@@ -48,7 +48,7 @@ public sealed class UpgradeTests
         await cluster.ConvergedAsync();
         Assert.Equal("v", await TestCluster.GetAsync(cluster[2], "k"));
         var error = await Assert.ThrowsAsync<DataDirectoryException>(() => ReplaceAsync(cluster, 2, isOld: true));
-        Assert.Contains("needs cluster version 2", error.Message);
+        Assert.Contains($"needs cluster version {ClusterVersion.Latest}", error.Message);
     }
 
     [Fact]

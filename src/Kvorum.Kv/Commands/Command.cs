@@ -18,7 +18,10 @@ public abstract record Command
     /// <summary>Who sends it and as which number, so that a retry takes effect once; null: not deduplicated.</summary>
     public SessionStamp? Session { get; init; }
 
-    /// <summary>The flags of the body, without <see cref="CommandFlags.Session"/>.</summary>
+    /// <summary>Whose permissions are checked when it is applied. Required while authentication is on.</summary>
+    public AuthIdentity? Identity { get; init; }
+
+    /// <summary>The flags of the body, without those of the session and the sender.</summary>
     internal abstract CommandFlags BodyFlags { get; }
 
     /// <summary>Bytes <see cref="WriteBody"/> writes.</summary>

@@ -10,7 +10,8 @@ public static class CommandCodec
 
     /// <summary>Exact encoded size in bytes.</summary>
     public static int Size(Command command) =>
-        EnvelopeBytes + (command.Session is null ? 0 : StampBytes) + command.BodySize;
+        EnvelopeBytes + (command.Session is null ? 0 : StampBytes) + command.BodySize
+        + (command.Identity is { IsTrusted: false } sender ? ShortText.Size(sender.User) + 8 : 0);
 
     /// <summary>Writes exactly <see cref="Size"/> bytes.</summary>
     /// <exception cref="ArgumentException">
@@ -21,12 +22,19 @@ public static class CommandCodec
         var writer = new ByteWriter(output);
         writer.U8(Version);
         writer.U8((byte)command.Kind);
-        writer.U8((byte)(command.BodyFlags | (command.Session is null ? 0 : CommandFlags.Session)));
+        var sender = command.Identity is null ? 0
+            : command.Identity.IsTrusted ? CommandFlags.Trusted : CommandFlags.User;
+        writer.U8((byte)(command.BodyFlags | sender | (command.Session is null ? 0 : CommandFlags.Session)));
         if (command.Session is { } stamp)
         {
-            writer.U64((ulong)stamp.Client);
-            writer.U64((ulong)(stamp.Client >> 64));
+            writer.U128(stamp.Client);
             writer.U64(stamp.Sequence);
+        }
+
+        if (command.Identity is { IsTrusted: false } identity)
+        {
+            writer.Text(identity.User);
+            writer.U64(identity.Revision);
         }
 
         command.WriteBody(ref writer);
@@ -46,9 +54,9 @@ public static class CommandCodec
             return false;
         }
 
-        if (envelope.Session is not null)
+        if (envelope.Flags != envelope.BodyFlags)
         {
-            command = command with { Session = envelope.Session };
+            command = command with { Session = envelope.Session, Identity = envelope.Identity };
         }
 
         return true;
@@ -67,16 +75,24 @@ public static class CommandCodec
         SessionStamp? session = null;
         if ((flags & CommandFlags.Session) != 0)
         {
-            var low = input.U64();
-            var high = input.U64();
-            session = new SessionStamp(new UInt128(high, low), input.U64());
+            session = new SessionStamp(input.U128(), input.U64());
             if (session.Value.Sequence == 0)
             {
                 input.Fail();
             }
         }
 
-        return new CommandEnvelope(kind, flags & ~CommandFlags.Session, session);
+        if ((flags & CommandFlags.User) == 0)
+        {
+            return new CommandEnvelope(kind, flags, session, default, 0);
+        }
+
+        if ((flags & CommandFlags.Trusted) != 0)
+        {
+            input.Fail();
+        }
+
+        return new CommandEnvelope(kind, flags, session, input.TextBytes(), input.U64());
     }
 
     /// <summary>One line per command; null for a kind or a flag that is not known.</summary>
@@ -99,11 +115,10 @@ public static class CommandCodec
                 ExpireSessions.Read(ref input),
             CommandKind.SetClusterVersion when Allows(SetClusterVersion.FlagsAllowed, flags) =>
                 SetClusterVersion.Read(ref input),
+            CommandKind.AuthChange when flags is CommandFlags.None => AuthChange.Read(ref input),
+            CommandKind.TokenChange when flags is CommandFlags.None => TokenChange.Read(ref input),
             _ => null,
         };
 
     private static bool Allows(CommandFlags allowed, CommandFlags flags) => (flags & ~allowed) == 0;
 }
-
-/// <summary>What stands before a command's body.</summary>
-internal readonly record struct CommandEnvelope(CommandKind Kind, CommandFlags BodyFlags, SessionStamp? Session);

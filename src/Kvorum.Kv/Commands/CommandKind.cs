@@ -16,6 +16,8 @@ public enum CommandKind : byte
     SetAlarm = 11,
     LeaseCheckpoint = 12,
     SetClusterVersion = 13,
+    AuthChange = 14,
+    TokenChange = 15,
 }
 
 /// <summary>Bits of a command's flags byte; which bits a kind may carry is in docs/formats.md.</summary>
@@ -37,4 +39,10 @@ internal enum CommandFlags : byte
 
     /// <summary>Put: the key stays on the lease that it has.</summary>
     KeepsLease = 16,
+
+    /// <summary>A user name and an auth revision precede the body.</summary>
+    User = 32,
+
+    /// <summary>The sender is <see cref="AuthIdentity.Trusted"/>. Excludes <see cref="User"/>.</summary>
+    Trusted = 64,
 }

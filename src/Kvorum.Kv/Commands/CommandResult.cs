@@ -62,6 +62,47 @@ public enum CommandStatus : byte
 
     /// <summary>The node lacks the memory for the tombstones of so many keys. Decided before proposing, too.</summary>
     DeleteTooLarge = 17,
+
+    /// <summary>Authentication cannot be enabled without a user named root.</summary>
+    RootUserMissing = 18,
+
+    /// <summary>Authentication cannot be enabled until the user root holds the root role.</summary>
+    RootRoleMissing = 19,
+
+    UserExists = 20,
+
+    /// <summary>A new user has no name, or authentication is on and the command names no sender.</summary>
+    UserEmpty = 21,
+
+    UserNotFound = 22,
+
+    RoleExists = 23,
+
+    RoleNotFound = 24,
+
+    /// <summary>A new role has no name.</summary>
+    RoleEmpty = 25,
+
+    /// <summary>A grant or revocation names no permission.</summary>
+    PermissionMissing = 26,
+
+    /// <summary>The sender lacks a permission. Not recorded in its session, so a retry is checked again.</summary>
+    PermissionDenied = 27,
+
+    RoleNotGranted = 28,
+
+    PermissionNotGranted = 29,
+
+    AuthNotEnabled = 30,
+
+    /// <summary>The change would remove root while authentication is on, or has an invalid name or range.</summary>
+    InvalidAuthChange = 31,
+
+    /// <summary>The sender's credentials were verified before its password changed or it was created again.</summary>
+    AuthRevisionOld = 32,
+
+    /// <summary>The change would exceed <see cref="AuthLimits"/>.</summary>
+    AuthLimitExceeded = 33,
 }
 
 /// <summary>What a command did.</summary>

@@ -15,6 +15,11 @@ public static class CommandValidation
             return "session sequence: expected 1 or more, found 0";
         }
 
+        if (command.Identity is { } sender && ShortText.Check("sender", sender.User) is { } invalid)
+        {
+            return invalid;
+        }
+
         if (CheckBody(command) is { } broken)
         {
             return broken;
@@ -72,6 +77,13 @@ public static class CommandValidation
             $"alarm: expected 1 or 2, found {(byte)alarm.Alarm.Kind}",
         SetClusterVersion { IsSupported: false } set =>
             $"cluster version: expected {ClusterVersion.Initial} to {ClusterVersion.Latest}, found {set.Version}",
+        AuthChange { Action: > AuthAction.RevokePermission } or TokenChange { Action: > TokenAction.SetMemberSecret } =>
+            $"action: expected a defined one, found {command}",
+        AuthChange { Permission: { IsEncodable: false } permission } =>
+            $"permission: expected access 0 to 3 and keys of at most {KvLimits.KeyBytesMax} bytes, found access "
+            + $"{(byte)permission.Access} and {Math.Max(permission.Key.Length, permission.End.Length)} bytes",
+        AuthChange change => ShortText.Check("user name", change.User) ?? ShortText.Check("role name", change.Role)
+            ?? ShortText.Check("password hash", change.PasswordHash ?? ""),
         _ => null,
     };
 
@@ -162,6 +174,11 @@ public static class CommandValidation
         if (operation.Command is { Session: not null })
         {
             return "transaction operation: expected no session of its own, found one";
+        }
+
+        if (operation.Command is { Identity: not null })
+        {
+            return "transaction operation: expected no sender of its own, found one";
         }
 
         return operation switch

@@ -76,7 +76,10 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
         var key = input.Span(keyLength);
         var value = input.Span(valueLength);
         Invariant.Holds(input.IsComplete && (flags & ~FlagsAllowed) == 0, "A put in the log is well formed.");
-        return Apply(kv, key, value, lease, flags);
+        var returnsPrevious = (flags & CommandFlags.ReturnPrevious) != 0;
+        return kv.User is not { } user || user.PermitsPut(key, returnsPrevious, lease == 0 ? null : kv.FindLease(lease))
+            ? Apply(kv, key, value, lease, flags)
+            : new CommandResult(CommandStatus.PermissionDenied, kv.Revision);
     }
 
     /// <summary>A lease that is there but 0 is malformed: it would be a second encoding of the same command.</summary>

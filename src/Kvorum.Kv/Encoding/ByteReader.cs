@@ -43,6 +43,10 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 
     public long I64() => (long)U64();
 
+    public UInt128 U128() => new(lower: U64(), upper: U64());
+
+    public bool Bool() => U8AtMost(1) == 1;
+
     /// <summary>A 32-bit length: fails above <paramref name="max"/>.</summary>
     public int Length(int max)
     {

@@ -32,7 +32,15 @@ internal ref struct ByteWriter(Span<byte> output)
 
     public void I64(long value) => U64((ulong)value);
 
-    public void Bytes(ReadOnlySpan<byte> bytes)
+    public void U128(UInt128 value)
+    {
+        U64((ulong)value);
+        U64((ulong)(value >> 64));
+    }
+
+    public void Bool(bool value) => U8(value ? (byte)1 : (byte)0);
+
+    public void Bytes(scoped ReadOnlySpan<byte> bytes)
     {
         bytes.CopyTo(_output[Position..]);
         Position += bytes.Length;

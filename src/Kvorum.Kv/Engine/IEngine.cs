@@ -153,6 +153,9 @@ public enum RecordTable : byte
 
     /// <summary>Which keys are on which lease.</summary>
     LeasedKeys = 6,
+
+    /// <summary>Authentication settings, roles, users and tokens.</summary>
+    Auth = 7,
 }
 
 /// <summary>Receives a record; its spans are valid during the call.</summary>

@@ -57,6 +57,29 @@ internal sealed class RecordKeeper
         return _hash;
     }
 
+    /// <exception cref="EngineCorruptException">The records are inconsistent.</exception>
+    public AuthState LoadAuth()
+    {
+        var loader = new AuthLoader();
+        _engine.ScanRecords(RecordTable.Auth, loader.Add);
+        return loader.Build();
+    }
+
+    public void Stage(params IEnumerable<AuthRecord> records)
+    {
+        foreach (var (id, content) in records)
+        {
+            if (content.Length > 0)
+            {
+                _engine.PutRecord(RecordTable.Auth, id, content);
+            }
+            else
+            {
+                _engine.DeleteRecord(RecordTable.Auth, id);
+            }
+        }
+    }
+
     /// <summary>Notes what changes from now on.</summary>
     public void Follow()
     {

@@ -14,6 +14,9 @@ public sealed class InitialState : IDisposable
     private readonly IEngine _engine = MemoryEngine.Create();
     private readonly SortedDictionary<long, LeaseView> _leases = [];
 
+    /// <summary>If set, the cluster starts at <see cref="ClusterVersion.Authentication"/>.</summary>
+    public AuthState? Auth { get; set; }
+
     /// <summary>Adds a version of a key. Its revision is above all earlier ones.</summary>
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header) =>
         _engine.Put(key, value, header);
@@ -56,7 +59,16 @@ public sealed class InitialState : IDisposable
             hash.Add(lease.Id, lease.TtlSeconds);
         }
 
-        return new KvCapture(view, new SessionTable(new KvOptions()).Capture(), [.. _leases.Values], [], hash.Value);
+        foreach (var (id, content) in Auth is null ? [] : AuthRecord.All(Auth).Select(record => record.Digest()))
+        {
+            hash.Add(id, content);
+        }
+
+        return new KvCapture(view, new SessionTable(new KvOptions()).Capture(), [.. _leases.Values], [], hash.Value)
+        {
+            Auth = Auth ?? AuthState.Empty,
+            ClusterVersion = Auth is null ? ClusterVersion.Initial : ClusterVersion.Authentication,
+        };
     }
 
     public void Dispose() => _engine.Dispose();

@@ -38,7 +38,11 @@ public sealed class KvCapture : IDisposable
 
     public ulong StateHash { get; }
 
-    internal int ClusterVersion { get; init; } = Kv.ClusterVersion.Initial;
+    /// <summary>Stays when the capture is disposed.</summary>
+    public AuthState Auth { get; internal init; } = AuthState.Empty;
+
+    /// <summary>The <see cref="Kv.ClusterVersion"/> that a reader of this state must support.</summary>
+    public int ClusterVersion { get; internal init; } = Kv.ClusterVersion.Initial;
 
     /// <summary>All leases, by rising id, without their keys. Stays when the capture is disposed.</summary>
     public IReadOnlyList<LeaseView> Leases => _leases;
@@ -72,19 +76,19 @@ public sealed class KvCapture : IDisposable
     }
 
     /// <summary>
-    /// Writes rows, compacted revision, client sessions, leases, alarms and state hash; layout in docs/formats.md.
+    /// Writes rows, compacted revision, sessions, leases, alarms, users and state hash; layout in docs/formats.md.
     /// </summary>
     public void WriteTo(ByteSink sink)
     {
         using var output = new ChunkWriter(sink);
         output.U32(SnapshotFormat.Magic);
-        var isInitial = ClusterVersion == Kv.ClusterVersion.Initial;
-        output.U16(isInitial ? SnapshotFormat.VersionWithSecondsLeft : SnapshotFormat.Version);
+        var version = SnapshotFormat.VersionAt(ClusterVersion);
+        output.U16(version);
         output.U64(Applied.Value);
         output.I64(Revision);
         output.I64(CompactedRevision);
         output.U64(StateHash);
-        if (!isInitial)
+        if (version >= SnapshotFormat.VersionWithClusterVersion)
         {
             output.U16(ClusterVersion);
         }
@@ -120,10 +124,28 @@ public sealed class KvCapture : IDisposable
         }
 
         output.U8(SnapshotFormat.EndTag);
+        if (version >= SnapshotFormat.VersionWithAuth)
+        {
+            WriteAuth(output);
+        }
+
         output.Flush();
     }
 
     public void Dispose() => _view.Dispose();
+
+    private void WriteAuth(ChunkWriter output)
+    {
+        foreach (var (id, content) in AuthRecord.All(Auth))
+        {
+            output.U16(id.Length);
+            output.U32((uint)content.Length);
+            output.Bytes(id);
+            output.Bytes(content);
+        }
+
+        output.U16(0);
+    }
 
     private void Write(in SessionTable.Session session, ChunkWriter output)
     {

@@ -6,7 +6,7 @@ namespace Kvorum.Kv;
 internal static class SnapshotFormat
 {
     public const uint Magic = 0x5342_564B; // "KVBS" in the file's order of bytes.
-    public const ushort Version = 5;
+    public const ushort Version = 6;
 
     /// <summary>Still read: it has no alarms, and does not say what is left of leases.</summary>
     public const ushort VersionOldest = 2;
@@ -19,6 +19,9 @@ internal static class SnapshotFormat
 
     /// <summary>The first version with a cluster version. Not written at the initial cluster version.</summary>
     public const ushort VersionWithClusterVersion = 5;
+
+    /// <summary>The first version with users and roles.</summary>
+    public const ushort VersionWithAuth = 6;
 
     public const int HeaderBytes = 4 + 2 + 8 + 8 + 8 + 8;
 
@@ -46,6 +49,14 @@ internal static class SnapshotFormat
 
     /// <summary>Bytes handed to the sink at once.</summary>
     public const int ChunkBytes = 65_536;
+
+    /// <summary>The version that every member can read at a cluster version.</summary>
+    public static ushort VersionAt(int clusterVersion) => clusterVersion switch
+    {
+        ClusterVersion.Initial => VersionWithSecondsLeft,
+        ClusterVersion.IncrementalAppend => VersionWithClusterVersion,
+        _ => VersionWithAuth,
+    };
 }
 
 /// <summary>What stands first in a snapshot body.</summary>

@@ -21,6 +21,9 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
     private readonly ListBuffer _previousValue = new();
     private readonly List<(long Lease, byte[] Key)> _leased = [];
 
+    /// <summary>Set by <see cref="ReadTo"/>.</summary>
+    public AuthState Auth { get; private set; } = AuthState.Empty;
+
     /// <summary>Loads everything; the engine is left to be published.</summary>
     public SnapshotHeader ReadTo(IEngine engine, SessionTable sessions, LeaseTable leases, AlarmTable alarms)
     {
@@ -36,6 +39,11 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
             Check(Take(1)[0] == SnapshotFormat.EndTag, "the end mark after the alarms is missing");
         }
 
+        if (header.Version >= SnapshotFormat.VersionWithAuth)
+        {
+            Auth = ReadAuth();
+        }
+
         Check(_start == _end && source(_buffer) == 0, "there are bytes after the end mark");
         return header;
     }
@@ -48,7 +56,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         var bytes = Take(SnapshotFormat.HeaderBytes);
         Check(BinaryPrimitives.ReadUInt32LittleEndian(bytes) == SnapshotFormat.Magic, "its magic number is wrong");
         var version = BinaryPrimitives.ReadUInt16LittleEndian(bytes[4..]);
-        Check(version is >= SnapshotFormat.VersionOldest and <= SnapshotFormat.Version, "its version is not 2 to 5");
+        Check(version is >= SnapshotFormat.VersionOldest and <= SnapshotFormat.Version, "its version is not 2 to 6");
         var applied = BinaryPrimitives.ReadUInt64LittleEndian(bytes[6..]);
         var revision = BinaryPrimitives.ReadInt64LittleEndian(bytes[14..]);
         var compactedRevision = BinaryPrimitives.ReadInt64LittleEndian(bytes[22..]);
@@ -62,6 +70,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
             Check(
                 cluster > ClusterVersion.Initial && cluster <= ClusterVersion.Latest,
                 $"it needs cluster version {cluster}, and this build supports up to {ClusterVersion.Latest}");
+            Check(version == SnapshotFormat.VersionAt(cluster), "its version does not match its cluster version");
         }
 
         return new SnapshotHeader(version, new LogIndex(applied), revision, compactedRevision, stateHash, cluster);
@@ -243,6 +252,23 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
             alarms.Raise(alarm);
             previous = alarm;
         }
+    }
+
+    private AuthState ReadAuth()
+    {
+        var loader = new AuthLoader();
+        int idLength = BinaryPrimitives.ReadUInt16LittleEndian(Take(2));
+        do
+        {
+            var length = BinaryPrimitives.ReadUInt32LittleEndian(Take(4));
+            Check(length <= AuthRecord.ContentBytesMax, "a user or role is too long");
+            var bytes = Take(idLength + (int)length);
+            loader.Add(bytes[..idLength], bytes[idLength..]);
+            idLength = BinaryPrimitives.ReadUInt16LittleEndian(Take(2));
+        }
+        while (idLength > 0);
+
+        return loader.Build();
     }
 
     private SessionTable.Answer ReadAnswer()

@@ -21,6 +21,26 @@ public interface IKvorum
     /// <summary>The revision this node has applied, as of now: <see cref="Status"/> may be a tick behind.</summary>
     long Revision { get; }
 
+    /// <summary>
+    /// The users, roles and tokens that this node has applied. Read after a query, it is at least as new as the rows.
+    /// </summary>
+    AuthState Auth => AuthState.Empty;
+
+    /// <summary>
+    /// Completes after <see cref="Auth"/> or <see cref="IsAuthKnown"/> has changed. Take it before reading them.
+    /// </summary>
+    Task AuthChanged => new TaskCompletionSource().Task;
+
+    /// <summary>
+    /// False after a start while the log holds unapplied entries that restrict access, so that <see cref="Auth"/> may
+    /// allow what this node had already refused. Applying them needs a leader. Read it before <see cref="Auth"/>.
+    /// </summary>
+    bool IsAuthKnown => true;
+
+    /// <summary>Whether a user may read every key of every lease that this node has applied.</summary>
+    /// <exception cref="NodeStoppedException">The node is stopping.</exception>
+    Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) => Task.FromResult(user.IsRoot);
+
     /// <summary>Proposes a command, on any node, and waits until it is committed and applied on this node.</summary>
     /// <param name="timeout">
     /// How long to wait; after it the outcome is unknown unless nothing had been proposed yet.
@@ -35,6 +55,7 @@ public interface IKvorum
     /// <exception cref="ProposalDroppedException">A change of leader dropped it; no effect.</exception>
     /// <exception cref="OutcomeUnknownException">Timed out, or the leader was lost, after proposing.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping; nothing was proposed.</exception>
+    /// <exception cref="ClusterVersionException">The command needs a higher cluster version.</exception>
     Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel);
 
     /// <summary>Runs a query on this node's state.</summary>
@@ -63,7 +84,7 @@ public interface IKvorum
     /// Captures what this node has applied, for a copy that leaves the cluster; needs no quorum. The caller disposes it
     /// soon: until then the engine keeps all memory that was released since.
     /// </summary>
-    /// <exception cref="NoLeaderException">The node's log is being mended: it has applied nothing yet.</exception>
+    /// <exception cref="NoLeaderException">The log is being repaired, or not <see cref="IsAuthKnown"/>.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task<NodeCapture> CaptureAsync(CancellationToken cancel);
 

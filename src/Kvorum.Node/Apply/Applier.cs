@@ -65,6 +65,8 @@ internal sealed class Applier
 
     public required ReadableEngine Readable { get; init; }
 
+    public required AuthProgress Auth { get; init; }
+
     public required MemoryShares Memory { get; init; }
 
     /// <summary>Whether a snapshot is being written, for which the engine keeps compacted rows.</summary>
@@ -306,6 +308,7 @@ internal sealed class Applier
 
     private void Report()
     {
+        Auth.OnApplied(_lastApplied);
         lock (_lock)
         {
             _stateHash = (_machine.Applied, _machine.StateHash, _machine.SessionCount);

@@ -57,6 +57,7 @@ public sealed class InitialDirectory : IDisposable
     /// <exception cref="IOException">It could not be made durable: remove the directory.</exception>
     public void Write(KvCapture state)
     {
+        _directory.RequireVersion(state.ClusterVersion);
         var snapshots = new SnapshotStore(_disk, _directory.SnapshotPath, NodeRecovery.Group);
         using var writer = snapshots.Create(
             new EntryId(NodeRecovery.InitialTerm, state.Applied), NodeRecovery.InitialOf(_options));

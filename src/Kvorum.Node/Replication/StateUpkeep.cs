@@ -30,7 +30,7 @@ internal sealed class StateUpkeep(ReplicaParts parts)
         if (_history.Tick(now, raft.Role is Role.Leader, _engine.Revision, _engine.CompactedRevision) is { } revision)
         {
             Log.CompactsHistory(parts.Logger, revision);
-            parts.Proposals.Add(new Compact(revision));
+            parts.Proposals.Add(new Compact(revision) { Identity = Sender });
         }
 
         if (parts.Checkpoints.Tick(now, raft.Role is Role.Leader ? raft.Term.Value : 0) is { } checkpoint)
@@ -82,9 +82,11 @@ internal sealed class StateUpkeep(ReplicaParts parts)
         {
             _exceededSince = null; // Should the proposal come to nothing, all this begins again.
             Log.SpaceExceeded(parts.Logger, bytes, parts.Options.EngineBytesMax);
-            parts.Proposals.Add(new SetAlarm(_spaceExceeded, IsRaised: true));
+            parts.Proposals.Add(new SetAlarm(_spaceExceeded, IsRaised: true) { Identity = Sender });
         }
     }
+
+    private AuthIdentity? Sender => parts.Machine.Auth.IsEnabled ? AuthIdentity.Trusted : null;
 
     private bool MayGiveBack => parts.Applier.HasMaintenance || parts.Snapshots.HoldsState;
 

@@ -33,11 +33,12 @@ internal sealed class Proposals(
 
     /// <summary>Any thread; wake the replica afterwards. Cancelling the result ends the wait.</summary>
     /// <exception cref="KvorumException">The queue is full, or the node has stopped.</exception>
-    public TaskCompletionSource<CommandResult> Submit(Command command, long deadlineTick, long askedAt = 0)
+    public TaskCompletionSource<CommandResult> Submit(
+        Command command, long deadlineTick, long askedAt = 0, bool mayRereadRows = true)
     {
         var waiter = new PendingProposal(deadlineTick, askedAt)
         {
-            Retryable = command.Session is not null && CommandCost.NeedsView(command) ? command : null,
+            Retryable = mayRereadRows && command.Session is not null && CommandCost.NeedsView(command) ? command : null,
         };
         _queue.Add(command, waiter);
         return waiter;

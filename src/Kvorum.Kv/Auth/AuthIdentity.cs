@@ -1,0 +1,11 @@
+namespace Kvorum.Kv;
+
+/// <summary>The authenticated sender of a command.</summary>
+/// <param name="Revision">The <see cref="AuthState.Revision"/> at which the credentials were verified.</param>
+public sealed record AuthIdentity(string User, ulong Revision)
+{
+    /// <summary>The node itself, or code in its process. No name and revision are equal to it.</summary>
+    public static AuthIdentity Trusted { get; } = new("", 0) { IsTrusted = true };
+
+    public bool IsTrusted { get; private init; }
+}

@@ -1,0 +1,39 @@
+using System.Collections.Immutable;
+
+namespace Kvorum.Kv;
+
+/// <summary>A named list of permissions. Immutable.</summary>
+public sealed class AuthRole(string name, ImmutableArray<KeyPermission> permissions)
+{
+    /// <summary>The role that permits everything, and the user who must hold it while authentication is on.</summary>
+    public const string Root = "root";
+
+    public string Name { get; } = name;
+
+    /// <summary>By key, then in the order of granting.</summary>
+    public ImmutableArray<KeyPermission> Permissions { get; } = permissions;
+
+    /// <summary>Counts against <see cref="AuthLimits.BytesMax"/>; includes both key sets.</summary>
+    internal long Bytes { get; } = 256 + (2 * name.Length)
+        + permissions.Sum(permission => 288L + (5 * permission.Key.Length) + (3 * permission.End.Length));
+
+    internal long EncodedBytes { get; } = permissions.Sum(permission => (long)permission.EncodedBytes);
+
+    // Built on first use, so that a series of grants does not sort each time. Racing threads build equal sets.
+    internal KeySet ReadableKeys => field ??= KeySet.Of(Permissions, KeyAccess.Read);
+
+    internal KeySet WritableKeys => field ??= KeySet.Of(Permissions, KeyAccess.Write);
+
+    internal AuthRole Grant(KeyPermission permission)
+    {
+        if (Permissions.Any(permission.HasSameRange))
+        {
+            return new(Name, [.. Permissions.Select(old => old.HasSameRange(permission) ? permission : old)]);
+        }
+
+        var index = Permissions.Count(old => old.Key.Span.SequenceCompareTo(permission.Key.Span) <= 0);
+        return new(Name, Permissions.Insert(index, permission));
+    }
+
+    internal AuthRole Revoke(KeyPermission permission) => new(Name, Permissions.RemoveAll(permission.HasSameRange));
+}

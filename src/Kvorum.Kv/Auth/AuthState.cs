@@ -1,0 +1,106 @@
+using System.Collections.Immutable;
+
+namespace Kvorum.Kv;
+
+/// <summary>A login. Only the digest of the token is replicated.</summary>
+/// <param name="ExpiresAt">Unix time in milliseconds.</param>
+public readonly record struct AuthToken(string User, long ExpiresAt);
+
+/// <summary>Users, roles and tokens at one log index. Immutable, so any thread may use it.</summary>
+public sealed class AuthState
+{
+    private NameTable<AuthUser> _users = new([], []);
+    private NameTable<AuthRole> _roles = new([], []);
+
+    private AuthState()
+    {
+    }
+
+    /// <summary>The state of a new store.</summary>
+    public static AuthState Empty { get; } = new();
+
+    public bool IsEnabled { get; private set; }
+
+    /// <summary>Starts at 1 and rises with each change of a user or role, and on disabling, as in etcd.</summary>
+    public ulong Revision { get; private set; } = 1;
+
+    /// <summary>Authenticates members on each other's client ports; 0 until it is set.</summary>
+    public UInt128 MemberSecret { get; private set; }
+
+    /// <summary>Sorted by the UTF-8 bytes of their names.</summary>
+    public IEnumerable<AuthUser> Users => _users.Items;
+
+    /// <summary>Sorted by the UTF-8 bytes of their names.</summary>
+    public IEnumerable<AuthRole> Roles => _roles.Items;
+
+    public int TokenCount => Tokens.Count;
+
+    internal ImmutableSortedDictionary<UInt128, AuthToken> Tokens { get; private set; } =
+        ImmutableSortedDictionary<UInt128, AuthToken>.Empty;
+
+    /// <summary>Builds a state without tokens from stored users and roles.</summary>
+    /// <exception cref="InvalidDataException">They are inconsistent or exceed <see cref="AuthLimits"/>.</exception>
+    public static AuthState Create(
+        bool isEnabled, ulong revision, IEnumerable<AuthUser> users, IEnumerable<AuthRole> roles)
+    {
+        var state = Empty.With(isEnabled, revision);
+        state._roles = NameTable<AuthRole>.Of(roles, role => role.Name);
+        state._users = NameTable<AuthUser>.Of(users.Select(user => user.Resolve(state._roles)), user => user.Name);
+        return (AuthLimits.Check(state) ?? state.FindInconsistency()) is { } problem
+            ? throw new InvalidDataException(problem)
+            : state;
+    }
+
+    public AuthUser? FindUser(string name) => _users.Find(name);
+
+    public AuthRole? FindRole(string name) => _roles.Find(name);
+
+    /// <summary>Also finds an expired token: the state machine has no clock.</summary>
+    public AuthToken? FindToken(UInt128 digest) => Tokens.TryGetValue(digest, out var token) ? token : null;
+
+    internal AuthUser? FindUser(ReadOnlySpan<byte> utf8Name)
+    {
+        Span<char> name = stackalloc char[AuthLimits.NameBytesMax];
+        return _users.Find(name[..System.Text.Encoding.UTF8.GetChars(utf8Name, name)]);
+    }
+
+    internal AuthState With(
+        bool? isEnabled = null, ulong? revision = null, UInt128? memberSecret = null,
+        ImmutableSortedDictionary<UInt128, AuthToken>? tokens = null) => new()
+        {
+            _users = _users,
+            _roles = _roles,
+            IsEnabled = isEnabled ?? IsEnabled,
+            Revision = revision ?? Revision,
+            MemberSecret = memberSecret ?? MemberSecret,
+            Tokens = tokens ?? Tokens,
+        };
+
+    /// <summary>The next revision, with a user added or replaced; null deletes it.</summary>
+    internal AuthState WithUser(string name, AuthUser? user)
+    {
+        var next = With(revision: Revision + 1);
+        next._users = _users.Set(name, user?.Resolve(_roles));
+        return next;
+    }
+
+    /// <summary>The next revision, with a role added or replaced; null deletes it and revokes it from all.</summary>
+    internal AuthState WithRole(string name, AuthRole? role)
+    {
+        var next = With(revision: Revision + 1);
+        next._roles = _roles.Set(name, role);
+        next._users = _users.Map(user => user.Roles.Contains(name)
+            ? (role is null ? user.WithRoles(user.Roles.Remove(name)) : user).Resolve(next._roles)
+            : user);
+        return next;
+    }
+
+    private string? FindInconsistency() =>
+        Revision is 0 or > long.MaxValue ? "the auth revision is out of range"
+        : Users.Any(user => user.CredentialRevision > Revision) ? "a user is newer than the auth revision"
+        : IsEnabled && FindUser(AuthRole.Root) is not { IsRoot: true } ? "authentication is on without a root user"
+        : !Roles.All(role => role.Permissions.All(permission => permission.IsEncodable)) ? "a permission is too long"
+        : Users.SelectMany(user => user.Roles.Select(AuthLimits.CheckName)
+                .Append(ShortText.Check("password hash", user.PasswordHash ?? "")))
+            .FirstOrDefault(problem => problem is not null);
+}

@@ -1,0 +1,119 @@
+namespace Kvorum.Kv;
+
+/// <summary>Publishes the current <see cref="AuthState"/>, reports changed records, and indexes tokens.</summary>
+internal sealed class AuthTable(Action<AuthRecord> changed)
+{
+    private readonly SortedSet<(long ExpiresAt, UInt128 Digest)> _byExpiry = [];
+
+    private readonly SortedDictionary<string, SortedSet<(long ExpiresAt, UInt128 Digest)>> _byUser =
+        new(NameOrder.Instance);
+
+    private volatile AuthState _state = AuthState.Empty;
+
+    /// <summary>Any thread.</summary>
+    public AuthState State => _state;
+
+    /// <summary>Replaces the state in one step, so that no reader sees an unprotected store in between.</summary>
+    public void Load(AuthState state)
+    {
+        _byExpiry.Clear();
+        _byUser.Clear();
+        foreach (var (digest, token) in state.Tokens)
+        {
+            Index(digest, token);
+        }
+
+        _state = state;
+    }
+
+    public CommandStatus Enable() => Publish(_state.With(isEnabled: true));
+
+    public CommandStatus Disable() =>
+        Publish(Drop(_state.With(isEnabled: false, revision: _state.Revision + 1), _byExpiry));
+
+    public CommandStatus SetMemberSecret(UInt128 secret) => Publish(_state.With(memberSecret: secret));
+
+    /// <param name="user">Null deletes it. That, or a new password, revokes its tokens.</param>
+    public CommandStatus SetUser(string name, AuthUser? user)
+    {
+        var next = _state.WithUser(name, user);
+        if (AuthLimits.Check(next) is not null)
+        {
+            return CommandStatus.AuthLimitExceeded;
+        }
+
+        changed(AuthRecord.OfUser(name, user));
+        var keepsTokens = user?.CredentialRevision == _state.FindUser(name)?.CredentialRevision;
+        return Publish(keepsTokens ? next : Drop(next, _byUser.GetValueOrDefault(name) ?? []));
+    }
+
+    /// <param name="role">Null deletes it.</param>
+    public CommandStatus SetRole(string name, AuthRole? role)
+    {
+        var next = _state.WithRole(name, role);
+        if (AuthLimits.Check(next) is not null)
+        {
+            return CommandStatus.AuthLimitExceeded;
+        }
+
+        changed(AuthRecord.OfRole(name, role));
+        foreach (var holder in role is null ? _state.Users.Where(user => user.Roles.Contains(name)) : [])
+        {
+            changed(AuthRecord.OfUser(holder.Name, next.FindUser(holder.Name)));
+        }
+
+        return Publish(next);
+    }
+
+    /// <summary>Drops expired tokens. If the table stays full, the user who holds most loses one.</summary>
+    public void MakeRoomForToken(long now)
+    {
+        _state = Drop(_state, _byExpiry.TakeWhile(token => token.ExpiresAt < now));
+        if (_state.TokenCount >= AuthLimits.TokensMax && _byUser.Values.MaxBy(tokens => tokens.Count) is { } most)
+        {
+            SetToken(most.Min.Digest, null);
+        }
+    }
+
+    /// <param name="token">Null deletes it.</param>
+    public void SetToken(UInt128 digest, AuthToken? token) => _state = WithToken(_state, digest, token);
+
+    private CommandStatus Publish(AuthState next)
+    {
+        changed(AuthRecord.OfSettings(next));
+        _state = next;
+        return CommandStatus.Ok;
+    }
+
+    private AuthState Drop(AuthState state, IEnumerable<(long ExpiresAt, UInt128 Digest)> tokens) =>
+        tokens.ToArray().Aggregate(state, (rest, token) => WithToken(rest, token.Digest, null));
+
+    private AuthState WithToken(AuthState state, UInt128 digest, AuthToken? token)
+    {
+        changed(AuthRecord.OfToken(digest, token));
+        if (state.FindToken(digest) is var (user, expiresAt))
+        {
+            _byExpiry.Remove((expiresAt, digest));
+            _byUser[user].Remove((expiresAt, digest));
+            if (_byUser[user].Count == 0)
+            {
+                _byUser.Remove(user);
+            }
+        }
+
+        if (token is not { } added)
+        {
+            return state.With(tokens: state.Tokens.Remove(digest));
+        }
+
+        Index(digest, added);
+        return state.With(tokens: state.Tokens.SetItem(digest, added));
+    }
+
+    private void Index(UInt128 digest, AuthToken token)
+    {
+        _byExpiry.Add((token.ExpiresAt, digest));
+        _byUser.TryAdd(token.User, []);
+        _byUser[token.User].Add((token.ExpiresAt, digest));
+    }
+}

@@ -1,0 +1,82 @@
+namespace Kvorum.Kv;
+
+/// <summary>An immutable set of keys, as sorted intervals that neither overlap nor touch.</summary>
+internal sealed class KeySet
+{
+    private readonly Interval[] _intervals;
+
+    private KeySet(IEnumerable<Interval> intervals)
+    {
+        List<Interval> merged = [];
+        foreach (var next in intervals.OrderBy(interval => interval.Start, ByteArrayOrder.Instance))
+        {
+            if (merged is not [.., var last] || !last.Reaches(next.Start))
+            {
+                merged.Add(next);
+            }
+            else if (next.End is null || !last.Reaches(next.End))
+            {
+                merged[^1] = last with { End = next.End };
+            }
+        }
+
+        _intervals = [.. merged];
+    }
+
+    private static ReadOnlySpan<byte> LeastKey => [0];
+
+    /// <summary>An etcd snapshot may hold an empty start, which is no bound, or an empty range.</summary>
+    public static KeySet Of(IEnumerable<KeyPermission> permissions, KeyAccess access) => new(
+        permissions.Where(permission => permission.Access.HasFlag(access))
+            .Select(permission => new Interval(
+                (permission.Key.IsEmpty ? LeastKey : permission.Key.Span).ToArray(),
+                permission.End.Span switch
+                {
+                    [] => [.. permission.Key.Span, 0],
+                    [0] => null,
+                    var end => end.ToArray(),
+                }))
+            .Where(interval => interval.EndsAfter(interval.Start)));
+
+    public static KeySet Union(KeySet[] sets) => sets is [var only] ? only : new(sets.SelectMany(s => s._intervals));
+
+    public IEnumerable<KeyPermission> ToPermissions(KeyAccess access) =>
+        _intervals.Select(interval => new KeyPermission(access, interval.Start, interval.End ?? [0]));
+
+    /// <summary>Whether the set has every key of an etcd range. An empty range counts as its start.</summary>
+    public bool Covers(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
+        Find(key.IsEmpty ? LeastKey : key) is { } interval
+        && (end is [0] ? interval.End is null : end.IsEmpty || interval.Reaches(end));
+
+    /// <summary>Takes one step per interval, not per key: filling a lease would otherwise be quadratic.</summary>
+    public bool Covers(SortedSet<byte[]> keys)
+    {
+        var (key, last) = (keys.Min, keys.Max);
+        while (key is not null && Find(key) is { } interval)
+        {
+            key = interval.EndsAfter(last) ? null : keys.GetViewBetween(interval.End, last).Min;
+        }
+
+        return key is null;
+    }
+
+    private Interval? Find(ReadOnlySpan<byte> key)
+    {
+        var (low, high) = (0, _intervals.Length);
+        while (low < high)
+        {
+            var middle = (low + high) / 2;
+            (low, high) = key.SequenceCompareTo(_intervals[middle].Start) < 0 ? (low, middle) : (middle + 1, high);
+        }
+
+        return low > 0 && _intervals[low - 1].EndsAfter(key) ? _intervals[low - 1] : null;
+    }
+
+    /// <param name="End">Exclusive; null for no upper bound.</param>
+    private readonly record struct Interval(byte[] Start, byte[]? End)
+    {
+        public bool EndsAfter(ReadOnlySpan<byte> key) => End is null || key.SequenceCompareTo(End) < 0;
+
+        public bool Reaches(ReadOnlySpan<byte> bound) => End is null || bound.SequenceCompareTo(End) <= 0;
+    }
+}

@@ -1,0 +1,39 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Node;
+
+/// <summary>Exposes users and roles, and keeps their commands out of a log that older builds read.</summary>
+public sealed partial class KvorumNode
+{
+    private readonly AuthProgress _auth;
+
+    public AuthState Auth => _recovery.Machine.Auth;
+
+    public Task AuthChanged => _auth.Changed;
+
+    public bool IsAuthKnown => _auth.IsKnown;
+
+    private bool SupportsAuth => _recovery.Machine.ClusterVersion >= ClusterVersion.Authentication;
+
+    public Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) =>
+        AskApplierAsync(machine => machine.AreLeasedKeysReadable(user), cancel);
+
+    /// <summary>This node may lag, and a new cluster raises its version just after its first election.</summary>
+    private async Task<CommandResult> ProposeOnceAuthIsSupportedAsync(
+        Command command, TimeSpan timeout, CancellationToken cancel)
+    {
+        const int Version = ClusterVersion.Authentication;
+        var start = _time.GetTimestamp();
+        await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
+        await WaitForAsync(status => SupportsAuth || Versions.Required < Version || status.Role is NodeRole.Stopped
+            || _time.GetElapsedTime(start) > timeout / 2).WaitAsync(cancel).ConfigureAwait(false);
+        var current = Status with { ClusterVersion = _recovery.Machine.ClusterVersion };
+        current.RequireClusterVersion(Version, "Authentication");
+        return await ProposeAsync(command, timeout - _time.GetElapsedTime(start), cancel).ConfigureAwait(false);
+    }
+
+    /// <summary>A retry skips the permission check, but rows that its session did not keep are a new read.</summary>
+    private bool MayRereadRows(Command command) =>
+        command is not { Session: not null, Identity: { IsTrusted: false } sender } || !CommandCost.NeedsView(command)
+        || Auth.FindUser(sender.User)?.Permits(command) == true;
+}
