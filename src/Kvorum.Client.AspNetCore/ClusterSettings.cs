@@ -62,6 +62,10 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         {
             _logger.SettingsAway(_prefix, e.Message); // Those that were read before stay as they are.
         }
+        catch (KvorumRefusedException e)
+        {
+            throw new InvalidOperationException($"Settings '{_prefix}/': {e.Message}", e);
+        }
         catch (KvorumClientException e)
         {
             throw new InvalidOperationException(

@@ -35,14 +35,17 @@ public sealed partial class KvorumClient
         ArgumentNullException.ThrowIfNull(output);
         var endpoints = await _caller.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
         var problems = new List<string>();
-        foreach (var endpoint in endpoints)
+        for (int i = 0, renewals = 0; i < endpoints.Length; i++)
         {
+            var endpoint = endpoints[i];
             using var body = new ByteArrayContent(MessageBody.Frame(new V3.SnapshotRequest()));
             body.Headers.TryAddWithoutValidation("Content-Type", GrpcText.ContentType);
             var done = 0L;
+            string? token = null;
             try
             {
-                using var response = await endpoint.OpenAsync(EtcdMethods.Snapshot.Path, body, cancel)
+                token = await _caller.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
+                using var response = await endpoint.OpenAsync(EtcdMethods.Snapshot.Path, body, token, cancel)
                     .ConfigureAwait(false);
                 var stream = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
                 var reader = new MessageReader<V3.SnapshotResponse>(response, stream, EtcdMethods.Snapshot.Parser);
@@ -56,6 +59,15 @@ public sealed partial class KvorumClient
             catch (CopyFailedException e)
             {
                 throw e.Problem; // Not the node's fault: another one would only write behind the fragment.
+            }
+            catch (GrpcException e) when (AuthErrors.RefusalOf(e.Message) is { } refusal)
+            {
+                if (done > 0 || !_caller.Login.TryDiscard(token, e.Message) || ++renewals > Login.RenewalsMax)
+                {
+                    throw refusal;
+                }
+
+                i--; // The same endpoint, with a new token.
             }
             catch (Exception e) when (e is IOException or HttpRequestException or GrpcException)
             {
@@ -83,8 +95,13 @@ public sealed partial class KvorumClient
 
     /// <summary>Calls the HTTP API of one node, once. The node need not be among the endpoints.</summary>
     internal Task<Attempt<RestResponse>> SendToAsync(
-        Uri node, RestRequest request, TimeSpan limit, CancellationToken cancel) =>
-        _caller.Pool.At(node).SendAsync(request, limit, cancel);
+        Uri node, RestRequest request, TimeSpan limit, CancellationToken cancel)
+    {
+        // A user who named only TLS endpoints does not expect the password to follow an advertised plaintext URL.
+        var isDowngrade = node.Scheme == Uri.UriSchemeHttp
+            && _options.Endpoints.All(url => EndpointUrl.SchemeOf(url) == Uri.UriSchemeHttps);
+        return _caller.Pool.At(node).SendAsync(request, isDowngrade ? null : _caller.Login.Basic, limit, cancel);
+    }
 
     private static async Task<long> CopyAsync(
         MessageReader<V3.SnapshotResponse> reader, Stream output, Action<SnapshotProgress> onProgress,

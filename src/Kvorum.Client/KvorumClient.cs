@@ -43,7 +43,11 @@ public sealed partial class KvorumClient : IDisposable
         options.Validate();
         _options = options;
         _caller = new Caller(options);
+        Auth = new AuthClient(_caller);
     }
+
+    /// <summary>Users, roles and permissions.</summary>
+    public AuthClient Auth { get; }
 
     /// <summary>The clock of all that waits in this library.</summary>
     internal TimeProvider Time => _options.Time;

@@ -30,10 +30,15 @@ public sealed class KvorumOutcomeUnknownException(string message, Exception? inn
 public sealed class KvorumRefusedException(string reason, string message, Exception? inner = null)
     : KvorumClientException(message, inner)
 {
-    /// <summary>A word for the code of gRPC, such as <c>InvalidArgument</c> or <c>FailedPrecondition</c>.</summary>
+    /// <summary>
+    /// The gRPC code, such as <c>InvalidArgument</c>. Missing or wrong credentials are <c>Unauthenticated</c>, and a
+    /// missing permission is <c>PermissionDenied</c>.
+    /// </summary>
     public string Reason { get; } = reason;
 
     public override bool IsSafeToRetry => true;
+
+    internal bool IsAccessError => Reason is "Unauthenticated" or "PermissionDenied";
 }
 
 /// <summary>The revision asked for is compacted: the store does not know any more how it was then.</summary>

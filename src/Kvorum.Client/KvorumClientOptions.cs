@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net.Security;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -31,11 +32,23 @@ public sealed record KvorumClientOptions
     /// </summary>
     public SslClientAuthenticationOptions? Tls { get; init; }
 
+    /// <summary>
+    /// The user to log in as. The client obtains and renews tokens itself, and also works while authentication is off.
+    /// </summary>
+    public string? User { get; init; }
+
+    /// <summary>Required with <see cref="User"/>. Only <c>https://</c> endpoints encrypt it in transit.</summary>
+    [DebuggerBrowsable(DebuggerBrowsableState.Never)]
+    public string? Password { get; init; }
+
     /// <summary>Hears of nodes that do not answer, and of streams that begin anew. Default nobody.</summary>
     public ILoggerFactory Loggers { get; init; } = NullLoggerFactory.Instance;
 
     /// <summary>The clock for timeouts and leases. Default the machine's.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>A fixed token, in place of a login.</summary>
+    internal string? Token { get; init; }
 
     /// <summary>Limits the TCP and TLS handshakes; null for <see cref="PingInterval"/>.</summary>
     internal TimeSpan? ConnectTimeout { get; init; }
@@ -56,6 +69,11 @@ public sealed record KvorumClientOptions
             .Where(text => text.Length > 0)
             .Select(text => Parse(text, Uri.UriSchemeHttp))];
     }
+
+    /// <summary>Omits the password.</summary>
+    public override string ToString() =>
+        $"{nameof(KvorumClientOptions)} {{ Endpoints = {string.Join(',', Endpoints)}, Timeout = {Timeout}, "
+        + $"PingInterval = {PingInterval}, Tls = {Tls}, User = {User} }}";
 
     /// <summary>As a <see cref="Uri"/>, HOST:PORT is relative, or has its host as the scheme.</summary>
     internal KvorumClientOptions WithSchemes() => this with
@@ -79,6 +97,11 @@ public sealed record KvorumClientOptions
                 throw new ArgumentException(
                     $"Endpoints: expected URLs like http://host:2379, https:// or dns+http://, found '{endpoint}'.");
             }
+        }
+
+        if (User is "" || (User is null) != (Password is null))
+        {
+            throw new ArgumentException("User, Password: expected a name and a password, or null for both.");
         }
 
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(Timeout, TimeSpan.Zero);

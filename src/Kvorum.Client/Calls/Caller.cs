@@ -24,6 +24,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
     public EndpointPool Pool { get; } = new(options);
 
+    public Login Login { get; } = new(options);
+
     /// <summary>Fires when the client is closed.</summary>
     public CancellationToken Closing => _closing.Token;
 
@@ -49,7 +51,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         where TResponse : class, IMessage<TResponse> =>
         RunAsync(method, request, isWrite: true, isStamped: false, timeout, cancel);
 
-    /// <summary>Returns the first final response, which may be an error.</summary>
+    /// <summary>Returns the first final response, which may be an error; access errors throw.</summary>
     public async Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel)
     {
         var name = $"{request.Method} {request.PathAndQuery}";
@@ -58,10 +60,15 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         while (true)
         {
             var step = await NextAsync(call).ConfigureAwait(false);
-            var attempt = await call.Endpoints[step.Endpoint].SendAsync(request, step.Limit, cancel)
+            var attempt = await call.Endpoints[step.Endpoint].SendAsync(request, Login.Basic, step.Limit, cancel)
                 .ConfigureAwait(false);
             if (attempt is { Outcome: AttemptOutcome.Answered, Answer: { } response })
             {
+                if (response.AccessError is { } refusal)
+                {
+                    throw call.Failover.MayBeApplied ? call.Unknown(refusal) : refusal;
+                }
+
                 return response with { IsRepeated = call.Failover.MayBeApplied };
             }
 
@@ -79,7 +86,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     public static KvorumClientException Refusal(GrpcStatusCode code, string detail) =>
         code is GrpcStatusCode.OutOfRange && detail.Contains("compacted", StringComparison.Ordinal)
             ? new KvorumCompactedException(compactedRevision: null)
-            : new KvorumRefusedException(code.ToString(), $"The cluster rejected the request: {detail}.");
+            : AuthErrors.RefusalOf(detail)
+                ?? new KvorumRefusedException(code.ToString(), $"The cluster rejected the request: {detail}.");
 
     private async Task<TResponse> RunAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, bool isWrite, bool isStamped, TimeSpan? timeout,
@@ -98,7 +106,10 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         using var activity = Activities.StartActivity(method.Name, ActivityKind.Client);
         activity?.SetTag("rpc.system", "grpc").SetTag("rpc.service", method.Service).SetTag("rpc.method", method.Name);
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, Closing);
-        var call = new Call(method.Name, isWrite, limit, Time.GetTimestamp(), end.Token);
+        var call = new Call(method.Name, isWrite, limit, Time.GetTimestamp(), end.Token)
+        {
+            IsLocal = request is Protocol.Etcd.RangeRequest { Serializable: true },
+        };
         try
         {
             if (!isStamped)
@@ -148,8 +159,9 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             var step = await NextAsync(call).ConfigureAwait(false);
             var endpoint = endpoints[step.Endpoint];
             string? leader = null;
-            var attempt = await endpoint
-                .AskAsync(method, body, call.Stamp, step.Limit, url => leader = url, call.Cancel).ConfigureAwait(false);
+            var attempt = await Login.AttemptAsync(endpoint, step.Limit, call.IsLocal, (token, left) =>
+                endpoint.AskAsync(method, body, call.Stamp, token, left, url => leader = url, call.Cancel), call.Cancel)
+                .ConfigureAwait(false);
             if (attempt.Answer is { } answer)
             {
                 if (leader is null || !Pool.PreferLeader(leader))
@@ -181,11 +193,14 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
                     _sessions.Return(stamp);
                 }
 
-                // One node's lack of room says nothing about an earlier attempt that another node has taken.
-                throw call is { IsWrite: true, Failover.MayBeApplied: true }
-                    && attempt.Code is GrpcStatusCode.ResourceExhausted
-                    ? call.Unknown()
-                    : Refusal(attempt.Code, attempt.Problem);
+                // These refusals say nothing about an earlier attempt: room and permissions change, a session does
+                // not recognize a retry once authentication is switched, and changes of users and roles have none.
+                var refusal = Refusal(attempt.Code, attempt.Problem);
+                var isInconclusive = attempt.Code is GrpcStatusCode.ResourceExhausted
+                    || refusal is KvorumRefusedException { IsAccessError: true }
+                    || attempt.Problem.StartsWith("kvorum: sequence", StringComparison.Ordinal)
+                    || method.Service == EtcdMethods.Auth;
+                throw call.Failover.MayBeApplied && isInconclusive ? call.Unknown(refusal) : refusal;
             }
         }
     }
@@ -220,6 +235,9 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
         public bool IsWrite => isWrite;
 
+        /// <summary>One node can serve it without a quorum.</summary>
+        public bool IsLocal { get; init; }
+
         /// <summary>For all attempts together.</summary>
         public TimeSpan Limit => limit;
 
@@ -250,8 +268,10 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             : new KvorumUnavailableException(
                 $"{name}: no endpoint could serve the request in time; nothing was changed.{Problems()}");
 
-        public KvorumOutcomeUnknownException Unknown() => new(
-            $"{name}: the outcome is unknown: the write may have been applied. Read before retrying.{Problems()}");
+        public KvorumOutcomeUnknownException Unknown(Exception? refusal = null) => new(
+            $"{name}: the outcome is unknown: the write may have been applied. Read before retrying.{Problems()}"
+                + (refusal is null ? "" : $" The retry failed. {refusal.Message}"),
+            refusal);
 
         private string Problems() => string.Concat(
             Endpoints.Zip(_problems, (endpoint, problem) => problem is null

@@ -76,8 +76,8 @@ internal sealed class Endpoint : IDisposable
     /// <param name="onLeader">Is told of the leader's URL when that is another node.</param>
     /// <exception cref="OperationCanceledException">The caller gave up; a write may be applied.</exception>
     public Task<Attempt<TResponse>> AskAsync<TResponse>(
-        GrpcMethod<TResponse> method, byte[] body, SessionStamp? stamp, TimeSpan limit, Action<string> onLeader,
-        CancellationToken cancel)
+        GrpcMethod<TResponse> method, byte[] body, SessionStamp? stamp, string? authorization, TimeSpan limit,
+        Action<string> onLeader, CancellationToken cancel)
         where TResponse : class, IMessage<TResponse> => AttemptAsync(limit, async token =>
         {
             using var request = Request(method.Path, new ByteArrayContent(body));
@@ -96,7 +96,7 @@ internal sealed class Endpoint : IDisposable
                     KvorumMetadata.Sequence, once.Sequence.ToString(CultureInfo.InvariantCulture));
             }
 
-            using var response = await ExchangeAsync(request, token).ConfigureAwait(false);
+            using var response = await ExchangeAsync(request, authorization, token).ConfigureAwait(false);
             var stream = await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false);
             var reader = new MessageReader<TResponse>(response, stream, method.Parser);
             var answer = await reader.ReadAsync(token).ConfigureAwait(false);
@@ -114,11 +114,12 @@ internal sealed class Endpoint : IDisposable
         }, cancel);
 
     /// <summary>Sends a request once. The attempt holds any response, and its error message as the problem.</summary>
-    public Task<Attempt<RestResponse>> SendAsync(RestRequest request, TimeSpan limit, CancellationToken cancel) =>
+    public Task<Attempt<RestResponse>> SendAsync(
+        RestRequest request, string? authorization, TimeSpan limit, CancellationToken cancel) =>
         AttemptAsync(limit, async token =>
         {
             using var message = request.ToMessage(Url);
-            using var http = await ExchangeAsync(message, token).ConfigureAwait(false);
+            using var http = await ExchangeAsync(message, authorization, token).ConfigureAwait(false);
             await http.Content.LoadIntoBufferAsync(RestResponse.BytesMax, token).ConfigureAwait(false);
             var body = await http.Content.ReadAsByteArrayAsync(token).ConfigureAwait(false);
             var response = new RestResponse((int)http.StatusCode, body);
@@ -128,11 +129,12 @@ internal sealed class Endpoint : IDisposable
 
     /// <summary>Opens a call that lasts; its messages are written to <paramref name="requests"/>.</summary>
     /// <exception cref="HttpRequestException">There is no connection.</exception>
-    public async Task<HttpResponseMessage> OpenAsync(string path, HttpContent requests, CancellationToken cancel)
+    public async Task<HttpResponseMessage> OpenAsync(
+        string path, HttpContent requests, string? authorization, CancellationToken cancel)
     {
         var request = Request(path, requests);
         request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
-        return await ExchangeAsync(request, cancel).ConfigureAwait(false);
+        return await ExchangeAsync(request, authorization, cancel).ConfigureAwait(false);
     }
 
     public void Dispose() => _http.Dispose();
@@ -140,8 +142,14 @@ internal sealed class Endpoint : IDisposable
     /// <summary>What an exception of the framework's HTTP client is about.</summary>
     public static string ReasonOf(HttpRequestException e) => e.GetBaseException().Message;
 
-    private async Task<HttpResponseMessage> ExchangeAsync(HttpRequestMessage request, CancellationToken cancel)
+    private async Task<HttpResponseMessage> ExchangeAsync(
+        HttpRequestMessage request, string? authorization, CancellationToken cancel)
     {
+        if (authorization is not null)
+        {
+            request.Headers.TryAddWithoutValidation("Authorization", authorization);
+        }
+
         var response = await _http.SendAsync(request, cancel).ConfigureAwait(false);
         _certificateHint = "";
         return response;

@@ -6,10 +6,15 @@ namespace Kvorum.Client;
 /// <summary>The methods of etcd's interface that this library calls.</summary>
 internal static class EtcdMethods
 {
+    public const string Auth = "etcdserverpb.Auth";
+
     private const string Kv = "etcdserverpb.KV";
     private const string LeaseService = "etcdserverpb.Lease";
     private const string Cluster = "etcdserverpb.Cluster";
     private const string Maintenance = "etcdserverpb.Maintenance";
+
+    public static readonly GrpcMethod<AuthenticateResponse> Authenticate =
+        new(Auth, "Authenticate", AuthenticateResponse.Parser);
 
     public static readonly GrpcMethod<RangeResponse> Range = new(Kv, "Range", RangeResponse.Parser);
 

@@ -23,6 +23,15 @@ internal sealed record RestResponse(int Status, byte[] Body)
             ? text
             : $"HTTP status {Status}";
 
+    /// <summary>Null unless the credentials or the permissions did not suffice.</summary>
+    public KvorumRefusedException? AccessError => Status switch
+    {
+        401 => AuthErrors.Unauthenticated(Error),
+        403 when Field("type") is "urn:kvorum:problem:permission-denied" => AuthErrors.Denied(Error),
+        403 => AuthErrors.RefusalOf(Field("message") ?? ""), // etcd's JSON gateway
+        _ => null,
+    };
+
     /// <summary>Whether the response is final and, if not, whether the request may have had an effect.</summary>
     public AttemptOutcome Outcome => Status is not (429 or 500 or 502 or 503 or 504 or 507)
         ? AttemptOutcome.Answered

@@ -154,6 +154,7 @@ public sealed class Lease : IAsyncDisposable
         }
     }
 
+    /// <returns>False if an immediate retry may help.</returns>
     private async Task<bool> RenewOnceAsync(TimeSpan left, CancellationToken stop)
     {
         var asked = _caller.Time.GetTimestamp();
@@ -174,7 +175,7 @@ public sealed class Lease : IAsyncDisposable
         catch (KvorumClientException e)
         {
             _caller.Logger.RenewalFailed(ToString(), e.Message, Left);
-            return false;
+            return e is KvorumRefusedException { IsAccessError: true };
         }
         catch (Exception e) when (
             stop.IsCancellationRequested && e is OperationCanceledException or ObjectDisposedException)

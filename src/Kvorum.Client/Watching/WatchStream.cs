@@ -28,14 +28,14 @@ internal sealed class WatchStream : IDisposable
 
     /// <summary>Begins the watch; completes when the node has confirmed it.</summary>
     /// <exception cref="TimeoutException">It has not in time.</exception>
-    public async Task OpenAsync(V3.WatchRequest request, TimeSpan limit)
+    public async Task OpenAsync(V3.WatchRequest request, string? token, TimeSpan limit)
     {
         using var late = new CancellationTokenSource(limit, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(_end.Token, late.Token);
         try
         {
             // The token of a request ends its stream, whenever it fires: it must be the one that lives as long.
-            var answer = _endpoint.OpenAsync(EtcdMethods.Watch.Path, _requests, _end.Token);
+            var answer = _endpoint.OpenAsync(EtcdMethods.Watch.Path, _requests, token, _end.Token);
             var asked = _requests.WriteAsync(request, either.Token);
             await Task.WhenAny(asked, answer).ConfigureAwait(false); // No connection: then nothing is ever written.
             _response = await answer.WaitAsync(either.Token).ConfigureAwait(false);

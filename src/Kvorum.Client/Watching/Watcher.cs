@@ -22,6 +22,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     private readonly TimeSpan _standsWithin;
     private readonly List<V3.Event> _parts = [];
     private long _revision;
+    private string? _token;
+    private int _rejectedTokens;
     private volatile bool _isConnected;
     private volatile bool _hasCaughtUp;
     private volatile WatchStream? _stream;
@@ -50,7 +52,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// <exception cref="KvorumCompactedException">
     /// The next revision to tell is compacted: read anew and go on from there.
     /// </exception>
-    /// <exception cref="KvorumRefusedException">No node will ever serve this watch.</exception>
+    /// <exception cref="KvorumRefusedException">
+    /// No node will serve this watch, for example because the user's permission was revoked.
+    /// </exception>
     /// <exception cref="ObjectDisposedException">The client was closed.</exception>
     public async IAsyncEnumerator<KeyChanges> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
@@ -68,7 +72,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             var endpoint = endpoints[place % endpoints.Length];
             using var stream = new WatchStream(endpoint, _caller.Time, end.Token);
             _parts.Clear(); // The next node begins the revision anew.
-            while (await NextAsync(stream, endpoint).ConfigureAwait(false) is { } told)
+            while (await NextAsync(stream, endpoint, end.Token).ConfigureAwait(false) is { } told)
             {
                 failures = told.Changes.Count > 0 ? 0 : failures; // A node that only says yes has not proven anything.
                 if (told.Changes.Count > 0 || _options.TellsProgress)
@@ -76,8 +80,6 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
                     yield return told;
                 }
             }
-
-            _caller.Pool.Failed(endpoint);
         }
     }
 
@@ -104,13 +106,14 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     }
 
     /// <summary>The next news of a stream; null when it has ended and another one must go on.</summary>
-    private async Task<KeyChanges?> NextAsync(WatchStream stream, Endpoint endpoint)
+    private async Task<KeyChanges?> NextAsync(WatchStream stream, Endpoint endpoint, CancellationToken cancel)
     {
         try
         {
             if (!stream.IsOpen)
             {
-                await stream.OpenAsync(Request(), _standsWithin).ConfigureAwait(false);
+                _token = await _caller.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
+                await stream.OpenAsync(Request(), _token, _standsWithin).ConfigureAwait(false);
                 _stream = stream;
             }
 
@@ -119,7 +122,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
                 var answer = await stream.ReadAsync().ConfigureAwait(false);
                 if (Take(answer) is { } told)
                 {
-                    _isConnected = true;
+                    (_isConnected, _rejectedTokens) = (true, 0);
                     return told;
                 }
             }
@@ -127,11 +130,17 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         catch (Exception e) when (e is IOException or HttpRequestException or GrpcException or TimeoutException)
         {
             _isConnected = false;
+            if (_caller.Login.TryDiscard(_token, e.Message) && ++_rejectedTokens <= Login.RenewalsMax)
+            {
+                return null;
+            }
+
             if (e is GrpcException { Code: var code } && IsFinal(code))
             {
                 throw Caller.Refusal(code, e.Message);
             }
 
+            _caller.Pool.Failed(endpoint);
             _caller.Logger.WatchBroke(_range.From.ToString(), $"{endpoint.Name}: {e.Message}", Revision + 1);
             return null;
         }
@@ -156,7 +165,11 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         if (answer.Canceled)
         {
             _isConnected = false;
-            throw new KvorumRefusedException("Canceled", $"The cluster cancelled the watch: {answer.CancelReason}.");
+            var reason = answer.CancelReason;
+            throw AuthErrors.NeedsLogin(reason)
+                ? new GrpcException(GrpcStatusCode.Unauthenticated, reason)
+                : AuthErrors.RefusalOf(reason, "watch")
+                    ?? new KvorumRefusedException("Canceled", $"The cluster cancelled the watch: {reason}.");
         }
 
         if (answer.Fragment)

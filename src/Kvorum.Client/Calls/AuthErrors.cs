@@ -1,0 +1,35 @@
+using Kvorum.Protocol.Grpc;
+
+namespace Kvorum.Client;
+
+/// <summary>Recognizes etcd's authentication errors, most of which only their text tells apart.</summary>
+internal static class AuthErrors
+{
+    public const string NotEnabled = "etcdserver: authentication is not enabled";
+
+    private const string NoUser = "etcdserver: user name is empty";
+
+    /// <summary>The request had no effect, and may succeed with a new token.</summary>
+    public static bool NeedsLogin(string detail) => Is(detail, NoUser)
+        || Is(detail, "etcdserver: invalid auth token") || Is(detail, "etcdserver: revision of auth store is old");
+
+    /// <summary>The exception for a status message or a watch's cancel reason; null for other errors.</summary>
+    public static KvorumRefusedException? RefusalOf(string detail, string what = "request") => detail switch
+    {
+        _ when Is(detail, NoUser) => Unauthenticated("The cluster requires a user name and a password."),
+        _ when NeedsLogin(detail) => Unauthenticated($"The cluster rejected the credentials: {detail}."),
+        _ when Is(detail, "authentication failed, invalid user ID or password") =>
+            Unauthenticated("Authentication failed: invalid user name or password."),
+        _ when Is(detail, ": permission denied") =>
+            Denied($"Permission denied: no role of the user allows this {what}."),
+        _ => null,
+    };
+
+    public static KvorumRefusedException Unauthenticated(string message) =>
+        new(nameof(GrpcStatusCode.Unauthenticated), message);
+
+    public static KvorumRefusedException Denied(string message) =>
+        new(nameof(GrpcStatusCode.PermissionDenied), message);
+
+    public static bool Is(string detail, string error) => detail.EndsWith(error, StringComparison.Ordinal);
+}

@@ -1,0 +1,151 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text;
+using Kvorum.Protocol.Grpc;
+using V3 = Kvorum.Protocol.Etcd;
+
+namespace Kvorum.Client;
+
+/// <summary>
+/// A client's credentials and the token that its calls share. A login is part of an attempt at one endpoint, so it
+/// has the failover, timeout and error messages of the call that needs it.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "Disposing the semaphore would strand its waiters.")]
+internal sealed class Login(KvorumClientOptions options)
+{
+    /// <summary>How many rejected tokens in a row a call replaces before it fails.</summary>
+    public const int RenewalsMax = 3;
+
+    /// <summary>
+    /// Sent while authentication is off. Once it is on, nodes reject this, whereas a request without a token would
+    /// run as the user of the client certificate.
+    /// </summary>
+    private const string Placeholder = "none";
+
+    /// <summary>Keeps a busy application with a wrong password from flooding the nodes with logins.</summary>
+    private static readonly TimeSpan RefusalLifetime = TimeSpan.FromSeconds(1);
+
+    private readonly SemaphoreSlim _turn = new(1);
+    private string? _token = options.Token;
+    private (Attempt<string> Attempt, long At)? _refusal;
+
+    /// <summary>Basic credentials, which a node verifies without a quorum; null without a user.</summary>
+    public string? Basic { get; } = options.User is null ? null : BasicOf(options.User, options.Password);
+
+    public static string BasicOf(string user, string? password) =>
+        $"Basic {Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{password}"))}";
+
+    /// <summary>Makes an attempt with a token, and repeats it with a new one if the node rejects the token.</summary>
+    /// <param name="isLocal">The request needs no quorum, so it avoids a login, which does.</param>
+    /// <param name="send">Takes the authorization header and the time that is left.</param>
+    public Task<Attempt<T>> AttemptAsync<T>(
+        Endpoint endpoint, TimeSpan limit, bool isLocal, Func<string?, TimeSpan, Task<Attempt<T>>> send,
+        CancellationToken cancel) =>
+        options.User is null ? send(options.Token, limit) : AttemptAsUserAsync(endpoint, limit, isLocal, send, cancel);
+
+    /// <summary>The token for a stream; null without a user.</summary>
+    /// <exception cref="IOException">The endpoint could not serve the login.</exception>
+    /// <exception cref="KvorumRefusedException">The password is wrong.</exception>
+    public async Task<string?> TokenAsync(Endpoint endpoint, CancellationToken cancel) => options.User is null
+        ? options.Token
+        : await LogInAsync(endpoint, options.Timeout, cancel).ConfigureAwait(false) switch
+        {
+            { Answer: { } token } => token,
+            { Outcome: AttemptOutcome.Answered } refused => throw Caller.Refusal(refused.Code, refused.Problem),
+            var failed => throw new IOException(failed.Problem),
+        };
+
+    /// <summary>Discards a token that this error rejects, unless another call has replaced it already.</summary>
+    /// <returns>Whether a new login may help.</returns>
+    public bool TryDiscard(string? token, string error)
+    {
+        if (options.User is null || !AuthErrors.NeedsLogin(error))
+        {
+            return false;
+        }
+
+        Interlocked.CompareExchange(ref _token, null, token);
+        return true;
+    }
+
+    private async Task<Attempt<T>> AttemptAsUserAsync<T>(
+        Endpoint endpoint, TimeSpan limit, bool isLocal, Func<string?, TimeSpan, Task<Attempt<T>>> send,
+        CancellationToken cancel)
+    {
+        var began = options.Time.GetTimestamp();
+        for (var renewals = 0; ; renewals++)
+        {
+            var token = Volatile.Read(ref _token);
+            if (token is null && isLocal)
+            {
+                (token, isLocal) = (Basic, false);
+            }
+            else if (token is null)
+            {
+                var login = await LogInAsync(endpoint, Left(limit, began), cancel).ConfigureAwait(false);
+                if ((token = login.Answer) is null)
+                {
+                    return new Attempt<T>(login.Outcome, default, login.Code, login.Problem);
+                }
+            }
+
+            var attempt = await send(token, Left(limit, began)).ConfigureAwait(false);
+            if (attempt.Outcome is AttemptOutcome.Unknown || !TryDiscard(token, attempt.Problem)
+                || renewals == RenewalsMax)
+            {
+                return attempt;
+            }
+        }
+    }
+
+    private async Task<Attempt<string>> LogInAsync(Endpoint endpoint, TimeSpan limit, CancellationToken cancel)
+    {
+        var began = options.Time.GetTimestamp();
+        if (!await _turn.WaitAsync((int)Math.Min(limit.TotalMilliseconds, int.MaxValue), cancel).ConfigureAwait(false))
+        {
+            return Attempt<string>.Failed(hadNoEffect: true, $"no login within {limit.TotalSeconds:0.0} s");
+        }
+
+        try
+        {
+            if (Volatile.Read(ref _token) is { } token)
+            {
+                return Attempt<string>.Done(token);
+            }
+
+            if (_refusal is { } last && options.Time.GetElapsedTime(last.At) < RefusalLifetime)
+            {
+                return last.Attempt;
+            }
+
+            var login = await AuthenticateAsync(endpoint, Left(limit, began), cancel).ConfigureAwait(false);
+            Volatile.Write(ref _token, login.Answer);
+            _refusal = login is { Outcome: AttemptOutcome.Answered, Answer: null }
+                ? (login, options.Time.GetTimestamp())
+                : null;
+            return login;
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    private async Task<Attempt<string>> AuthenticateAsync(Endpoint endpoint, TimeSpan limit, CancellationToken cancel)
+    {
+        var body = MessageBody.Frame(new V3.AuthenticateRequest { Name = options.User, Password = options.Password });
+        var attempt = await endpoint
+            .AskAsync(EtcdMethods.Authenticate, body, stamp: null, authorization: null, limit, _ => { }, cancel)
+            .ConfigureAwait(false);
+        return attempt switch
+        {
+            { Answer: { } response } => Attempt<string>.Done(response.Token),
+            { Problem: AuthErrors.NotEnabled } => Attempt<string>.Done(Placeholder),
+            { Outcome: AttemptOutcome.Answered, Code: not GrpcStatusCode.ResourceExhausted } =>
+                Attempt<string>.Refused(attempt.Code, attempt.Problem),
+            _ => Attempt<string>.Failed(hadNoEffect: true, attempt.Problem), // The call itself was not sent.
+        };
+    }
+
+    private TimeSpan Left(TimeSpan limit, long began) =>
+        TimeSpan.FromTicks(Math.Max((limit - options.Time.GetElapsedTime(began)).Ticks, Failover.AttemptMin.Ticks));
+}
