@@ -31,6 +31,9 @@ internal static class CommandLine
         DoctorCommand.Create(),
         MemberCommand.Create(),
         LeaderCommand.Create(),
+        AuthCommand.Create(),
+        UserCommand.Create(),
+        RoleCommand.Create(),
         UpgradeCommand.Create(),
         LabCommand.Create(),
         LockCommand.Create(),
@@ -73,7 +76,7 @@ internal static class CommandLine
         catch (KvorumClientException e)
         {
             var unavailable = e is KvorumUnavailableException ? "Unavailable. " : "";
-            Report(unavailable + e.Message);
+            Report(unavailable + ErrorText.Of(e));
             return ExitCode.Of(e);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

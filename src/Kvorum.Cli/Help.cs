@@ -20,6 +20,7 @@ internal static partial class Help
         kvorum up --nodes 5 --port 3379 --data-dir /tmp/five
         kvorum up --output json
         kvorum up --nodes 5 --lab  # enable fault injection
+        kvorum up --secure  # with TLS and a root user
         KVORUM_LOG_LEVEL=debug kvorum up  # nodes inherit the environment
         kvorum put greeting hello
         kvorum put picture - < picture.png
@@ -72,6 +73,24 @@ internal static partial class Help
         kvorum leader show
         kvorum leader move n2
         kvorum leader move
+        kvorum auth enable  # prompts for root's new password
+        kvorum auth disable --user root
+        kvorum auth status
+        kvorum auth reset-root --data-dir kvorum-data/n1
+        kvorum user add alice
+        kvorum user add alice --new-password-file alice.txt --user root --password-file root.txt
+        kvorum user delete alice
+        kvorum user get alice
+        kvorum user list
+        kvorum user passwd alice
+        kvorum user grant-role alice shop
+        kvorum user revoke-role alice shop
+        kvorum role add shop
+        kvorum role delete shop
+        kvorum role get shop
+        kvorum role list
+        kvorum role grant-permission shop readwrite shop/ --prefix
+        kvorum role revoke-permission shop shop/ --prefix
         kvorum upgrade status
         kvorum upgrade finalize
         kvorum lock reports  # held until Ctrl-C

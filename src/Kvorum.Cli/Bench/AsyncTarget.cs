@@ -39,8 +39,8 @@ internal abstract class AsyncTarget(int keys) : LoadTarget(keys)
                     tally.Record(Stopwatch.GetElapsedTime(began));
                 }
             }
-#pragma warning disable CA1031 // Whatever the failure is: it is counted by its kind and reported.
-            catch (Exception e)
+#pragma warning disable CA1031 // An access error ends the run; any other failure is counted by its kind.
+            catch (Exception e) when (e is not Kvorum.Client.KvorumRefusedException)
 #pragma warning restore CA1031
             {
                 tally.RecordFailure(e.GetType().Name);

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Net;
 using System.Net.Security;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Serve;
@@ -68,6 +69,7 @@ internal sealed class BenchOptions
     };
 
     private readonly TlsOptions _tls = new();
+    private readonly LoginOptions _login = new();
 
     public BenchOptions()
     {
@@ -88,6 +90,7 @@ internal sealed class BenchOptions
         }
 
         _tls.AddTo(command);
+        _login.AddTo(command);
     }
 
     public BenchSettings Settings(ParseResult parsed)
@@ -139,6 +142,8 @@ internal sealed class BenchOptions
     public string Directory(ParseResult parsed) => PathArgument.Read("--data-dir", parsed.GetRequiredValue(_directory));
 
     public SslClientAuthenticationOptions Tls(ParseResult parsed) => _tls.Read(parsed);
+
+    public NetworkCredential? Login(ParseResult parsed) => _login.Read(parsed);
 
     /// <summary>Null when no running cluster was named.</summary>
     public IReadOnlyList<Uri>? Endpoints(ParseResult parsed)

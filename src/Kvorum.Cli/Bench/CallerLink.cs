@@ -17,8 +17,8 @@ internal sealed class CallerLink : GrpcLink
     private readonly Dictionary<string, GrpcPath> _paths = [];
     private readonly Queue<(EtcdCaller Caller, long Since)> _resting = [];
 
-    public CallerLink(Uri endpoint, EtcdCaller[] callers, Stage stage, Tally tally)
-        : base(endpoint)
+    public CallerLink(Uri endpoint, string? token, EtcdCaller[] callers, Stage stage, Tally tally)
+        : base(endpoint, token)
     {
         _callers = callers;
         _stage = stage;

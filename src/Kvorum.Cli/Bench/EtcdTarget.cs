@@ -1,5 +1,8 @@
+using System.Net;
 using System.Net.Sockets;
+using Google.Protobuf;
 using Kvorum.Cli.Bench.Http2;
+using Kvorum.Client;
 using Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Cli.Bench;
@@ -9,7 +12,8 @@ namespace Kvorum.Cli.Bench;
 /// Each connection has a thread of its own, which carries the calls of many callers. Connections are spread over the
 /// endpoints.
 /// </remarks>
-internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, BenchSettings settings) : LoadTarget(settings.KeysNamed)
+internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, NetworkCredential? login, BenchSettings settings)
+    : LoadTarget(settings.KeysNamed)
 {
     /// <summary>Callers of one connection, when nobody says how many connections there are.</summary>
     private const int CallersPerConnection = 50;
@@ -19,6 +23,7 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, BenchSettings set
 
     private readonly byte[] _value = Filling.Value(settings.ValueBytes);
     private Uri[] _entrances = [];
+    private string? _token;
 
     /// <exception cref="CommandFailedException">An endpoint does not answer, or there is no leader.</exception>
     /// <exception cref="UsageException">An endpoint wants TLS, which this load does not speak.</exception>
@@ -29,6 +34,7 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, BenchSettings set
             throw new UsageException($"--endpoints: expected http:// with --protocol etcd, found {other}; try rest");
         }
 
+        _token = login is null ? null : LogIn(endpoints[0], login);
         var leaders = endpoints.Where(IsLeader).ToArray();
         _entrances = settings.ViaLeader ? leaders : [.. endpoints];
         if (_entrances.Length == 0)
@@ -41,7 +47,7 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, BenchSettings set
     {
         if (load.Operation is LoadOperation.Watch)
         {
-            return new WatchLoad(_entrances, ConnectionsOf(clients), clients, Key(0), _value, stage).Start();
+            return new WatchLoad(_entrances, _token, ConnectionsOf(clients), clients, Key(0), _value, stage).Start();
         }
 
         var connections = ConnectionsOf(clients);
@@ -67,16 +73,30 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, BenchSettings set
     /// <summary>Whether a connection is over by what happened on it.</summary>
     public static bool IsLoss(Exception e) => e is IOException or SocketException or InvalidDataException;
 
-    private static bool IsLeader(Uri endpoint)
+    /// <returns>Null if authentication is off.</returns>
+    private static string? LogIn(Uri endpoint, NetworkCredential user)
+    {
+        var request = new AuthenticateRequest { Name = user.UserName, Password = user.Password };
+        var response = Call(endpoint, token: null, EtcdMethods.Authenticate.Path, request);
+        return response.Length > 0 ? AuthenticateResponse.Parser.ParseFrom(response).Token : null;
+    }
+
+    private bool IsLeader(Uri endpoint)
+    {
+        var status = StatusResponse.Parser.ParseFrom(
+            Call(endpoint, _token, "/etcdserverpb.Maintenance/Status", new StatusRequest()));
+        return status.Leader != 0 && status.Leader == status.Header.MemberId;
+    }
+
+    private static byte[] Call(Uri endpoint, string? token, string path, IMessage request)
     {
         try
         {
-            using var link = new SingleLink(endpoint);
-            var path = new GrpcPath("/etcdserverpb.Maintenance/Status");
-            var failure = link.Call(path, new StatusRequest(), out var answer);
-            var status = StatusResponse.Parser.ParseFrom(answer);
-            return failure is null ? status.Leader != 0 && status.Leader == status.Header.MemberId
-                : throw new IOException(failure);
+            using var link = new SingleLink(endpoint, token);
+            var failure = link.Call(new GrpcPath(path), request, out var response);
+            return failure is null || AuthErrors.Is(failure, AuthErrors.NotEnabled)
+                ? response
+                : throw AuthErrors.RefusalOf(failure) ?? (Exception)new IOException(failure);
         }
         catch (Exception e) when (IsLoss(e))
         {
@@ -85,14 +105,14 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, BenchSettings set
         }
     }
 
-    private static void Run(Uri endpoint, EtcdCaller[] callers, Stage stage, Tally tally)
+    private void Run(Uri endpoint, EtcdCaller[] callers, Stage stage, Tally tally)
     {
         while (!stage.IsOver)
         {
             CallerLink? link = null;
             try
             {
-                link = new CallerLink(endpoint, callers, stage, tally);
+                link = new CallerLink(endpoint, _token, callers, stage, tally);
                 link.Run();
                 return;
             }

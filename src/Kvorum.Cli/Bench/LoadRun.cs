@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Kvorum.Client;
 
 namespace Kvorum.Cli.Bench;
 
@@ -44,6 +45,14 @@ internal static class LoadRun
         foreach (var tally in tallies)
         {
             all.Add(tally);
+        }
+
+        foreach (var failure in all.Failures.Keys)
+        {
+            if (AuthErrors.RefusalOf(failure, "load on the keys that start with 'bench-'") is { } refusal)
+            {
+                throw refusal;
+            }
         }
 
         return new LoadReport

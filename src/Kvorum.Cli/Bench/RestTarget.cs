@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Runtime.CompilerServices;
 using System.Text;
+using Kvorum.Client;
 
 namespace Kvorum.Cli.Bench;
 
@@ -12,7 +13,9 @@ internal sealed class RestTarget : AsyncTarget, IDisposable
     private readonly byte[] _value;
     private readonly HttpClient _http;
 
-    public RestTarget(IReadOnlyList<Uri> endpoints, SslClientAuthenticationOptions tls, BenchSettings settings)
+    public RestTarget(
+        IReadOnlyList<Uri> endpoints, SslClientAuthenticationOptions tls, NetworkCredential? login,
+        BenchSettings settings)
         : base(settings.Keys)
     {
         _bases = [.. endpoints.Select(url => new Uri(url, "/v1/kv/"))];
@@ -26,6 +29,10 @@ internal sealed class RestTarget : AsyncTarget, IDisposable
             MaxConnectionsPerServer = settings.Connections ?? settings.Clients.Max(),
         };
         _http = new HttpClient(handler) { Timeout = settings.CallTimeout };
+        if (login is not null)
+        {
+            _http.DefaultRequestHeaders.Add("Authorization", Login.BasicOf(login.UserName, login.Password));
+        }
     }
 
     public void Dispose() => _http.Dispose();
@@ -42,10 +49,12 @@ internal sealed class RestTarget : AsyncTarget, IDisposable
                     + (operation is LoadOperation.RangeLocal ? "?consistency=local" : "")));
         request.Content = isPut ? new ByteArrayContent(_value) : null;
         using var response = await _http.SendAsync(request).ConfigureAwait(false);
-        _ = await response.Content.ReadAsByteArrayAsync().ConfigureAwait(false);
+        var body = await response.Content.ReadAsByteArrayAsync().ConfigureAwait(false);
         if (response.StatusCode is not (HttpStatusCode.OK or HttpStatusCode.Created or HttpStatusCode.NoContent))
         {
-            throw new HttpRequestException($"HTTP status {(int)response.StatusCode}", null, response.StatusCode);
+            var status = (int)response.StatusCode;
+            throw new RestResponse(status, body).AccessError
+                ?? (Exception)new HttpRequestException($"HTTP status {status}", null, response.StatusCode);
         }
     }
 }

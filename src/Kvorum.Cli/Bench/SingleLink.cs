@@ -6,7 +6,7 @@ using Kvorum.Protocol.Grpc;
 namespace Kvorum.Cli.Bench;
 
 /// <summary>A connection for one call at a time, for what is not the load itself.</summary>
-internal sealed class SingleLink(Uri endpoint) : GrpcLink(endpoint)
+internal sealed class SingleLink(Uri endpoint, string? token) : GrpcLink(endpoint, token)
 {
     private readonly GrpcStream _stream = new();
     private byte[] _answer = [];

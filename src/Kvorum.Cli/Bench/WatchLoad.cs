@@ -8,7 +8,8 @@ namespace Kvorum.Cli.Bench;
 
 /// <summary>One writer and many watchers of its key. The next put begins when all have heard of the last one.</summary>
 internal sealed class WatchLoad(
-    IReadOnlyList<Uri> endpoints, int connections, int watchers, ReadOnlyMemory<byte> key, byte[] value, Stage stage)
+    IReadOnlyList<Uri> endpoints, string? token, int connections, int watchers, ReadOnlyMemory<byte> key, byte[] value,
+    Stage stage)
 {
     private const int StampBytes = 16;
 
@@ -57,7 +58,7 @@ internal sealed class WatchLoad(
     private void Watch(int connection)
     {
         using var link = new WatcherLink(
-            endpoints[connection % endpoints.Count], this, _tallies[connection]);
+            endpoints[connection % endpoints.Count], token, this, _tallies[connection]);
         var count = ((watchers - connection - 1) / connections) + 1;
         link.Run(count, key);
     }
@@ -65,7 +66,7 @@ internal sealed class WatchLoad(
     private void Write()
     {
         var request = new PutRequest { Key = ByteString.CopyFrom(key.Span) };
-        using var link = new SingleLink(endpoints[0]);
+        using var link = new SingleLink(endpoints[0], token);
         var path = new GrpcPath("/etcdserverpb.KV/Put");
         for (var number = 0; !stage.IsOver; number++)
         {
@@ -123,7 +124,8 @@ internal sealed class WatchLoad(
     }
 
     /// <summary>One connection with the streams of its watchers.</summary>
-    private sealed class WatcherLink(Uri endpoint, WatchLoad load, Tally tally) : GrpcLink(endpoint)
+    private sealed class WatcherLink(Uri endpoint, string? token, WatchLoad load, Tally tally)
+        : GrpcLink(endpoint, token)
     {
         public void Run(int count, ReadOnlyMemory<byte> key)
         {

@@ -6,7 +6,8 @@ using Kvorum.Server;
 namespace Kvorum.Cli.Client;
 
 /// <summary>What every client command understands.</summary>
-internal sealed class ClientOptions
+/// <param name="logsIn">False ignores --user and its variables.</param>
+internal sealed class ClientOptions(bool logsIn = true)
 {
     private const string EndpointsVariable = "KVORUM_ENDPOINTS";
     private const string EndpointUsual = "http://127.0.0.1:2379";
@@ -28,12 +29,14 @@ internal sealed class ClientOptions
     };
 
     private readonly TlsOptions _tls = new();
+    private readonly LoginOptions? _login = logsIn ? new() : null;
 
     public void AddTo(Command command)
     {
         command.Add(_endpoints);
         command.Add(_timeout);
         _tls.AddTo(command);
+        _login?.AddTo(command);
     }
 
     /// <param name="usual">Where nobody says anything else.</param>
@@ -80,5 +83,7 @@ internal sealed class ClientOptions
         ConnectTimeout = timeout,
         Tls = _tls.Read(parsed),
         CertificateSetting = "--cert and --key",
+        User = _login?.Read(parsed)?.UserName,
+        Password = _login?.Read(parsed)?.Password,
     };
 }

@@ -23,6 +23,7 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
 
     /// <summary>Asks the endpoints, and then whoever belongs to the same cluster.</summary>
     /// <param name="timeout">For each answer; nodes are asked side by side.</param>
+    /// <exception cref="KvorumRefusedException">No node that responded accepted the credentials.</exception>
     public static async Task<ClusterView> AskAsync(
         KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout, CancellationToken cancel)
     {
@@ -48,6 +49,7 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
         private readonly List<NodeReport> _nodes = [];
         private readonly List<(NodeReport Node, MembersReport Members)> _memberships = [];
         private int _givenCount;
+        private volatile KvorumRefusedException? _refusal;
 
         public async Task AskAsync(IEnumerable<(Uri[] Urls, MemberReport? Member)> wanted)
         {
@@ -108,6 +110,11 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
 
         public ClusterView View()
         {
+            if (_refusal is not null && _nodes.TrueForAll(node => node.Problem is not null))
+            {
+                throw _refusal;
+            }
+
             var found = _nodes.Skip(_givenCount).OrderBy(node => node.Name, StringComparer.Ordinal);
             return new ClusterView([.. _nodes.Take(_givenCount), .. found], Membership());
         }
@@ -164,6 +171,11 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
         {
             var call = RestRequest.Get("/v1/members?consistency=local");
             var attempt = await client.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
+            if (attempt.Answer?.AccessError is { } refusal)
+            {
+                _refusal = refusal;
+            }
+
             try
             {
                 return attempt.Answer is { IsSuccess: true } answer ? MembersReport.Parse(answer.Body) : null;

@@ -24,11 +24,12 @@ internal static class BenchCommand
             if (options.Endpoints(parsed) is { } endpoints)
             {
                 var output = new BenchOutput(options.Format(parsed), WhereOf(endpoints, options.IsRest(parsed)));
+                var login = options.Login(parsed);
                 using var rest = options.IsRest(parsed)
-                    ? new RestTarget(endpoints, options.Tls(parsed), settings)
+                    ? new RestTarget(endpoints, options.Tls(parsed), login, settings)
                     : null;
                 output.Begin();
-                var target = rest ?? (LoadTarget)new EtcdTarget(endpoints, settings);
+                var target = rest ?? (LoadTarget)new EtcdTarget(endpoints, login, settings);
                 await MeasureAsync(target, settings, output, cancel).ConfigureAwait(false);
                 output.End();
             }

@@ -27,6 +27,10 @@ internal static class UpCommand
         {
             Description = "Enable fault injection through 'kvorum lab' and the dashboard.",
         };
+        var secure = new Option<bool>("--secure")
+        {
+            Description = "Create the cluster with TLS, authentication and a root user. [default: unchanged]",
+        };
         var mirrors = new Option<bool?>("--mirror-each")
         {
             Description = "Start a redis-server as each node's mirror. [default: unchanged]",
@@ -41,7 +45,7 @@ internal static class UpCommand
         var command = new Command(
             "up", "Run a cluster on this machine until Ctrl-C, one 'serve' process per node.")
         {
-            nodes, dataDir, port, lab, engine, mirrors, output,
+            nodes, dataDir, port, lab, secure, engine, mirrors, output,
         };
         command.SetAction((parsed, _) =>
         {
@@ -55,6 +59,7 @@ internal static class UpCommand
                 parsed.GetRequiredValue(output))
             {
                 Engine = kind,
+                IsSecure = parsed.GetValue(secure),
                 HasMirrors = parsed.GetValue(mirrors),
             });
         });

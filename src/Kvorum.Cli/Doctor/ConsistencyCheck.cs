@@ -148,6 +148,11 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
         var call = new RestRequest(HttpMethod.Post, "/v3/maintenance/hashkv", body);
         var endpoint = node.Endpoint ?? endpoints[0]; // A node that has answered has one.
         var attempt = await client.SendToAsync(endpoint, call, Left, cancel).ConfigureAwait(false);
+        if (attempt.Answer?.AccessError is { } refusal)
+        {
+            throw refusal;
+        }
+
         if (attempt.Answer is not { IsSuccess: true } answer)
         {
             return new KeysHash(node.Name, "", "", attempt.Problem);

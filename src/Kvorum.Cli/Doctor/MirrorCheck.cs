@@ -33,6 +33,11 @@ internal sealed class MirrorCheck(KvorumClient client, IReadOnlyList<Uri> endpoi
         var clock = Stopwatch.StartNew();
         var call = new RestRequest(HttpMethod.Post, "/v1/mirror/compare");
         var attempt = await client.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
+        if (attempt.Answer?.AccessError is { } refusal)
+        {
+            throw refusal;
+        }
+
         if (attempt.Answer is not { IsSuccess: true } answer)
         {
             return new MirrorResult(node.Name, node.Mirror?.Url ?? "", null, attempt.Problem);

@@ -58,7 +58,7 @@ internal sealed class ShellSession(ShellCluster cluster)
         }
         catch (KvorumClientException e)
         {
-            return Fail(ExitCode.Of(e), e.Message);
+            return Fail(ExitCode.Of(e), ErrorText.Of(e));
         }
         catch (OperationCanceledException) when (cancel.IsCancellationRequested)
         {
@@ -126,7 +126,7 @@ internal sealed class ShellSession(ShellCluster cluster)
                 return new NodeCopy(node.Name, await cluster.Alone(node)
                     .ListAsync(KeyRange.Prefix(prefix), list, cancel).ConfigureAwait(false));
             }
-            catch (KvorumClientException e)
+            catch (KvorumClientException e) when (e is not KvorumRefusedException { IsAccessError: true })
             {
                 return new NodeCopy(node.Name, null, e.Message);
             }

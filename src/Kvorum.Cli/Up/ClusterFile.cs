@@ -25,6 +25,9 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
     private const int TokenBytes = 8;
     private const int FormatVersion = 1;
 
+    /// <summary>The cluster was created with --secure.</summary>
+    public bool IsSecure { get; init; }
+
     /// <summary>Reads the file; on the first start, what it will hold once <see cref="SaveIfNew"/> is called.</summary>
     /// <exception cref="UsageException">The directory holds a cluster of another shape than asked for.</exception>
     public static ClusterFile OpenOrDraw(UpSettings settings)
@@ -33,13 +36,18 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
         if (!File.Exists(path))
         {
             var token = $"up-{Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(TokenBytes))}";
-            return new ClusterFile(settings.Nodes ?? NodesDefault, settings.Port ?? PortDefault, token);
+            return new ClusterFile(settings.Nodes ?? NodesDefault, settings.Port ?? PortDefault, token)
+            {
+                IsSecure = settings.IsSecure,
+            };
         }
 
         var found = Load(path);
         Demand("--nodes", settings.Nodes, found.Nodes, path);
         Demand("--port", settings.Port, found.Port, path);
-        return found;
+        return found.IsSecure || !settings.IsSecure ? found : throw new UsageException(
+            $"--secure: the existing cluster in '{path}' has no TLS. Use another --data-dir, or omit --secure and run "
+            + "'kvorum auth enable'.");
     }
 
     private static void Demand(string flag, int? asked, int found, string path)
@@ -64,6 +72,7 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
                     Number(root, "nodes", NodesMax),
                     Number(root, "port", PortMax),
                     Text(root, "token"))
+                { IsSecure = root.TryGetProperty("secure", out var secure) && secure.GetBoolean() }
                 : throw new FormatException($"expected format {FormatVersion}, found {format}");
         }
         catch (Exception e) when (e is InvalidOperationException or FormatException)
@@ -95,6 +104,7 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
         }
 
         var json = new JsonObject { ["format"] = FormatVersion, ["nodes"] = Nodes, ["port"] = Port, ["token"] = Token };
+        json.WithOptional("secure", IsSecure ? true : null);
 
         // Whole or not at all; the nodes' own directories carry the identity that must survive power loss.
         File.WriteAllText($"{path}.new", OutputFormat.Document(json));

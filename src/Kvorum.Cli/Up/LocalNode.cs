@@ -72,13 +72,13 @@ internal sealed partial class LocalNode : IDisposable
     /// All nodes of a cluster, not started yet: those it began with, and those that joined it in this directory, unless
     /// somebody runs them already. Node i: client port PORT+10·(i−1), peer port one above.
     /// </summary>
-    public static IReadOnlyList<LocalNode> Plan(UpSettings settings, ClusterFile cluster)
+    public static IReadOnlyList<LocalNode> Plan(UpSettings settings, ClusterFile cluster, LocalAccess access)
     {
         var dataDir = settings.DataDir;
         var nodes = Enumerable.Range(0, NodesMax)
             .Select(i => (Name: $"n{i + 1}", Port: cluster.Port + (10 * i)))
             .Where((node, i) => i < cluster.Nodes || File.Exists(Path.Combine(dataDir, node.Name, MemberFile)))
-            .Select(node => At(dataDir, node.Name, node.Port))
+            .Select(node => At(dataDir, node.Name, node.Port, access.Scheme))
             .Where((node, i) => i < cluster.Nodes || PortOwner.DescribeIfBusy(node.ClientUrl) is null)
             .ToArray();
 
@@ -99,6 +99,7 @@ internal sealed partial class LocalNode : IDisposable
                 "--listen-peer-urls", UrlText(node.PeerUrl),
                 "--initial-cluster", members,
                 "--initial-cluster-token", cluster.Token,
+                .. access.ServeFlags,
                 .. LabFlags(settings.IsLab),
                 .. engine is null || (settings.Engine is null && node.HasData) ? Array.Empty<string>()
                     : ["--engine", EngineChoice.NameOf(engine.Value)],
@@ -112,16 +113,16 @@ internal sealed partial class LocalNode : IDisposable
     /// A new node of a cluster with a lab, with the ports that belong to its name. Null when they are in use.
     /// </summary>
     /// <param name="member">The client URL of a member, which is asked to let it in.</param>
-    public static LocalNode? PlanJoin(string dataDir, ClusterFile cluster, string name, Uri member)
+    public static LocalNode? PlanJoin(string dataDir, ClusterFile cluster, LocalAccess access, string name, Uri member)
     {
         if (!int.TryParse(name.AsSpan(1), CultureInfo.InvariantCulture, out var number) || number is < 1 or > NodesMax)
         {
             return null;
         }
 
-        var node = At(dataDir, name, cluster.Port + (10 * (number - 1)));
-        node.Command =
-            JoinCommand(name, Path.GetFullPath(node.DataDir), node.ClientUrl.Port, UrlText(member), isLab: true);
+        var node = At(dataDir, name, cluster.Port + (10 * (number - 1)), access.Scheme);
+        node.Command = JoinCommand(
+            name, Path.GetFullPath(node.DataDir), node.ClientUrl.Port, UrlText(member), access, isLab: true);
         if (PortOwner.DescribeIfBusy(node.ClientUrl) is null && PortOwner.DescribeIfBusy(node.PeerUrl) is null)
         {
             return node;
@@ -139,10 +140,10 @@ internal sealed partial class LocalNode : IDisposable
     public static string LineOf(IEnumerable<string> command) => string.Join(' ', command.Select(Quoted));
 
     /// <summary>The line that starts a node on the ports after this one's and lets it join.</summary>
-    public string JoinLine(string name, string memberUrl, bool isLab)
+    public string JoinLine(string name, string memberUrl, LocalAccess access, bool isLab)
     {
         var directory = Path.Combine(Path.GetDirectoryName(Path.GetFullPath(DataDir)) ?? "", name);
-        return LineOf(JoinCommand(name, directory, ClientUrl.Port + 10, memberUrl, isLab));
+        return LineOf(JoinCommand(name, directory, ClientUrl.Port + 10, memberUrl, access, isLab));
     }
 
     /// <summary>Lets it keep a mirror in a Redis server; said before it starts.</summary>
@@ -242,22 +243,25 @@ internal sealed partial class LocalNode : IDisposable
         return areOnDisk is [true] ? EngineKind.RocksDb : null;
     }
 
-    public static LocalNode At(string dataDir, string name, int port) => new(
+    public static LocalNode At(string dataDir, string name, int port, string scheme = "http") => new(
         name,
-        new Uri($"http://127.0.0.1:{port}"),
-        new Uri($"http://127.0.0.1:{port + 1}"),
+        new Uri($"{scheme}://127.0.0.1:{port}"),
+        new Uri($"{scheme}://127.0.0.1:{port + 1}"),
         Path.Combine(dataDir, name),
         Path.Combine(dataDir, $"{name}.log"));
 
-    private static string[] JoinCommand(string name, string dataDir, int port, string memberUrl, bool isLab) =>
+    private static string[] JoinCommand(
+        string name, string dataDir, int port, string memberUrl, LocalAccess access, bool isLab) =>
     [
         .. ThisProgram(),
         "serve",
         "--name", name,
         "--data-dir", dataDir,
-        "--listen-client-urls", string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{port}"),
-        "--listen-peer-urls", string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{port + 1}"),
+        "--listen-client-urls", string.Create(CultureInfo.InvariantCulture, $"{access.Scheme}://127.0.0.1:{port}"),
+        "--listen-peer-urls", string.Create(CultureInfo.InvariantCulture, $"{access.Scheme}://127.0.0.1:{port + 1}"),
         "--join", memberUrl,
+        .. access.JoinFlags,
+        .. access.ServeFlags,
         .. LabFlags(isLab),
     ];
 

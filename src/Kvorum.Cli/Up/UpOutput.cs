@@ -1,12 +1,13 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
+using Kvorum.Server;
 using Kvorum.Server.Doctor;
 using Spectre.Console;
 
 namespace Kvorum.Cli.Up;
 
 /// <summary>What 'up' says. The result goes to stdout, everything about the way there to stderr.</summary>
-internal sealed class UpOutput(string format, bool isLab)
+internal sealed class UpOutput(string format, bool isLab, LocalAccess access)
 {
     private readonly IAnsiConsole _output = Terminal.Output();
     private readonly IAnsiConsole _progress = Terminal.Error();
@@ -30,6 +31,12 @@ internal sealed class UpOutput(string format, bool isLab)
         }
 
         PrintTable(nodes, reports);
+        if (access.NeedsLogin)
+        {
+            var where = access.PasswordPath is { } path ? $", whose password is in {path}" : "";
+            PrintLines($"Connect as root{where}:", [ConnectLine(nodes)]);
+        }
+
         PrintLines("Dashboard:", [DashboardOf(nodes)]);
         if (isLab)
         {
@@ -121,10 +128,24 @@ internal sealed class UpOutput(string format, bool isLab)
         _progress.WriteLine(
             $"Killing nodes that did not stop in time: {string.Join(", ", nodes.Select(node => node.Name))}");
 
-    private static string[] Examples(IReadOnlyList<LocalNode> nodes)
+    /// <summary>Sets the variables that all client commands read.</summary>
+    private string ConnectLine(IReadOnlyList<LocalNode> nodes) =>
+        $"export KVORUM_ENDPOINTS={string.Join(',', nodes.Select(node => LocalNode.UrlText(node.ClientUrl)))}"
+        + (access.Certificates is { } tls ? $" KVORUM_CACERT={TypedText.ShellWord(tls.CaPath)}" : "")
+        + " KVORUM_USER=root"
+        + (access.PasswordPath is { } path ? $" KVORUM_PASSWORD_FILE={TypedText.ShellWord(path)}" : "");
+
+    private string[] Examples(IReadOnlyList<LocalNode> nodes)
     {
         var first = LocalNode.UrlText(nodes[0].ClientUrl);
         var second = LocalNode.UrlText(nodes[^1].ClientUrl);
+        if (access.NeedsLogin)
+        {
+            var ca = access.Certificates is { } tls ? $"--cacert {TypedText.ShellWord(tls.CaPath)} " : "";
+            var user = access.PasswordPath is { } path ? $"\"root:$(cat {TypedText.ShellWord(path)})\"" : "root";
+            return ["kvorum put greeting hello", $"curl {ca}--user {user} {second}/v1/kv/greeting"];
+        }
+
         return
         [
             $"curl -X POST {first}/keys/pets -H 'Content-Type: application/json' "
@@ -139,8 +160,8 @@ internal sealed class UpOutput(string format, bool isLab)
         .Select(url => $"redis-cli -p {new Uri(url).Port.ToString(CultureInfo.InvariantCulture)} GET greeting");
 
     /// <summary>Every node serves it; browsers know this one by its name.</summary>
-    private static string DashboardOf(IReadOnlyList<LocalNode> nodes) =>
-        string.Create(CultureInfo.InvariantCulture, $"http://localhost:{nodes[0].ClientUrl.Port}/");
+    private string DashboardOf(IReadOnlyList<LocalNode> nodes) =>
+        string.Create(CultureInfo.InvariantCulture, $"{access.Scheme}://localhost:{nodes[0].ClientUrl.Port}/");
 
     private static string[] LabExamples(IReadOnlyList<LocalNode> nodes)
     {
@@ -162,8 +183,10 @@ internal sealed class UpOutput(string format, bool isLab)
     /// <summary>The line that starts one node more, on the next ports and in the same directory.</summary>
     private string JoinLine(IReadOnlyList<LocalNode> nodes)
     {
-        var last = nodes[^1];
-        return last.JoinLine($"n{nodes.Count + 1}", LocalNode.UrlText(nodes[0].ClientUrl), isLab);
+        var line = nodes[^1].JoinLine($"n{nodes.Count + 1}", LocalNode.UrlText(nodes[0].ClientUrl), access, isLab);
+        return access is { NeedsLogin: true, PasswordPath: null }
+            ? $"{line} --join-user root --join-password-file FILE"
+            : line;
     }
 
     private static string RoleOf(NodeReport report) =>
@@ -209,7 +232,9 @@ internal sealed class UpOutput(string format, bool isLab)
             ["nodes"] = nodes.Zip(reports, Json).ToJson(),
             ["examples"] = Examples(nodes).ToJson(),
             ["join_line"] = JoinLine(nodes),
-        });
+        }.WithOptional("connect_line", access.NeedsLogin ? ConnectLine(nodes) : null)
+        .WithOptional("ca_file", access.Certificates?.CaPath)
+        .WithOptional("password_file", access.PasswordPath));
 
     private static JsonObject Json(LocalNode node, NodeReport report) => new JsonObject
     {

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
-using Kvorum.Cli.Client;
 using Kvorum.Client;
 using Kvorum.Server;
 using Kvorum.Server.Doctor;
@@ -30,14 +29,14 @@ internal static class UpRun
         using var terminate = OnSignal(PosixSignal.SIGTERM, stop);
         using var hangUp = OnSignal(PosixSignal.SIGHUP, stop);
 
-        var output = new UpOutput(settings.Format, settings.IsLab);
         var hasMirrors = settings.HasMirrors ?? LocalRedis.HasDataIn(settings.DataDir);
         var redis = hasMirrors ? LocalRedis.Find() : null; // Before anything is made.
-        var (nodes, cluster) = Prepare(settings);
+        var (nodes, cluster, access) = Prepare(settings);
+        var output = new UpOutput(settings.Format, settings.IsLab, access);
         var running = nodes.ToList();
         var owner = settings.IsLab
             ? new ProcessOwner(
-                nodes, output, (name, member) => LocalNode.PlanJoin(settings.DataDir, cluster, name, member))
+                nodes, output, (name, member) => LocalNode.PlanJoin(settings.DataDir, cluster, access, name, member))
             : null;
         var mirrors = redis is not null ? LocalRedis.StartEach(redis, nodes) : [];
         var mirrorWatch = LocalRedis.WatchAsync(mirrors, output, stop.Task);
@@ -50,8 +49,8 @@ internal static class UpRun
                 node.Start();
             }
 
-            var reports = await WaitForLeaderAsync(running, output, stop.Task).ConfigureAwait(false);
-            if (reports is null)
+            var reports = await WaitForLeaderAsync(running, access, output, stop.Task).ConfigureAwait(false);
+            if (reports is null || !await SecureAsync(running, access, stop.Task).ConfigureAwait(false))
             {
                 return ExitCode.Done; // Ctrl-C came first.
             }
@@ -83,13 +82,15 @@ internal static class UpRun
             stop.TrySetResult();
         });
 
-    private static (IReadOnlyList<LocalNode> Nodes, ClusterFile Cluster) Prepare(UpSettings settings)
+    private static (IReadOnlyList<LocalNode> Nodes, ClusterFile Cluster, LocalAccess Access) Prepare(
+        UpSettings settings)
     {
         try
         {
             Directory.CreateDirectory(settings.DataDir);
             var cluster = ClusterFile.OpenOrDraw(settings);
-            var nodes = LocalNode.Plan(settings, cluster);
+            var access = new LocalAccess(settings.DataDir, cluster.IsSecure);
+            var nodes = LocalNode.Plan(settings, cluster, access);
             var busy = nodes.SelectMany(node => new[] { node.ClientUrl, node.PeerUrl })
                 .Select(PortOwner.DescribeIfBusy)
                 .OfType<string>()
@@ -104,7 +105,12 @@ internal static class UpRun
             }
 
             cluster.SaveIfNew(settings.DataDir);
-            return (nodes, cluster);
+            if (access.Certificates is { } certificates && certificates.Ensure(DateTimeOffset.UtcNow))
+            {
+                Console.Error.WriteLine($"Created certificates; clients need {certificates.CaPath}");
+            }
+
+            return (nodes, cluster, access);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -114,9 +120,10 @@ internal static class UpRun
 
     /// <summary>The nodes' pictures once all know the same leader; null when asked to stop before.</summary>
     /// <param name="nodes">Those that turn out to be no members any more are taken out.</param>
-    private static async Task<NodeReport[]?> WaitForLeaderAsync(List<LocalNode> nodes, UpOutput output, Task stop)
+    private static async Task<NodeReport[]?> WaitForLeaderAsync(
+        List<LocalNode> nodes, LocalAccess access, UpOutput output, Task stop)
     {
-        using var client = new KvorumClient(new KvorumClientOptions { Endpoints = [nodes[0].ClientUrl] });
+        using var client = access.Connect(nodes);
         var clock = Stopwatch.StartNew();
         TimeSpan? leaderSince = null;
         while (!stop.IsCompleted)
@@ -128,8 +135,8 @@ internal static class UpRun
             }
 
             FailIfOneEnded(nodes);
-            var reports = await Task.WhenAll(nodes.Select(
-                node => NodeQuestion.AskAsync(client, node.ClientUrl, AskMax, CancellationToken.None))).ConfigureAwait(false);
+            var reports = await Task.WhenAll(nodes.Select(node => AskAsync(client, node.ClientUrl, access)))
+                .ConfigureAwait(false);
             leaderSince = reports.Any(report => report.IsLeader) ? leaderSince ?? clock.Elapsed : null;
             var allFollow = reports.All(report => report is { Problem: null, Leader: not null });
             if (leaderSince is not null && (allFollow || clock.Elapsed - leaderSince > StragglersMax))
@@ -150,6 +157,48 @@ internal static class UpRun
         }
 
         return null;
+    }
+
+    /// <summary>A node's status or, where that needs a login, what its public metrics say about the leader.</summary>
+    private static async Task<NodeReport> AskAsync(KvorumClient client, Uri url, LocalAccess access)
+    {
+        var attempt = await GetAsync("/").ConfigureAwait(false);
+        if (attempt.Answer is { IsSuccess: true } status)
+        {
+            return NodeReport.Parse(url, status.Body, DateTimeOffset.UtcNow, TimeSpan.Zero);
+        }
+
+        if (attempt.Answer?.AccessError is null
+            || (await GetAsync("/metrics").ConfigureAwait(false)).Answer is not { IsSuccess: true } page)
+        {
+            return new NodeReport { Endpoint = url, Problem = attempt.Problem };
+        }
+
+        access.NeedsLogin = true;
+        var metrics = page.Text.Split('\n');
+        var isLeader = metrics.Contains("etcd_server_is_leader 1");
+        return new NodeReport
+        {
+            Endpoint = url,
+            State = isLeader ? "Leader" : "Follower",
+            IsLeader = isLeader,
+            Leader = metrics.Contains("etcd_server_has_leader 1") ? "unnamed" : null,
+        };
+
+        Task<Attempt<RestResponse>> GetAsync(string path) =>
+            client.SendToAsync(url, RestRequest.Get(path), AskMax, CancellationToken.None);
+    }
+
+    /// <returns>False if Ctrl-C came first.</returns>
+    private static async Task<bool> SecureAsync(List<LocalNode> nodes, LocalAccess access, Task stop)
+    {
+        if (access.Certificates is not null)
+        {
+            using var client = access.Connect(nodes);
+            await Task.WhenAny(access.SecureAsync(client), stop).Unwrap().ConfigureAwait(false);
+        }
+
+        return !stop.IsCompleted;
     }
 
     private static void FailIfOneEnded(IReadOnlyList<LocalNode> nodes)

@@ -6,6 +6,9 @@ namespace Kvorum.Cli.Up;
 /// <param name="IsLab">The nodes can be broken on purpose, and 'up' does to their processes what they ask for.</param>
 internal sealed record UpSettings(string DataDir, int? Nodes, int? Port, bool IsLab, string Format)
 {
+    /// <summary>A new cluster gets TLS and authentication.</summary>
+    public bool IsSecure { get; init; }
+
     /// <summary>A Redis server beside each node keeps its mirror; null: as in the directory.</summary>
     public bool? HasMirrors { get; init; }
 

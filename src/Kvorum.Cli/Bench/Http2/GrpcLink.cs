@@ -35,9 +35,9 @@ internal abstract class GrpcLink : IDisposable
 
     /// <exception cref="SocketException">Nobody listens there.</exception>
     /// <exception cref="IOException">Who listens there speaks no HTTP/2.</exception>
-    protected GrpcLink(Uri endpoint)
+    protected GrpcLink(Uri endpoint, string? token)
     {
-        _headerWriter = new HeaderWriter(endpoint.Authority);
+        _headerWriter = new HeaderWriter(endpoint.Authority, token);
         _socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {

@@ -9,7 +9,7 @@ namespace Kvorum.Cli.Bench.Http2;
 /// There are a handful of fields, so nothing ever leaves the server's table, and a block is the same from request to
 /// request: it is built anew only when a field has been added since.
 /// </remarks>
-internal sealed class HeaderWriter(string authority)
+internal sealed class HeaderWriter(string authority, string? token)
 {
     private const int KnownFields = 61;
     private const int PostMethod = 3;
@@ -40,6 +40,11 @@ internal sealed class HeaderWriter(string authority)
         Write(block, "content-type", "application/grpc", knownName: 31);
         Write(block, "user-agent", "kvorum-bench", knownName: 58);
         Write(block, "te", "trailers", knownName: 0);
+        if (token is not null)
+        {
+            Write(block, "token", token, knownName: 0);
+        }
+
         return block.ToArray();
     }
 
@@ -64,12 +69,14 @@ internal sealed class HeaderWriter(string authority)
 
     private static void WriteText(MemoryStream block, string text)
     {
+        // An integer with a 7-bit prefix (RFC 7541, section 5.1).
+        block.WriteByte((byte)Math.Min(text.Length, 0x7F));
         if (text.Length >= 0x7F)
         {
-            throw new ArgumentException($"expected a header field of less than 127 characters, found {text.Length}");
+            using var rest = new BinaryWriter(block, Encoding.ASCII, leaveOpen: true);
+            rest.Write7BitEncodedInt(text.Length - 0x7F);
         }
 
-        block.WriteByte((byte)text.Length);
         block.Write(Encoding.ASCII.GetBytes(text));
     }
 }
