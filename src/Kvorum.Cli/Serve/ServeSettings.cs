@@ -118,11 +118,15 @@ internal sealed record ServeSettings
 
     public int? BackupKeep { get; init; }
 
+    public AuthOptions Auth { get; init; } = new();
+
     public LogFormat LogFormat { get; init; } = LogFormat.Text;
 
     public LogLevel LogLevel { get; init; } = LogLevel.Information;
 
     public ServeSettings WithClientTls(Func<TlsFiles, TlsFiles> change) => this with { ClientTls = change(ClientTls) };
+
+    public ServeSettings WithAuth(Func<AuthOptions, AuthOptions> change) => this with { Auth = change(Auth) };
 
     public ServeSettings WithPeerTls(Func<TlsFiles, TlsFiles> change) => this with { PeerTls = change(PeerTls) };
 
@@ -219,6 +223,7 @@ internal sealed record ServeSettings
         BackupPath = BackupDir,
         BackupInterval = BackupInterval,
         BackupsKept = BackupKeep,
+        Auth = Auth,
         Mirror = Mirror,
         MirrorCompareInterval = MirrorCompareInterval,
         Lab = HasLab ? new LabOptions { IsOpenToRemote = IsLabRemote, AskOwner = askOwner } : null,

@@ -92,6 +92,7 @@ internal static class ServeSettingsTable
         { IsSwitch = true },
         .. Backup(),
         .. Mirror(),
+        .. Auth(),
         new("lab", "true|false", "Enable fault injection; not for production data.", "false",
             (settings, text) => settings with { HasLab = SettingText.Boolean(text) })
         { IsSwitch = true },
@@ -135,6 +136,28 @@ internal static class ServeSettingsTable
         new("mirror-compare-interval", "MS", "Interval between full comparisons of the mirror.", "10m",
             (settings, text) =>
                 settings with { MirrorCompareInterval = SettingText.Duration(text, 1_000, 86_400_000) }),
+    ];
+
+    private static Setting[] Auth() =>
+    [
+        new("auth-token", "simple|jwt,...", "Token type; jwt takes sign-method, priv-key, pub-key and ttl.", "simple",
+            (settings, text) => settings.WithAuth(auth => auth with { Token = text })),
+        new("auth-token-ttl", "SECONDS", "Lifetime of a simple token after its last use.", "300",
+            (settings, text) => settings.WithAuth(
+                auth => auth with { TokenTtl = TimeSpan.FromSeconds(SettingText.Count(text, 1, int.MaxValue)) })),
+        new("bcrypt-cost", "COST", "bcrypt cost of new passwords.", "10",
+            (settings, text) => settings.WithAuth(
+                auth => auth with { BcryptCost = (int)SettingText.Count(text, 4, 31) })),
+        new("audit-log", "FILE", "Record administration, logins and refusals as JSON lines.", "none",
+            (settings, text) => settings.WithAuth(auth => auth with { AuditLogPath = text })),
+        new("audit-writes", "true|false", "Also record writes in the audit log.", "false",
+            (settings, text) => settings.WithAuth(auth => auth with { AuditsWrites = SettingText.Boolean(text) }))
+        { IsSwitch = true },
+        new("join-user", "NAME", "User with the root role, for --join.", "root",
+            (settings, text) => settings.WithAuth(auth => auth with { JoinUser = text })),
+        new("join-password", "PASSWORD", "That user's password; prefer the variable or a file.", "none",
+            (settings, text) => settings.WithAuth(auth => auth with { JoinPassword = text.TrimEnd('\r', '\n') }))
+        { IsVerbatim = true },
     ];
 
     private static Setting[] Tls() =>

@@ -33,6 +33,8 @@ internal struct RangeCollector : IRowVisitor
         _rows = [];
     }
 
+    public readonly bool WantsMore => _count < _query.VisitMax && !(_query.SkipsCount && _hasMore && !_isSorted);
+
     public bool Visit(in Row row)
     {
         if (!row.Header.IsTombstone)
@@ -48,7 +50,7 @@ internal struct RangeCollector : IRowVisitor
                 && _budget.Fits(_measuredRows / factor, _bytes / factor);
         }
 
-        return _count < _query.VisitMax && !(_query.SkipsCount && _hasMore && !_isSorted);
+        return WantsMore;
     }
 
     public RangeResult ToResult(long revision, long compactedRevision, ref ResponseBudget budget)

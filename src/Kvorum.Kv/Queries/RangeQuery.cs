@@ -70,6 +70,12 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     /// </summary>
     public Func<int, long, bool>? TryReserve { get; init; }
 
+    /// <summary>
+    /// Restricts a range read to these sorted, disjoint ranges; other keys are neither visited nor counted. No effect
+    /// in transactions.
+    /// </summary>
+    public IEnumerable<KeyPermission>? Within { get; init; }
+
     /// <summary>Leave out rows last written before this revision.</summary>
     public long ModRevisionMin { get; init; }
 
@@ -139,6 +145,22 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
         if (atRevision < view.CompactedRevision)
         {
             return new RangeResult(CommandStatus.Compacted, view.Revision, view.CompactedRevision, [], 0, false);
+        }
+
+        if (Within is not null && !RangeEnd.IsEmpty)
+        {
+            var parts = new RangeCollector(this, budget);
+            foreach (var (_, from, to) in Within)
+            {
+                var key = from.Span.SequenceCompareTo(Key.Span) > 0 ? from.Span : Key.Span;
+                var end = to.Span is not [0] && Contains([], RangeEnd.Span, to.Span) ? to.Span : RangeEnd.Span;
+                if (Contains(key, end, key) && parts.WantsMore)
+                {
+                    view.Scan(Ranges.Of(key, end), atRevision, ref parts);
+                }
+            }
+
+            return parts.ToResult(view.Revision, view.CompactedRevision, ref budget);
         }
 
         if (this is { SkipsCount: true, SortTarget: SortTarget.Key, IsSorted: true, RangeEnd.IsEmpty: false })

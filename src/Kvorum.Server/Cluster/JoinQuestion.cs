@@ -20,6 +20,12 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
         var own = MemberUrl.OwnPeerUrl(options);
         var body = BodyOf(own);
         using var http = NewClient(tls);
+        if (options.Auth.JoinPassword is { } password)
+        {
+            var pair = System.Text.Encoding.UTF8.GetBytes($"{options.Auth.JoinUser}:{password}");
+            http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String(pair));
+        }
+
         var asked = time.GetTimestamp();
         while (true)
         {
@@ -89,18 +95,22 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
         }
     }
 
-    public static HttpClient NewClient(ServerTls tls) =>
-        new(new SocketsHttpHandler
+    public static HttpClient NewClient(ServerTls tls, DelegatingHandler? credentials = null)
+    {
+        HttpMessageHandler sockets = new SocketsHttpHandler
         {
             AllowAutoRedirect = false,
             UseProxy = false,
             UseCookies = false,
             SslOptions = TlsClient.OptionsFor(tls.Questions),
-        })
+        };
+        credentials?.InnerHandler = sockets;
+        return new HttpClient(credentials ?? sockets)
         {
             Timeout = ServerLimits.JoinAttemptTimeout,
             MaxResponseContentBufferSize = ServerLimits.JoinAnswerBytesMax,
         };
+    }
 
     /// <summary>Why there was no answer: of a failed handshake, its reason.</summary>
     public static string ProblemOf(Exception error) =>
@@ -147,7 +157,8 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
                 return (Read(answer, options.Name, own), "");
             }
 
-            var detail = DetailOf(answer, status);
+            var detail = DetailOf(answer, status)
+                + (status is 401 or 403 ? " Joining needs the root role: set --join-user and --join-password." : "");
             var isRefused = answer.Contains("change-refused", StringComparison.Ordinal); // Not now; perhaps soon.
             return isRefused || status is 429 or 500 or 503
                 ? (null, detail)

@@ -49,6 +49,7 @@ internal static class Diagnosis
                 .Concat(MirrorFindings.Of(checkup))
                 .Concat(UpgradeFindings.Of(checkup))
                 .Concat(BackupFindings.Of(checkup))
+                .Concat(AuthFindings.Of(checkup))
                 .Concat(SettingFindings.Of(checkup))
                 .OrderBy(finding => finding.Severity),
         ];

@@ -79,6 +79,8 @@ internal sealed record NodeReport
 
     public BackupStatus? Backup { get; init; }
 
+    public IReadOnlyList<string> AuthWarnings { get; init; } = [];
+
     public int Pid { get; init; }
 
     public string Version { get; init; } = "";
@@ -157,9 +159,8 @@ internal sealed record NodeReport
             HasQuorum = Flag(status, "has_quorum"),
             MayVote = Flag(status, "may_vote"),
             NoVoteReason = Text(status, "no_vote_reason"),
-            Alarms = status.TryGetProperty("alarms", out var alarms)
-                ? [.. alarms.EnumerateArray().Select(alarm => alarm.GetString() ?? "")]
-                : [],
+            Alarms = Texts(status, "alarms"),
+            AuthWarnings = Texts(status, "auth_warnings"),
             Connected = status.TryGetProperty("connected", out var connected)
                 ? connected.EnumerateObject().ToDictionary(
                     peer => peer.Name, peer => peer.Value.ValueKind == JsonValueKind.True, StringComparer.Ordinal)
@@ -186,6 +187,10 @@ internal sealed record NodeReport
         status.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.String
             ? value.GetString()
             : null;
+
+    private static string[] Texts(JsonElement status, string name) =>
+        status.TryGetProperty(name, out var list) ? [.. list.EnumerateArray()
+            .Select(one => one.GetString() ?? "")] : [];
 
     private static bool Flag(JsonElement status, string name) =>
         status.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.True;

@@ -68,6 +68,7 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
             BackupPath = options.BackupPath is { } backups ? BackupSettings.ResolvePath(backups, root) : null,
             BackupInterval = options.BackupInterval,
             BackupsKept = options.BackupsKept,
+            Auth = options.Auth,
             AllowedOrigins = [.. options.AllowedOrigins],
             ClientTls = options.ClientTls,
             PeerTls = options.PeerTls,

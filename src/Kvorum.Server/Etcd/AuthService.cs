@@ -1,92 +1,174 @@
-using Kvorum.Protocol.Grpc;
+using System.Buffers.Text;
+using System.Text;
+using Google.Protobuf;
+using Kvorum.Kv;
 using Kvorum.Server.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>
-/// etcd's Auth service as it answers while there are no users and no roles, which is all there is so far: nobody can be
-/// added, so authentication cannot be enabled.
-/// </summary>
+/// <summary>etcd's Auth service. Passwords are hashed on the node that receives them and never enter the log.</summary>
 internal sealed class AuthService(EtcdNode node)
 {
     private const string Name = "etcdserverpb.Auth";
-    private const string NoUserText = "etcdserver: user name not found";
-    private const string NoRoleText = "etcdserver: role name not found";
 
-    /// <summary>What etcd counts changes of users and roles from.</summary>
-    private const ulong FirstRevision = 1;
+    private V3.ResponseHeader Header => node.Header(node.Revision);
 
     public IEnumerable<GrpcMethod> Methods() =>
     [
-        GrpcMethod.Unary(Name, "AuthEnable", V3.AuthEnableRequest.Parser, Enable),
-        GrpcMethod.Unary(Name, "AuthDisable", V3.AuthDisableRequest.Parser, Disable),
-        GrpcMethod.Unary(Name, "AuthStatus", V3.AuthStatusRequest.Parser, Status),
-        GrpcMethod.Unary(Name, "Authenticate", V3.AuthenticateRequest.Parser, Authenticate),
-        GrpcMethod.Unary(Name, "UserAdd", V3.AuthUserAddRequest.Parser, AddUser),
-        GrpcMethod.Unary(
-            Name, "UserGet", V3.AuthUserGetRequest.Parser, NoUser<V3.AuthUserGetRequest, V3.AuthUserGetResponse>),
-        GrpcMethod.Unary(Name, "UserList", V3.AuthUserListRequest.Parser, ListUsers),
-        GrpcMethod.Unary(
-            Name, "UserDelete", V3.AuthUserDeleteRequest.Parser,
-            NoUser<V3.AuthUserDeleteRequest, V3.AuthUserDeleteResponse>),
-        GrpcMethod.Unary(
-            Name, "UserChangePassword", V3.AuthUserChangePasswordRequest.Parser,
-            NoUser<V3.AuthUserChangePasswordRequest, V3.AuthUserChangePasswordResponse>),
-        GrpcMethod.Unary(
-            Name, "UserGrantRole", V3.AuthUserGrantRoleRequest.Parser,
-            NoUser<V3.AuthUserGrantRoleRequest, V3.AuthUserGrantRoleResponse>),
-        GrpcMethod.Unary(
-            Name, "UserRevokeRole", V3.AuthUserRevokeRoleRequest.Parser,
-            NoUser<V3.AuthUserRevokeRoleRequest, V3.AuthUserRevokeRoleResponse>),
-        GrpcMethod.Unary(Name, "RoleAdd", V3.AuthRoleAddRequest.Parser, AddRole),
-        GrpcMethod.Unary(
-            Name, "RoleGet", V3.AuthRoleGetRequest.Parser, NoRole<V3.AuthRoleGetRequest, V3.AuthRoleGetResponse>),
-        GrpcMethod.Unary(Name, "RoleList", V3.AuthRoleListRequest.Parser, ListRoles),
-        GrpcMethod.Unary(
-            Name, "RoleDelete", V3.AuthRoleDeleteRequest.Parser,
-            NoRole<V3.AuthRoleDeleteRequest, V3.AuthRoleDeleteResponse>),
-        GrpcMethod.Unary(
-            Name, "RoleGrantPermission", V3.AuthRoleGrantPermissionRequest.Parser,
-            NoRole<V3.AuthRoleGrantPermissionRequest, V3.AuthRoleGrantPermissionResponse>),
-        GrpcMethod.Unary(
-            Name, "RoleRevokePermission", V3.AuthRoleRevokePermissionRequest.Parser,
-            NoRole<V3.AuthRoleRevokePermissionRequest, V3.AuthRoleRevokePermissionResponse>),
+        GrpcMethod.Unary(Name, "AuthStatus", V3.AuthStatusRequest.Parser, StatusAsync),
+        GrpcMethod.Unary(Name, "Authenticate", V3.AuthenticateRequest.Parser, AuthenticateAsync),
+        GrpcMethod.Unary(Name, "UserAdd", V3.AuthUserAddRequest.Parser, AddUserAsync),
+        GrpcMethod.Unary(Name, "UserGet", V3.AuthUserGetRequest.Parser, GetUserAsync),
+        GrpcMethod.Unary(Name, "UserList", V3.AuthUserListRequest.Parser, ListUsersAsync),
+        GrpcMethod.Unary(Name, "UserChangePassword", V3.AuthUserChangePasswordRequest.Parser, ChangePasswordAsync),
+        GrpcMethod.Unary(Name, "RoleGet", V3.AuthRoleGetRequest.Parser, GetRoleAsync),
+        GrpcMethod.Unary(Name, "RoleList", V3.AuthRoleListRequest.Parser, ListRolesAsync),
+        Change("AuthEnable", V3.AuthEnableRequest.Parser, _ => new(AuthAction.Enable)),
+        Change("AuthDisable", V3.AuthDisableRequest.Parser, _ => new(AuthAction.Disable)),
+        Change("UserDelete", V3.AuthUserDeleteRequest.Parser, r => new(AuthAction.DeleteUser) { User = r.Name }),
+        Change(
+            "UserGrantRole", V3.AuthUserGrantRoleRequest.Parser,
+            r => new(AuthAction.GrantRole) { User = r.User, Role = r.Role }),
+        Change(
+            "UserRevokeRole", V3.AuthUserRevokeRoleRequest.Parser,
+            r => new(AuthAction.RevokeRole) { User = r.Name, Role = r.Role }),
+        Change(
+            "RoleAdd", V3.AuthRoleAddRequest.Parser,
+            r => new(AuthAction.AddRole) { Role = NewName(r.Name, CommandStatus.RoleEmpty) }),
+        Change("RoleDelete", V3.AuthRoleDeleteRequest.Parser, r => new(AuthAction.DeleteRole) { Role = r.Role }),
+        Change(
+            "RoleGrantPermission", V3.AuthRoleGrantPermissionRequest.Parser,
+            r => new(AuthAction.GrantPermission) { Role = r.Name, Permission = ToPermission(r.Perm) }),
+        Change(
+            "RoleRevokePermission", V3.AuthRoleRevokePermissionRequest.Parser,
+            r => new(AuthAction.RevokePermission)
+            {
+                Role = r.Role,
+                Permission = new KeyPermission(KeyAccess.Read, r.Key.Memory, r.RangeEnd.Memory),
+            }),
     ];
 
-    private static ValueTask<V3.AuthEnableResponse> Enable(V3.AuthEnableRequest request, GrpcCall call) =>
-        throw EtcdErrors.Failed("etcdserver: root user does not exist");
+    private GrpcMethod Change<TRequest>(string name, MessageParser<TRequest> parser, Func<TRequest, AuthChange> map)
+        where TRequest : class, IMessage<TRequest> =>
+        GrpcMethod.Unary(Name, name, parser, (request, call) => ChangeAsync(map(request), call));
 
-    private ValueTask<V3.AuthDisableResponse> Disable(V3.AuthDisableRequest request, GrpcCall call) =>
-        new(new V3.AuthDisableResponse { Header = Header() });
+    /// <summary>The responses of all changes hold only a header, so one message type encodes them all.</summary>
+    private async ValueTask<V3.AuthEnableResponse> ChangeAsync(AuthChange change, GrpcCall call)
+    {
+        // Before an upgrade is finalized there are no users, and only adding one needs the new version.
+        var status = node.Status.RequiredVersion >= ClusterVersion.Authentication ? null : change.Action switch
+        {
+            AuthAction.AddUser or AuthAction.AddRole => (CommandStatus?)null,
+            AuthAction.Disable => CommandStatus.Ok,
+            AuthAction.Enable => CommandStatus.RootUserMissing,
+            _ => change.User.Length > 0 ? CommandStatus.UserNotFound : CommandStatus.RoleNotFound,
+        };
+        EtcdErrors.Check(status ?? (await call.ProposeAsync(change).ConfigureAwait(false)).Status);
+        return new V3.AuthEnableResponse { Header = Header };
+    }
 
-    private ValueTask<V3.AuthStatusResponse> Status(V3.AuthStatusRequest request, GrpcCall call) =>
-        new(new V3.AuthStatusResponse { Header = Header(), AuthRevision = FirstRevision });
+    private async ValueTask<V3.AuthStatusResponse> StatusAsync(V3.AuthStatusRequest request, GrpcCall call)
+    {
+        await call.CatchUpAsync().ConfigureAwait(false);
+        var state = call.Auth;
+        return new V3.AuthStatusResponse { Header = Header, Enabled = state.IsEnabled, AuthRevision = state.Revision };
+    }
 
-    private static ValueTask<V3.AuthenticateResponse> Authenticate(V3.AuthenticateRequest request, GrpcCall call) =>
-        throw EtcdErrors.Failed("etcdserver: authentication is not enabled");
+    private async ValueTask<V3.AuthenticateResponse> AuthenticateAsync(V3.AuthenticateRequest request, GrpcCall call) =>
+        await call.LogInAsync(request.Name, request.Password, isRevocable: false).ConfigureAwait(false) is { } token
+            ? new V3.AuthenticateResponse { Header = Header, Token = token }
+            : throw EtcdErrors.Of(CommandStatus.AuthNotEnabled);
 
-    private static ValueTask<V3.AuthUserAddResponse> AddUser(V3.AuthUserAddRequest request, GrpcCall call) =>
-        throw (request.Name.Length == 0
-            ? new GrpcException(GrpcStatusCode.InvalidArgument, "etcdserver: user name is empty")
-            : EtcdErrors.NotYet("users cannot be added"));
+    private async ValueTask<V3.AuthEnableResponse> AddUserAsync(V3.AuthUserAddRequest request, GrpcCall call)
+    {
+        var change = new AuthChange(AuthAction.AddUser)
+        {
+            User = NewName(request.Name, CommandStatus.UserEmpty),
+            PasswordHash = request.Options is { NoPassword: true }
+                ? null
+                : await HashAsync(request.Password, request.HashedPassword, call).ConfigureAwait(false),
+        };
+        return await ChangeAsync(change, call).ConfigureAwait(false);
+    }
 
-    private static ValueTask<V3.AuthRoleAddResponse> AddRole(V3.AuthRoleAddRequest request, GrpcCall call) =>
-        throw (request.Name.Length == 0
-            ? new GrpcException(GrpcStatusCode.InvalidArgument, "etcdserver: role name is empty")
-            : EtcdErrors.NotYet("roles cannot be added"));
+    private async ValueTask<V3.AuthEnableResponse> ChangePasswordAsync(
+        V3.AuthUserChangePasswordRequest request, GrpcCall call)
+    {
+        var change = new AuthChange(AuthAction.ChangePassword)
+        {
+            User = request.Name,
+            PasswordHash = request is { Password: "", HashedPassword: "" }
+                ? throw new ArgumentException("kvorum: the new password is empty")
+                : await HashAsync(request.Password, request.HashedPassword, call).ConfigureAwait(false),
+        };
+        return await ChangeAsync(change, call).ConfigureAwait(false);
+    }
 
-    private ValueTask<V3.AuthUserListResponse> ListUsers(V3.AuthUserListRequest request, GrpcCall call) =>
-        new(new V3.AuthUserListResponse { Header = Header() });
+    private async ValueTask<V3.AuthUserGetResponse> GetUserAsync(V3.AuthUserGetRequest request, GrpcCall call)
+    {
+        var state = await ReadAsync(call, caller => caller.Name == request.Name).ConfigureAwait(false);
+        var user = state.FindUser(request.Name) ?? throw EtcdErrors.Of(CommandStatus.UserNotFound);
+        return new V3.AuthUserGetResponse { Header = Header, Roles = { user.Roles } };
+    }
 
-    private ValueTask<V3.AuthRoleListResponse> ListRoles(V3.AuthRoleListRequest request, GrpcCall call) =>
-        new(new V3.AuthRoleListResponse { Header = Header() });
+    private async ValueTask<V3.AuthRoleGetResponse> GetRoleAsync(V3.AuthRoleGetRequest request, GrpcCall call)
+    {
+        var state = await ReadAsync(call, caller => caller.Roles.Contains(request.Role)).ConfigureAwait(false);
+        var role = state.FindRole(request.Role) ?? throw EtcdErrors.Of(CommandStatus.RoleNotFound);
+        var permissions = role.Name == "root" ? [new(KeyAccess.ReadWrite, default, new byte[1])] : role.Permissions;
+        return new V3.AuthRoleGetResponse { Header = Header, Perm = { permissions.Select(ToPb) } };
+    }
 
-    private static ValueTask<TResponse> NoUser<TRequest, TResponse>(TRequest request, GrpcCall call) =>
-        throw EtcdErrors.Failed(NoUserText);
+    private async ValueTask<V3.AuthUserListResponse> ListUsersAsync(V3.AuthUserListRequest request, GrpcCall call)
+    {
+        var state = await ReadAsync(call, _ => false).ConfigureAwait(false);
+        return new V3.AuthUserListResponse { Header = Header, Users = { state.Users.Select(user => user.Name) } };
+    }
 
-    private static ValueTask<TResponse> NoRole<TRequest, TResponse>(TRequest request, GrpcCall call) =>
-        throw EtcdErrors.Failed(NoRoleText);
+    private async ValueTask<V3.AuthRoleListResponse> ListRolesAsync(V3.AuthRoleListRequest request, GrpcCall call)
+    {
+        var state = await ReadAsync(call, _ => false).ConfigureAwait(false);
+        return new V3.AuthRoleListResponse { Header = Header, Roles = { state.Roles.Select(role => role.Name) } };
+    }
 
-    private V3.ResponseHeader Header() => node.Header(node.Revision);
+    /// <summary>A linearizable read, for root and for a user who asks about their own account.</summary>
+    private static async Task<AuthState> ReadAsync(GrpcCall call, Func<AuthUser, bool> isOwn)
+    {
+        await call.CatchUpAsync().ConfigureAwait(false);
+        var state = call.Auth;
+        await call.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        await call.RequireAsync(new Need(call.User is { } user && isOwn(user) ? Access.User : Access.Root))
+            .ConfigureAwait(false);
+        return state;
+    }
+
+    private static string NewName(string name, CommandStatus ifEmpty) => name.Length == 0 ? throw EtcdErrors.Of(ifEmpty)
+        : AuthLimits.CheckName(name) is { } problem ? throw new ArgumentException($"kvorum: {problem}")
+        : name;
+
+    private static Task<string> HashAsync(string password, string hashed, GrpcCall call)
+    {
+        if (password.Length > 0 || hashed.Length == 0)
+        {
+            return call.HashPasswordAsync(password);
+        }
+
+        var hash = Base64.IsValid(hashed) ? Encoding.UTF8.GetString(Convert.FromBase64String(hashed)) : "";
+        return Passwords.HashFormat().IsMatch(hash)
+            ? Task.FromResult(hash)
+            : throw new ArgumentException("kvorum: hashedPassword: expected a bcrypt hash in base64");
+    }
+
+    private static KeyPermission ToPermission(V3.Permission? given) =>
+        given is null ? throw EtcdErrors.Of(CommandStatus.PermissionMissing)
+        : !Enum.IsDefined(given.PermType) ? throw EtcdErrors.Of(CommandStatus.InvalidAuthChange)
+        : new KeyPermission((KeyAccess)(given.PermType + 1), given.Key.Memory, given.RangeEnd.Memory);
+
+    private static V3.Permission ToPb(KeyPermission permission) => new()
+    {
+        PermType = (V3.Permission.Types.Type)(permission.Access - 1),
+        Key = UnsafeByteOperations.UnsafeWrap(permission.Key),
+        RangeEnd = UnsafeByteOperations.UnsafeWrap(permission.End),
+    };
 }

@@ -9,9 +9,16 @@ internal sealed class KeyChanges : IDisposable
     private readonly SemaphoreSlim _ready = new(0);
     private readonly List<KeyEvent> _events = [];
     private readonly Watcher _watcher;
+    private readonly ClientRequest _call;
+    private readonly Need _need;
+    private readonly IDisposable _authChanges;
 
-    public KeyChanges(ClientRequest call, WatchOptions options) =>
+    public KeyChanges(ClientRequest call, WatchOptions options)
+    {
+        (_call, _need) = (call, Need.Read(options.Key, options.RangeEnd));
         _watcher = call.Watch(options, _ => _ready.Release());
+        _authChanges = call.OnAuthChanged(() => _ready.Release());
+    }
 
     /// <summary>The next events, at least one; none when what was asked for is compacted.</summary>
     public async Task<IReadOnlyList<KeyEvent>> NextAsync(CancellationToken cancel)
@@ -21,6 +28,7 @@ internal sealed class KeyChanges : IDisposable
         {
             await _ready.WaitAsync(cancel).ConfigureAwait(false);
             var progress = _watcher.Take(_events);
+            await _call.RequireAsync(_need).ConfigureAwait(false);
             if (_events.Count > 0 || progress.CompactedRevision > 0)
             {
                 return _events;
@@ -28,5 +36,9 @@ internal sealed class KeyChanges : IDisposable
         }
     }
 
-    public void Dispose() => _watcher.Dispose();
+    public void Dispose()
+    {
+        _authChanges.Dispose();
+        _watcher.Dispose();
+    }
 }

@@ -66,7 +66,7 @@ internal static class LockQueue
                 await WaitForDeleteAsync(before.Rows[0].Key, before.Revision + 1, call).ConfigureAwait(false);
             }
         }
-        catch (OperationCanceledException)
+        catch (Exception e) when (e is OperationCanceledException or CallerRefusedException)
         {
             await LeaveAsync(place, call).ConfigureAwait(false);
             throw;

@@ -23,6 +23,7 @@ internal sealed class WatchStream : IDisposable
     private const int TicksPerInterval = 10;
 
     private static readonly object TickMark = new();
+    private static readonly object AuthMark = new();
 
     private readonly EtcdNode _node;
     private readonly MessageWriter<V3.WatchResponse> _responses;
@@ -49,6 +50,8 @@ internal sealed class WatchStream : IDisposable
     private long _unflushedBytes;
     private bool _isProgressAsked;
     private ITimer? _ticker;
+    private volatile bool _isAuthMarkQueued;
+    private ulong _checkedAuthRevision;
 
     public WatchStream(EtcdNode node, MessageWriter<V3.WatchResponse> responses, GrpcCall call)
     {
@@ -60,6 +63,7 @@ internal sealed class WatchStream : IDisposable
     public async Task RunAsync(MessageReader<V3.WatchRequest> requests)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_call.Cancel);
+        using var authChanges = _call.OnAuthChanged(OnAuthChanged);
         var reading = ReadAsync(requests, stop.Token);
         try
         {
@@ -161,7 +165,15 @@ internal sealed class WatchStream : IDisposable
                 break;
             case V3.WatchRequest request:
                 _room.Release();
-                Handle(request);
+                await HandleAsync(request).ConfigureAwait(false);
+                break;
+            case not null when item == AuthMark:
+                _isAuthMarkQueued = false;
+                foreach (var open in _watchers.Values.ToArray())
+                {
+                    _ = EndIfRefused(open);
+                }
+
                 break;
             default:
                 Tick();
@@ -169,12 +181,12 @@ internal sealed class WatchStream : IDisposable
         }
     }
 
-    private void Handle(V3.WatchRequest request)
+    private async ValueTask HandleAsync(V3.WatchRequest request)
     {
         switch (request.RequestUnionCase)
         {
             case V3.WatchRequest.RequestUnionOneofCase.CreateRequest:
-                Create(request.CreateRequest);
+                await CreateAsync(request.CreateRequest).ConfigureAwait(false);
                 break;
             case V3.WatchRequest.RequestUnionOneofCase.CancelRequest:
                 Cancel(request.CancelRequest.WatchId);
@@ -187,10 +199,16 @@ internal sealed class WatchStream : IDisposable
         }
     }
 
-    private void Create(V3.WatchCreateRequest create)
+    private async ValueTask CreateAsync(V3.WatchCreateRequest create)
     {
         var key = create.Key.IsEmpty ? new byte[] { 0 } : create.Key.Memory;
         var end = create.RangeEnd.Memory;
+        if (await _call.CheckAsync(Need.Read(key, end)).ConfigureAwait(false) is not Refusal.None and var refusal)
+        {
+            Refuse(EtcdErrors.CancelReasonOf(_call.Refuse(refusal, Need.Read(key, end))));
+            return;
+        }
+
         var isOpen = end.Span is [0];
         if (!end.IsEmpty && !isOpen && key.Span.SequenceCompareTo(end.Span) >= 0)
         {
@@ -334,6 +352,11 @@ internal sealed class WatchStream : IDisposable
     {
         var events = new List<KeyEvent>();
         var progress = watcher.Watcher.Take(events);
+        if (EndIfRefused(watcher))
+        {
+            return 0;
+        }
+
         if (progress.CompactedRevision > 0)
         {
             End(watcher, progress.CompactedRevision, CompactedReason);
@@ -404,6 +427,30 @@ internal sealed class WatchStream : IDisposable
         watcher.Watcher = _call.Watch(replaced.Options with { StartRevision = revision }, OnReady);
         watcher.Watcher.Owner = watcher;
         _work.Writer.TryWrite(watcher.Watcher);
+    }
+
+    /// <summary>Other users' logins change the state often, and do not wake the stream.</summary>
+    private void OnAuthChanged()
+    {
+        var revision = _call.Auth is { IsEnabled: true } state ? state.Revision : 0;
+        if (!_isAuthMarkQueued
+            && (revision != _checkedAuthRevision || _call.Check(new Need(Access.User)) is not Refusal.None))
+        {
+            (_isAuthMarkQueued, _checkedAuthRevision) = (true, revision);
+            _work.Writer.TryWrite(AuthMark);
+        }
+    }
+
+    private bool EndIfRefused(StreamWatcher watcher)
+    {
+        var need = Need.Read(watcher.Watcher.Options.Key, watcher.Watcher.Options.RangeEnd);
+        var refusal = _call.Check(need);
+        if (refusal is not Refusal.None)
+        {
+            End(watcher, compactedRevision: 0, EtcdErrors.CancelReasonOf(_call.Refuse(refusal, need)));
+        }
+
+        return refusal is not Refusal.None;
     }
 
     private void End(StreamWatcher watcher, long compactedRevision, string reason)

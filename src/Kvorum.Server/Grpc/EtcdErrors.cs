@@ -52,9 +52,6 @@ internal static class EtcdErrors
 
     public static GrpcException Failed(string text) => new(GrpcStatusCode.FailedPrecondition, text);
 
-    /// <summary>A part of etcd's interface that is not there yet.</summary>
-    public static GrpcException NotYet(string what) => new(GrpcStatusCode.Unimplemented, $"kvorum: {what} yet");
-
     public static GrpcException Unknown(string text) => new(GrpcStatusCode.Unknown, text);
 
     /// <summary>The exception for a command's or query's status; none for <see cref="CommandStatus.Ok"/>.</summary>
@@ -76,7 +73,7 @@ internal static class EtcdErrors
     public static (GrpcStatusCode Code, string Detail) StatusOf(Exception failure) => failure switch
     {
         GrpcException grpc => (grpc.Code, grpc.Detail),
-        CallerRefusedException => (GrpcStatusCode.PermissionDenied, "etcdserver: permission denied"),
+        CallerRefusedException refused => StatusOf(Of(refused.Refusal)),
         NoLeaderException => (GrpcStatusCode.Unavailable, NoLeaderText),
         OverloadedException => (GrpcStatusCode.ResourceExhausted, "etcdserver: too many requests"),
         ExceedsBudgetException => (GrpcStatusCode.ResourceExhausted, $"kvorum: {failure.Message}"),
@@ -95,8 +92,41 @@ internal static class EtcdErrors
         _ => (GrpcStatusCode.Internal, "Unexpected failure; see the node's log."),
     };
 
-    private static GrpcException Of(CommandStatus status) => status switch
+    /// <summary>The whole text of a Go gRPC error, which clients match in a watch's cancel reason.</summary>
+    public static string CancelReasonOf(CallerRefusedException refused)
     {
+        var (code, detail) = StatusOf(refused);
+        return $"rpc error: code = {code} desc = {detail}";
+    }
+
+    private static GrpcException Of(Refusal refusal) => refusal switch
+    {
+        Refusal.NoCredentials => Of(CommandStatus.UserEmpty),
+        Refusal.InvalidToken => new(GrpcStatusCode.Unauthenticated, "etcdserver: invalid auth token"),
+        Refusal.WrongPassword => Invalid("etcdserver: authentication failed, invalid user ID or password"),
+        Refusal.CredentialsChanged => Invalid("etcdserver: revision of auth store is old"),
+        Refusal.TooManyLogins => new(GrpcStatusCode.ResourceExhausted, "etcdserver: too many requests"),
+        _ => new(GrpcStatusCode.PermissionDenied, "etcdserver: permission denied"),
+    };
+
+    public static GrpcException Of(CommandStatus status) => status switch
+    {
+        CommandStatus.RootUserMissing => Failed("etcdserver: root user does not exist"),
+        CommandStatus.RootRoleMissing => Failed("etcdserver: root user does not have root role"),
+        CommandStatus.UserExists => Failed("etcdserver: user name already exists"),
+        CommandStatus.UserEmpty => Invalid("etcdserver: user name is empty"),
+        CommandStatus.UserNotFound => Failed("etcdserver: user name not found"),
+        CommandStatus.RoleExists => Failed("etcdserver: role name already exists"),
+        CommandStatus.RoleNotFound => Failed("etcdserver: role name not found"),
+        CommandStatus.RoleEmpty => Invalid("etcdserver: role name is empty"),
+        CommandStatus.PermissionMissing => Invalid("etcdserver: permission not given"),
+        CommandStatus.RoleNotGranted => Failed("etcdserver: role is not granted to the user"),
+        CommandStatus.PermissionNotGranted => Failed("etcdserver: permission is not granted to the role"),
+        CommandStatus.AuthNotEnabled => Failed("etcdserver: authentication is not enabled"),
+        CommandStatus.InvalidAuthChange => Invalid("etcdserver: invalid auth management"),
+        CommandStatus.AuthLimitExceeded => new GrpcException(
+            GrpcStatusCode.ResourceExhausted,
+            "kvorum: too many users, roles or permissions, so nothing was changed; delete some first"),
         CommandStatus.Compacted => Compacted(),
         CommandStatus.FutureRevision => FutureRevision(),
         CommandStatus.DuplicateKey => DuplicateKey(),

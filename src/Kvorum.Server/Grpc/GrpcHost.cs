@@ -71,7 +71,9 @@ internal sealed class GrpcHost
             call = new GrpcCall(
                 http, GrpcCall.TimeoutOf(request), isJson: false,
                 method.MayLast ? _context.NodeStreamsEnd : null, _context, method.Use);
+            await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             await method.RunAsync(http, call, new FramePipe(http, call)).ConfigureAwait(false);
+            call.Succeeded = true;
             Trailers(http)[GrpcText.StatusHeader] = OkStatus;
         }
         catch (Exception e) when (ClientAbort.Caused(e, http))

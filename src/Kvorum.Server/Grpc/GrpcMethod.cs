@@ -20,6 +20,8 @@ internal abstract class GrpcMethod(string service, string name)
     /// <summary>The path of its requests.</summary>
     public string Path { get; } = $"/{service}/{name}";
 
+    public Access Access { get; } = MethodAccess.Of(service, name);
+
     /// <summary>It may send more than one message, at any time.</summary>
     public abstract bool IsStreaming { get; }
 

@@ -35,6 +35,7 @@ public sealed partial class KvorumServer
         options = OptionCheck.Resolve(options);
         RestoreTarget.RefuseIncomplete(options.DataPath);
         DataPathCheck.BeforeStart(options, loggers.CreateLogger<KvorumServer>());
+        _ = JwtTokens.Parse(options.Auth.Token, time);
         Listeners.RequireFree("listen-client-urls", options.ListenClientUrls);
         Listeners.RequireFree("listen-peer-urls", options.ListenPeerUrls);
 
@@ -54,6 +55,7 @@ public sealed partial class KvorumServer
         ServerOptions options, ServerTls tls, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
         var logger = loggers.CreateLogger<KvorumServer>();
+        var audit = AuditLog.Open(options.Auth, logger, time);
         var note = await new Admission(options, tls, logger, time).DecideAsync(cancel).ConfigureAwait(false);
         var recording = new Recording(options.Name, time);
         var lab = options.Lab is null ? null : new FaultLab(options, recording, logger, time);
@@ -76,9 +78,11 @@ public sealed partial class KvorumServer
             node => host.Transport.ClientUrlOf(node), time, () => host.Transport.FramesDropped)
         {
             Recording = recording,
-            NewMemberClient = () => JoinQuestion.NewClient(tls),
+            SharesCaWithPeers = tls.SharesCa,
             BytesSent = () => host.Transport.BytesSent,
         };
+        context.Gate.Audit = audit;
+        context.NewMemberClient = () => JoinQuestion.NewClient(tls, new MemberToken(() => context.Gate.Auth, time));
         lab?.Begin(context, new LabNode(lab, host, context, logger));
         var mirror = RedisMirror.Of(context, loggers);
         context.Mirror = mirror?.Board;
@@ -100,11 +104,11 @@ public sealed partial class KvorumServer
                     .ConfigureAwait(false);
             }
 
+            var stop = server._watchStop.Token;
             server._watching = Task.WhenAll(
-                watch.RunAsync(server._watchStop.Token), new Figures(context).RunAsync(server._watchStop.Token),
-                new PeerUrlUpdate(context, logger).RunAsync(server._watchStop.Token),
-                backups?.RunAsync(server._watchStop.Token) ?? Task.CompletedTask,
-                mirror?.RunAsync(server._watchStop.Token) ?? Task.CompletedTask);
+                watch.RunAsync(stop), new Figures(context).RunAsync(stop), context.Gate.Monitor.RunAsync(stop),
+                new PeerUrlUpdate(context, logger).RunAsync(stop), audit?.RunAsync(stop) ?? Task.CompletedTask,
+                backups?.RunAsync(stop) ?? Task.CompletedTask, mirror?.RunAsync(stop) ?? Task.CompletedTask);
             server._logger.Serving(
                 options.Name, clients is null ? "the host application's ports" : UrlsText(Listeners.UrlsOf(clients)),
                 UrlsText(host.PeerUrls));

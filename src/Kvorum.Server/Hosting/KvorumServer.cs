@@ -120,6 +120,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
             await _clients.DisposeAsync().ConfigureAwait(false);
         }
 
+        _context.Gate.Audit?.Flush();
         _host.Lab?.Dispose();
         _tls.Dispose();
         _watchStop.Dispose();

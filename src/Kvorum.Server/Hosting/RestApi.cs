@@ -57,7 +57,8 @@ internal sealed class RestApi
             using var request = new ClientRequest(_gate, http, FrontEnd.Http, MemoryUse.Requests);
             http.Features.Set(request);
             http.Features.Set(request.Memory);
-            await RouteAsync(http).ConfigureAwait(false);
+            await RouteAsync(http, request).ConfigureAwait(false);
+            request.Succeeded = true;
         }
         catch (ProblemException e)
         {
@@ -88,7 +89,7 @@ internal sealed class RestApi
         }
     }
 
-    private Task RouteAsync(HttpContext http)
+    private Task RouteAsync(HttpContext http, ClientRequest request)
     {
         var raw = http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
         if (!RequestTarget.TryParse(raw, out var target))
@@ -114,6 +115,25 @@ internal sealed class RestApi
         }
 
         var isGet = HttpMethods.IsGet(method) || HttpMethods.IsHead(method);
+        var rule = route == RestRoute.Status && RequestHeaders.PrefersHtml(http.Request)
+            ? RestRoute.DashboardFile.Access
+            : (HttpMethods.IsPost(method) ? route.PostAccess : null) ?? route.Access;
+        var authorization = request.AuthorizeAsync(rule, route.Template);
+        return authorization.IsCompletedSuccessfully
+            ? RunAsync(http, target, route, isGet)
+            : RunAfterAsync(authorization, http, target, route, isGet);
+    }
+
+    private async Task RunAfterAsync(
+        ValueTask authorization, HttpContext http, RequestTarget target, RestRoute route, bool isGet)
+    {
+        await authorization.ConfigureAwait(false);
+        await RunAsync(http, target, route, isGet).ConfigureAwait(false);
+    }
+
+    private Task RunAsync(HttpContext http, RequestTarget target, RestRoute route, bool isGet)
+    {
+        var method = http.Request.Method;
         return Dispatch(http, target, route, isGet) ?? throw new ProblemException(
             Problem.MethodNotAllowed, $"Method: expected one of {route.Allow}, found {Problem.Quote(method)}.")
         {
@@ -148,6 +168,9 @@ internal sealed class RestApi
             _ when route == RestRoute.Leader && isPost => _leaderRoutes.PostAsync(http, target),
             _ when route == RestRoute.Upgrade && isGet => _upgradeRoutes.GetAsync(http, target),
             _ when route == RestRoute.FinalizeUpgrade && isPost => _upgradeRoutes.FinalizeAsync(http, target),
+            _ when route == RestRoute.Auth && isGet => AuthRoutes.GetAsync(http, target),
+            _ when route == RestRoute.Login && isPost => AuthRoutes.LogInAsync(http, target),
+            _ when route == RestRoute.Logout && isPost => AuthRoutes.LogOutAsync(http, target),
             _ when route == RestRoute.MirrorCompare && isPost => _mirrorRoutes.PostAsync(http, target),
             _ when route == RestRoute.Status && isGet => GetRootAsync(http, target),
             _ when route == RestRoute.AdminStatus && isGet => _statusRoutes.GetTextAsync(http, target),

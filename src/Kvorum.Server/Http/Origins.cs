@@ -45,7 +45,7 @@ internal sealed class Origins(ServerOptions options)
     /// the page choose their User-Agent. Languages are always there, if need be empty. Node.js names them, too, but
     /// with a mode and no site, which no browser does and no page can make it do.
     /// </summary>
-    private static bool IsOfBrowser(IHeaderDictionary headers) => !StringValues.IsNullOrEmpty(headers.Origin)
+    public static bool IsOfBrowser(IHeaderDictionary headers) => !StringValues.IsNullOrEmpty(headers.Origin)
         || (headers.AcceptLanguage.Count > 0
             && (headers.ContainsKey("Sec-Fetch-Site") || !headers.ContainsKey("Sec-Fetch-Mode")));
 

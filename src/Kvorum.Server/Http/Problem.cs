@@ -34,8 +34,17 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
     public static readonly Problem FutureRevision =
         new("future-revision", 400, "The revision is in the future", Outcome.NoEffect);
 
+    public static readonly Problem Unauthenticated =
+        new("unauthenticated", 401, "Credentials are missing or invalid", Outcome.NotProposed);
+
+    public static readonly Problem TooManyLogins =
+        new("too-many-logins", 429, "There were too many login attempts", Outcome.NotProposed);
+
+    public static readonly Problem AuthDisabled =
+        new("auth-disabled", 409, "Authentication is not enabled", Outcome.NotProposed);
+
     public static readonly Problem PermissionDenied =
-        new("permission-denied", 403, "The caller is not permitted", Outcome.NotProposed);
+        new("permission-denied", 403, "The caller is not permitted", Outcome.NoEffect);
 
     public static readonly Problem PageRefused =
         new("page-refused", 403, "The origin or host is not allowed", Outcome.NotProposed);

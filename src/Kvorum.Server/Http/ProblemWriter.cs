@@ -18,7 +18,9 @@ internal static class ProblemWriter
     /// <summary>The problem an expected failure of the node is.</summary>
     public static Problem Of(KvorumException failure) => failure switch
     {
-        CallerRefusedException => Problem.PermissionDenied,
+        CallerRefusedException { Refusal: Refusal.PermissionDenied } => Problem.PermissionDenied,
+        CallerRefusedException { Refusal: Refusal.TooManyLogins } => Problem.TooManyLogins,
+        CallerRefusedException => Problem.Unauthenticated,
         NoLeaderException => Problem.NoLeader,
         OverloadedException => Problem.Overloaded,
         ExceedsBudgetException => Problem.TooLarge,
@@ -102,6 +104,14 @@ internal static class ProblemWriter
         if (problem.IsTransient)
         {
             response.Headers.RetryAfter = RetryAfterSeconds;
+        }
+
+        if (problem == Problem.Unauthenticated)
+        {
+            // A browser would prompt for Basic credentials, and then attach them to other sites' requests.
+            response.Headers.WWWAuthenticate = Origins.IsOfBrowser(http.Request.Headers)
+                ? "Bearer realm=\"kvorum\""
+                : new[] { "Basic realm=\"kvorum\", charset=\"UTF-8\"", "Bearer realm=\"kvorum\"" };
         }
 
         if (cause?.Allow is { } allow)

@@ -1,77 +1,85 @@
 namespace Kvorum.Server.Rest;
 
 /// <summary>A route of the HTTP interface: its path as in the OpenAPI document and the methods it answers.</summary>
-internal sealed record RestRoute(string Template, string Allow)
+/// <param name="PostAccess">Replaces <paramref name="Access"/> for POST.</param>
+internal sealed record RestRoute(string Template, string Allow, Access Access, Access? PostAccess = null)
 {
-    public static readonly RestRoute Status = new("/", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute Auth = new("/v1/auth", "GET, HEAD, OPTIONS", Access.Open);
 
-    public static readonly RestRoute OpenApi = new("/openapi.json", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute Login = new("/v1/auth/login", "POST, OPTIONS", Access.Open);
 
-    public static readonly RestRoute List = new("/v1/kv", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute Logout = new("/v1/auth/logout", "POST, OPTIONS", Access.User);
 
-    public static readonly RestRoute Key = new("/v1/kv/{key}", "GET, HEAD, PUT, DELETE, OPTIONS");
+    public static readonly RestRoute Status = new("/", "GET, HEAD, OPTIONS", Access.User);
 
-    public static readonly RestRoute Txn = new("/v1/txn", "POST, OPTIONS");
+    public static readonly RestRoute OpenApi = new("/openapi.json", "GET, HEAD, OPTIONS", Access.Open);
 
-    public static readonly RestRoute Compact = new("/v1/compact", "POST, OPTIONS");
+    public static readonly RestRoute List = new("/v1/kv", "GET, HEAD, OPTIONS", Access.User);
 
-    public static readonly RestRoute Members = new("/v1/members", "GET, HEAD, POST, OPTIONS");
+    public static readonly RestRoute Key = new("/v1/kv/{key}", "GET, HEAD, PUT, DELETE, OPTIONS", Access.User);
 
-    public static readonly RestRoute Member = new("/v1/members/{name}", "DELETE, OPTIONS");
+    public static readonly RestRoute Txn = new("/v1/txn", "POST, OPTIONS", Access.User);
 
-    public static readonly RestRoute Promote = new("/v1/members/{name}/promote", "POST, OPTIONS");
+    public static readonly RestRoute Compact = new("/v1/compact", "POST, OPTIONS", Access.Root);
 
-    public static readonly RestRoute Replace = new("/v1/members/{name}/replace", "POST, OPTIONS");
+    public static readonly RestRoute Members = new("/v1/members", "GET, HEAD, POST, OPTIONS", Access.User, Access.Root);
 
-    public static readonly RestRoute Leader = new("/v1/leader", "GET, HEAD, POST, OPTIONS");
+    public static readonly RestRoute Member = new("/v1/members/{name}", "DELETE, OPTIONS", Access.Root);
 
-    public static readonly RestRoute Upgrade = new("/v1/upgrade", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute Promote = new("/v1/members/{name}/promote", "POST, OPTIONS", Access.Root);
 
-    public static readonly RestRoute FinalizeUpgrade = new("/v1/upgrade/finalize", "POST, OPTIONS");
+    public static readonly RestRoute Replace = new("/v1/members/{name}/replace", "POST, OPTIONS", Access.Root);
 
-    public static readonly RestRoute MirrorCompare = new("/v1/mirror/compare", "POST, OPTIONS");
+    public static readonly RestRoute Leader = new("/v1/leader", "GET, HEAD, POST, OPTIONS", Access.User, Access.Root);
 
-    public static readonly RestRoute Keys = new("/keys/{key}", "GET, HEAD, POST, OPTIONS");
+    public static readonly RestRoute Upgrade = new("/v1/upgrade", "GET, HEAD, OPTIONS", Access.User);
 
-    public static readonly RestRoute AdminStatus = new("/admin/status", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute FinalizeUpgrade = new("/v1/upgrade/finalize", "POST, OPTIONS", Access.Root);
 
-    public static readonly RestRoute ShortForm = new("/{key}", "GET, HEAD, POST, OPTIONS");
+    public static readonly RestRoute MirrorCompare = new("/v1/mirror/compare", "POST, OPTIONS", Access.Root);
 
-    public static readonly RestRoute DashboardFile = new("/dashboard/{file}", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute Keys = new("/keys/{key}", "GET, HEAD, POST, OPTIONS", Access.User);
 
-    public static readonly RestRoute Feed = new("/dashboard/feed", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute AdminStatus = new("/admin/status", "GET, HEAD, OPTIONS", Access.User);
 
-    public static readonly RestRoute Stream = new("/dashboard/stream", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute ShortForm = new("/{key}", "GET, HEAD, POST, OPTIONS", Access.User);
 
-    public static readonly RestRoute Recording = new("/dashboard/recording", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute DashboardFile = new("/dashboard/{file}", "GET, HEAD, OPTIONS", Access.Open);
 
-    public static readonly RestRoute About = new("/dashboard/info", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute Feed = new("/dashboard/feed", "GET, HEAD, OPTIONS", Access.User);
 
-    public static readonly RestRoute LabStatus = new("/lab/status", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute Stream = new("/dashboard/stream", "GET, HEAD, OPTIONS", Access.User);
 
-    public static readonly RestRoute LabFaults = new("/lab/faults", "POST, OPTIONS");
+    public static readonly RestRoute Recording = new("/dashboard/recording", "GET, HEAD, OPTIONS", Access.User);
 
-    public static readonly RestRoute LabFault = new("/lab/faults/{id}", "DELETE, OPTIONS");
+    public static readonly RestRoute About = new("/dashboard/info", "GET, HEAD, OPTIONS", Access.User);
 
-    public static readonly RestRoute LabPartition = new("/lab/partition", "POST, OPTIONS");
+    public static readonly RestRoute LabStatus = new("/lab/status", "GET, HEAD, OPTIONS", Access.User);
 
-    public static readonly RestRoute LabHeal = new("/lab/heal", "POST, OPTIONS");
+    public static readonly RestRoute LabFaults = new("/lab/faults", "POST, OPTIONS", Access.Root);
 
-    public static readonly RestRoute LabRequests = new("/lab/requests", "POST, OPTIONS");
+    public static readonly RestRoute LabFault = new("/lab/faults/{id}", "DELETE, OPTIONS", Access.Root);
 
-    public static readonly RestRoute LabNodes = new("/lab/nodes", "POST, OPTIONS");
+    public static readonly RestRoute LabPartition = new("/lab/partition", "POST, OPTIONS", Access.Root);
 
-    public static readonly RestRoute LabNode = new("/lab/nodes/{name}/{action}", "POST, OPTIONS");
+    public static readonly RestRoute LabHeal = new("/lab/heal", "POST, OPTIONS", Access.Root);
 
-    public static readonly RestRoute Stop = new("/stop", "GET, POST, OPTIONS");
+    public static readonly RestRoute LabRequests = new("/lab/requests", "POST, OPTIONS", Access.Root);
 
-    public static readonly RestRoute Start = new("/start", "GET, POST, OPTIONS");
+    public static readonly RestRoute LabNodes = new("/lab/nodes", "POST, OPTIONS", Access.Root);
+
+    public static readonly RestRoute LabNode = new("/lab/nodes/{name}/{action}", "POST, OPTIONS", Access.Root);
+
+    public static readonly RestRoute Stop = new("/stop", "GET, POST, OPTIONS", Access.Root);
+
+    public static readonly RestRoute Start = new("/start", "GET, POST, OPTIONS", Access.Root);
 
     /// <summary>For other nodes only.</summary>
-    public static readonly RestRoute LabNews = new("/lab/news", "POST, OPTIONS");
+    public static readonly RestRoute LabNews = new("/lab/news", "POST, OPTIONS", Access.Member);
 
     /// <summary>What the host's own endpoints answer; only other methods come here.</summary>
-    public static readonly RestRoute HostPath = new("/health, /livez, /readyz, /metrics", "GET, HEAD, OPTIONS");
+    public static readonly RestRoute HostPath =
+        new("/health, /livez, /readyz, /metrics", "GET, HEAD, OPTIONS", Access.Open);
 
     /// <summary>Prefix of the paths of <see cref="Key"/>.</summary>
     public const string KeyPrefix = "/v1/kv/";
@@ -103,7 +111,8 @@ internal sealed record RestRoute(string Template, string Allow)
     public static IReadOnlyList<RestRoute> All { get; } =
     [
         Status, OpenApi, List, Key, Txn, Compact, Members, Member, Promote, Replace, Leader, MirrorCompare, Keys,
-        AdminStatus, ShortForm, DashboardFile, Feed, Stream, Recording, About, Upgrade, FinalizeUpgrade, .. OfLab,
+        AdminStatus, ShortForm, DashboardFile, Feed, Stream, Recording, About, Upgrade, FinalizeUpgrade, Auth, Login,
+        Logout, .. OfLab,
     ];
 
     /// <summary>
@@ -143,6 +152,9 @@ internal sealed record RestRoute(string Template, string Allow)
         {
             case "/": return Status;
             case "/v1/kv": return List;
+            case "/v1/auth": return Auth;
+            case "/v1/auth/login": return Login;
+            case "/v1/auth/logout": return Logout;
             case "/v1/txn": return Txn;
             case "/v1/compact": return Compact;
             case "/v1/members": return Members;

@@ -25,6 +25,11 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
         var (node, request) = Read(document.RootElement);
         using (request)
         {
+            if (context.Request.Headers.Authorization is [{ } credentials] && Ascii.IsValid(credentials))
+            {
+                request.Headers.TryAddWithoutValidation("Authorization", credentials);
+            }
+
             await RequireNodeAsync(node).ConfigureAwait(false);
             try
             {

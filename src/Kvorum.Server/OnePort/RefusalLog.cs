@@ -23,6 +23,8 @@ internal sealed class RefusalLog(ILogger logger, TimeProvider time)
         {
             // The client left in the middle of a streamed request, which is how watches end.
             "ConnectionBadRequest" when error?.Message == "Unexpected end of request content." => null,
+            "ConnectionBadRequest" when error?.Message.Split(':') is ["Invalid request header", ..] =>
+                "Invalid request header", // The rest quotes the header, which may hold credentials.
             "Http2StreamResetAbort" when Argument(state, 1) is "INTERNAL_ERROR" or "NO_ERROR" or "CANCEL" => null,
             "ConnectionBadRequest" or "Http2ConnectionError" or "Http2StreamError" or "Http2StreamResetAbort"
                 or "HPackDecodingError" => error?.Message,

@@ -1,5 +1,4 @@
 using System.Net;
-using Kvorum.Node;
 
 namespace Kvorum.Server;
 
@@ -26,8 +25,3 @@ internal enum FrontEnd
 /// <summary>Who sent a request.</summary>
 /// <param name="Address">Null for a caller in this process.</param>
 internal readonly record struct Caller(FrontEnd FrontEnd, IPAddress? Address = null);
-
-internal sealed class CallerRefusedException() : KvorumException("Permission denied. Nothing was proposed.")
-{
-    public override bool IsSafeToRetry => true;
-}

@@ -9,7 +9,7 @@ namespace Kvorum.Server;
 /// A network request that the <see cref="RequestGate"/> has admitted, and all that a front end can ask of the node.
 /// Each operation applies the caller's identity, memory reservation, timeout and cancellation.
 /// </summary>
-internal class ClientRequest : IDisposable
+internal partial class ClientRequest : IDisposable
 {
     /// <summary>Tries of a read whose result grows while it waits for memory.</summary>
     private const int TriesMax = 4;
@@ -31,6 +31,8 @@ internal class ClientRequest : IDisposable
         (_gate, Http, _callerTimeout) = (gate, http, timeout);
         _caller = new Caller(frontEnd, http.Connection.RemoteIpAddress);
         _startedAt = timeout is null ? 0 : gate.Budget.Time.GetTimestamp();
+        _credentials = Credentials.Of(http, isGateway: frontEnd is FrontEnd.Json, gate.TrustsCertificates);
+        _method = http.Request.Method;
         Memory = gate.Admit(_caller, http, use);
     }
 
@@ -51,24 +53,64 @@ internal class ClientRequest : IDisposable
 
     public static ClientRequest Of(HttpContext http) => http.Features.GetRequiredFeature<ClientRequest>();
 
-    public virtual void Dispose() => Memory.Dispose();
+    public virtual void Dispose()
+    {
+        _subscription?.Dispose();
+        Memory.Dispose();
+        AuditAdministration();
+    }
 
     /// <param name="copies">How many times their size the returned rows occupy until they are sent.</param>
     public async Task<CommandResult> ProposeAsync(Command command, int copies = 1)
     {
+        // A retry is owed its recorded result even if the permission is gone, and only the state machine knows that.
+        var need = new Need(Access.User, command);
+        await RequireAsync(command.Session is null ? need : new Need(Access.User)).ConfigureAwait(false);
         await ReserveResponseAsync(command, copies).ConfigureAwait(false);
-        var result = await Node.ProposeAsync(command, Remaining, Cancel).ConfigureAwait(false);
+        var identity = _principal?.Identity;
+        CommandResult result;
+        try
+        {
+            result = await Node.ProposeAsync(
+                identity is null ? command : command with { Identity = identity }, Remaining, Cancel)
+                .ConfigureAwait(false);
+        }
+        catch (Exception e) when (IsAudited(command))
+        {
+            Audit(e is KvorumException { IsSafeToRetry: true } or ArgumentException ? "error" : "unknown", need);
+            throw;
+        }
+
+        switch (result.Status)
+        {
+            case CommandStatus.UserEmpty when identity is null && Auth.IsEnabled:
+                return await ProposeAsync(command, copies).ConfigureAwait(false); // It was enabled in the meantime.
+            case CommandStatus.UserEmpty: throw Refuse(Refusal.NoCredentials, need);
+            case CommandStatus.PermissionDenied: throw Refuse(Refusal.PermissionDenied, need);
+            case CommandStatus.AuthRevisionOld: throw Refuse(Refusal.CredentialsChanged, need);
+            default: break;
+        }
+
+        if (IsAudited(command))
+        {
+            Audit(result.Status.ToString(), need);
+        }
+
         Memory.MustRespond = IsApplied = true;
         return result;
     }
 
-    /// <summary>Proposes a small command on behalf of a caller that has given up.</summary>
-    public Task CleanUpAsync(Command command) => Node.ProposeAsync(command, _gate.Timeout, CancellationToken.None);
+    /// <summary>Undoes a write of this request for a caller that has given up or lost its permission.</summary>
+    public Task CleanUpAsync(Command command) =>
+        _gate.ForServer().ProposeAsync(command, _gate.Timeout, CancellationToken.None);
 
     public async Task<CommandResult> ReadAsync(Txn txn, Consistency consistency, int copies = 1)
     {
+        await RequireAsync(new Need(Access.User, txn)).ConfigureAwait(false);
         await ReserveResponseAsync(txn, copies).ConfigureAwait(false);
-        return await Node.ReadAsync(txn, consistency, Remaining, Cancel).ConfigureAwait(false);
+        var result = await Node.ReadAsync(txn, consistency, Remaining, Cancel).ConfigureAwait(false);
+        await RequireAsync(new Need(Access.User, txn)).ConfigureAwait(false);
+        return result;
     }
 
     /// <summary>Reserves row by row. A read that does not fit is measured, waits for that much, and reruns.</summary>
@@ -90,7 +132,7 @@ internal class ClientRequest : IDisposable
         {
             // A local read does not wait, and the web server allocates a token only when asked for one.
             var cancel = consistency is Consistency.Local ? CancellationToken.None : Cancel;
-            var result = await Node.ReadAsync(query, consistency, Remaining, cancel).ConfigureAwait(false);
+            var result = await ReadPermittedAsync(query, consistency, Remaining, cancel).ConfigureAwait(false);
             if (missingBytes == 0)
             {
                 return result;
@@ -109,7 +151,7 @@ internal class ClientRequest : IDisposable
 
     /// <summary>One of many reads of a request, whose query bounds its rows: it reserves nothing.</summary>
     public Task<RangeResult> ReadStepAsync(RangeQuery query, Consistency consistency) =>
-        Node.ReadAsync(query, consistency, _gate.Timeout, Cancel);
+        ReadPermittedAsync(query, consistency, _gate.Timeout, Cancel).AsTask();
 
     /// <summary>Waits until this node has applied every change acknowledged anywhere (thesis §6.4).</summary>
     public Task CatchUpAsync(Consistency consistency = Consistency.Linearizable) =>
@@ -127,27 +169,65 @@ internal class ClientRequest : IDisposable
         }
     }
 
+    /// <summary>The front end checks the range before it watches, and again after each batch that it takes.</summary>
     public Watcher Watch(WatchOptions options, Action<Watcher> onReady) => Node.Watch(options, onReady);
 
     public KeyValue? ReadBefore(ReadOnlyMemory<byte> key, long revision) => Node.ReadBefore(key, revision);
 
-    public Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys) =>
-        Node.FindLeaseAsync(id, withKeys, Remaining, Cancel);
+    public async Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys)
+    {
+        var lease = await Node.FindLeaseAsync(id, withKeys, Remaining, Cancel).ConfigureAwait(false);
+        await RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        return lease?.Keys.FirstOrDefault(key => !MayRead(key, default)) is { } hidden
+            ? throw Refuse(Refusal.PermissionDenied, Need.Read(hidden, default))
+            : lease;
+    }
 
-    public Task<IReadOnlyList<long>> LeasesAsync() => Node.LeasesAsync(Remaining, Cancel);
+    public async Task<IReadOnlyList<long>> LeasesAsync()
+    {
+        var ids = await Node.LeasesAsync(Remaining, Cancel).ConfigureAwait(false);
+        await RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        return !Auth.IsEnabled
+            || (User is { } user && await Node.AreLeasedKeysReadableAsync(user, Cancel).ConfigureAwait(false))
+                ? ids
+                : throw Refuse(Refusal.PermissionDenied);
+    }
 
     public Task<IReadOnlyList<Alarm>> AlarmsAsync() => Node.AlarmsAsync(Remaining, Cancel);
 
     public Task<HashResult> HashAsync(long revision) => Node.HashAsync(new HashQuery(revision), Cancel);
 
-    public Task<NodeCapture> CaptureAsync() => Node.CaptureAsync(Cancel);
+    public async Task<NodeCapture> CaptureAsync()
+    {
+        var capture = await Node.CaptureAsync(Cancel).ConfigureAwait(false);
+        if (Check(new Need(Access.Root)) is not Refusal.None and var refusal)
+        {
+            capture.Dispose();
+            throw Refuse(refusal);
+        }
 
-    public Task<MemberChangePlan> ChangeMembersAsync(MemberChange change, bool isDryRun) =>
-        Node.ChangeMembersAsync(change, isDryRun, Remaining, Cancel);
+        return capture;
+    }
 
-    public Task TransferLeadershipAsync(ulong? to) => Node.TransferLeadershipAsync(to, Remaining, Cancel);
+    public async Task<MemberChangePlan> ChangeMembersAsync(MemberChange change, bool isDryRun)
+    {
+        _target ??= $"{(change.Node == 0 ? change.New?.Node : change.Node):x}{(isDryRun ? " (dry run)" : "")}";
+        await ConfirmRuleAsync().ConfigureAwait(false);
+        return await Node.ChangeMembersAsync(change, isDryRun, Remaining, Cancel).ConfigureAwait(false);
+    }
 
-    public Task FinalizeUpgradeAsync() => Node.FinalizeUpgradeAsync(Remaining, Cancel);
+    public async Task TransferLeadershipAsync(ulong? to)
+    {
+        _target = $"{to:x}";
+        await ConfirmRuleAsync().ConfigureAwait(false);
+        await Node.TransferLeadershipAsync(to, Remaining, Cancel).ConfigureAwait(false);
+    }
+
+    public async Task FinalizeUpgradeAsync()
+    {
+        await ConfirmRuleAsync().ConfigureAwait(false);
+        await Node.FinalizeUpgradeAsync(Remaining, Cancel).ConfigureAwait(false);
+    }
 
     /// <summary>
     /// Reserves what a command would return on this node's current state. It comes before the proposal, because a

@@ -16,8 +16,28 @@ internal sealed class GatedKvorum(Caller caller, Func<RequestGate> gate) : IKvor
 
     private IKvorum Running => gate().NodeFor(caller);
 
-    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
-        Running.ProposeAsync(command, timeout, cancel);
+    public AuthState Auth => gate().Auth;
+
+    public bool IsAuthKnown => gate().IsAuthKnown;
+
+    /// <summary>Code in this process is trusted, unless its command names a user.</summary>
+    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel)
+    {
+        return command.Identity is not null ? Running.ProposeAsync(command, timeout, cancel)
+            : Auth.IsEnabled ? AsTrustedAsync()
+            : RetryIfEnabledAsync(Running.ProposeAsync(command, timeout, cancel));
+
+        Task<CommandResult> AsTrustedAsync() =>
+            Running.ProposeAsync(command with { Identity = AuthIdentity.Trusted }, timeout, cancel);
+
+        async Task<CommandResult> RetryIfEnabledAsync(Task<CommandResult> anonymous) =>
+            await anonymous.ConfigureAwait(false) is { Status: not CommandStatus.UserEmpty } result
+                ? result
+                : await AsTrustedAsync().ConfigureAwait(false);
+    }
+
+    public Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) =>
+        Running.AreLeasedKeysReadableAsync(user, cancel);
 
     public Task<RangeResult> ReadAsync(
         RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel) =>

@@ -69,7 +69,10 @@ internal sealed class ServerContext : IDisposable
     /// Makes a client for questions to other members at their client URLs, with this node's credentials as they are
     /// now.
     /// </summary>
-    public Func<HttpClient> NewMemberClient { get; init; } = () => new HttpClient();
+    public Func<HttpClient> NewMemberClient { get; set; } = () => new HttpClient();
+
+    /// <summary>Whether a CA for client certificates also vouches for peers.</summary>
+    public Func<bool> SharesCaWithPeers { get; init; } = () => false;
 
     /// <summary>Bytes sent to peers since the process started.</summary>
     public Func<long> BytesSent { get; init; } = () => 0;

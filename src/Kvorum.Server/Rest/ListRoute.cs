@@ -21,6 +21,7 @@ internal static class ListRoute
     public static async Task GetAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, Fields);
+        ClientRequest.Of(http).IsListing = true;
         var cursor = CursorOf(options);
         var query = QueryOf(options, cursor);
         if (options.Delimiter.Length > 0)

@@ -85,8 +85,9 @@ internal sealed class ShortFormRoutes(ServerContext context)
                     $"Path: '{key}' is reserved; the key is at /v1/kv/{key}.");
             }
 
+            // Clients drop their credentials at a redirect to another host.
             var status = context.Status;
-            if (status.Role is not NodeRole.Leader && !context.Options.IsEmbedded)
+            if (status.Role is not NodeRole.Leader && !context.Options.IsEmbedded && !context.Gate.Auth.IsEnabled)
             {
                 // Probes count a redirect as success, so a follower looks for such a key itself.
                 if (status.Leader is not null && !HttpMethods.IsPost(http.Request.Method) && IsProbeName(key))
@@ -112,7 +113,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
         {
             await AnswerNoLeaderAsync(http).ConfigureAwait(false);
         }
-        catch (KvorumException e)
+        catch (KvorumException e) when (e is not CallerRefusedException)
         {
             var problem = ProblemWriter.Of(e);
             await AnswerErrorAsync(http, problem.Status, "system error: " + ProblemWriter.DetailOf(e), problem.Outcome)

@@ -41,6 +41,9 @@ internal sealed class ServerTls : IDisposable
     public LiveCredentials Questions =>
         Clients.Files.TrustedCaPath is null && Peers.Files.TrustedCaPath is not null ? Peers : Clients;
 
+    public bool SharesCa() => Clients.Now.Roots is { } clients && Peers.Now.Roots is { } peers
+        && clients.Any(peers.Contains);
+
     public void Dispose()
     {
         Clients.Dispose();

@@ -57,6 +57,11 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
         connection.Features.Set<ITlsConnectionFeature>(new Shown(tls.RemoteCertificate as X509Certificate2));
         connection.Features.Set<ITlsApplicationProtocolFeature>(
             new Negotiated(tls.NegotiatedApplicationProtocol.Protocol));
+        if (credentials.DemandsCertificate && tls.RemoteCertificate is X509Certificate2 verified)
+        {
+            connection.Features.Set(new VerifiedClient(verified));
+        }
+
         var inside = new ClearText(tls);
         connection.Transport = inside;
         try

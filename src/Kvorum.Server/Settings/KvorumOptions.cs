@@ -95,6 +95,9 @@ public sealed class KvorumOptions
     /// <summary>How many of its backups this node keeps, from 1 to 10,000. Default: 24.</summary>
     public int? BackupsKept { get; set; }
 
+    /// <summary>Tokens, password hashing, the audit log, and credentials for joining.</summary>
+    public AuthOptions Auth { get; set; } = new();
+
     /// <summary>Log bytes after which the state is written down as a whole. Default: 256 MiB.</summary>
     public long SnapshotLogBytes { get; set; } = 256L * 1024 * 1024;
 

@@ -59,6 +59,7 @@ internal static class OptionCheck
             string.Join(',', options.AllowedOrigins));
         ValidateMirror(options);
         _ = BackupSettings.Of(options);
+        options.Auth.Validate();
         if (!options.AllowInsecure)
         {
             RefuseClearText("listen-client-urls", options.ListenClientUrls);

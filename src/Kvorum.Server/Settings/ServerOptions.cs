@@ -99,6 +99,9 @@ public sealed record ServerOptions
     /// <summary>How many of its backups this node keeps, from 1 to 10,000. Default: 24.</summary>
     public int? BackupsKept { get; init; }
 
+    /// <summary>Tokens, password hashing, the audit log, and credentials for joining.</summary>
+    public AuthOptions Auth { get; init; } = new();
+
     /// <summary>
     /// How often a watcher that asks for it hears how far it is while nothing happens. Default 10 min, as etcd's.
     /// </summary>

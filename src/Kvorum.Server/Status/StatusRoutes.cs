@@ -59,6 +59,7 @@ internal sealed class StatusRoutes(ServerContext context)
         WriteMembers(json, status);
         WriteOwn(json, status);
         WriteLatency(json, status);
+        AuthWarnings.Write(json, context);
         json.WriteEndObject();
         json.WriteEndObject();
     }

@@ -37,7 +37,10 @@ internal sealed record ProjectRule(
         new("Kvorum.Client.AspNetCore", "Kvorum.Client.AspNetCore", ["Kvorum.Client"], []),
         new("Kvorum.Server", "Kvorum.Server",
             ["Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Protocol"],
-            ["Google.Protobuf", "Microsoft.AspNetCore.OpenApi", "StackExchange.Redis"]),
+            [
+                "BCrypt.Net-Next", "Google.Protobuf", "Microsoft.AspNetCore.OpenApi",
+                "Microsoft.IdentityModel.JsonWebTokens", "StackExchange.Redis",
+            ]),
         new("Kvorum.Testing", "Kvorum.Testing", ["Kvorum.Server", "Kvorum.Node"], []),
         new("Kvorum.Cli", "kvorum",
             [

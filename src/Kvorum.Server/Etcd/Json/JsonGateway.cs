@@ -125,7 +125,9 @@ internal sealed class JsonGateway
             call = new GrpcCall(
                 http, GrpcCall.TimeoutOf(http.Request), isJson: true, method.MayLast ? _context.NodeStreamsEnd : null,
                 _context, method.Use);
+            await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             await method.RunAsync(http, call, new JsonPipe(http, call, method.IsStreaming)).ConfigureAwait(false);
+            call.Succeeded = true;
         }
         catch (Exception e) when (ClientAbort.Caused(e, http))
         {
@@ -165,7 +167,9 @@ internal sealed class JsonGateway
             var protocol = http.WebSockets.WebSocketRequestedProtocols.Contains(TokenProtocol) ? TokenProtocol : null;
             pipe = new SocketPipe(
                 await http.WebSockets.AcceptWebSocketAsync(protocol).ConfigureAwait(false), call, method.IsStreaming);
+            await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             await method.RunAsync(http, call, pipe).ConfigureAwait(false);
+            call.Succeeded = true;
         }
         catch (Exception failure) when (failure is WebSocketException || pipe is { IsClosed: true }
             || http.RequestAborted.IsCancellationRequested)

@@ -90,7 +90,7 @@ internal sealed class EtcdServer : IAsyncDisposable
             [
                 "--name=m", $"--data-dir={data}", $"--listen-client-urls={client}", $"--advertise-client-urls={client}",
                 $"--listen-peer-urls={peer}", $"--initial-advertise-peer-urls={peer}", $"--initial-cluster=m={peer}",
-                "--log-level=error",
+                "--log-level=error", "--bcrypt-cost=4",
             ]));
         var server = new EtcdServer(process ?? throw new InvalidOperationException("etcd did not start."), client);
 

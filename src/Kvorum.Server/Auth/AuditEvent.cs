@@ -1,0 +1,108 @@
+using System.Buffers;
+using System.Net;
+using System.Text.Json;
+using System.Text.Unicode;
+using Kvorum.Kv;
+
+namespace Kvorum.Server;
+
+/// <summary>One line of the audit log. It never contains values, passwords, hashes or tokens.</summary>
+/// <param name="Target">The user or member that the action concerns.</param>
+internal sealed record AuditEvent(string? User, IPAddress? Address, string Action, string Result, string? Target = null)
+{
+    private const int KeyBytesMax = 1_024;
+
+    public ReadOnlyMemory<byte> Key { get; init; }
+
+    public ReadOnlyMemory<byte> RangeEnd { get; init; }
+
+    public Command? Command { get; init; }
+
+    public bool IsRefusal { get; init; }
+
+    public ReadOnlyMemory<byte> ToLine(DateTimeOffset now)
+    {
+        var line = new ArrayBufferWriter<byte>();
+        using (var json = new Utf8JsonWriter(line))
+        {
+            json.WriteStartObject();
+            json.WriteString("time", now);
+            json.WriteString("user", User);
+            json.WriteString("address", Address?.ToString());
+            json.WriteString("action", Action);
+            json.WriteString("result", JsonNamingPolicy.KebabCaseLower.ConvertName(Result));
+            WriteText(json, "target", Target);
+            WriteRange(json, Key, RangeEnd);
+            WriteCommand(json, Command);
+            json.WriteEndObject();
+        }
+
+        line.Write("\n"u8);
+        return line.WrittenMemory;
+    }
+
+    private void WriteCommand(Utf8JsonWriter json, Command? command)
+    {
+        switch (command)
+        {
+            case Put put: WriteRange(json, put.Key, default); break;
+            case Append append: WriteRange(json, append.Key, default); break;
+            case DeleteRange delete: WriteRange(json, delete.Key, delete.RangeEnd); break;
+            case LeaseGrant grant: WriteText(json, "lease", $"{grant.Id:x}"); break;
+            case LeaseRevoke revoke: WriteText(json, "lease", $"{revoke.Id:x}"); break;
+            case Compact compact: json.WriteNumber("revision", compact.Revision); break;
+            case AuthChange change:
+                WriteText(json, "target", change.User);
+                WriteText(json, "role", change.Role);
+                WriteRange(json, change.Permission?.Key ?? default, change.Permission?.End ?? default);
+                var access = change.Action is AuthAction.GrantPermission ? change.Permission?.Access : null;
+                WriteText(json, "access", JsonNamingPolicy.KebabCaseLower.ConvertName($"{access}"));
+                break;
+            case Txn txn:
+                // A refused client must not choose the size of the line.
+                json.WriteStartArray("operations");
+                foreach (var operation in Flatten(txn).Take(IsRefusal ? 4 : Txn.OperationsTotalMax))
+                {
+                    json.WriteStartObject();
+                    WriteRange(json, operation.Range?.Key ?? default, operation.Range?.RangeEnd ?? default);
+                    WriteCommand(json, operation.Put ?? operation.Append ?? (Command?)operation.DeleteRange);
+                    json.WriteEndObject();
+                }
+
+                json.WriteEndArray();
+                break;
+            default:
+                break;
+        }
+    }
+
+    private static IEnumerable<TxnOperation> Flatten(Txn txn) =>
+        txn.Then.Concat(txn.Else).SelectMany(operation => operation.Txn is { } inner ? Flatten(inner) : [operation]);
+
+    private static void WriteText(Utf8JsonWriter json, string name, string? text) =>
+        WriteBytes(json, name, System.Text.Encoding.UTF8.GetBytes(text ?? ""));
+
+    private static void WriteRange(Utf8JsonWriter json, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end)
+    {
+        WriteBytes(json, "key", key.Span);
+        WriteBytes(json, "rangeEnd", end.Span);
+    }
+
+    private static void WriteBytes(Utf8JsonWriter json, string name, ReadOnlySpan<byte> bytes)
+    {
+        if (bytes.Length > KeyBytesMax)
+        {
+            json.WriteNumber(name + "Length", bytes.Length);
+            bytes = bytes[..KeyBytesMax];
+        }
+
+        if (!Utf8.IsValid(bytes))
+        {
+            json.WriteBase64String(name + "Base64", bytes);
+        }
+        else if (!bytes.IsEmpty)
+        {
+            json.WriteString(name, bytes);
+        }
+    }
+}

@@ -1,0 +1,147 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using Kvorum.Kv;
+using Microsoft.IdentityModel.JsonWebTokens;
+using Microsoft.IdentityModel.Tokens;
+
+namespace Kvorum.Server;
+
+/// <summary>JSON Web Tokens with etcd's settings and claims.</summary>
+internal sealed partial class JwtTokens(
+    string method, SecurityKey? signingKey, SecurityKey verifyingKey, TimeSpan ttl, TimeProvider time)
+{
+    private const int KeyBytesMax = 64 << 10;
+
+    private readonly JsonWebTokenHandler _handler = new() { SetDefaultTimesOnTokenCreation = false };
+
+#pragma warning disable CA5404 // etcd's tokens have no issuer or audience. Lifetimes are checked by the node's clock.
+    private readonly TokenValidationParameters _rules = new()
+    {
+        IssuerSigningKey = verifyingKey,
+        ValidAlgorithms = [method],
+        ValidateIssuer = false,
+        ValidateAudience = false,
+        ValidateLifetime = false,
+    };
+#pragma warning restore CA5404
+
+    public bool CanSign => signingKey is not null;
+
+    /// <returns>Null for simple tokens.</returns>
+    /// <exception cref="ArgumentException">The setting or a key file is invalid.</exception>
+    public static JwtTokens? Parse(string setting, TimeProvider time)
+    {
+        var parts = setting.Split(',', StringSplitOptions.TrimEntries);
+        if (parts is [var only] && only.Equals("simple", StringComparison.OrdinalIgnoreCase))
+        {
+            return null;
+        }
+
+        // The value is not shown: the flag's name invites passing a token.
+        Require(parts[0].Equals("jwt", StringComparison.OrdinalIgnoreCase), "simple or jwt,OPTIONS", "another type");
+        var values = new Dictionary<string, string>();
+        foreach (var pair in parts.Skip(1).Select(part => part.Split('=', 2, StringSplitOptions.TrimEntries)))
+        {
+            Require(
+                pair is ["sign-method" or "priv-key" or "pub-key" or "ttl", _] && values.TryAdd(pair[0], pair[1]),
+                "sign-method=, priv-key=, pub-key= and ttl=, each at most once", TypedText.Quote(pair[0]));
+        }
+
+        var method = values.GetValueOrDefault("sign-method", "").ToUpperInvariant();
+        Require(Method().IsMatch(method), "sign-method= RS, PS, ES or HS with 256, 384 or 512", $"'{method}'");
+        var ttl = ParseTtl(values.GetValueOrDefault("ttl", "5m"));
+        try
+        {
+            var signing = ReadKey(method, values.GetValueOrDefault("priv-key"));
+            var verifying = (method[0] == 'H' ? null : ReadKey(method, values.GetValueOrDefault("pub-key"))) ?? signing
+                ?? throw new FormatException("priv-key= is missing.");
+            var tokens = new JwtTokens(method, signing, verifying, ttl, time);
+            return signing is null || tokens.Verify(tokens.Sign(new AuthIdentity("root", 1))) is not null
+                ? tokens
+                : throw new FormatException("pub-key and priv-key do not match.");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException
+            or FormatException or ArgumentException or InvalidOperationException or NotSupportedException)
+        {
+            throw new ArgumentException($"--auth-token: expected keys for {method}: {e.Message}", e);
+        }
+    }
+
+    public string Sign(AuthIdentity identity) => _handler.CreateToken(
+        new JsonObject
+        {
+            ["username"] = identity.User,
+            ["revision"] = identity.Revision,
+            ["exp"] = (time.GetUtcNow() + ttl).ToUnixTimeSeconds(),
+        }.ToJsonString(),
+        new SigningCredentials(signingKey, method));
+
+    /// <returns>Null unless the signature and claims are valid. The caller checks the expiry.</returns>
+    public Principal? Verify(string text)
+    {
+        // With fixed keys the library completes synchronously.
+        var validation = _handler.ValidateTokenAsync(text, _rules);
+        return validation.IsCompletedSuccessfully
+            && validation.Result is { IsValid: true, SecurityToken: JsonWebToken token }
+            && token.TryGetPayloadValue("username", out string? name) && !string.IsNullOrEmpty(name)
+            && token.TryGetPayloadValue("revision", out long revision) && revision > 0
+            && token.ValidFrom <= time.GetUtcNow().UtcDateTime
+                ? new Principal(
+                    new AuthIdentity(name, (ulong)revision),
+                    expiresAt: (long)(token.ValidTo - DateTime.UnixEpoch).TotalMilliseconds)
+                : null;
+    }
+
+    private static SecurityKey? ReadKey(string method, string? path)
+    {
+        if (path is null)
+        {
+            return null;
+        }
+
+        var bytes = SavedText.ReadBytes(TypedPath.ResolveOption("--auth-token", path), KeyBytesMax);
+        if (method[0] == 'H')
+        {
+            var bytesMin = int.Parse(method[2..], CultureInfo.InvariantCulture) / 8;
+            return bytes.Length >= bytesMin
+                ? new SymmetricSecurityKey(bytes)
+                : throw new FormatException($"the secret needs at least {bytesMin} bytes (RFC 7518).");
+        }
+
+        var pem = SavedText.Decode(bytes);
+        AsymmetricAlgorithm key = method[0] == 'E' ? ECDsa.Create() : RSA.Create();
+        if (pem.Contains("KEY-----", StringComparison.Ordinal))
+        {
+            key.ImportFromPem(pem);
+        }
+        else
+        {
+            using var certificate = X509Certificate2.CreateFromPem(pem);
+            key.ImportSubjectPublicKeyInfo(certificate.PublicKey.ExportSubjectPublicKeyInfo(), out _);
+        }
+
+        return key is RSA rsa ? new RsaSecurityKey(rsa) : new ECDsaSecurityKey((ECDsa)key);
+    }
+
+    private static TimeSpan ParseTtl(string text)
+    {
+        var parts = Duration().Match(text).Groups;
+        var ttl = new TimeSpan(Number(1), Number(2), Number(3));
+        Require(ttl > TimeSpan.Zero, "a ttl= such as 90s, 10m or 1h30m", TypedText.Quote(text));
+        return ttl;
+
+        int Number(int group) => int.Parse("0" + parts[group].Value, CultureInfo.InvariantCulture);
+    }
+
+    private static void Require(bool holds, string expected, string found) =>
+        OptionCheck.Require(holds, "auth-token", expected, found);
+
+    [GeneratedRegex("^[RPEH]S(256|384|512)$")]
+    private static partial Regex Method();
+
+    [GeneratedRegex("^(?:([0-9]{1,6})h)?(?:([0-9]{1,6})m)?(?:([0-9]{1,8})s)?$")]
+    private static partial Regex Duration();
+}

@@ -1,0 +1,109 @@
+using System.Buffers.Binary;
+using System.Net;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.RegularExpressions;
+using Bcrypt = BCrypt.Net.BCrypt;
+
+namespace Kvorum.Server;
+
+/// <summary>Hashes and verifies passwords, remembers correct ones, and slows down guessing.</summary>
+internal sealed partial class Passwords(int cost, TimeProvider time)
+{
+    /// <summary>bcrypt ignores the rest.</summary>
+    public const int BytesMax = 72;
+
+    /// <summary>About 100 bytes each.</summary>
+    private const int RememberedMax = 16_384;
+
+    // A leaky bucket per address and user name: ten failures at once, then two per second.
+    private static readonly TimeSpan FailureCost = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan Allowance = 10 * FailureCost;
+    private static readonly TimeSpan DelayMax = TimeSpan.FromSeconds(2);
+
+    private readonly Lock _lock = new();
+    private readonly HashQueue _queue = new();
+    private readonly long _createdAt = time.GetTimestamp();
+    private readonly TimeSpan[] _bucketsEmptyAt = new TimeSpan[4_096];
+    private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
+
+    /// <summary>Running and successful checks, by a keyed digest of the name, hash and password.</summary>
+    private readonly Dictionary<UInt128, Task<bool>> _checks = [];
+
+    [GeneratedRegex(@"^\$2[aby]\$(0[4-9]|[12][0-9]|3[01])\$[./A-Za-z0-9]{53}\z")]
+    public static partial Regex HashFormat();
+
+    /// <exception cref="ArgumentException">The password is too long.</exception>
+    public Task<string> HashAsync(string password, IPAddress? address) =>
+        Encoding.UTF8.GetByteCount(password) <= BytesMax
+            ? _queue.RunAsync(HashQueue.SourceOf(address), () => Bcrypt.HashPassword(password, cost))
+            : throw new ArgumentException($"bcrypt: password length exceeds {BytesMax} bytes");
+
+    /// <param name="hash">Null for an unknown user, which takes as long as a wrong password.</param>
+    /// <exception cref="CallerRefusedException">There were too many attempts; the password was not checked.</exception>
+    public Task<bool> VerifyAsync(string name, string? hash, string password, IPAddress? address)
+    {
+        if (name.Length + password.Length > Credentials.LengthMax)
+        {
+            return Task.FromResult(false);
+        }
+
+        var source = HashQueue.SourceOf(address);
+        var bucket = (uint)HashCode.Combine(source, name) % _bucketsEmptyAt.Length;
+        var id = BinaryPrimitives.ReadUInt128BigEndian(
+            HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes($"{hash}:{name.Length}:{name}{password}")));
+        lock (_lock)
+        {
+            // Before the lookup: otherwise a refusal would show, at no cost, that a guess is wrong.
+            var now = time.GetElapsedTime(_createdAt);
+            var level = _bucketsEmptyAt[bucket] > now ? _bucketsEmptyAt[bucket] - now : TimeSpan.Zero;
+            if (level > Allowance + DelayMax || _queue.IsFull(source))
+            {
+                throw new CallerRefusedException(Refusal.TooManyLogins);
+            }
+
+            if (!_checks.TryGetValue(id, out var check) || check is { IsFaulted: true })
+            {
+                if (_checks.Count >= RememberedMax)
+                {
+                    _checks.Clear();
+                }
+
+                _bucketsEmptyAt[bucket] = now + level + FailureCost; // In advance, so that parallel guesses count.
+                _checks[id] = check = CheckAsync(level > Allowance ? level - Allowance : TimeSpan.Zero);
+            }
+
+            return check;
+        }
+
+        async Task<bool> CheckAsync(TimeSpan delay)
+        {
+            await Task.Delay(delay, time).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            var isCorrect = await _queue.RunAsync(source, () => Matches(hash, password)).ConfigureAwait(false);
+            lock (_lock)
+            {
+                if (isCorrect)
+                {
+                    _bucketsEmptyAt[bucket] -= FailureCost;
+                }
+                else
+                {
+                    _checks.Remove(id);
+                }
+            }
+
+            return isCorrect;
+        }
+    }
+
+    private bool Matches(string? hash, string password)
+    {
+        if (hash is not null && HashFormat().IsMatch(hash))
+        {
+            return Bcrypt.Verify(password, hash);
+        }
+
+        _ = Bcrypt.HashPassword(password, cost);
+        return false;
+    }
+}

@@ -1,0 +1,46 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Server;
+
+/// <summary>An authenticated caller, shared by the requests that present the same token. Thread-safe.</summary>
+/// <param name="digest">Of a simple token; 0 for other credentials.</param>
+internal sealed class Principal(AuthIdentity identity, UInt128 digest = default, long expiresAt = long.MaxValue)
+{
+    private volatile Resolution _last = new(null, null, expiresAt, IsRevoked: false);
+    private long _extendAfter;
+
+    /// <summary>Another node of this cluster. It has no key permissions.</summary>
+    public static Principal Member { get; } = new(new AuthIdentity("(member)", 0));
+
+    public AuthIdentity Identity { get; } = identity;
+
+    public UInt128 Digest { get; } = digest;
+
+    /// <summary>Unix milliseconds. Expiry stops new requests, but not open streams.</summary>
+    public long ExpiresAt => _last.ExpiresAt;
+
+    /// <returns>Null after a logout, a password change or the user's deletion.</returns>
+    public AuthUser? UserIn(AuthState state, TimeProvider time)
+    {
+        var last = _last;
+        if (last.State != state)
+        {
+            var token = Digest == 0 ? null : state.FindToken(Digest);
+            var isRevoked = Digest != 0 && token is null
+                && (last.IsRevoked || time.GetUtcNow().ToUnixTimeMilliseconds() < last.ExpiresAt);
+            var user = isRevoked ? null : state.FindUser(Identity.User);
+            _last = last = new Resolution(
+                state, user?.CredentialRevision <= Identity.Revision ? user : null,
+                token?.ExpiresAt ?? last.ExpiresAt, isRevoked);
+        }
+
+        return last.User;
+    }
+
+    /// <summary>True for one caller per interval.</summary>
+    public bool TryBeginExtension(long now, long interval) =>
+        Volatile.Read(ref _extendAfter) is var after && now >= after
+        && Interlocked.CompareExchange(ref _extendAfter, now + interval, after) == after;
+
+    private sealed record Resolution(AuthState? State, AuthUser? User, long ExpiresAt, bool IsRevoked);
+}

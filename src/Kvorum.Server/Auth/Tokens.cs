@@ -1,0 +1,120 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using System.Text;
+using Kvorum.Kv;
+using Kvorum.Node;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// Issues and verifies tokens. The digests of simple tokens are replicated, so they work on every node and after
+/// restarts.
+/// </summary>
+internal sealed class Tokens(Func<IKvorum> node, ServerOptions options, TimeProvider time)
+{
+    private const int CachedLengthMax = 1_024;
+
+    /// <summary>Expired tokens stay this long, so that a node with a slow clock does not see a logout.</summary>
+    private const long ClockSkewMaxMs = 60_000;
+
+    private readonly long _ttlMs = (long)options.Auth.TokenTtl.TotalMilliseconds;
+
+    /// <summary>Saves a hash or a signature check per request. At most 4 MiB of tokens.</summary>
+    private readonly Cached?[] _cache = new Cached?[2_048];
+
+    /// <summary>Null unless etcd's Authenticate call issues JWTs.</summary>
+    public JwtTokens? Jwt { get; } = JwtTokens.Parse(options.Auth.Token, time);
+
+    private long Now => time.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <summary>Added to the lifetime, so that a token in use costs at most one log entry in this time.</summary>
+    private long SlackMs => _ttlMs / 10;
+
+    /// <returns>Null if the token is not valid in this state.</returns>
+    public Principal? Verify(in Credentials credentials, AuthState state, string method)
+    {
+        if (credentials.Header is not { Length: <= Credentials.LengthMax } header)
+        {
+            return null;
+        }
+
+        // The randomized hash is compared first, so the time of the comparison reveals nothing about a cached token.
+        var hash = header.GetHashCode(StringComparison.Ordinal);
+        ref var slot = ref _cache[(uint)hash % _cache.Length];
+        if (slot is { } cached && cached.Hash == hash && cached.Header == header)
+        {
+            return Use(cached.Principal, state);
+        }
+
+        var token = credentials.Token;
+        if (MemberToken.IsValid(token, state, method, time))
+        {
+            return Principal.Member;
+        }
+
+        if (RecoveryToken.IsValid(token, options.DataPath, time))
+        {
+            return new Principal(new AuthIdentity("root", ulong.MaxValue));
+        }
+
+        var digest = DigestOf(token);
+        var principal = state.FindToken(digest) is { } simple
+            ? new Principal(new AuthIdentity(simple.User, state.Revision), digest, simple.ExpiresAt)
+            : Jwt?.Verify(token);
+        if (principal is not null && header.Length <= CachedLengthMax)
+        {
+            slot = new Cached(hash, header, principal);
+        }
+
+        return principal is null ? null : Use(principal, state);
+    }
+
+    public async Task<(CommandStatus Status, string Token)> IssueAsync(AuthIdentity identity, CancellationToken cancel)
+    {
+        var token = RandomNumberGenerator.GetHexString(32, lowercase: true);
+        var result = await ProposeAsync(TokenAction.Issue, DigestOf(token), identity, cancel).ConfigureAwait(false);
+        return (result.Status, token);
+    }
+
+    public Task RevokeAsync(Principal principal, CancellationToken cancel) =>
+        ProposeAsync(TokenAction.Revoke, principal.Digest, principal.Identity, cancel);
+
+    private static UInt128 DigestOf(string token) =>
+        BinaryPrimitives.ReadUInt128BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(token)));
+
+    private Principal? Use(Principal principal, AuthState state)
+    {
+        var now = Now;
+        if (principal.UserIn(state, time) is null || now >= principal.ExpiresAt)
+        {
+            return null;
+        }
+
+        if (principal.Digest != 0 && principal.ExpiresAt - now < _ttlMs && principal.TryBeginExtension(now, SlackMs))
+        {
+            _ = ExtendAsync(principal);
+        }
+
+        return principal;
+    }
+
+    private async Task ExtendAsync(Principal principal)
+    {
+        try
+        {
+            await ProposeAsync(TokenAction.Extend, principal.Digest, principal.Identity, CancellationToken.None)
+                .ConfigureAwait(false);
+        }
+        catch (KvorumException)
+        {
+            // A later request tries again.
+        }
+    }
+
+    private Task<CommandResult> ProposeAsync(
+        TokenAction action, UInt128 digest, AuthIdentity identity, CancellationToken cancel) => node().ProposeAsync(
+        new TokenChange(action, digest, Now - ClockSkewMaxMs, Now + _ttlMs + SlackMs) { Identity = identity },
+        options.RequestTimeout, cancel);
+
+    private sealed record Cached(int Hash, string Header, Principal Principal);
+}

@@ -1,0 +1,39 @@
+namespace Kvorum.Server.Doctor;
+
+/// <summary>Ways around authentication, as the nodes report them while it is on.</summary>
+internal static class AuthFindings
+{
+    private static readonly Finding[] Known =
+    [
+        new(
+            Severity.Weak, "peer-port-open",
+            "anyone who reaches the peer port can read and write all data without logging in",
+            "Use https:// peer URLs with --peer-trusted-ca-file, and a CA that issues no client certificates."),
+        new(
+            Severity.Weak, "peer-ca-shared", "any client's certificate is also accepted on the peer port",
+            "Use a separate CA for --peer-trusted-ca-file, or set --peer-cert-allowed-cn."),
+        new(
+            Severity.Weak, "mirror-open", "the Redis mirror holds all keys and requires no credentials",
+            "Require a password or a client certificate in Redis, and add it to --mirror."),
+        new(
+            Severity.Weak, "credentials-in-clear-text", "passwords and tokens cross the network unencrypted",
+            "Use https:// in --listen-client-urls."),
+        new(
+            Severity.Weak, "audit-log-failing", "the audit log cannot be written",
+            "Check the permissions and free space of --audit-log; the node's log has the error."),
+        new(
+            Severity.Advice, "embedded-code-trusted", "the application that embeds the node bypasses all permissions",
+            "Run applications that need only some keys as clients."),
+    ];
+
+    public static IEnumerable<Finding> Of(Checkup checkup) =>
+        from finding in Known
+        let names = checkup.Answered.Where(node => node.Now.AuthWarnings.Contains(finding.Code))
+            .Select(node => node.Name).ToArray()
+        where names.Length > 0
+        select finding with
+        {
+            What = $"Authentication is on, but on {string.Join(", ", names)} {finding.What}.",
+            Nodes = names,
+        };
+}

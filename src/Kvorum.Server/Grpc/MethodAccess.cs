@@ -1,0 +1,26 @@
+namespace Kvorum.Server.Grpc;
+
+/// <summary>Who may call each gRPC method, also through the JSON gateway. A method without a rule is a bug.</summary>
+internal static class MethodAccess
+{
+    public static Access Of(string service, string name) => (service[(service.LastIndexOf('.') + 1)..], name) switch
+    {
+        ("Health", "Check" or "Watch") or ("ServerReflection", "ServerReflectionInfo") => Access.Open,
+        ("Watch", "Watch") => Access.Open, // As in etcd, each watcher is refused separately.
+        ("KV", "Range" or "Put" or "DeleteRange" or "Txn") => Access.User,
+        ("KV", "Compact") => Access.Root,
+        ("Lease", "LeaseGrant" or "LeaseRevoke" or "LeaseKeepAlive" or "LeaseTimeToLive" or "LeaseLeases") =>
+            Access.User,
+        ("Lock", "Lock" or "Unlock") => Access.User,
+        ("Election", "Campaign" or "Proclaim" or "Leader" or "Observe" or "Resign") => Access.User,
+        ("Cluster", "MemberList") => Access.User,
+        ("Cluster", "MemberUpdate") => Access.Member,
+        ("Cluster", "MemberAdd" or "MemberRemove" or "MemberPromote") => Access.Root,
+        ("Maintenance", "Status" or "Alarm") => Access.User,
+        ("Maintenance", "Defragment" or "Hash" or "HashKV" or "Snapshot" or "MoveLeader" or "Downgrade") => Access.Root,
+        ("Auth", "AuthStatus" or "Authenticate") => Access.Open,
+        ("Auth", "UserGet" or "RoleGet") => Access.User,
+        ("Auth", _) => Access.Root,
+        _ => throw new InvalidOperationException($"{service}/{name} has no access rule."),
+    };
+}

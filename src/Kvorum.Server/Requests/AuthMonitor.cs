@@ -1,0 +1,70 @@
+using System.Collections.Concurrent;
+using System.Security.Cryptography;
+using Kvorum.Kv;
+using Kvorum.Node;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// Notifies idle streams when users, roles or tokens change. Busy streams check before each response anyway, so
+/// polling suffices, and it coalesces bursts of logins.
+/// </summary>
+internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
+
+    private readonly ConcurrentDictionary<Subscription, Action> _subscribers = new();
+
+    /// <param name="changed">Must not block. It may run once more after the subscription is disposed.</param>
+    public IDisposable Subscribe(Action changed)
+    {
+        var subscription = new Subscription(this);
+        _subscribers[subscription] = changed;
+        return subscription;
+    }
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        var (seen, proposal) = (AuthState.Empty, Task.CompletedTask);
+        while (!stop.IsCancellationRequested)
+        {
+            if (gate.Auth is var state && state != seen)
+            {
+                seen = state;
+                foreach (var (_, changed) in _subscribers)
+                {
+                    changed();
+                }
+            }
+
+            if (state.MemberSecret == 0 && proposal.IsCompleted && state.FindUser("root") is not null
+                && gate.Status.Role is NodeRole.Leader)
+            {
+                proposal = CreateMemberSecretAsync();
+            }
+
+            await Task.Delay(Interval, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Not part of enabling, because an imported store is enabled already.</summary>
+    private async Task CreateMemberSecretAsync()
+    {
+        try
+        {
+            var secret = BitConverter.ToUInt128(RandomNumberGenerator.GetBytes(16));
+            await gate.ForServer()
+                .ProposeAsync(new TokenChange(TokenAction.SetMemberSecret, secret), gate.Timeout, default)
+                .ConfigureAwait(false);
+        }
+        catch (KvorumException)
+        {
+            // The next poll tries again.
+        }
+    }
+
+    private sealed class Subscription(AuthMonitor monitor) : IDisposable
+    {
+        public void Dispose() => monitor._subscribers.TryRemove(this, out _);
+    }
+}

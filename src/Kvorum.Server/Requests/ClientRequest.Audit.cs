@@ -1,0 +1,48 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Server;
+
+// What a request contributes to the audit log.
+internal partial class ClientRequest
+{
+    private string _action = "";
+    private string? _claimedUser;
+    private string? _target;
+    private bool _isAudited;
+
+    /// <summary>Set by the front end once the request has ended without an error.</summary>
+    public bool Succeeded { get; set; }
+
+    /// <summary>Records a refusal and returns its exception.</summary>
+    public CallerRefusedException Refuse(Refusal refusal, in Need need = default)
+    {
+        Audit(refusal.ToString(), need, isRefusal: true);
+        return new CallerRefusedException(refusal);
+    }
+
+    private bool IsAudited(Command command) => _gate.Audit is not null
+        && (command is AuthChange or Compact or SetAlarm || (_gate.AuditsWrites && command is not LeaseRenew));
+
+    /// <summary>Administration without a command of its own, such as a backup or a membership change.</summary>
+    private void AuditAdministration()
+    {
+        if (!_isAudited && (_rule is Access.Root || _target is not null))
+        {
+            Audit(Succeeded ? "ok" : "error");
+        }
+    }
+
+    private void Audit(string result, in Need need = default, bool isRefusal = false)
+    {
+        _isAudited = true;
+        _gate.Audit?.Add(new AuditEvent(
+            _principal?.Identity.User ?? _claimedUser, _caller.Address,
+            _caller.FrontEnd is FrontEnd.Http ? $"{_method} {_action}" : _action, result, _target)
+        {
+            Key = need.Range?.Key ?? default,
+            RangeEnd = need.Range?.End ?? default,
+            Command = need.Command,
+            IsRefusal = isRefusal,
+        });
+    }
+}

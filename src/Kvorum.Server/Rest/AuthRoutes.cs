@@ -1,0 +1,61 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server.Rest;
+
+/// <summary>Login, logout and the caller's identity: <c>/v1/auth</c>. No route sets or reads cookies.</summary>
+internal static class AuthRoutes
+{
+    public static async Task GetAsync(HttpContext http, RequestTarget target)
+    {
+        QueryOptions.Parse(target.Query, QueryFields.None);
+        var request = ClientRequest.Of(http);
+        if (await request.CheckAsync(new Need(Access.User)).ConfigureAwait(false) is Refusal.WrongPassword)
+        {
+            _ = request.Refuse(Refusal.WrongPassword); // Audited like any failed login.
+        }
+
+        var user = request.User;
+        await SendAsync(
+            http,
+            new() { ["enabled"] = request.Auth.IsEnabled, ["user"] = user?.Name, ["root"] = user?.IsRoot == true })
+            .ConfigureAwait(false);
+    }
+
+    public static async Task LogInAsync(HttpContext http, RequestTarget target)
+    {
+        QueryOptions.Parse(target.Query, QueryFields.None);
+        using var body = await JsonInput.ReadAsync(http).ConfigureAwait(false);
+        JsonInput.CheckObject(body.RootElement, "Body", "name", "password");
+        var token = await ClientRequest.Of(http).LogInAsync(Text("name"), Text("password"), isRevocable: true)
+            .ConfigureAwait(false)
+            ?? throw new ProblemException(Problem.AuthDisabled, "Requests need no credentials.");
+        await SendAsync(http, new() { ["token"] = token }).ConfigureAwait(false);
+
+        string Text(string name) =>
+            Encoding.UTF8.GetString(JsonInput.BytesOf(JsonInput.Required(body.RootElement, name, "Body"), name));
+    }
+
+    public static async Task LogOutAsync(HttpContext http, RequestTarget target)
+    {
+        QueryOptions.Parse(target.Query, QueryFields.None);
+        http.Response.StatusCode = await ClientRequest.Of(http).LogOutAsync().ConfigureAwait(false)
+            ? StatusCodes.Status204NoContent
+            : throw new ProblemException(
+                Problem.BadHeader,
+                "Header 'Authorization': expected a simple token. To revoke a JWT, change the user's password.");
+    }
+
+    private static async Task SendAsync(HttpContext http, JsonObject content)
+    {
+        using var body = new ResponseBuffer();
+        using (var json = body.OpenJson())
+        {
+            content.WriteTo(json);
+        }
+
+        http.Response.Headers.CacheControl = "no-store";
+        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,42 @@
+namespace Kvorum.Server;
+
+/// <summary>A node's authentication settings. Whether authentication is on is replicated state.</summary>
+public sealed record AuthOptions
+{
+    /// <summary>
+    /// <c>simple</c> (default), or <c>jwt,sign-method=RS256,priv-key=FILE[,pub-key=FILE][,ttl=5m]</c>.
+    /// </summary>
+    public string Token { get; init; } = "simple";
+
+    /// <summary>How long a simple token lives after its last use. Default 5 minutes.</summary>
+    public TimeSpan TokenTtl { get; init; } = TimeSpan.FromMinutes(5);
+
+    /// <summary>The bcrypt cost of new passwords, from 4 to 31. Default 10.</summary>
+    public int BcryptCost { get; init; } = 10;
+
+    /// <summary>The file that records administration, logins and refusals as JSON lines. Default: none.</summary>
+    public string? AuditLogPath { get; init; }
+
+    /// <summary>Whether the audit log also records writes.</summary>
+    public bool AuditsWrites { get; init; }
+
+    /// <summary>A user with the root role, for joining a cluster that has authentication on. Default root.</summary>
+    public string JoinUser { get; init; } = "root";
+
+    /// <summary>That user's password. Default: none.</summary>
+    public string? JoinPassword { get; init; }
+
+    /// <summary>Omits the settings, which include a password.</summary>
+    public override string ToString() => nameof(AuthOptions);
+
+    /// <exception cref="ArgumentException">A setting is invalid.</exception>
+    internal void Validate()
+    {
+        OptionCheck.Require(BcryptCost is >= 4 and <= 31, "bcrypt-cost", "4 to 31", $"{BcryptCost}");
+        OptionCheck.Require(
+            TokenTtl is { TotalSeconds: >= 1, TotalDays: <= 3_660 }, "auth-token-ttl", "1 second to 10 years",
+            $"{TokenTtl.TotalSeconds} s");
+        OptionCheck.Require(
+            !AuditsWrites || AuditLogPath is not null, "audit-log", "a file, because --audit-writes is set", "none");
+    }
+}

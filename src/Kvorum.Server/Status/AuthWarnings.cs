@@ -1,0 +1,39 @@
+using System.Text.Json;
+using Kvorum.Server.Mirror;
+
+namespace Kvorum.Server.Rest;
+
+/// <summary>The status field that lists ways around authentication. It is absent while authentication is off.</summary>
+internal static class AuthWarnings
+{
+    public static void Write(Utf8JsonWriter json, ServerContext context)
+    {
+        if (!context.Gate.Auth.IsEnabled)
+        {
+            return;
+        }
+
+        var options = context.Options;
+        (string Code, bool Applies)[] warnings =
+        [
+            ("peer-port-open", options.PeerTls.TrustedCaPath is null || options.ListenPeerUrls.Any(IsClearText)),
+            ("peer-ca-shared", options.PeerTls.AllowedCommonName is null && context.SharesCaWithPeers()),
+            ("mirror-open",
+                options.Mirror is { } mirror
+                && MirrorTarget.Parse(mirror) is { Password: null or "", CertificatePath: null }),
+            ("credentials-in-clear-text",
+                options.ListenClientUrls.Any(url => IsClearText(url) && !OptionCheck.IsLoopback(url))),
+            ("audit-log-failing", context.Gate.Audit is { IsFailing: true }),
+            ("embedded-code-trusted", options.IsEmbedded),
+        ];
+        json.WriteStartArray("auth_warnings"u8);
+        foreach (var (code, _) in warnings.Where(warning => warning.Applies))
+        {
+            json.WriteStringValue(code);
+        }
+
+        json.WriteEndArray();
+    }
+
+    private static bool IsClearText(Uri url) => url.Scheme == Uri.UriSchemeHttp;
+}

@@ -1,0 +1,91 @@
+using System.Net.Sockets;
+using System.Text;
+using System.Text.Json.Nodes;
+using Kvorum.Server.Tests.Peers;
+using static Kvorum.Server.Tests.Auth.SecuredCluster;
+
+namespace Kvorum.Server.Tests.Auth;
+
+public sealed class AuditTests : IDisposable
+{
+    private readonly string _path = Path.GetTempFileName();
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Administration_and_refusals_are_recorded_and_secrets_appear_nowhere(bool auditsWrites)
+    {
+        await using var cluster = await StartAsync(1, options => options with
+        {
+            Auth = options.Auth with { AuditLogPath = _path, AuditsWrites = auditsWrites, JoinPassword = "ssword:of" },
+        });
+        var server = cluster.Nodes.Servers[0];
+        var token = await cluster.LogInAsync("alice");
+        await cluster.OkAsync(token, "PUT /v1/kv/app/a", 1);
+        await cluster.StatusAsync(token, "GET /v1/kv/%22%0A%3C");
+        await cluster.StatusAsync(Basic("alice", PasswordOf("bob")), "GET /");
+        await cluster.StatusAsync(null, "POST /v1/auth/login", new { name = PasswordOf("alice"), password = "" });
+        await cluster.OkAsync(Root, "POST /v3/maintenance/hash", new { });
+        using var raw = new TcpClient("127.0.0.1", cluster.Nodes.ClientPort(1));
+        raw.GetStream().Write(Encoding.UTF8.GetBytes($"GET / HTTP/1.1\r\nAuthorization : {token}\r\n\r\n"));
+        await cluster.Nodes.Logs.WaitForAsync("Invalid request header");
+        var pages = await Task.WhenAll(
+            "/ /metrics /admin/status /dashboard/recording".Split(' ')
+                .Select(path => cluster.AskAsync(Root, $"GET {path}")));
+        await server.StopAsync();
+
+        var lines = Lines("user address action result target role key");
+        Assert.Superset(
+            new HashSet<string>
+            {
+                "127.0.0.1 UserAdd ok alice", "127.0.0.1 RoleGrantPermission ok app app/", "root 127.0.0.1 Hash ok",
+                "alice 127.0.0.1 Authenticate ok", "alice 127.0.0.1 GET /v1/kv/{key} permission-denied \"\n<",
+                "alice 127.0.0.1 GET / wrong-password", "127.0.0.1 POST /v1/auth/login wrong-password",
+            },
+            lines.ToHashSet());
+        Assert.Equal(auditsWrites, lines.Contains("alice 127.0.0.1 PUT /v1/kv/{key} ok app/a"));
+
+        Assert.All(pages, page => Assert.Equal(200, page.Status));
+        var shown = string.Concat(pages) + string.Concat(cluster.Nodes.Logs.Messages) + File.ReadAllText(_path)
+            + server.Context.Options;
+        Assert.All(
+            ["ssword:of", "$2a$", token, Root[6..]],
+            secret => Assert.DoesNotContain(secret, shown, StringComparison.Ordinal));
+        var stored = Directory.GetFiles(server.Context.Options.DataPath, "*.wal", SearchOption.AllDirectories)
+            .Select(file => File.ReadAllText(file, Encoding.Latin1)).Single();
+        Assert.Equal(
+            (true, false, false), (stored.Contains("$2a$"), stored.Contains("ssword:"), stored.Contains(token)));
+    }
+
+    [Fact]
+    public void Events_lost_to_a_flood_or_a_failing_disk_are_counted()
+    {
+        using var logs = new RecordingLoggers();
+        var log = new AuditLog(_path, logs, TimeProvider.System);
+        File.Delete(_path);
+        Directory.CreateDirectory(_path);
+        log.Add(new AuditEvent("root", null, "UserAdd", "ok"));
+        log.Flush();
+        Assert.True(log.IsFailing);
+        Directory.Delete(_path);
+
+        for (var i = 0; i < 150; i++)
+        {
+            log.Add(new AuditEvent(null, null, "Put", "NoCredentials") { IsRefusal = true });
+        }
+
+        log.Add(new AuditEvent("root", null, "UserDelete", "ok"));
+        log.Flush();
+
+        Assert.Equal(["Put no-credentials", "UserDelete ok", "audit dropped 51"], Lines("action result target")[99..]);
+        Assert.Single(logs.Messages);
+    }
+
+    public void Dispose() => File.Delete(_path);
+
+    private string[] Lines(string fields) =>
+    [
+        .. File.ReadLines(_path).Where(line => line.Length > 0).Select(line => JsonNode.Parse(line))
+            .Select(line => string.Join(' ', fields.Split(' ').Select(name => line?[name]).OfType<JsonNode>())),
+    ];
+}

@@ -1,0 +1,114 @@
+using System.Net;
+using Kvorum.Server.Tests.Etcd;
+using Kvorum.Server.Tests.Hosting;
+using Kvorum.Server.Tests.Security;
+using static Kvorum.Server.Tests.Auth.SecuredCluster;
+
+namespace Kvorum.Server.Tests.Auth;
+
+public sealed class LoginTests
+{
+    [Fact]
+    public async Task Guessing_is_limited_per_address_and_name_without_locking_out_the_user()
+    {
+        var time = new HandTime();
+        var passwords = new Passwords(4, time);
+        var hash = await passwords.HashAsync("right", null);
+        Task<bool> TryAsync(string password, int address = 1) =>
+            passwords.VerifyAsync("alice", hash, password, new IPAddress(address));
+
+        Assert.All(await Task.WhenAll(Enumerable.Range(0, 1_000).Select(_ => TryAsync("right"))), Assert.True);
+        var guesses = Enumerable.Range(0, 15).Select(guess => TryAsync($"{guess}")).ToArray();
+        await Assert.ThrowsAsync<CallerRefusedException>(() => TryAsync("another"));
+        await Assert.ThrowsAsync<CallerRefusedException>(() => TryAsync("right")); // No free check of a guess.
+
+        // Buckets are chosen by a randomized hash, so one address may share the guesser's.
+        var others = await Task.WhenAll(
+            Enumerable.Range(2, 20)
+                .Select(address => Record.ExceptionAsync(() => TryAsync("right", address)).AsTask()));
+        Assert.InRange(others.Count(failure => failure is null), 17, 20);
+        time.Advance(TimeSpan.FromMilliseconds(500));
+        Assert.True(await TryAsync("right"));
+        Assert.All(await Task.WhenAll(guesses), Assert.False);
+    }
+
+    [Fact]
+    public async Task A_full_queue_refuses_only_the_address_that_filled_it()
+    {
+        var queue = new HashQueue();
+        using var release = new ManualResetEventSlim();
+        var burst = Enumerable.Range(0, 128).Select(_ => queue.RunAsync(1, release.WaitHandle.WaitOne)).ToList();
+        await Assert.ThrowsAsync<CallerRefusedException>(() => queue.RunAsync(1, () => true));
+        burst.Add(queue.RunAsync(2, () => true));
+        release.Set();
+        Assert.All(await Task.WhenAll(burst), Assert.True);
+    }
+
+    [Fact]
+    public async Task Bad_names_and_passwords_are_refused_and_browsers_get_no_password_prompt()
+    {
+        await using var cluster = await StartAsync();
+        foreach (var (body, message) in new (object, string)[]
+        {
+            (new { name = "a", password = new string('é', 37) }, "exceeds 72 bytes"),
+            (new { name = "a\n", password = "x" }, "control"), (new { name = "" }, "user name is empty"),
+            (new { name = new string('a', 70_000) }, "bytes"), (new { name = "a", hashedPassword = "eA==" }, "bcrypt"),
+        })
+        {
+            var (status, text) = await cluster.AskAsync(Root, "POST /v3/auth/user/add", body);
+            Assert.True(status == 400 && text.Contains(message, StringComparison.Ordinal), text);
+        }
+
+        await cluster.AdminAsync("user/add", new { name = "cn", options = new { no_password = true } });
+        using var program = await cluster.SendAsync(Basic("cn", ""), "GET /");
+        using var browser = await cluster.SendAsync(null, "GET /", null, 1, ("Accept-Language", "en"));
+        Assert.Equal(["Basic", "Bearer"], program.Headers.WwwAuthenticate.Select(challenge => challenge.Scheme));
+        Assert.Equal(["Bearer"], browser.Headers.WwwAuthenticate.Select(challenge => challenge.Scheme));
+    }
+
+    [Fact]
+    public async Task A_common_name_is_a_user_except_over_json_and_for_other_sites()
+    {
+        using var certificates = new TestCertificates();
+        await using var cluster = await StartAsync(
+            1, options => options with { ClientTls = options.ClientTls with { DemandsCertificate = true } },
+            certificates: certificates);
+        Assert.Equal(403, await cluster.StatusAsync(null, "GET /"));
+        await cluster.AddUserAsync("client", "app");
+
+        Assert.Equal("peer-ca-shared", $"{(await cluster.OkAsync(null, "GET /"))?["status"]?["auth_warnings"]?[0]}");
+        Assert.Equal(400, await cluster.StatusAsync(null, "POST /v3/maintenance/status", new { }));
+        Assert.Equal(401, (await cluster.AskAsync(null, "GET /", null, 1, ("Sec-Fetch-Site", "cross-site"))).Status);
+        using var alice = new EtcdClient(cluster.Nodes.Url(1, "/"), TlsClient.Open(certificates.Issue("alice")));
+        using var nameless =
+            new EtcdClient(cluster.Nodes.Url(1, "/"), TlsClient.Open(certificates.Issue("o", "O=root")));
+        await alice.PutAsync("app/a", "1");
+        Assert.Equal("etcdserver: permission denied", (await EtcdClient.FailureOfAsync(alice.GetAsync("b"))).Detail);
+        Assert.Equal(
+            "etcdserver: user name is empty", (await EtcdClient.FailureOfAsync(nameless.GetAsync("b"))).Detail);
+    }
+
+    [Fact]
+    public async Task Joining_needs_the_root_role()
+    {
+        await using var cluster = await StartAsync();
+        await using var spare = new TestCluster(2);
+        var options = spare.Options(2);
+        Task JoinAsync(string user, string? password) => spare.StartAsync(options with
+        {
+            InitialCluster = [.. options.InitialCluster.Where(member => member.Name == "n2")],
+            JoinUrls = [cluster.Nodes.Url(1, "/")],
+            Auth = new() { JoinUser = user, JoinPassword = password },
+        });
+
+        foreach (var password in new[] { null, PasswordOf("alice") })
+        {
+            var refusal = await Assert.ThrowsAsync<IOException>(() => JoinAsync("alice", password));
+            Assert.Contains("--join-user", refusal.Message, StringComparison.Ordinal);
+        }
+
+        await JoinAsync("root", PasswordOf("root"));
+        await spare.GetUntilAsync(2, "/readyz", 200);
+        Assert.Equal(401, (await spare.GetAsync(2, "/v1/kv/a")).Status);
+    }
+}
