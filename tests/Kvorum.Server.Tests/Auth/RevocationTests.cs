@@ -88,7 +88,8 @@ public sealed class RevocationTests
         var leader = cluster.Nodes.Servers.FindIndex(one => one.Node.Status.Leader == one.Node.Status.Node) + 1;
         var node = (leader % 3) + 1;
         await cluster.OkAsync(
-            null, "POST /lab/faults", new { kind = "delay", from = $"n{leader}", to = $"n{node}", milliseconds = 300 });
+            null, "POST /lab/faults",
+            new { kind = "delay", from = new[] { $"n{leader}" }, to = new[] { $"n{node}" }, amount = 300 });
         await cluster.OkAsync(null, "POST /v3/auth/enable", new { }, leader);
 
         var statuses = await Task.WhenAll(
