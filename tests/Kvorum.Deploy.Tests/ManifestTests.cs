@@ -9,6 +9,7 @@ public sealed class ManifestTests
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(10); // Packages may come over a slow line.
 
     [Fact]
+    [Trait("Campaign", "sample")] // It downloads the schema.
     public async Task Kubernetes_knows_every_field_of_the_manifests()
     {
         Tool.Require("npm", "npm");

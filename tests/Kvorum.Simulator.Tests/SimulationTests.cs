@@ -30,9 +30,15 @@ public sealed class SimulationTests
     }
 
     [Fact]
-    public void Fifty_seeds_are_clean_and_run_twice_the_same()
+    public void Ten_seeds_are_clean_and_run_twice_the_same() => RunTwice(100, 110);
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public void Forty_more_seeds_are_clean_and_run_twice_the_same() => RunTwice(110, 150);
+
+    private static void RunTwice(ulong start, ulong end)
     {
-        for (ulong seed = 100; seed < 150; seed++)
+        for (var seed = start; seed < end; seed++)
         {
             var first = Simulation.Run(Simulation.Plan(seed));
             var second = Simulation.Run(Simulation.Plan(seed));
