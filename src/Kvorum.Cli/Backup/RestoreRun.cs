@@ -170,7 +170,10 @@ internal sealed class RestoreRun
                 ["keys"] = result.KeyCount,
                 ["leases"] = result.LeaseCount,
                 ["detached_keys"] = result.DetachedKeys,
-                ["users_left_out"] = result.UserCount,
+                ["users_left_out"] = 0,
+                ["users"] = result.UserCount,
+                ["roles"] = result.RoleCount,
+                ["auth_enabled"] = result.IsAuthEnabled,
             }));
         }
 
@@ -183,7 +186,8 @@ internal sealed class RestoreRun
         if (result.UserCount > 0)
         {
             Console.Error.WriteLine(
-                $"Users dropped, with all roles: {Text(result.UserCount)}. Every client has full access.");
+                $"Users: {Text(result.UserCount)}, roles: {Text(result.RoleCount)}. As in the snapshot, authentication "
+                + (result.IsAuthEnabled ? "is on; clients must log in again." : "is off; clients have full access."));
         }
     }
 

@@ -199,6 +199,11 @@ internal static class SnapshotCommand
             : snapshot.CompactedRevision.ToString(CultureInfo.InvariantCulture));
         Add("keys", snapshot.KeyCount.ToString("N0", CultureInfo.InvariantCulture));
         Add("leases", snapshot.LeaseCount.ToString("N0", CultureInfo.InvariantCulture));
+        if (snapshot.UserCount > 0)
+        {
+            Add("users", $"{snapshot.UserCount}, authentication {(snapshot.IsAuthEnabled ? "on" : "off")}");
+        }
+
         Add("size", SizeText.Of(snapshot.FileBytes));
         Add("SHA-256", snapshot.HasHash ? snapshot.Hash : $"{snapshot.Hash} (not in the file)");
         foreach (var member in snapshot.Members)
@@ -220,6 +225,8 @@ internal static class SnapshotCommand
         ["keys"] = snapshot.KeyCount,
         ["leases"] = snapshot.LeaseCount,
         ["users"] = snapshot.UserCount,
+        ["roles"] = snapshot.RoleCount,
+        ["auth_enabled"] = snapshot.IsAuthEnabled,
         ["bytes"] = snapshot.FileBytes,
         ["sha256"] = snapshot.Hash,
         ["has_hash"] = snapshot.HasHash,

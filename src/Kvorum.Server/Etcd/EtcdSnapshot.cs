@@ -6,7 +6,7 @@ namespace Kvorum.Server;
 /// <param name="Revision">The key space's.</param>
 /// <param name="CompactedRevision">The oldest revision that can be read; 0 when nothing was compacted.</param>
 /// <param name="KeyCount">Keys there are at <paramref name="Revision"/>.</param>
-/// <param name="UserCount">Users in it; a cluster that begins with the snapshot leaves them out.</param>
+/// <param name="UserCount">Users in it; a cluster that begins with the snapshot keeps them.</param>
 /// <param name="FileBytes">With the hash at the end.</param>
 /// <param name="Hash">SHA-256 of the database, in hexadecimal.</param>
 /// <param name="HasHash">The file says so itself, so that damage would have been found.</param>
@@ -15,6 +15,11 @@ public sealed record EtcdSnapshot(
     long Revision, long CompactedRevision, long KeyCount, int LeaseCount, int UserCount, long FileBytes, string Hash,
     bool HasHash, IReadOnlyList<EtcdSnapshotMember> Members)
 {
+    public int RoleCount { get; init; }
+
+    /// <summary>Whether clients of a cluster that starts from the snapshot must authenticate.</summary>
+    public bool IsAuthEnabled { get; init; }
+
     /// <summary>Reads a whole file and checks it as an import would, without making anything of it.</summary>
     /// <param name="mayLackHash">Take a file that was copied from etcd's data directory instead of saved.</param>
     /// <param name="progress">Is told on the caller's thread, often.</param>
@@ -27,9 +32,14 @@ public sealed record EtcdSnapshot(
     {
         using var content = new SnapshotContent(path, mayLackHash, progress);
         using var loaded = content.Load();
+        var auth = loaded.State.Auth;
         return new EtcdSnapshot(
             loaded.State.Revision, loaded.State.CompactedRevision, loaded.KeyCount, loaded.State.Leases.Count,
-            content.UserCount, content.FileBytes, content.Hash, content.HasHash, content.Members);
+            auth.Users.Count(), content.FileBytes, content.Hash, content.HasHash, content.Members)
+        {
+            RoleCount = auth.Roles.Count(),
+            IsAuthEnabled = auth.IsEnabled,
+        };
     }
 }
 

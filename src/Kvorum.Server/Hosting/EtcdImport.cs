@@ -6,9 +6,15 @@ namespace Kvorum.Server;
 /// <summary>What a node's new directory holds after an import.</summary>
 /// <param name="Revision">The key space's: at least that of the snapshot.</param>
 /// <param name="DetachedKeys">Keys that were on a lease which does not exist; they are on none now.</param>
-/// <param name="UserCount">Users in the snapshot; they are left out.</param>
+/// <param name="UserCount">Users, which keep their passwords and roles.</param>
 public sealed record EtcdImportResult(
-    long Revision, long KeyCount, int LeaseCount, int DetachedKeys, int UserCount);
+    long Revision, long KeyCount, int LeaseCount, int DetachedKeys, int UserCount)
+{
+    public int RoleCount { get; init; }
+
+    /// <summary>Whether clients of a cluster that starts from the snapshot must authenticate.</summary>
+    public bool IsAuthEnabled { get; init; }
+}
 
 /// <summary>
 /// How a snapshot becomes the beginning of a cluster; the same for each of its nodes, or they are of other clusters.
@@ -81,8 +87,13 @@ public static class EtcdImport
         var note = MemberNote.Initial(options, import.NameOf(content.Hash));
         using var directory = InitialDirectory.Open(KvorumServer.NodeOptionsOf(options, note));
         using var loaded = content.Load(import.RevisionIncrease, import.IsCompacted);
+        var auth = loaded.State.Auth;
         var result = new EtcdImportResult(
-            loaded.State.Revision, loaded.KeyCount, loaded.State.Leases.Count, loaded.DetachedKeys, content.UserCount);
+            loaded.State.Revision, loaded.KeyCount, loaded.State.Leases.Count, loaded.DetachedKeys, auth.Users.Count())
+        {
+            RoleCount = auth.Roles.Count(),
+            IsAuthEnabled = auth.IsEnabled,
+        };
         directory.Write(loaded.State);
         import.Cancel.ThrowIfCancellationRequested();
         target.Complete(note);

@@ -10,7 +10,7 @@ internal sealed class SnapshotCheck(FileStream file, string path, BoltReader dat
 
     private const int HashBytes = SHA256.HashSizeInBytes;
 
-    private static readonly string[] Buckets = ["key", "lease", "members", "meta", "authUsers"];
+    private static readonly string[] Buckets = ["key", "lease", "members", "meta", "auth", "authRoles", "authUsers"];
 
     /// <param name="mayLackHash">Take a file that was copied from a data directory, too.</param>
     /// <param name="onProgress">Is told how many bytes are done.</param>

@@ -81,9 +81,6 @@ internal sealed class SnapshotContent : IDisposable
         }
     }
 
-    /// <summary>Users in the file; nothing is made of them.</summary>
-    public int UserCount => _file.Read("authUsers").Count();
-
     /// <summary>Checks the hash, pages, rows and leases of an open file without loading them into memory.</summary>
     /// <exception cref="InvalidDataException">A restore would reject the file.</exception>
     public static void Verify(FileStream file, string name, Action onProgress)
@@ -92,7 +89,7 @@ internal sealed class SnapshotContent : IDisposable
         new SnapshotContent(file, name, mayLackHash: false, _ => onProgress()).Fill(null, []);
     }
 
-    /// <summary>Reads all rows and leases.</summary>
+    /// <summary>Reads all rows, leases, users and roles.</summary>
     /// <param name="revisionIncrease">By how much the next revision is higher than in the snapshot.</param>
     /// <param name="isCompacted">What was before the newest revision is forgotten.</param>
     /// <exception cref="InvalidDataException">Something in it cannot be stored; the message names it.</exception>
@@ -121,6 +118,8 @@ internal sealed class SnapshotContent : IDisposable
     /// <param name="detached">Rows that are put on no lease, whatever they say.</param>
     private (long Revision, long Compacted) Fill(InitialState? state, HashSet<Revision> detached)
     {
+        var auth = AuthBuckets.Read(_file, _path);
+        state?.Auth = auth;
         foreach (var row in _file.Read("lease"))
         {
             var lease = LeaseOf(row.Value);

@@ -25,6 +25,7 @@ internal sealed class SnapshotFile : IDisposable
     private readonly ScratchFile _scratch;
     private readonly SortedRows _rows;
     private readonly IReadOnlyList<LeaseView> _leases;
+    private readonly AuthState _auth;
     private readonly IReadOnlyList<BucketRow> _members;
     private readonly IReadOnlyList<BucketRow> _meta;
     private readonly BlockSums _sums = new();
@@ -37,6 +38,7 @@ internal sealed class SnapshotFile : IDisposable
         _scratch = scratch;
         _rows = rows;
         _leases = capture.State.Leases;
+        _auth = capture.State.Auth;
         _members = members;
         _meta = meta;
         Revision = capture.State.Revision;
@@ -176,15 +178,15 @@ internal sealed class SnapshotFile : IDisposable
         return extent;
     }
 
-    /// <summary>Every bucket that etcd 3.5 has, by name. Those of users and alarms are empty.</summary>
+    /// <summary>Every bucket that etcd 3.5 has, by name. That of alarms is empty.</summary>
     private IEnumerable<ReadOnlyMemory<byte>> Write(BoltWriter writer)
     {
         (string Name, IEnumerable<BucketRow> Rows)[] buckets =
         [
             ("alarm", []),
-            ("auth", []),
-            ("authRoles", []),
-            ("authUsers", []),
+            ("auth", AuthBuckets.SettingsOf(_auth)),
+            ("authRoles", AuthBuckets.RolesOf(_auth)),
+            ("authUsers", AuthBuckets.UsersOf(_auth)),
             ("cluster", []),
             ("key", _rows.Read()),
             ("lease", Leases()),

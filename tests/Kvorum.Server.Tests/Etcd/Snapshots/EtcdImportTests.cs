@@ -8,7 +8,7 @@ using static Kvorum.Server.Tests.Etcd.EtcdClient;
 namespace Kvorum.Server.Tests.Etcd.Snapshots;
 
 /// <summary>Line 8.12, as far as it needs no program of etcd's.</summary>
-public sealed class EtcdImportTests : IAsyncLifetime
+public sealed partial class EtcdImportTests : IAsyncLifetime
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvorum-import-");
     private readonly MachineKvorum _kvorum = new();
@@ -275,9 +275,9 @@ public sealed class EtcdImportTests : IAsyncLifetime
         Assert.Equal(CommandStatus.Ok, (await _kvorum.ProposeAsync(command, default, Cancel)).Status);
 
     /// <summary>As a client keeps it: the file and its hash.</summary>
-    private async Task SaveAsync()
+    private async Task SaveAsync(Node.NodeCapture? capture = null)
     {
-        var capture = await _kvorum.CaptureAsync(Cancel);
+        capture ??= await _kvorum.CaptureAsync(Cancel);
         var scratch = new ScratchFile(_directory.FullName, reservedBytes: 1);
         using var snapshot = SnapshotFile.Create(capture, _kvorum.Status.Members, scratch, Cancel);
         using var bytes = new MemoryStream();
@@ -290,7 +290,7 @@ public sealed class EtcdImportTests : IAsyncLifetime
         await File.WriteAllBytesAsync(Snapshot, bytes.ToArray(), Cancel);
     }
 
-    private void Write(BucketRow[] rows)
+    private void Write(BucketRow[] rows, string bucket = "key")
     {
         var extent = default(BoltExtent);
         for (var turn = 0; turn < 2; turn++)
@@ -301,7 +301,7 @@ public sealed class EtcdImportTests : IAsyncLifetime
                 writer.Put(row.Key.Span, row.Value.Span);
             }
 
-            writer.EndBucket("key"u8);
+            writer.EndBucket(System.Text.Encoding.ASCII.GetBytes(bucket));
             extent = writer.End();
             File.WriteAllBytes(Snapshot, writer.Output.WrittenSpan.ToArray());
         }

@@ -97,7 +97,7 @@ internal sealed class EtcdServer : IAsyncDisposable
         // It waits for the port and the leader by itself.
         var (exit, output) = await EtcdCtl.RunAsync(
             client, "", "get", "k", "--dial-timeout=50s", "--command-timeout=50s");
-        Assert.True(exit == 0, output);
+        Assert.True(exit == 0 || output.Contains("user name is empty", StringComparison.Ordinal), output);
         return server;
     }
 }
