@@ -116,8 +116,7 @@ internal sealed class AuthService(EtcdNode node)
     {
         var state = await ReadAsync(call, caller => caller.Roles.Contains(request.Role)).ConfigureAwait(false);
         var role = state.FindRole(request.Role) ?? throw EtcdErrors.Of(CommandStatus.RoleNotFound);
-        var permissions = role.Name == "root" ? [new(KeyAccess.ReadWrite, default, new byte[1])] : role.Permissions;
-        return new V3.AuthRoleGetResponse { Header = Header, Perm = { permissions.Select(ToPb) } };
+        return new V3.AuthRoleGetResponse { Header = Header, Perm = { role.Permissions.Select(ToPb) } };
     }
 
     private async ValueTask<V3.AuthUserListResponse> ListUsersAsync(V3.AuthUserListRequest request, GrpcCall call)

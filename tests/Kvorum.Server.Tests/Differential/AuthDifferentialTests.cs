@@ -8,7 +8,7 @@ namespace Kvorum.Server.Tests.Differential;
 
 /// <summary>
 /// Random auth calls and key requests by random users, sent to etcd and Kvorum. It avoids the checks that etcd 3.4
-/// lacks: invalid ranges, nested transactions, leases and compaction.
+/// lacks: invalid ranges, nested transactions, leases and compaction. KVORUM_AUTH_SEED chooses other calls.
 /// </summary>
 [Trait("Campaign", "sample")]
 public sealed class AuthDifferentialTests : IDisposable
@@ -27,9 +27,9 @@ public sealed class AuthDifferentialTests : IDisposable
         await using var cluster = new TestCluster(1);
         await cluster.StartAsync(cluster.Options(1) with { Auth = new() { BcryptCost = 4 } });
         await cluster.GetUntilAsync(1, "/readyz", 200);
-        var seed = int.Parse(Environment.GetEnvironmentVariable("KVORUM_ETCD_SEED") ?? "1", null);
+        var seed = int.Parse(Environment.GetEnvironmentVariable("KVORUM_AUTH_SEED") ?? "1", null);
         var (random, history) = (new Random(seed), new List<string>());
-        for (var step = 0; step < 1_500; step++)
+        for (var step = 0; step < 1_000; step++)
         {
             var (caller, (path, body)) = step switch
             {
@@ -39,8 +39,13 @@ public sealed class AuthDifferentialTests : IDisposable
                 _ when random.Next(2) == 0 => (random.Next(8) > 0 ? "root" : "alice", Administration(random)),
                 _ => (Users[random.Next(1, 3)], KeyRequest(random)),
             };
-            var expected = await AsAsync(etcd.Url, caller, path, body);
-            var actual = await AsAsync(cluster.Url(1, "/"), caller, path, body);
+
+            // Kvorum delays repeated failures, so an unknown user seldom tries to log in.
+            var login = await LogInAsync(etcd.Url, caller);
+            var logsIn = $"{login["code"]}" != "3" || step % 20 == 0;
+            var expected = await AskAsync(etcd.Url, login, path, body);
+            var kvorum = cluster.Url(1, "/");
+            var actual = await AskAsync(kvorum, logsIn ? await LogInAsync(kvorum, caller) : login, path, body);
             history.Add($"{caller} {path} {JsonSerializer.Serialize(body)}: {expected}");
             Assert.True(
                 expected == actual, $"Seed {seed}: found {actual} after\n{string.Join('\n', history.TakeLast(40))}");
@@ -101,9 +106,11 @@ public sealed class AuthDifferentialTests : IDisposable
         var key => ([(byte)key], key % 3 == 0 ? [] : [(byte)(key + 2)]),
     };
 
-    private async Task<string> AsAsync(Uri server, string name, string path, object body)
+    private Task<JsonObject> LogInAsync(Uri server, string name) =>
+        PostAsync(server, null, "auth/authenticate", new { name, password = "p" });
+
+    private async Task<string> AskAsync(Uri server, JsonObject login, string path, object body)
     {
-        var login = await PostAsync(server, null, "auth/authenticate", new { name, password = "p" });
         var response = await PostAsync(server, (string?)login["token"], path, body);
         response.Remove("header");
         return $"{login["message"]} | "

@@ -277,10 +277,8 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
         Assert.Equal(
             (GrpcStatusCode.InvalidArgument, "etcdserver: user name is empty"),
             await FailureOfAsync(CallAsync("Auth/UserAdd", new AuthUserAddRequest(), AuthUserAddResponse.Parser)));
-        Assert.Equal(
-            GrpcStatusCode.Unimplemented,
-            (await FailureOfAsync(
-                CallAsync("Auth/UserAdd", new AuthUserAddRequest { Name = "a" }, AuthUserAddResponse.Parser))).Code);
+        await CallAsync("Auth/UserAdd", new AuthUserAddRequest { Name = "a" }, AuthUserAddResponse.Parser);
+        Assert.Single((await CallAsync("Auth/UserList", new AuthUserListRequest(), AuthUserListResponse.Parser)).Users);
     }
 
     private Task<HashKVResponse> HashAsync(long revision) =>
