@@ -12,6 +12,12 @@ internal sealed record RoleView(string Name, IReadOnlyList<RolePermission> Permi
         .Select(permission => $"{Name}, {TypeOf(permission)}, {ArgumentsOf(permission.Range)}")
         .DefaultIfEmpty($"{Name}, none");
 
+    /// <summary>The role root allows everything, whatever it holds and even if it was never added.</summary>
+    public static async Task<RoleView> ReadAsync(AuthClient auth, string role, CancellationToken cancel) =>
+        new(role, role == AuthClient.Root
+            ? [new RolePermission(PermissionType.ReadWrite, KeyRange.All)]
+            : await auth.GetPermissionsAsync(role, cancel).ConfigureAwait(false));
+
     public JsonObject ToJson() => new()
     {
         ["role"] = Name,

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using System.Text;
 using Kvorum.Client;
 using Kvorum.Server;
 
@@ -16,9 +15,9 @@ internal static class RootRecovery
     public static async Task ResetAsync(
         KvorumClientOptions options, string dataDir, string password, CancellationToken cancel)
     {
-        var path = Path.Combine(dataDir, "recovery-token");
-        var token = $"recovery.{RandomNumberGenerator.GetHexString(TokenDigits)}";
-        var hash = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(token)));
+        var path = Path.Combine(dataDir, RecoveryToken.FileName);
+        var token = RecoveryToken.Prefix + RandomNumberGenerator.GetHexString(TokenDigits);
+        var hash = RecoveryToken.DigestOf(token);
         KvorumUnavailableException? unavailable = null;
         foreach (var endpoint in options.Endpoints)
         {
@@ -45,7 +44,7 @@ internal static class RootRecovery
 
         throw unavailable ?? (Exception)new CommandFailedException(
             ExitCode.Failed,
-            $"No endpoint accepted the recovery token. Pass the client URL of the node that runs in "
+            "No endpoint accepted the recovery token. Pass the client URL of the node that runs in "
             + $"{TypedText.Quote(dataDir)} as --endpoints.");
     }
 }

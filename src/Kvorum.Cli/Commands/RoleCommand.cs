@@ -23,8 +23,7 @@ internal static class RoleCommand
 
     private static async Task<int> GetAsync(ParseResult parsed, KvorumClient cluster, CancellationToken cancel)
     {
-        var role = new RoleView(
-            parsed.Role(), await cluster.Auth.GetPermissionsAsync(parsed.Role(), cancel).ConfigureAwait(false));
+        var role = await RoleView.ReadAsync(cluster.Auth, parsed.Role(), cancel).ConfigureAwait(false);
         return AuthVerb.Print(parsed, role.Lines, role.ToJson());
     }
 

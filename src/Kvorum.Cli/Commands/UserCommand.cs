@@ -54,10 +54,7 @@ internal static class UserCommand
         var roles = new List<RoleView>();
         foreach (var role in await cluster.Auth.GetUserRolesAsync(parsed.User(), cancel).ConfigureAwait(false))
         {
-            // The role root can be granted without having been added.
-            roles.Add(new RoleView(role, role == AuthClient.Root
-                ? [new RolePermission(PermissionType.ReadWrite, KeyRange.All)]
-                : await cluster.Auth.GetPermissionsAsync(role, cancel).ConfigureAwait(false)));
+            roles.Add(await RoleView.ReadAsync(cluster.Auth, role, cancel).ConfigureAwait(false));
         }
 
         return AuthVerb.Print(

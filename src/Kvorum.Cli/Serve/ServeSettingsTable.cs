@@ -158,6 +158,9 @@ internal static class ServeSettingsTable
         new("join-password", "PASSWORD", "That user's password; prefer the variable or a file.", "none",
             (settings, text) => settings.WithAuth(auth => auth with { JoinPassword = text.TrimEnd('\r', '\n') }))
         { IsVerbatim = true },
+        new("join-password-file", "FILE", "File with that password; overrides --join-password.", "none",
+            (settings, text) => settings.WithAuth(auth =>
+                auth with { JoinPassword = PasswordFile.Read("--join-password-file", SettingText.File(text)) })),
     ];
 
     private static Setting[] Tls() =>

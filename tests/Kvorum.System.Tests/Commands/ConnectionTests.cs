@@ -21,7 +21,7 @@ public sealed class ConnectionTests
         using var endpoint = new Endpoint(options.Endpoints[0], address: null, options);
 
         // No other limit is left that could end the attempt.
-        var attempt = await endpoint.SendAsync(RestRequest.Get("/"), Timeout.InfiniteTimeSpan, default)
+        var attempt = await endpoint.SendAsync(RestRequest.Get("/"), null, Timeout.InfiniteTimeSpan, default)
             .WaitAsync(Wait.Usual);
 
         Assert.Equal(AttemptOutcome.NoEffect, attempt.Outcome);
@@ -45,7 +45,7 @@ public sealed class ConnectionTests
 
         async Task<string> ProblemAsync(byte[] response)
         {
-            var attempt = endpoint.SendAsync(RestRequest.Get("/"), Wait.Usual, default);
+            var attempt = endpoint.SendAsync(RestRequest.Get("/"), null, Wait.Usual, default);
             using var connection = await listener.AcceptTcpClientAsync().WaitAsync(Wait.Usual);
             await using var tls = new SslStream(connection.GetStream());
             await tls.AuthenticateAsServerAsync(certificate);
