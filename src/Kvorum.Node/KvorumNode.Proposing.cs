@@ -102,6 +102,12 @@ public sealed partial class KvorumNode
             return CommandCost.Of(command, view: null);
         }
 
+        if (command.Identity is { IsTrusted: false } caller && Auth is { IsEnabled: true } auth
+            && auth.FindUser(caller.User)?.Permits(command) != true)
+        {
+            return default; // Applying refuses or replays it. A refusal by size would reveal what its compares find.
+        }
+
         _readable.ThrowIfLoading();
         using var view = _readable.TryOpenView();
         return CommandCost.Of(command, view, countsTombstones);

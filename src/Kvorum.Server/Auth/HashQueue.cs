@@ -29,7 +29,7 @@ internal sealed class HashQueue
     }
 
     /// <summary>An idle lane always has room.</summary>
-    public bool IsFull(uint source) => Volatile.Read(ref _waitingInLane[source % Lanes])
+    private bool IsFull(uint source) => Volatile.Read(ref _waitingInLane[source % Lanes])
         >= (Volatile.Read(ref _waiting) < WaitingMax ? WaitingPerLaneMax : 1);
 
     /// <exception cref="CallerRefusedException">Too many are waiting.</exception>

@@ -16,6 +16,9 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
     /// <summary>About 100 bytes each.</summary>
     private const int RememberedMax = 16_384;
 
+    /// <summary>Unknown names get as many again, so that inventing names cannot fill those of real users.</summary>
+    private const int Buckets = 4_096;
+
     // A leaky bucket per address and user name: ten failures at once, then two per second.
     private static readonly TimeSpan FailureCost = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan Allowance = 10 * FailureCost;
@@ -24,7 +27,7 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
     private readonly Lock _lock = new();
     private readonly HashQueue _queue = new();
     private readonly long _createdAt = time.GetTimestamp();
-    private readonly TimeSpan[] _bucketsEmptyAt = new TimeSpan[4_096];
+    private readonly TimeSpan[] _bucketsEmptyAt = new TimeSpan[2 * Buckets];
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
 
     /// <summary>Running and successful checks, by a keyed digest of the name, hash and password.</summary>
@@ -49,7 +52,7 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
         }
 
         var source = HashQueue.SourceOf(address);
-        var bucket = (uint)HashCode.Combine(source, name) % _bucketsEmptyAt.Length;
+        var bucket = (uint)HashCode.Combine(source, name) % Buckets + (hash is null ? Buckets : 0);
         var id = BinaryPrimitives.ReadUInt128BigEndian(
             HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes($"{hash}:{name.Length}:{name}{password}")));
         lock (_lock)
@@ -57,7 +60,7 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
             // Before the lookup: otherwise a refusal would show, at no cost, that a guess is wrong.
             var now = time.GetElapsedTime(_createdAt);
             var level = _bucketsEmptyAt[bucket] > now ? _bucketsEmptyAt[bucket] - now : TimeSpan.Zero;
-            if (level > Allowance + DelayMax || _queue.IsFull(source))
+            if (level > Allowance + DelayMax)
             {
                 throw new CallerRefusedException(Refusal.TooManyLogins);
             }

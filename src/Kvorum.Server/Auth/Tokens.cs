@@ -76,6 +76,9 @@ internal sealed class Tokens(Func<IKvorum> node, ServerOptions options, TimeProv
         return (result.Status, token);
     }
 
+    /// <summary>Cached principals would keep replaced states in memory.</summary>
+    public void ClearCache() => Array.Clear(_cache);
+
     public Task RevokeAsync(Principal principal, CancellationToken cancel) =>
         ProposeAsync(TokenAction.Revoke, principal.Digest, principal.Identity, cancel);
 

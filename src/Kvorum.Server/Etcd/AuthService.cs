@@ -70,7 +70,7 @@ internal sealed class AuthService(EtcdNode node)
 
     private async ValueTask<V3.AuthStatusResponse> StatusAsync(V3.AuthStatusRequest request, GrpcCall call)
     {
-        await call.CatchUpAsync().ConfigureAwait(false);
+        await call.CatchUpAuthAsync().ConfigureAwait(false);
         var state = call.Auth;
         return new V3.AuthStatusResponse { Header = Header, Enabled = state.IsEnabled, AuthRevision = state.Revision };
     }
@@ -134,7 +134,7 @@ internal sealed class AuthService(EtcdNode node)
     /// <summary>A linearizable read, for root and for a user who asks about their own account.</summary>
     private static async Task<AuthState> ReadAsync(GrpcCall call, Func<AuthUser, bool> isOwn)
     {
-        await call.CatchUpAsync().ConfigureAwait(false);
+        await call.CatchUpAuthAsync().ConfigureAwait(false);
         var state = call.Auth;
         await call.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
         await call.RequireAsync(new Need(call.User is { } user && isOwn(user) ? Access.User : Access.Root))

@@ -445,12 +445,22 @@ internal sealed class WatchStream : IDisposable
     {
         var need = Need.Read(watcher.Watcher.Options.Key, watcher.Watcher.Options.RangeEnd);
         var refusal = _call.Check(need);
-        if (refusal is not Refusal.None)
+        if (refusal is Refusal.None)
         {
-            End(watcher, compactedRevision: 0, EtcdErrors.CancelReasonOf(_call.Refuse(refusal, need)));
+            return false;
         }
 
-        return refusal is not Refusal.None;
+        // Clients take a cancelled watcher as final, but log in again and resume after a broken stream.
+        var refused = _call.Refuse(refusal, need);
+        End(watcher, compactedRevision: 0, refusal is Refusal.PermissionDenied
+            ? EtcdErrors.CancelReasonOf(refused)
+            : throw new GrpcException(GrpcStatusCode.Unavailable, EtcdErrors.StatusOf(refused).Detail));
+        if (_call.IsJson && _watchers.Count == 0)
+        {
+            _work.Writer.TryComplete(); // Patroni ignores cancellations.
+        }
+
+        return true;
     }
 
     private void End(StreamWatcher watcher, long compactedRevision, string reason)

@@ -53,11 +53,7 @@ internal sealed class GrpcHost
             return;
         }
 
-        if (request.Headers.ContainsKey(KvorumMetadata.Hints))
-        {
-            HintAtLeader(response);
-        }
-
+        HintAtLeader(http);
         var code = GrpcStatusCode.Ok;
         GrpcCall? call = null;
         try
@@ -121,12 +117,17 @@ internal sealed class GrpcHost
         }
     }
 
-    private void HintAtLeader(HttpResponse response)
+    private void HintAtLeader(HttpContext http)
     {
+        if (!http.Request.Headers.ContainsKey(KvorumMetadata.Hints))
+        {
+            return;
+        }
+
         var status = _context.Status;
         if (status.Leader is { } leader && leader != status.Node && _context.ClientUrlOf(leader) is { } url)
         {
-            response.Headers[KvorumMetadata.Leader] = url;
+            http.Response.Headers[KvorumMetadata.Leader] = url;
         }
     }
 

@@ -31,6 +31,7 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
             if (gate.Auth is var state && state != seen)
             {
                 seen = state;
+                gate.Tokens.ClearCache();
                 foreach (var (_, changed) in _subscribers)
                 {
                     changed();

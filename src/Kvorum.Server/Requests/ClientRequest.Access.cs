@@ -79,7 +79,7 @@ internal partial class ClientRequest
     {
         if (!_gate.IsAuthKnown)
         {
-            await CatchUpAsync().ConfigureAwait(false);
+            await CatchUpAuthAsync().ConfigureAwait(false);
         }
 
         if (_principal is null && _credentials.IsBasic && Auth.IsEnabled)
@@ -155,7 +155,7 @@ internal partial class ClientRequest
         {
             try
             {
-                await CatchUpAsync().ConfigureAwait(false);
+                await CatchUpAuthAsync().ConfigureAwait(false);
             }
             catch (ReadTimeoutException)
             {

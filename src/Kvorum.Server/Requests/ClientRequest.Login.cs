@@ -12,7 +12,7 @@ internal partial class ClientRequest
     {
         if (_gate.Status.Leader is not null || Auth.IsEnabled || !_gate.IsAuthKnown)
         {
-            await CatchUpAsync().ConfigureAwait(false);
+            await CatchUpAuthAsync().ConfigureAwait(false);
         }
 
         if (!Auth.IsEnabled)

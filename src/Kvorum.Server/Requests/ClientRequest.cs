@@ -66,7 +66,11 @@ internal partial class ClientRequest : IDisposable
         // A retry is owed its recorded result even if the permission is gone, and only the state machine knows that.
         var need = new Need(Access.User, command);
         await RequireAsync(command.Session is null ? need : new Need(Access.User)).ConfigureAwait(false);
-        await ReserveResponseAsync(command, copies).ConfigureAwait(false);
+        if (command.Session is null || await CheckAsync(need).ConfigureAwait(false) is Refusal.None)
+        {
+            await ReserveResponseAsync(command, copies).ConfigureAwait(false); // Its size reveals what compares find.
+        }
+
         var identity = _principal?.Identity;
         CommandResult result;
         try
@@ -156,6 +160,19 @@ internal partial class ClientRequest : IDisposable
     /// <summary>Waits until this node has applied every change acknowledged anywhere (thesis §6.4).</summary>
     public Task CatchUpAsync(Consistency consistency = Consistency.Linearizable) =>
         consistency is Consistency.Local ? Task.CompletedTask : Node.ReadAsync(AnyKey, consistency, Remaining, Cancel);
+
+    /// <summary>The same for users and roles, which root needs in order to clear a CORRUPT alarm.</summary>
+    public async Task CatchUpAuthAsync()
+    {
+        try
+        {
+            await CatchUpAsync().ConfigureAwait(false);
+        }
+        catch (ClusterCorruptException)
+        {
+            await AlarmsAsync().ConfigureAwait(false);
+        }
+    }
 
     public async Task TryCatchUpAsync()
     {

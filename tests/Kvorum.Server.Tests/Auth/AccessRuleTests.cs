@@ -163,6 +163,19 @@ public sealed class AccessRuleTests
         Assert.Equal(first, await SwapAsync(Alice));
     }
 
+    [Fact]
+    public async Task A_refusal_does_not_depend_on_unreadable_data()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.OkAsync(Root, "PUT /v1/kv/secret", new string('x', 1 << 20));
+        var key = Base64("secret");
+        var oversized = new { success = Enumerable.Repeat(new { request_range = new { key } }, 100) };
+        async Task<int> AskAsync(string caller) => (await cluster.AskAsync(
+            caller, "POST /v3/kv/txn", oversized, 1, ("kvorum-session", "a"), ("kvorum-sequence", "1"))).Status;
+
+        Assert.Equal((429, 403), (await AskAsync(Root), await AskAsync(Alice)));
+    }
+
     private static async Task<string> RuleOfAsync(Func<string?, Task<int>> statusOf) =>
         (await statusOf(null), await statusOf(Alice), await statusOf(Root)) switch
         {

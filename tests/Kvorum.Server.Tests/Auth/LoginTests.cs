@@ -88,6 +88,18 @@ public sealed class LoginTests
             "etcdserver: user name is empty", (await EtcdClient.FailureOfAsync(nameless.GetAsync("b"))).Detail);
     }
 
+    [Theory]
+    [InlineData("CORRUPT")]
+    [InlineData("NOSPACE")]
+    public async Task Root_can_log_in_to_clear_an_alarm(string alarm)
+    {
+        await using var cluster = await StartAsync();
+        await cluster.OkAsync(Root, "POST /v3/maintenance/alarm", new { action = "ACTIVATE", alarm });
+        var token = await cluster.LogInAsync("root");
+        await cluster.OkAsync(token, "POST /v3/maintenance/alarm", new { action = "DEACTIVATE", alarm });
+        Assert.Equal(204, await cluster.StatusAsync(token, "PUT /v1/kv/a", 1));
+    }
+
     [Fact]
     public async Task Joining_needs_the_root_role()
     {

@@ -1,6 +1,7 @@
 using System.Net.WebSockets;
 using System.Text;
 using Kvorum.Protocol.Etcd;
+using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Lab;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
@@ -33,7 +34,9 @@ public sealed class RevocationTests
         Assert.Single((await stream.NextAsync()).Events);
 
         await cluster.AdminAsync("user/changepw", new { name = "alice", password = "new" });
-        Assert.EndsWith("invalid auth token", (await stream.NextAsync()).CancelReason, StringComparison.Ordinal);
+        Assert.Equal(
+            (GrpcStatusCode.Unavailable, "etcdserver: invalid auth token"),
+            await EtcdClient.FailureOfAsync(stream.NextAsync()));
     }
 
     [Fact]
@@ -44,7 +47,9 @@ public sealed class RevocationTests
         using var stream = await client.WatchAsync();
         Assert.False((await CreateAsync(stream, "a")).Canceled);
         await cluster.AdminAsync("enable", new { });
-        Assert.EndsWith("user name is empty", (await stream.NextAsync()).CancelReason, StringComparison.Ordinal);
+        Assert.Equal(
+            (GrpcStatusCode.Unavailable, "etcdserver: user name is empty"),
+            await EtcdClient.FailureOfAsync(stream.NextAsync()));
 
         var token = await cluster.LogInAsync("root");
         using var socket = new ClientWebSocket();
