@@ -270,7 +270,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
         public KvorumOutcomeUnknownException Unknown(Exception? refusal = null) => new(
             $"{name}: the outcome is unknown: the write may have been applied. Read before retrying.{Problems()}"
-                + (refusal is null ? "" : $" The retry failed. {refusal.Message}"),
+                + (refusal is KvorumRefusedException retry ? $" A retry was refused: {retry.Reason}." : ""),
             refusal);
 
         private string Problems() => string.Concat(
