@@ -17,8 +17,8 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
 
     public string Scheme { get; } = isSecure ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
 
-    /// <summary>Authentication was enabled when the cluster started.</summary>
-    public bool NeedsLogin { get; set; } = isSecure;
+    /// <summary>Authentication is known to be enabled.</summary>
+    public bool NeedsLogin { get; set; }
 
     /// <summary>Null if the user keeps root's password elsewhere.</summary>
     public string? PasswordPath => File.Exists(_passwordPath) ? _passwordPath : null;
@@ -55,6 +55,7 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
             await Console.Error.WriteLineAsync("Enabled authentication.").ConfigureAwait(false);
         }
 
+        NeedsLogin = true;
         if (PasswordPath is not null)
         {
             await WarnIfOutdatedAsync(client.Options).ConfigureAwait(false);

@@ -139,7 +139,10 @@ internal static class UpRun
                 .ConfigureAwait(false);
             leaderSince = reports.Any(report => report.IsLeader) ? leaderSince ?? clock.Elapsed : null;
             var allFollow = reports.All(report => report is { Problem: null, Leader: not null });
-            if (leaderSince is not null && (allFollow || clock.Elapsed - leaderSince > StragglersMax))
+
+            // A new cluster accepts users only after every member has reported its version.
+            var needsAll = access is { Certificates: not null, NeedsLogin: false };
+            if (leaderSince is not null && (allFollow || (!needsAll && clock.Elapsed - leaderSince > StragglersMax)))
             {
                 output.LeaderElected(clock.Elapsed);
                 return reports;
