@@ -1,0 +1,164 @@
+#:project ../src/Kvorum.Cli/Kvorum.Cli.csproj
+#:project ../src/Kvorum.Client/Kvorum.Client.csproj
+#:property RestorePackagesWithLockFile=false
+#:property PublishAot=false
+
+// What authentication costs, measured by turns on one cluster of three nodes:
+//
+//   dotnet run -c Release bench/auth.cs [rounds, default 4] [seconds per measurement, default 2]
+//
+// 1. The rate of puts and linearizable reads with authentication off, and on for a user with 1,000 disjoint ranges.
+// 2. The 99th percentile of other requests without logins, and from the start to the end of 100 concurrent logins at
+//    the leader (half as many rounds). Every login has its own user and a new password, so no cache saves it bcrypt.
+//
+// Exits with 1 if a median rate is below 95 % or the percentile more than doubles.
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Globalization;
+using System.Net;
+using System.Net.Http.Json;
+using System.Text.Json;
+using Kvorum.Client;
+
+const int FirstPort = 22900;
+const int Permissions = 1_000;
+const string Password = "benchmark";
+
+CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
+var rounds = args.Length > 0 ? int.Parse(args[0], null) : 4;
+var seconds = args.Length > 1 ? int.Parse(args[1], null) : 2;
+var binary = Environment.GetEnvironmentVariable("KVORUM_BINARY") ?? Path.Combine(AppContext.BaseDirectory, "kvorum");
+
+// Not among the temporary files: these may be in memory, where a sync costs nothing.
+var directory = Directory.CreateDirectory($"kvorum-bench-auth-{Environment.ProcessId}").FullName;
+string[] urls = [.. Enumerable.Range(0, 3).Select(n => $"http://127.0.0.1:{FirstPort + (10 * n)}")];
+string[] guests = [.. Enumerable.Range(0, 100).Select(n => $"guest{n}")];
+using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+using var root = Connect("root");
+using var app = Connect("app");
+using var cluster = Start($"up --port {FirstPort} --output json");
+try
+{
+    _ = await cluster.StandardOutput.ReadLineAsync() ?? throw new InvalidOperationException("No cluster started.");
+    await root.Auth.AddUserAsync("root", Password);
+    await root.Auth.AddUserAsync("app", Password);
+    await root.Auth.AddRoleAsync("app");
+    await root.Auth.GrantRoleAsync("app", "app");
+
+    // Each range holds ten of the keys; the gaps between ranges keep a node from merging them.
+    await Parallel.ForAsync(0, Permissions, new ParallelOptions { MaxDegreeOfParallelism = 32 }, (i, cancel) =>
+        new(root.Auth.GrantPermissionAsync(
+            "app", PermissionType.ReadWrite, KeyRange.Between($"bench-{i:D9}0", $"bench-{i:D9}:"), cancel)));
+    await RateAsync("fill", isOn: false);
+    await RateAsync("mixed", isOn: true); // Warms up both paths.
+    await RateAsync("mixed", isOn: false);
+
+    Console.WriteLine("| measurement | without | with | median ratio | ratio by round |");
+    Console.WriteLine("| --- | ---: | ---: | ---: | --- |");
+    var puts = await CompareAsync("puts/s, authentication", rounds, isOn => RateAsync("put", isOn));
+    var reads = await CompareAsync("reads/s, authentication", rounds, isOn => RateAsync("range", isOn));
+    await root.Auth.EnableAsync();
+    await PercentileAsync(hasLogins: false);
+    var latency = await CompareAsync("p99 in µs, 100 logins", Math.Max(1, rounds / 2), PercentileAsync);
+    return puts >= 0.95 && reads >= 0.95 && latency <= 2 ? 0 : 1;
+}
+finally
+{
+    cluster.Kill(entireProcessTree: true);
+    cluster.WaitForExit();
+    Directory.Delete(directory, recursive: true);
+}
+
+static double Median(IEnumerable<double> values)
+{
+    double[] sorted = [.. values.Order()];
+    return (sorted[(sorted.Length - 1) / 2] + sorted[sorted.Length / 2]) / 2;
+}
+
+// The order alternates, so that drift affects both sides alike.
+static async Task<double> CompareAsync(string name, int rounds, Func<bool, Task<double>> measure)
+{
+    List<double> without = [], with = [];
+    for (var turn = 0; turn < 2 * rounds; turn++)
+    {
+        var isWith = turn % 4 is 1 or 2;
+        (isWith ? with : without).Add(await measure(isWith));
+    }
+
+    double[] ratios = [.. with.Zip(without, (a, b) => a / b)];
+    Console.WriteLine($"| {name} | {Median(without):N0} | {Median(with):N0} | {Median(ratios):F2} | "
+        + $"{string.Join(' ', ratios.Select(ratio => $"{ratio:F2}"))} |");
+    return Median(ratios);
+}
+
+KvorumClient Connect(string user) => new(new KvorumClientOptions
+{
+    Endpoints = [.. urls.Select(url => new Uri(url))],
+    Timeout = TimeSpan.FromMinutes(1),
+    User = user,
+    Password = Password,
+});
+
+Process Start(string arguments) => Process.Start(
+    new ProcessStartInfo(binary, arguments) { WorkingDirectory = directory, RedirectStandardOutput = true })
+    ?? throw new InvalidOperationException($"{binary} did not start.");
+
+async Task<double> RateAsync(string operation, bool isOn)
+{
+    await (isOn ? root.Auth.EnableAsync() : root.Auth.DisableAsync());
+    using var load = Start(
+        $"bench --endpoints {string.Join(',', urls)} --via leader --op {operation} --filled --keys {10 * Permissions} "
+        + $"--clients 256 --seconds {seconds} --output json{(isOn ? $" --user app:{Password}" : "")}");
+    using var output = JsonDocument.Parse(await load.StandardOutput.ReadToEndAsync());
+    var report = output.RootElement.GetProperty("load")[0];
+    return report.GetProperty("failures").GetPropertyCount() == 0
+        ? report.GetProperty("calls_per_second").GetDouble()
+        : throw new InvalidOperationException($"Requests failed: {report.GetProperty("failures")}");
+}
+
+// Eight callers without pauses, one put in five.
+async Task<double> PercentileAsync(bool hasLogins)
+{
+    var password = Guid.NewGuid().ToString("N");
+    var known = await root.Auth.ListUsersAsync();
+    await Parallel.ForEachAsync(hasLogins ? guests : [], (guest, cancel) => new(known.Contains(guest)
+        ? root.Auth.ChangePasswordAsync(guest, password + guest, cancel)
+        : root.Auth.AddUserAsync(guest, password + guest, cancel)));
+
+    var period = hasLogins ? LogInAllAsync(password) : Task.Delay(TimeSpan.FromSeconds(2 * seconds));
+    var latencies = new ConcurrentBag<double>();
+    await Task.WhenAll(Enumerable.Range(0, 8).Select(async caller =>
+    {
+        for (var i = caller; !period.IsCompleted; i++)
+        {
+            var (key, began) = ($"bench-{i % (10 * Permissions):D10}", Stopwatch.GetTimestamp());
+            await (i % 5 == 0 ? app.PutAsync(key, key) : (Task)app.GetAsync(key));
+            latencies.Add(Stopwatch.GetElapsedTime(began).TotalMicroseconds);
+        }
+    }).Append(period));
+    return latencies.Order().ElementAt(latencies.Count * 99 / 100);
+}
+
+async Task LogInAllAsync(string password)
+{
+    var pages = await Task.WhenAll(urls.Select(url => http.GetStringAsync(new Uri($"{url}/metrics"))));
+    var leader = urls.Where((_, n) => pages[n].Contains("\netcd_server_is_leader 1", StringComparison.Ordinal)).First();
+    var (clock, retries) = (Stopwatch.StartNew(), 0);
+    await Task.WhenAll(guests.Select(async name =>
+    {
+        while (true)
+        {
+            using var response = await http.PostAsJsonAsync(
+                new Uri($"{leader}/v1/auth/login"), new { name, password = password + name });
+            if (response.StatusCode < HttpStatusCode.TooManyRequests || clock.Elapsed > http.Timeout)
+            {
+                response.EnsureSuccessStatusCode();
+                return;
+            }
+
+            Interlocked.Increment(ref retries);
+            await Task.Delay(response.Headers.RetryAfter?.Delta ?? TimeSpan.FromSeconds(1));
+        }
+    }));
+    Console.Error.WriteLine($"{guests.Length} logins took {clock.Elapsed.TotalSeconds:F1} s and {retries} retries.");
+}
