@@ -42,8 +42,12 @@ internal sealed class SessionEffects
             return true;
         }
 
-        _lastUsed[stamp.Client] = index.Value;
-        if (_answers.TryAdd(
+        if (stamp.Sequence == 1 || result.Status is not CommandStatus.UserEmpty)
+        {
+            _lastUsed[stamp.Client] = index.Value;
+        }
+
+        if (result.Status is CommandStatus.PermissionDenied or CommandStatus.UserEmpty || _answers.TryAdd(
             (stamp.Client, stamp.Sequence), (index, result.Status, result.Revision, result.Count)))
         {
             return false;

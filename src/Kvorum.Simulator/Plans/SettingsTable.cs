@@ -120,6 +120,9 @@ internal static class SettingsTable
             "clock-drift-ppm", s => s.ClockDriftPerMillion,
             (s, v) => s with { ClockDriftPerMillion = (int)v }, Min: -MillionMax, Max: MillionMax),
         new("new-builds", s => s.NewBuilds, (s, v) => s with { NewBuilds = (int)v }, Max: SimSettings.PlacesMax),
+        new(
+            "auth-changes-per-minute", s => s.AuthChangesPerMinute,
+            (s, v) => s with { AuthChangesPerMinute = (int)v }, Max: 60_000),
         new("watchers", s => s.Watchers, (s, v) => s with { Watchers = (int)v }, Max: 16),
         new(
             "beyond-tolerance", s => s.IsBeyondTolerance ? 1 : 0,

@@ -114,6 +114,9 @@ public sealed record SimSettings
     /// <summary>Nodes up to this number start with the latest build, the others with one of version 1.</summary>
     public int NewBuilds { get; init; }
 
+    /// <summary>How often an administrator changes a permission; 0 leaves authentication off.</summary>
+    public int AuthChangesPerMinute { get; init; }
+
     // The planned faults: at most so many per simulated minute, 0 for off. See FaultKind.
     public IReadOnlyList<FaultRate> Faults { get; init; } = [];
 

@@ -74,8 +74,14 @@ internal static class SwarmSettings
         settings = BusyJoin(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 37), settings);
         settings = Watchers(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 3), settings);
         settings = Upgrades(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 38), settings, isCalm);
+        settings = Auth(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 39), settings);
         return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
     }
+
+    private static SimSettings Auth(ChanceSource chance, SimSettings settings) =>
+        chance.Below(6) != 0 || settings.IsBeyondTolerance
+            ? settings
+            : settings with { AuthChangesPerMinute = chance.Pick([120, 600]) };
 
     /// <summary>A third of the runs mix builds; the others use the latest throughout.</summary>
     private static SimSettings Upgrades(ChanceSource chance, SimSettings settings, bool isCalm) =>

@@ -16,6 +16,7 @@ public static class ExpectedMarks
     public static IReadOnlyList<string> All { get; } =
     [
         "append.batch", "append.of.committed", "append.refused", "append.reply.late", "apply.batch", "apply.from.disk",
+        "auth.allowed", "auth.denied", "auth.replayed",
         "campaign.started", "candidate.died", "candidate.gave.up", "client.left.in.doubt", "client.refused",
         "client.waited.long", "commit.of.several",
         "compacted.again", "compacted.at.delete", "compare.failed", "connection.of.leader.lost",

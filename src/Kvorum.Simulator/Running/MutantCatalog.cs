@@ -100,6 +100,8 @@ public static class MutantCatalog
         new(71, "promotes only a learner that catches up within a heartbeat", "thesis §4.2.1"),
         new(72, "raises the cluster version before every member is fenced", ""),
         new(73, "admits an old build after the upgrade was finalized", ""),
+        new(76, "keeps a revoked permission in the users of its role", ""),
+        new(77, "trusts its snapshot's permissions before it replays its log", ""),
     ];
 
     /// <summary>Switches one seeded bug on in this process, or off with 0.</summary>

@@ -126,6 +126,8 @@ internal sealed class SimClient
     private long Patience =>
         _mustSucceed ? Math.Max(_settings.RequestTimeout, PatienceMin) : _settings.RequestTimeout;
 
+    private bool HasIdentity => _settings.AuthChangesPerMinute > 0;
+
     private SessionStamp? Stamp(PlannedOperation operation)
     {
         if (!operation.HasSession)
@@ -173,7 +175,9 @@ internal sealed class SimClient
     private void Ask(int endpoint, long attempt, TimeSpan limit)
     {
         _world.Trace(TraceKind.Attempt, endpoint, (ulong)_number, (ulong)attempt);
-        var command = _command;
+        var command = HasIdentity && _command is not null
+            ? _command with { Identity = SimAdministrator.IdentityOf(_number) }
+            : _command;
         var query = command is null && _current is { } current ? ClientCommands.QueryOf(current) : null;
         if (_network.ClientDelay(endpoint) is { } delay && _current is { } asked)
         {
@@ -278,6 +282,14 @@ internal sealed class SimClient
                 break;
             case CommandStatus.LeaseNotFound or CommandStatus.Compacted or CommandStatus.FutureRevision:
                 End(OperationOutcome.NoEffect, default, operation.Steps, true, isAnswer: true);
+                break;
+            case CommandStatus.PermissionDenied or CommandStatus.UserEmpty when HasIdentity:
+
+            // A node below cluster version 3 drops the sender, so two attempts may differ in it.
+            case CommandStatus.SequenceReused
+                when HasIdentity && (failover.MayBeApplied || !ClientCommands.IsWrite(operation)):
+                var outcome = failover.MayBeApplied ? OperationOutcome.Unknown : OperationOutcome.NoEffect;
+                End(outcome, default, operation.Steps, true, isAnswer: true);
                 break;
             default:
                 _history.Violate("K3", $"Client {_number}, operation {operation.Number}: {result.Status}.");

@@ -42,10 +42,11 @@ internal sealed class SimRun
         var changes = new ChangeLedger(_leases, _marks);
         var asksMore = Asks(plan, kind => kind > StepKind.CompareValue);
         var upgrades = new UpgradeRules(_settings, _roster, _marks);
+        var auth = _settings.AuthChangesPerMinute > 0 ? new AuthRules(_roster, _marks) : null;
         _observers =
         [
             _marks, new Rules(_settings), _roster, atlas, _ledger, new LearnerPromotion(_settings), upgrades,
-            .. observers,
+            .. auth is null ? observers : [auth, .. observers],
         ];
         if (_settings.Watchers > 0 || asksMore)
         {
@@ -78,6 +79,7 @@ internal sealed class SimRun
         _nodes = [.. Enumerable.Range(1, count).Select(place => new SimNode(around, place, _settings.Voters))];
         _network.Place(_nodes);
         upgrades.Nodes = _nodes;
+        auth?.Nodes = _nodes;
         _history = new SimHistory(_observers, _ledger, Violate)
         {
             Rules = asksMore ? new AnswerRules(changes, _leases, _marks) : null,
@@ -115,6 +117,11 @@ internal sealed class SimRun
         }
 
         _faults.Plan(_plan.Faults);
+        if (_settings.AuthChangesPerMinute > 0)
+        {
+            new SimAdministrator(_world, _plan, _nodes).ScheduleNext();
+        }
+
         RunUntil(_settings.SafetyPhase, LetClientsKnowAll);
         LetOperatorsFinish();
         if (_faults.HasLost)

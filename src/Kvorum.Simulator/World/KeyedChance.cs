@@ -17,6 +17,7 @@ public enum ChanceStream : byte
     Fault = 12,
     Machine = 13,
     Watch = 14,
+    Auth = 15,
 }
 
 /// <summary>

@@ -38,4 +38,7 @@ internal static class KvMutants
 
     /// <summary>56: answers an append with the length before it.</summary>
     internal static bool AppendWrongLength => Raft.RaftMutants.Active == 56;
+
+    /// <summary>76: keeps a revoked permission in the users of its role.</summary>
+    internal static bool KeepsRevokedPermission => Raft.RaftMutants.Active == 76;
 }

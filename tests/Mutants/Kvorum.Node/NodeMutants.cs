@@ -54,4 +54,7 @@ internal static class NodeMutants
 
     /// <summary>75: acknowledges a renewal without extending the lease. For 'verify cluster'.</summary>
     internal static bool RenewalIgnored => Raft.RaftMutants.Active == 75;
+
+    /// <summary>77: trusts its snapshot's permissions before it replays its log.</summary>
+    internal static bool TrustsAuthBeforeReplay => Raft.RaftMutants.Active == 77;
 }

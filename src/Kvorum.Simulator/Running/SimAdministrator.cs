@@ -1,0 +1,86 @@
+using System.Text;
+using Kvorum.Kv;
+
+namespace Kvorum.Simulator;
+
+/// <summary>Enables authentication and changes permissions through random nodes, without waiting for results.</summary>
+internal sealed class SimAdministrator(SimWorld world, SimPlan plan, SimNode[] nodes)
+{
+    /// <summary>Each has a role of the same name.</summary>
+    private static readonly string[] Users = ["even", "odd"];
+
+    private static readonly KeyPermission AllKeys = new(KeyAccess.ReadWrite, new byte[1], new byte[1]);
+
+    private readonly ChanceSource _chance = new(world.Chance, ChanceStream.Auth, 0);
+
+    private readonly byte[][] _keys =
+    [
+        [0],
+        .. plan.Operations.SelectMany(operation => operation.Steps).Where(step => step.Kind <= StepKind.CompareValue)
+            .Select(step => step.Key).Distinct().Select(Encoding.UTF8.GetBytes),
+    ];
+
+    public static AuthIdentity IdentityOf(int client) => new(Users[client % Users.Length], ulong.MaxValue);
+
+    public void ScheduleNext()
+    {
+        var at = world.Now + 1 + _chance.Exponential(60_000_000 / plan.Settings.AuthChangesPerMinute);
+        if (at < plan.Settings.SafetyPhase)
+        {
+            world.At(at, Act);
+        }
+    }
+
+    private static IEnumerable<Command> Setup() =>
+        Users.Append(AuthRole.Root).SelectMany(name => new AuthChange[]
+        {
+            new(AuthAction.AddUser) { User = name },
+            new(AuthAction.AddRole) { Role = name },
+            new(AuthAction.GrantRole) { User = name, Role = name },
+            new(AuthAction.GrantPermission) { Role = name, Permission = AllKeys },
+        });
+
+    private void Act()
+    {
+        ScheduleNext();
+        var node = _chance.Pick(nodes);
+        if (node.PausedUntil > world.Now || node.Process is not
+            { IsOpen: true, Kvorum.Status.ClusterVersion: >= ClusterVersion.Authentication } process)
+        {
+            return;
+        }
+
+        var auth = process.Kvorum.Auth;
+        var isSetUp = auth.Users.Count() > Users.Length && auth.FindUser(AuthRole.Root) is { IsRoot: true };
+        foreach (var command in isSetUp ? [Next(auth)] : Setup())
+        {
+            new SimRequest(process, _ => { }).Begin(
+                command with { Identity = new(AuthRole.Root, ulong.MaxValue) }, query: null, lease: 0, isLocal: false,
+                TimeSpan.FromMicroseconds(plan.Settings.RequestTimeout));
+        }
+
+        process.AfterWork();
+    }
+
+    private Command Next(AuthState auth)
+    {
+        var (user, role) = (_chance.Pick(Users), _chance.Pick(Users));
+        return _chance.Below(20) switch
+        {
+            _ when !auth.IsEnabled => new AuthChange(AuthAction.Enable),
+            0 => new AuthChange(AuthAction.Disable),
+            1 => new AuthChange(AuthAction.RevokeRole) { User = user, Role = role },
+            < 4 => new AuthChange(AuthAction.GrantRole) { User = user, Role = role },
+            < 6 => new TokenChange((TokenAction)_chance.Below(3), (uint)_chance.Below(4), world.Now, 2 * world.Now),
+            < 12 when auth.FindRole(role) is { Permissions: [_, ..] held } =>
+                new AuthChange(AuthAction.RevokePermission) { Role = role, Permission = _chance.Pick(held) },
+            var draw => new AuthChange(AuthAction.GrantPermission)
+            {
+                Role = role,
+                Permission = draw < 15
+                    ? AllKeys
+                    : new((KeyAccess)(1 + _chance.Below(3)), _chance.Pick(_keys), draw < 17 ? [] : _chance.Pick(_keys)),
+            },
+        };
+    }
+}
