@@ -9,8 +9,6 @@ public sealed partial class KvorumNode
 
     public AuthState Auth => _recovery.Machine.Auth;
 
-    public Task AuthChanged => _auth.Changed;
-
     public bool IsAuthKnown => _auth.IsKnown;
 
     private bool SupportsAuth => _recovery.Machine.ClusterVersion >= ClusterVersion.Authentication;

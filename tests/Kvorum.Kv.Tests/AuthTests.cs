@@ -40,6 +40,16 @@ public sealed class AuthTests : IDisposable
     }
 
     [Theory]
+    [InlineData("bob", null)]
+    [InlineData("root", "$hash")]
+    public void Of_the_users_without_a_password_only_root_can_get_one(string user, string? hash)
+    {
+        _test.Do(Change(Disable), Change(DeleteUser, user), Change(AddUser, user) with { PasswordHash = null });
+        _test.Do(Change(ChangePassword, user));
+        Assert.Equal(hash, Auth.FindUser(user)!.PasswordHash);
+    }
+
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void Every_part_of_a_command_needs_its_permission(bool isInUntakenNestedBranch)

@@ -46,11 +46,7 @@ public sealed class AuthTests
         }
 
         cluster.Start(2);
-        for (var changed = cluster[1].AuthChanged; !cluster[1].IsAuthKnown; changed = cluster[1].AuthChanged)
-        {
-            await changed.WaitAsync(TestCluster.Patience, Cancel);
-        }
-
+        await TestCluster.UntilAsync("known permissions", () => cluster[1].IsAuthKnown);
         Assert.True(cluster[1].Auth.IsEnabled);
     }
 
@@ -58,10 +54,10 @@ public sealed class AuthTests
     public async Task A_protected_node_compacts_and_raises_its_space_alarm()
     {
         await using var cluster = await TestCluster.StartAsync(
-            1, options => options with { HistoryRevisions = 1, EngineBytesMax = 1 << 20 });
+            1, options => options with { HistoryAge = TimeSpan.FromSeconds(1), EngineBytesMax = 1 << 20 });
         await EnableAsync(cluster[1]);
         var put = TestCluster.PutOf("k", "v");
-        await RunAsync(cluster[1], put, put, put, put with { Value = new byte[1 << 20] });
+        await RunAsync(cluster[1], put, put with { Value = new byte[1 << 20] });
         await TestCluster.UntilAsync(
             "a compaction and an alarm", () => cluster[1].Status is { CompactedRevision: > 0, Alarms.Count: 1 });
     }
@@ -81,14 +77,9 @@ public sealed class AuthTests
         Assert.Equal(new CommandResult(CommandStatus.Ok, 3) { IsDetailDropped = true }, retried);
     }
 
-    internal static async Task EnableAsync(KvorumNode node)
-    {
-        await RunAsync(node, AddRoot, AddRoot with { Action = AuthAction.GrantRole, Role = "root" });
-        var changed = node.AuthChanged;
-        Assert.False(changed.IsCompleted);
-        await RunAsync(node, new AuthChange(AuthAction.Enable));
-        Assert.True(changed.IsCompleted);
-    }
+    internal static Task EnableAsync(KvorumNode node) => RunAsync(
+        node, AddRoot, AddRoot with { Action = AuthAction.GrantRole, Role = "root" },
+        new AuthChange(AuthAction.Enable));
 
     private static async Task<CommandResult> RunAsync(KvorumNode node, params Command[] commands)
     {

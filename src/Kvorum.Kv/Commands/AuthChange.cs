@@ -26,7 +26,7 @@ public sealed record AuthChange(AuthAction Action) : Command
 
     public string Role { get; init; } = "";
 
-    /// <summary>A bcrypt hash. A user who is added without one never gets one.</summary>
+    /// <summary>A bcrypt hash. A user added without one never gets one, except root, for recovery.</summary>
     public string? PasswordHash { get; init; }
 
     /// <summary>Revoking ignores its access.</summary>
@@ -90,8 +90,7 @@ public sealed record AuthChange(AuthAction Action) : Command
             : auth.SetUser(User, new AuthUser(User, PasswordHash, [], revision)),
         _ when user is null => CommandStatus.UserNotFound,
         AuthAction.DeleteUser => auth.SetUser(User, null),
-        AuthAction.ChangePassword => auth.SetUser(
-            User, new AuthUser(User, user.PasswordHash is null ? null : PasswordHash ?? "", user.Roles, revision)),
+        AuthAction.ChangePassword => auth.SetUser(User, new AuthUser(User, NewHashOf(user), user.Roles, revision)),
         AuthAction.GrantRole => Role != AuthRole.Root && auth.State.FindRole(Role) is null ? CommandStatus.RoleNotFound
             : user.Roles.Contains(Role) ? CommandStatus.Ok
             : auth.SetUser(User, user.WithRoles(user.Roles.Add(Role))),
@@ -99,6 +98,9 @@ public sealed record AuthChange(AuthAction Action) : Command
             ? auth.SetUser(User, user.WithRoles(user.Roles.Remove(Role)))
             : CommandStatus.RoleNotGranted,
     };
+
+    private string? NewHashOf(AuthUser user) =>
+        user is { PasswordHash: null, Name: not AuthRole.Root } ? null : PasswordHash ?? "";
 
     private CommandStatus ChangeRole(AuthTable auth, AuthRole? role) => (Action, Permission) switch
     {

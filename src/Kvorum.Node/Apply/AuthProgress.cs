@@ -4,21 +4,16 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Signals new auth states, and knows whether the log has been replayed far enough to trust them: a node restarts from
+/// Knows whether the log has been replayed far enough to trust the users and roles: a node restarts from
 /// a snapshot that may predate a revocation, or authentication itself.
 /// </summary>
 internal sealed class AuthProgress(KvMachine machine)
 {
-    private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isKnown;
-    private AuthState _signalled = machine.Auth;
     private EntryId? _awaited;
 
     /// <summary>Any thread.</summary>
     public bool IsKnown => _isKnown;
-
-    /// <summary>Any thread.</summary>
-    public Task Changed => _changed.Task;
 
     /// <summary>Finds the last unapplied entry that may restrict access. Call it before the applier starts.</summary>
     public void Inspect(RecoveredState log)
@@ -36,7 +31,7 @@ internal sealed class AuthProgress(KvMachine machine)
             }
         }
 
-        Signal(_awaited is null);
+        _isKnown = _awaited is null;
     }
 
     /// <summary>A gap may hide any change, so every sign of authentication in the rest counts.</summary>
@@ -46,27 +41,13 @@ internal sealed class AuthProgress(KvMachine machine)
             .Where(entry => entry.Index > machine.Applied
                 && Decode(entry) is AuthChange or { Identity.IsTrusted: false })
             .Select(entry => (EntryId?)entry.Id).LastOrDefault();
-        Signal(_awaited is null && !machine.Auth.IsEnabled);
+        _isKnown = _awaited is null && !machine.Auth.IsEnabled;
     }
 
     /// <summary>Applier's thread. After an entry of a later term, the awaited one is applied or overwritten.</summary>
-    public void OnApplied(EntryId last)
-    {
-        var isKnown = _awaited is not { } awaited || last.Index >= awaited.Index || last.Term > awaited.Term;
-        if (isKnown != _isKnown || _signalled != machine.Auth)
-        {
-            Signal(isKnown);
-        }
-    }
+    public void OnApplied(EntryId last) =>
+        _isKnown = _awaited is not { } awaited || last.Index >= awaited.Index || last.Term > awaited.Term;
 
     private static Command? Decode(in LogEntry entry) =>
         entry.Kind is EntryKind.Command && CommandCodec.TryDecode(entry.Payload, out var command) ? command : null;
-
-    private void Signal(bool isKnown)
-    {
-        var changed = _changed;
-        (_isKnown, _signalled) = (isKnown, machine.Auth);
-        _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        changed.SetResult();
-    }
 }

@@ -72,7 +72,8 @@ internal sealed class EntryTarget : FuzzTarget
 /// <summary>Commands, as they stand in the log.</summary>
 internal sealed class CommandTarget : FuzzTarget
 {
-    public override IEnumerable<byte[]> Seeds() => Samples.Of<Command>().Select(Encode);
+    public override IEnumerable<byte[]> Seeds() =>
+        Samples.Of<Command>().Concat(StateSnapshotTarget.Commands()).Select(Encode);
 
     public override string Read(byte[] input)
     {
@@ -155,7 +156,7 @@ internal sealed class StateSnapshotTarget : FuzzTarget
         return machine;
     }
 
-    private static IEnumerable<Command> Commands()
+    internal static IEnumerable<Command> Commands()
     {
         yield return new LeaseGrant(7, 60);
         yield return new Put("a"u8.ToArray(), "1"u8.ToArray()) { Lease = 7 };
@@ -168,6 +169,15 @@ internal sealed class StateSnapshotTarget : FuzzTarget
         yield return new Put("c"u8.ToArray(), StringList.Encode([new string('x', 520)]));
         yield return new Append("c"u8.ToArray(), "1"u8.ToArray());
         yield return new Append("c"u8.ToArray(), "2"u8.ToArray());
+        yield return new SetClusterVersion(ClusterVersion.Authentication);
+        var change = new AuthChange(AuthAction.AddUser) { User = "root", Role = "root", PasswordHash = "hash" };
+        yield return change;
+        yield return change with { Action = AuthAction.AddRole };
+        yield return change with { Action = AuthAction.GrantRole };
+        var permission = new KeyPermission(KeyAccess.Read, "a"u8.ToArray(), "b"u8.ToArray());
+        yield return change with { Action = AuthAction.GrantPermission, Permission = permission };
+        yield return new AuthChange(AuthAction.Enable) { Identity = AuthIdentity.Trusted };
+        yield return new TokenChange(TokenAction.Issue, 1, 2, 3) { Identity = new("root", 9) };
     }
 
     private static byte[] Capture(KvMachine machine)

@@ -140,14 +140,14 @@ internal sealed class Sample
         return target == CompareTarget.Value ? compare with { Number = 0 } : compare with { Value = default };
     });
 
-    /// <summary>One operation of every kind; its session is that of the whole transaction.</summary>
+    /// <summary>One operation of every kind; its session and sender are those of the whole transaction.</summary>
     private IEnumerable<object> Operations(int depth) => Settable(typeof(TxnOperation))
         .Where(property => depth + 1 < DepthMax || property.PropertyType != typeof(Txn))
         .Select(property =>
         {
             var operation = new TxnOperation();
             var made = Make(property.PropertyType, depth + 1);
-            property.SetValue(operation, made is Command command ? command with { Session = null } : made);
+            property.SetValue(operation, made is Command part ? part with { Session = null, Identity = null } : made);
             return operation;
         });
 
