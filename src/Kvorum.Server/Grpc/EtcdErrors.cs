@@ -74,7 +74,7 @@ internal static class EtcdErrors
     {
         GrpcException grpc => (grpc.Code, grpc.Detail),
         CallerRefusedException refused => StatusOf(Of(refused.Refusal)),
-        NoLeaderException => (GrpcStatusCode.Unavailable, NoLeaderText),
+        NoLeaderException or AuthUnknownException => (GrpcStatusCode.Unavailable, NoLeaderText),
         OverloadedException => (GrpcStatusCode.ResourceExhausted, "etcdserver: too many requests"),
         ExceedsBudgetException => (GrpcStatusCode.ResourceExhausted, $"kvorum: {failure.Message}"),
         ClusterVersionException => (GrpcStatusCode.FailedPrecondition, $"kvorum: {failure.Message}"),

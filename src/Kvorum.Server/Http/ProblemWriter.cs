@@ -21,7 +21,7 @@ internal static class ProblemWriter
         CallerRefusedException { Refusal: Refusal.PermissionDenied } => Problem.PermissionDenied,
         CallerRefusedException { Refusal: Refusal.TooManyLogins } => Problem.TooManyLogins,
         CallerRefusedException => Problem.Unauthenticated,
-        NoLeaderException => Problem.NoLeader,
+        NoLeaderException or AuthUnknownException => Problem.NoLeader,
         OverloadedException => Problem.Overloaded,
         ExceedsBudgetException => Problem.TooLarge,
         DiskFullException => Problem.DiskFull,

@@ -79,7 +79,7 @@ internal partial class ClientRequest
     {
         if (!_gate.IsAuthKnown)
         {
-            await CatchUpAuthAsync().ConfigureAwait(false);
+            await CatchUpOrAsync(() => new AuthUnknownException()).ConfigureAwait(false);
         }
 
         if (_principal is null && _credentials.IsBasic && Auth.IsEnabled)
@@ -143,6 +143,18 @@ internal partial class ClientRequest
         return found is null ? null : _principal = found;
     }
 
+    private async Task CatchUpOrAsync(Func<KvorumException> failure)
+    {
+        try
+        {
+            await CatchUpAuthAsync().ConfigureAwait(false);
+        }
+        catch (ReadTimeoutException)
+        {
+            throw failure();
+        }
+    }
+
     private Task TryCatchUpWithLeaderAsync() => _gate.Status.Leader is null ? Task.CompletedTask : TryCatchUpAsync();
 
     /// <summary>
@@ -153,14 +165,7 @@ internal partial class ClientRequest
     {
         if (_gate.Status.Role is not NodeRole.Leader || Auth.FindUser("root") is not null)
         {
-            try
-            {
-                await CatchUpAuthAsync().ConfigureAwait(false);
-            }
-            catch (ReadTimeoutException)
-            {
-                throw new NoLeaderException();
-            }
+            await CatchUpOrAsync(() => new NoLeaderException()).ConfigureAwait(false);
         }
 
         await RequireAsync(new Need(_rule is Access.Member ? Access.Member : Access.Root)).ConfigureAwait(false);
