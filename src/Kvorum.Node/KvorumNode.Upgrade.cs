@@ -43,7 +43,9 @@ public sealed partial class KvorumNode
     /// <returns>Null if finalization has begun, else what the operator must do first.</returns>
     internal string? BeginFinalizing()
     {
-        var obstacles = VersionChecks.Obstacles(Status, _options.SupportedVersion);
+        var obstacles = _transport.CarriesVersions
+            ? VersionChecks.Obstacles(Status, _options.SupportedVersion)
+            : "The transport must deliver PeerHello.Versions and set ITransport.CarriesVersions.";
         if (obstacles is null)
         {
             _fence.Raise(_options.SupportedVersion);

@@ -19,6 +19,8 @@ internal sealed class MemoryNetwork
     /// <summary>Connections that a node gave up, from and to.</summary>
     public ConcurrentQueue<(ulong From, ulong To)> Resets { get; } = new();
 
+    public bool CarriesVersions { get; set; } = true;
+
     public ITransport PortOf(ulong node) => new Port(this, node);
 
     /// <summary>Cuts all links of a node, in both directions; both ends notice.</summary>
@@ -106,7 +108,7 @@ internal sealed class MemoryNetwork
             return false;
         }
 
-        var refusal = other.Judge(gate.HelloTo(peer)) ?? gate.Judge(other.HelloTo(one.Node));
+        var refusal = other.Judge(Carry(gate.HelloTo(peer))) ?? gate.Judge(Carry(other.HelloTo(one.Node)));
         bool isBoth;
         lock (_lock)
         {
@@ -132,6 +134,8 @@ internal sealed class MemoryNetwork
 
         return true;
     }
+
+    private PeerHello Carry(PeerHello hello) => CarriesVersions ? hello : hello with { Versions = default };
 
     /// <summary>Closes the links between two nodes, and tells both.</summary>
     private void Drop(ulong one, ulong other)
@@ -183,6 +187,8 @@ internal sealed class MemoryNetwork
         public ulong[] Peers => _peers;
 
         public PeerGate? Gate { get; private set; }
+
+        public bool CarriesVersions => network.CarriesVersions;
 
         public void Send(ulong peer, ReadOnlySpan<byte> frame)
         {

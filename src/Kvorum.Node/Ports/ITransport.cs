@@ -8,6 +8,12 @@ namespace Kvorum.Node;
 public interface ITransport
 {
     /// <summary>
+    /// Whether <see cref="PeerHello.Versions"/> reaches the peer. Without it every peer looks like an old build, so the
+    /// cluster stays at version 1.
+    /// </summary>
+    bool CarriesVersions => false;
+
+    /// <summary>
     /// Queues one frame and returns at once; the bytes are copied. Any thread. Dropped silently when there is no
     /// connection or the peer's queue is full: the protocol repeats itself.
     /// </summary>

@@ -32,7 +32,7 @@ internal sealed class VersionFence
     {
         (_options, _transport, _logger) = (options, transport, logger);
         (_directory, _machine) = (recovery.Directory, recovery.Machine);
-        _bootstrapVersion = options.SupportedVersion;
+        _bootstrapVersion = transport.CarriesVersions ? options.SupportedVersion : ClusterVersion.Initial;
         if (recovery.IsBootstrapping && _directory.Identity.Peers.Count == 0)
         {
             _unmet = [.. recovery.Awaited];

@@ -11,6 +11,8 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
 {
     private readonly ConcurrentDictionary<ulong, Peer> _peers = new();
 
+    public bool CarriesVersions => transport.CarriesVersions;
+
     /// <summary>Applies the faults as they are now.</summary>
     public void Follow()
     {

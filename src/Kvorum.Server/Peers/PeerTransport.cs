@@ -77,6 +77,8 @@ internal sealed class PeerTransport : ITransport
         return names.Length * 2 > links.Count && !links.Any(link => link.IsUp) ? names : [];
     }
 
+    public bool CarriesVersions => true;
+
     public void Send(ulong peer, ReadOnlySpan<byte> frame)
     {
         ArgumentOutOfRangeException.ThrowIfZero(frame.Length);

@@ -25,6 +25,8 @@ internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITr
         ? told
         : process.Node.Contacts.FirstOrDefault(contact => contact.Node == (ulong)place)?.PeerUrl ?? "";
 
+    public bool CarriesVersions => true;
+
     public void Send(ulong peer, ReadOnlySpan<byte> frame)
     {
         if (!process.IsAlive || IsStopped)
