@@ -82,7 +82,10 @@ public sealed class MemberTests
         await ChangeAsync(leader, Replace(old, 4));
         await cluster.VotesAsync(4);
         await TestCluster.UntilAsync("it knows that it was removed", () => cluster[old].Status.IsRemoved);
+        var hello = cluster[old].Gate.HelloTo(leader.Status.Node);
         await cluster.StopAsync(old);
+        await TestCluster.UntilAsync("a refusal that says how to rejoin", () =>
+            leader.Gate.Judge(hello)?.Contains("add it as a new member", StringComparison.Ordinal) is true);
         var again = await Assert.ThrowsAsync<MemberChangeRefusedException>(() => ChangeAsync(leader, Replace(4, old)));
         Assert.Contains("use a new name", again.Message, StringComparison.Ordinal);
     }

@@ -251,7 +251,7 @@ public sealed record NodeStatus
     public IReadOnlyList<ulong> AwaitedVoters { get; init; } = [];
 
     /// <summary>
-    /// This node was removed from the cluster: it takes no more part, and its name must not be used again.
+    /// This node was removed from the cluster: it takes no more part, and its id must not be used again.
     /// </summary>
     public bool IsRemoved { get; init; }
 

@@ -235,8 +235,8 @@ internal sealed class PeerLedger(
 
         if (_membership.WasRemoved(new NodeId(hello.Node)))
         {
-            return $"node {hello.Node:x} was removed from this cluster: use a new name and an empty data directory "
-                + "(kvorum member add).";
+            return $"node {hello.Node:x} was removed from this cluster: add it as a new member with an empty data "
+                + "directory (kvorum member add).";
         }
 
         // Who hears no leader may have been away while the cluster grew: the stranger may be the leader.

@@ -102,7 +102,7 @@ internal static partial class Log
     public static partial void MembershipCommitted(ILogger logger, ulong index, string members);
 
     [LoggerMessage(1042, LogLevel.Warning,
-        "This node was removed from the cluster; stop it. To rejoin, it needs a new name and an empty data directory.")]
+        "This node was removed from the cluster; stop it. It can rejoin as a new member with an empty data directory.")]
     public static partial void Removed(ILogger logger);
 
     [LoggerMessage(1031, LogLevel.Warning,
