@@ -57,7 +57,8 @@ public sealed class VerifyChecksTests
             rounds.Add(fault);
         }
 
-        Assert.Empty(settings.Faults.Except(rounds));
+        Assert.Empty(settings.Faults.Except(rounds.TakeWhile(fault => fault != "finalize")));
+        Assert.Empty(settings.Faults.Except(rounds.SkipWhile(fault => fault != "finalize")));
         Assert.Equal(transitions.Split(' '), rounds.Where(fault => !settings.Faults.Contains(fault)));
     }
 
@@ -78,6 +79,12 @@ public sealed class VerifyChecksTests
         Assert.Empty(Coverage.Gaps(Settings, statistics));
         statistics.Rounds.AddRange(Enumerable.Repeat(kill with { IsVerified = false }, 2));
         Assert.Equal(["2 of 4 rounds"], Coverage.Gaps(Settings, statistics));
+        statistics.Rounds.AddRange([kill with { Fault = "finalize" }, kill]);
+        statistics.Count(Coverage.Upgrades);
+        statistics.Count(Coverage.Rollbacks);
+        Assert.Equal(
+            ["no 'pause' round after finalizing", "4 of 6 rounds"],
+            Coverage.Gaps(Settings with { OldProgram = "old" }, statistics));
     }
 
     [Fact]

@@ -22,11 +22,15 @@ internal sealed record Coverage(string Name, int Min)
     {
         var verified = statistics.Rounds.FindAll(round => round.IsVerified);
         var total = statistics.Rounds.Count;
+        var finalized = statistics.Rounds.SkipWhile(round => round.Fault != "finalize")
+            .Where(round => round.IsVerified).Select(round => round.Fault);
         return
         [
             .. Of(settings).Where(item => statistics[item] < item.Min)
                 .Select(item => $"{statistics[item]} of {item.Min} {item.Name}"),
             .. settings.Faults.Except(verified.Select(round => round.Fault)).Select(fault => $"no '{fault}' round"),
+            .. (settings.OldProgram is null ? [] : settings.Faults.Except(finalized))
+                .Select(fault => $"no '{fault}' round after finalizing"),
 
             // An interruption leaves one round unverified.
             .. total - verified.Count > 1 + (total / 10) ? [$"{verified.Count} of {total} rounds"] : (string[])[],

@@ -12,8 +12,8 @@ internal static class FaultSchedule
     ];
 
     /// <summary>
-    /// Shuffled passes over the faults; the first pass always completes. With an old program, each pass begins with a
-    /// rollback and an upgrade, until the upgrade is finalized in the second half of the run.
+    /// Shuffled passes over the faults; the first at each cluster version always completes. With an old program, each
+    /// pass begins with a rollback and an upgrade, until the upgrade is finalized in the second half of the run.
     /// </summary>
     public static IEnumerable<string> Of(VerifySettings settings, Func<TimeSpan> elapsed)
     {
@@ -26,9 +26,10 @@ internal static class FaultSchedule
                 : elapsed() < settings.Duration / 2 ? ["rollback", "upgrade"]
                 : ["finalize"];
             canRollBack &= transitions is not ["finalize"];
+            var isWhole = isFirst || transitions is ["finalize"];
             var faults = settings.Faults.ToArray();
             random.Shuffle(faults);
-            foreach (var fault in transitions.Concat(faults.TakeWhile(_ => isFirst || elapsed() < settings.Duration)))
+            foreach (var fault in transitions.Concat(faults.TakeWhile(_ => isWhole || elapsed() < settings.Duration)))
             {
                 yield return fault;
             }
