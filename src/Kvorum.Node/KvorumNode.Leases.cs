@@ -50,7 +50,7 @@ public sealed partial class KvorumNode
     {
         cancel.ThrowIfCancellationRequested();
         using var view = _readable.TryOpenView() ?? throw new NodeStoppedException(Asked);
-        return Task.FromResult(query.Execute(view));
+        return Task.FromResult(query.Execute(view, cancel));
     }
 
     public async Task<NodeCapture> CaptureAsync(CancellationToken cancel)

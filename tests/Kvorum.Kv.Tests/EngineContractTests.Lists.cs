@@ -46,6 +46,7 @@ public abstract partial class EngineContractTests
             replicas[random.Next(3)].Machine.Restore(Source(snapshot), new Term(1));
             Assert.Equal(Observe(model), Observe(tested));
             Assert.Equal(Observe(model), Observe(withoutDeltas));
+            Assert.Equal(DeltaHash(memory), DeltaHash(tested));
             if (testedBefore is not null)
             {
                 Assert.Equal(Observe(modelBefore), Observe(testedBefore));
@@ -85,6 +86,13 @@ public abstract partial class EngineContractTests
         Assert.InRange(test.Snapshot().Length, 1, 3_000_000);
         Assert.Equal(Text(StringList.Encode(Enumerable.Repeat(ListItem, 10_000))), test.Get("a"));
         Assert.Equal(Text(StringList.Encode(Enumerable.Repeat(ListItem, 4_999))), test.Get("a", atRevision: 5_000));
+    }
+
+    private static uint DeltaHash(TestMachine test)
+    {
+        test.Machine.Publish();
+        using var view = test.Engine.OpenView();
+        return new HashQuery(0) { HashesDeltas = true }.Execute(view).Hash;
     }
 
     private static Command NextListCommand(Random random, long revision)

@@ -61,6 +61,28 @@ public class HashQueryTests
         Assert.Equal(CommandStatus.Compacted, Hash(test, 9).Status);
     }
 
+    [Fact]
+    public void Hashing_deltas_assembles_no_list_and_any_hash_can_be_cancelled()
+    {
+        Assert.NotEqual(HashAfter("x"), HashAfter("y"));
+
+        static uint HashAfter(string item)
+        {
+            using var test = new TestMachine(engine: MemoryEngine.Create());
+            test.Apply(new SetClusterVersion(ClusterVersion.IncrementalAppend));
+            test.Append("a", new string('x', 100_000));
+            test.Append("a", item);
+            test.Machine.Publish();
+            using var view = test.Engine.OpenView();
+            Assert.Throws<OperationCanceledException>(() => new HashQuery(0).Execute(view, new(canceled: true)));
+
+            var allocated = GC.GetAllocatedBytesForCurrentThread();
+            var hash = new HashQuery(0) { HashesDeltas = true }.Execute(view).Hash;
+            Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, 50_000);
+            return hash;
+        }
+    }
+
     private static HashResult Hash(TestMachine test, long revision)
     {
         using var view = test.Machine.Engine.OpenView();

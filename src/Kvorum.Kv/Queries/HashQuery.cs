@@ -7,8 +7,17 @@ namespace Kvorum.Kv;
 /// <param name="AtRevision">0 or less: the newest.</param>
 public sealed record HashQuery(long AtRevision)
 {
+    /// <summary>
+    /// Hashes a list's deltas instead of every version whole, so the work is linear in the stored bytes. Comparable
+    /// only between engines that hold the same deltas.
+    /// </summary>
+    public bool HashesDeltas { get; init; }
+
     /// <summary>Runs on a view, on any thread; reads every row.</summary>
-    public HashResult Execute(IEngineView view)
+    public HashResult Execute(IEngineView view) => Execute(view, CancellationToken.None);
+
+    /// <summary>The same, checking for cancellation at each row.</summary>
+    public HashResult Execute(IEngineView view, CancellationToken cancel)
     {
         var revision = AtRevision <= 0 ? view.Revision : AtRevision;
         if (revision > view.Revision || revision < view.CompactedRevision)
@@ -17,7 +26,7 @@ public sealed record HashQuery(long AtRevision)
             return new HashResult(status, 0, view.Revision, view.CompactedRevision, revision);
         }
 
-        var visitor = new Visitor(view.CompactedRevision, revision);
+        var visitor = new Visitor(view.CompactedRevision, revision, HashesDeltas, cancel);
         view.ScanAll(ref visitor);
         return new HashResult(CommandStatus.Ok, visitor.Finish(), view.Revision, view.CompactedRevision, revision);
     }
@@ -25,7 +34,7 @@ public sealed record HashQuery(long AtRevision)
     /// <summary>
     /// Of each key: all rows above the compacted revision, and the newest at or below it unless that is a tombstone.
     /// </summary>
-    private struct Visitor(long compacted, long revision) : IRowVisitor
+    private struct Visitor(long compacted, long revision, bool hashesDeltas, CancellationToken cancel) : IRowVisitor
     {
         private readonly ListBuffer _list = new();
         private bool _isInChain;
@@ -36,6 +45,7 @@ public sealed record HashQuery(long AtRevision)
 
         public bool Visit(in Row row)
         {
+            cancel.ThrowIfCancellationRequested();
             if (row.Header.Mod.Main > revision)
             {
                 return true;
@@ -81,6 +91,7 @@ public sealed record HashQuery(long AtRevision)
         {
             hash.Add(row.Key);
             hash.Add(!row.IsDelta ? row.Value
+                : hashesDeltas && row.IsDeltaAfter(compacted) ? row.Delta.Encoded
                 : _isInChain && row.IsDeltaAfter(compacted) ? _list.Apply(row.Delta)
                 : _list.Set(row));
             _isInChain = row.IsDelta;

@@ -109,7 +109,8 @@ public sealed class EngineConversion : IDisposable
 
     private static ConversionResult Compare(KvMachine old, KvMachine made)
     {
-        var (expected, found) = (ResultOf(old), ResultOf(made));
+        var hashesDeltas = old.Engine is IDeltaEngine && made.Engine is IDeltaEngine;
+        var (expected, found) = (ResultOf(old, hashesDeltas), ResultOf(made, hashesDeltas));
         return expected == found
             ? found
             : throw new EngineCorruptException(
@@ -117,11 +118,11 @@ public sealed class EngineConversion : IDisposable
                 + "kept.");
     }
 
-    private static ConversionResult ResultOf(KvMachine machine)
+    private static ConversionResult ResultOf(KvMachine machine, bool hashesDeltas = true)
     {
         using var view = machine.Engine.OpenView();
         return new ConversionResult(
             machine.Applied.Value, machine.Revision, machine.Engine.KeyCount, machine.StateHash,
-            new HashQuery(0).Execute(view).Hash);
+            new HashQuery(0) { HashesDeltas = hashesDeltas }.Execute(view).Hash);
     }
 }
