@@ -15,6 +15,9 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
     public long CompactedRevision => Open.State.Compacted;
 
+    /// <summary>Rows read by history scans, by which tests bound the work.</summary>
+    internal long HistorySteps { get; private set; }
+
     private Moment Open
     {
         get
@@ -102,6 +105,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
             using var newest = open.Database.OpenCursor(reads);
             var walk = new RowWalk(history, newest, open.Reader, range);
             ScanHistory(walk, open.State.Compacted, fromRevision, ref visitor);
+            HistorySteps += walk.Steps;
         }
         finally
         {
@@ -142,7 +146,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
         // tells.
         byte[]? waitingKey = null;
         var waiting = default(RowHeader);
-        while (walk.MoveNext())
+        while (walk.MoveNext(fromRevision))
         {
             var header = walk.Header;
             if (waitingKey is not null)

@@ -9,6 +9,9 @@ namespace Kvorum.RocksDb;
 /// </summary>
 internal sealed class RowWalk
 {
+    /// <summary>A seek costs about as much as this many steps.</summary>
+    private const int StepsPerSeek = 32;
+
     private readonly RowReader _reader;
     private readonly Cursor _history;
     private readonly Cursor _newest;
@@ -45,15 +48,21 @@ internal sealed class RowWalk
     /// </summary>
     public long Since { get; private set; }
 
+    public long Steps { get; private set; }
+
     private ReadOnlySpan<byte> HistoryKey => _historyKey.AsSpan(0, _historyKeyLength);
 
     private ReadOnlySpan<byte> NewestKey => _newest.Key[Keys.PrefixBytes..];
 
-    public bool MoveNext()
+    /// <param name="fromRevision">Rows below it may be skipped.</param>
+    public bool MoveNext(long fromRevision = 0)
     {
+        Steps++;
         if (_isStarted && _isAtHistory)
         {
-            _hasHistory = HoldsHistory(_history.MoveNext());
+            _hasHistory = HoldsHistory(Header.Mod.Main < fromRevision && Steps % StepsPerSeek == 0
+                ? _history.Seek(Keys.History(_reader.Generation, HistoryKey, new Revision(fromRevision, 0)))
+                : _history.MoveNext());
         }
         else if (_isStarted)
         {

@@ -76,7 +76,7 @@ internal sealed class MemoryView(Moment moment) : IEngineView
             var cursor = new KeyTree.Cursor(store.Tree, default);
             while (cursor.MoveNext())
             {
-                var count = Collect(open, cursor.Row, ref versions);
+                var count = Collect(open, cursor.Row, 0, ref versions);
                 for (var version = count - 1; version >= 0; version--)
                 {
                     if (!visitor.Visit(store.Rows.RowAt(versions[version])))
@@ -114,10 +114,9 @@ internal sealed class MemoryView(Moment moment) : IEngineView
                     continue;
                 }
 
-                for (var version = Collect(open, newest, ref versions) - 1; version >= 0; version--)
+                for (var version = Collect(open, newest, fromRevision, ref versions) - 1; version >= 0; version--)
                 {
-                    if (store.Rows.Head(versions[version]).Main >= fromRevision
-                        && !visitor.Visit(store.Rows.RowAt(versions[version])))
+                    if (!visitor.Visit(store.Rows.RowAt(versions[version])))
                     {
                         return;
                     }
@@ -136,12 +135,12 @@ internal sealed class MemoryView(Moment moment) : IEngineView
     /// The visible versions of a key, newest first. What the compacted revision has dropped is left out even where its
     /// memory is still there: how far the background work has come must not show.
     /// </summary>
-    private static int Collect(Moment open, ulong newest, ref ulong[] versions)
+    private static int Collect(Moment open, ulong newest, long fromRevision, ref ulong[] versions)
     {
         var store = open.Store;
         var count = 0;
         var row = store.VersionAt(newest, open.Revision);
-        while (row != 0)
+        while (row != 0 && store.Rows.Head(row).Main >= fromRevision)
         {
             ref var head = ref store.Rows.Head(row);
             var isLast = head.Main <= open.Compacted;

@@ -49,13 +49,12 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
         }
 
         var visitor = new Visitor(this, bytesMax);
-        if (RangeEnd.IsEmpty)
+        ReadOnlySpan<byte> end = RangeEnd.IsEmpty ? [.. Key.Span, 0] : RangeEnd.Span;
+        while (visitor.ResumeAt is { } start)
         {
-            view.ScanHistory(KeyRange.Between(Key.Span, [.. Key.Span, 0]), FromRevision, ref visitor);
-        }
-        else
-        {
-            view.ScanHistory(Ranges.Of(Key.Span, RangeEnd.Span), FromRevision, ref visitor);
+            visitor.ResumeAt = null;
+            var range = RangeEnd.IsEmpty ? KeyRange.Between(start, end) : Ranges.Of(start, end);
+            view.ScanHistory(range, FromRevision, ref visitor);
         }
 
         return visitor.ToResult(view.Revision);
@@ -67,14 +66,30 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
     /// </summary>
     private struct Visitor(HistoryQuery query, int bytesMax) : IRowVisitor
     {
+        /// <summary>Passing this many versions costs about as much as starting a scan at the next key.</summary>
+        private const int PassedVersionsMax = 64;
+
         private readonly List<(KeyEvent Event, int Sub)> _events = [];
         private long _bytes;
         private long _cutAbove = 2L * bytesMax;
         private long _cutFrom = long.MaxValue;
+        private long _passedVersion;
+        private int _passed;
+
+        /// <summary>The key at which the next scan starts; null if none is needed.</summary>
+        public byte[]? ResumeAt { get; set; } = query.Key.ToArray();
 
         public bool Visit(in Row row)
         {
-            if (row.Header.Mod.Main >= _cutFrom || (row.Header.IsTombstone ? query.SkipsDeletes : query.SkipsPuts))
+            if (row.Header.Mod.Main >= _cutFrom)
+            {
+                _passed = row.Header.Version == _passedVersion + 1 ? _passed + 1 : 0;
+                _passedVersion = row.Header.Version;
+                ResumeAt = _passed < PassedVersionsMax ? null : [.. row.Key, 0];
+                return ResumeAt is null;
+            }
+
+            if (row.Header.IsTombstone ? query.SkipsDeletes : query.SkipsPuts)
             {
                 return true;
             }
