@@ -272,6 +272,78 @@ public class WatchHubTests
         Assert.Equal(["other=1@5"], world.TakeAll(other));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_stalled_list_watcher_costs_neither_appends_nor_other_watchers(bool compacts)
+    {
+        using var world = new World();
+        world.Apply(new SetClusterVersion(ClusterVersion.IncrementalAppend));
+        var (stalled, other) = (world.Watch("list", "", 3), world.Watch("other", "", 3));
+        world.Publish();
+        world.Put("list", $"[\"{new string('x', 100_000)}\"]");
+        world.Publish();
+        world.Put("other", "1");
+        var allocated = GC.GetAllocatedBytesForCurrentThread();
+        for (var i = 0; i < 50; i++)
+        {
+            world.Apply(new Append(Bytes("list"), Bytes("y")));
+        }
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, 500_000);
+        world.Publish();
+        Assert.Equal(new WatchProgress(53, IsCurrent: true, 0), world.Take(other, []));
+        Assert.Equal(new WatchProgress(13, IsCurrent: false, 0), world.Take(stalled, [])); // Ten lists fill a batch.
+
+        world.Compact(compacts ? 15 : 14);
+        world.Publish();
+        Assert.Equal(compacts ? 0 : 40, world.TakeAll(stalled).Count);
+        Assert.Equal(compacts ? 15 : 0, world.Take(stalled, []).CompactedRevision);
+    }
+
+    [Theory]
+    [InlineData(1, 2_000)]
+    [InlineData(2, 2_000)]
+    [InlineData(3, 2_000)]
+    [InlineData(4, 900_000)] // Three such lists in a revision are too large to be loaded as a batch.
+    public void Watchers_that_join_at_any_time_get_every_version_of_a_list(int seed, int listBytes)
+    {
+        var random = new Random(seed);
+        using World model = new(), tested = new(recentEventsMax: 40);
+        tested.Apply(new SetClusterVersion(ClusterVersion.IncrementalAppend));
+        Append[] appends = [.. "abc".Select(key => new Append(Bytes($"{key}"), Bytes("y")))];
+        var all = new Txn([], [.. appends.Select(append => new TxnOperation { Append = append })], []);
+        var list = Bytes($"[\"{new string('x', listBytes)}\"]");
+        tested.Watch("other", "", 0);
+        for (var round = 0; round < Math.Max(1, 60_000 / listBytes); round++)
+        {
+            Array.ForEach(appends, append => Apply(new Put(append.Key, list)));
+            tested.Publish();
+            var (from, skipsDeletes) = (model.Revision + 1, random.Next(2) == 0);
+            using var watcher = tested.Watch("a", "d", from, skipsDeletes: skipsDeletes);
+            var told = new List<string>();
+            Apply(all);
+            for (var step = random.Next(100_000 / listBytes); step > 0; step--)
+            {
+                var append = appends[random.Next(3)];
+                Apply(random.GetItems<Command>(
+                    [append, append, all, new Put(append.Key, list), new DeleteRange(append.Key, default)], 1)[0]);
+                if (random.Next(10) == 0)
+                {
+                    tested.Publish(turns: random.Next(2) == 0);
+                    tested.Take(watcher, told);
+                }
+            }
+
+            tested.Publish();
+            model.Publish();
+            using var expected = model.Watch("a", "d", from, skipsDeletes: skipsDeletes);
+            Assert.Equal(model.TakeAll(expected), [.. told, .. tested.TakeAll(watcher)]);
+        }
+
+        void Apply(Command command) => Array.ForEach([model, tested], world => world.Apply(command));
+    }
+
     [Fact]
     public void The_queues_of_slow_watchers_share_a_limit_and_lose_nothing()
     {

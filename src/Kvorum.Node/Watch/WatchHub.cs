@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Kvorum.Kv;
 
 namespace Kvorum.Node;
@@ -35,7 +36,6 @@ internal sealed class WatchHub
     private List<KeyEvent> _matching = [];
     private long _publishedRevision;
     private long _matchedRevision;
-    private long _omittedRevision;
     private long _droppedWhenSwept;
     private long _stagedBytes;
     private long _publishedBytes;
@@ -100,9 +100,9 @@ internal sealed class WatchHub
     /// <summary>A row was written; nobody hears of it before it is published. Applier thread.</summary>
     public void Written(in Row row)
     {
-        if (!IsOverflowing && !(row.IsDelta && TryOmit(row)))
+        if (!IsOverflowing)
         {
-            _staged.Add(KeyEvent.Of(row));
+            _staged.Add(row.IsDelta && !HasSyncedWatcher(row.Key) ? DeferredEvent.Of(row) : KeyEvent.Of(row));
             _stagedBytes += _staged[^1].Bytes;
         }
     }
@@ -240,6 +240,30 @@ internal sealed class WatchHub
 
     public WatchProgress Take(Watcher watcher, List<KeyEvent> events)
     {
+        var first = events.Count;
+        var progress = TakeBatch(watcher, events);
+        if (DeferredEvent.TryLoad(CollectionsMarshal.AsSpan(events)[first..], watcher.Options, _readable))
+        {
+            return progress;
+        }
+
+        lock (_lock)
+        {
+            if (watcher is { IsSynced: true, IsClosed: false })
+            {
+                FallBehind(watcher);
+            }
+
+            watcher.Next = events[first].Revision;
+            watcher.Taken = watcher.Next - 1;
+        }
+
+        events.RemoveRange(first, events.Count - first);
+        return ReadHistory(watcher, events);
+    }
+
+    private WatchProgress TakeBatch(Watcher watcher, List<KeyEvent> events)
+    {
         lock (_lock)
         {
             watcher.BeginTake();
@@ -261,7 +285,7 @@ internal sealed class WatchHub
                 return TakeQueued(watcher, events);
             }
 
-            if (_isKeeping && watcher.Next >= _recent.FirstRevision && watcher.Next > _omittedRevision)
+            if (_isKeeping && watcher.Next >= _recent.FirstRevision)
             {
                 return TakeRecent(watcher, events);
             }
@@ -270,23 +294,13 @@ internal sealed class WatchHub
         return ReadHistory(watcher, events);
     }
 
-    /// <summary>
-    /// An event holds the whole list, so none is made for an append that nobody watches. Later watchers read such
-    /// revisions from the store. Nothing is omitted while a watcher catches up, so that it can finish.
-    /// </summary>
-    private bool TryOmit(in Row row)
+    private bool HasSyncedWatcher(ReadOnlySpan<byte> key)
     {
         lock (_lock)
         {
             _found.Clear();
-            _index.Find(row.Key.ToArray(), _found);
-            if (_found.Count > 0 || _index.Count < _watchers)
-            {
-                return false;
-            }
-
-            _omittedRevision = row.Header.Mod.Main;
-            return true;
+            _index.Find(key.ToArray(), _found);
+            return _found.Count > 0;
         }
     }
 
@@ -296,7 +310,8 @@ internal sealed class WatchHub
         while (watcher.Queued is { Count: > 0 } queued)
         {
             var next = queued.Peek();
-            if (bytes > 0 && bytes + next.Bytes > WatchLimits.BatchBytesMax && next.Revision != events[^1].Revision)
+            var size = DeferredEvent.LoadedBytes(next);
+            if (bytes > 0 && bytes + size > WatchLimits.BatchBytesMax && next.Revision != events[^1].Revision)
             {
                 watcher.Tell();
                 return new WatchProgress(next.Revision - 1, IsCurrent: false, 0);
@@ -304,7 +319,7 @@ internal sealed class WatchHub
 
             events.Add(queued.Dequeue());
             _queueSlots--;
-            bytes += next.Bytes;
+            bytes += size;
         }
 
         watcher.Queued = null;
@@ -327,8 +342,8 @@ internal sealed class WatchHub
                 continue;
             }
 
-            if (bytes > 0 && bytes + happened.Bytes > WatchLimits.BatchBytesMax
-                && happened.Revision != events[^1].Revision)
+            var size = DeferredEvent.LoadedBytes(happened);
+            if (bytes > 0 && bytes + size > WatchLimits.BatchBytesMax && happened.Revision != events[^1].Revision)
             {
                 watcher.Next = happened.Revision;
                 watcher.Taken = happened.Revision - 1;
@@ -337,7 +352,7 @@ internal sealed class WatchHub
             }
 
             events.Add(happened);
-            bytes += happened.Bytes;
+            bytes += size;
         }
 
         watcher.IsSynced = true;

@@ -12,11 +12,8 @@ internal sealed class WatcherIndex
     /// <summary>Tree nodes visited so far, by which tests bound the work.</summary>
     internal long Steps { get; private set; }
 
-    public int Count { get; private set; }
-
     public void Add(Watcher watcher)
     {
-        Count++;
         watcher.IndexNumber = ++_added;
         var (before, after) = Split(_root, watcher.Options.Key.Span, watcher.IndexNumber);
         _root = Join(Join(before, new Interval(watcher)), after);
@@ -24,7 +21,6 @@ internal sealed class WatcherIndex
 
     public void Remove(Watcher watcher)
     {
-        Count--;
         var (before, rest) = Split(_root, watcher.Options.Key.Span, watcher.IndexNumber);
         _root = Join(before, Split(rest, watcher.Options.Key.Span, watcher.IndexNumber + 1).After);
     }

@@ -1,0 +1,90 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// A placeholder for the event of an append that no synced watcher wants. The event holds the whole list, so a watcher
+/// that needs it later loads it from the store, on its own thread.
+/// </summary>
+internal static class DeferredEvent
+{
+    /// <summary>Marks a placeholder, whose value is the length of the list.</summary>
+    private const long NoVersion = -1;
+
+    private const int LoadedBytesMax = WatchLimits.BatchBytesMax + KvLimits.CommandBytesMax;
+
+    private static readonly Comparer<byte[]> KeyOrder =
+        Comparer<byte[]>.Create(static (left, right) => left.AsSpan().SequenceCompareTo(right));
+
+    public static KeyEvent Of(in Row row) => new(
+        new KeyValue(row.Key.ToArray(), BitConverter.GetBytes(row.ValueLength), 0, row.Header.Mod.Main, NoVersion, 0),
+        IsDelete: false);
+
+    /// <summary>The size of any event as its watcher receives it.</summary>
+    public static int LoadedBytes(KeyEvent change) =>
+        change.Bytes + (change.Row.Version == NoVersion ? BitConverter.ToInt32(change.Row.Value) - sizeof(int) : 0);
+
+    /// <summary>Replaces the placeholders in a batch of whole revisions, with one query per list.</summary>
+    /// <returns>False if they are compacted or too large, or the node is stopping.</returns>
+    public static bool TryLoad(Span<KeyEvent> batch, WatchOptions options, ReadableEngine readable)
+    {
+        if (ListsIn(batch) is not { } lists)
+        {
+            return true;
+        }
+
+        using var view = readable.TryOpenView();
+        if (view is null || lists.Values.Sum(list => list.Bytes) > LoadedBytesMax)
+        {
+            return false;
+        }
+
+        foreach (var (key, (indexes, bytes)) in lists)
+        {
+            var query = new HistoryQuery(key, default, batch[indexes[0]].Revision)
+            {
+                SkipsDeletes = options.SkipsDeletes,
+            };
+            if (query.Execute(view, (int)bytes)?.Events is not { } stored || stored.Count < indexes.Count)
+            {
+                return false;
+            }
+
+            foreach (var (index, loaded) in indexes.Zip(stored))
+            {
+                if (loaded.Revision != batch[index].Revision)
+                {
+                    return false; // Of a key's writes in the compacted revision, only the last remains.
+                }
+
+                batch[index] = loaded;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>All events of each key that has a placeholder; null if there is none.</summary>
+    private static SortedDictionary<byte[], (List<int> Indexes, long Bytes)>? ListsIn(ReadOnlySpan<KeyEvent> batch)
+    {
+        SortedDictionary<byte[], (List<int> Indexes, long Bytes)>? lists = null;
+        foreach (var change in batch)
+        {
+            if (change.Row.Version == NoVersion)
+            {
+                (lists ??= new(KeyOrder))[change.Row.Key] = ([], 0);
+            }
+        }
+
+        for (var i = 0; lists is not null && i < batch.Length; i++)
+        {
+            if (lists.TryGetValue(batch[i].Row.Key, out var list))
+            {
+                list.Indexes.Add(i);
+                lists[batch[i].Row.Key] = (list.Indexes, list.Bytes + LoadedBytes(batch[i]));
+            }
+        }
+
+        return lists;
+    }
+}
