@@ -36,6 +36,9 @@ internal sealed class MirrorCluster : IAsyncDisposable
     public Task PutAsync(string key, string value, long lease = 0, int node = 1) =>
         ProposeAsync(new Put(Bytes(key), Bytes(value)) { Lease = lease }, node);
 
+    public Task FinalizeUpgradeAsync() =>
+        _cluster.Servers[0].Node.FinalizeUpgradeAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
+
     public Task DeleteAsync(string key) => ProposeAsync(new DeleteRange(Bytes(key), default), node: 1);
 
     public async Task ProposeAsync(Command command, int node) => await _cluster.Servers[node - 1].Node.ProposeAsync(

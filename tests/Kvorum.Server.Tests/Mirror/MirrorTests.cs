@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using Kvorum.Kv;
 using Kvorum.Server.Mirror;
 
@@ -38,6 +39,27 @@ public sealed class MirrorTests
             var found = await cluster.CompareAsync(node);
             Assert.Equal((1, 0, 0), (found.Keys, found.Repaired, found.Removed));
         }
+    }
+
+    [Fact]
+    public async Task A_list_stored_as_deltas_is_mirrored_and_repaired_whole()
+    {
+        await using var redis = await RedisServer.StartAsync();
+        await using var cluster = await MirrorCluster.StartAsync(redis.Url);
+        await cluster.FinalizeUpgradeAsync();
+        await cluster.CaughtUpAsync();
+        string[] items = [new('x', 20_000), "a", "b"];
+        foreach (var item in items)
+        {
+            await cluster.ProposeAsync(new Append("list"u8.ToArray(), Encoding.UTF8.GetBytes(item)), node: 1);
+        }
+
+        var list = $"[\"{items[0]}\",\"a\",\"b\"]";
+        await redis.WaitForAsync("list", list);
+        Assert.Equal(0, (await cluster.CompareAsync()).Repaired);
+
+        await cluster.RestartAsync(1, () => redis.AskAsync("FLUSHALL"));
+        await redis.WaitForAsync("list", list);
     }
 
     [Fact]
