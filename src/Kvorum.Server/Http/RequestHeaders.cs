@@ -57,12 +57,6 @@ internal static class RequestHeaders
         System.Text.Encoding.ASCII.GetBytes(text, ascii);
         Span<byte> hash = stackalloc byte[SHA256.HashSizeInBytes];
         SHA256.HashData(ascii[..text.Length], hash);
-        if (http.Features.Get<ClientRequest>()?.User is { } user)
-        {
-            // Users choose their keys independently.
-            SHA256.HashData(System.Text.Encoding.UTF8.GetBytes($"{text} {user.Name}"), hash);
-        }
-
         return new SessionStamp(BinaryPrimitives.ReadUInt128BigEndian(hash), 1);
     }
 

@@ -152,13 +152,14 @@ public sealed class AccessRuleTests
         var first = await SwapAsync(Alice);
         Assert.Contains(Base64("12345"), first.Text, StringComparison.Ordinal);
         Assert.Contains("sequence reused", (await SwapAsync(Basic("bob"))).Text, StringComparison.Ordinal);
-        foreach (var caller in new[] { Alice, Basic("bob"), Alice })
+        foreach (var (caller, status) in new[] { (Alice, 204), (Basic("bob"), 422), (Alice, 204) })
         {
-            await cluster.AskAsync(
+            var response = await cluster.AskAsync(
                 caller, "POST /keys/app/list", new { type = "APPEND", value = "x" }, 1, ("Idempotency-Key", "1"));
+            Assert.Equal(status, response.Status);
         }
 
-        Assert.Equal(2, (await cluster.OkAsync(Root, "GET /keys/app/list"))?.AsArray().Count);
+        Assert.Equal(1, (await cluster.OkAsync(Root, "GET /keys/app/list"))?.AsArray().Count);
         await cluster.RevokeAppAsync();
         Assert.Equal(first, await SwapAsync(Alice));
     }
