@@ -27,6 +27,7 @@ public sealed class DeterminismTests
         "System.DateTime", "System.DateTimeOffset", "System.TimeProvider", "System.Environment", "System.Guid",
         "System.Threading.Thread", "System.Threading.ThreadPool", "System.Threading.Monitor",
         "System.Threading.Lock", "System.Threading.Tasks.", "System.IO.", "System.Globalization.CultureInfo",
+        "System.Security.Cryptography.RandomNumberGenerator",
     ];
 
     /// <summary>The one reading of the surroundings: the live overload of KvorumNode.Open names its process.</summary>

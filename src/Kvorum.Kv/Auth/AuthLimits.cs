@@ -31,9 +31,9 @@ public static class AuthLimits
     internal static string? Check(AuthState state) =>
         Check("users", state.Users.Count(), UsersMax)
         ?? Check("roles", state.Roles.Count(), RolesMax)
-        ?? Check("roles of one user", state.Users.Max(user => (int?)user.Roles.Length), RolesPerUserMax)
+        ?? Check("roles of one user", state.Users.Max(user => (int?)user.Roles.Count), RolesPerUserMax)
         ?? Check(
-            "permissions of one role", state.Roles.Max(role => (int?)role.Permissions.Length), PermissionsPerRoleMax)
+            "permissions of one role", state.Roles.Max(role => (int?)role.Permissions.Count), PermissionsPerRoleMax)
         ?? Check("bytes in one role", state.Roles.Max(role => (long?)role.EncodedBytes), RoleBytesMax)
         ?? Check(
             "bytes of users and roles in memory",

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Collections.Immutable;
 using System.Text;
 using System.Text.Unicode;
 
@@ -53,13 +52,13 @@ internal sealed class AuthLoader
         try
         {
             var state = AuthState.Create(_settings.IsEnabled, _settings.Revision, _users, _roles);
-            var tokens = _tokens.ToImmutableSortedDictionary(item => item.Digest, item => item.Token with
+            var tokens = _tokens.ConvertAll(item => (item.Digest, item.Token with
             {
                 User = state.FindUser(item.Token.User)?.Name ?? throw Damaged("a token has no user"),
-            });
-            return state.With(memberSecret: _settings.MemberSecret, tokens: tokens);
+            }));
+            return state.With(memberSecret: _settings.MemberSecret, tokens: TokenMap.Of(tokens));
         }
-        catch (InvalidDataException e)
+        catch (ArgumentException e)
         {
             throw Damaged(e.Message);
         }

@@ -21,7 +21,7 @@ internal readonly record struct AuthRecord(byte[] Id, byte[] Content)
     public static IEnumerable<AuthRecord> All(AuthState state) =>
         state.Roles.Select(role => OfRole(role.Name, role)).Prepend(OfSettings(state))
             .Concat(state.Users.Select(user => OfUser(user.Name, user)))
-            .Concat(state.Tokens.Select(token => OfToken(token.Key, token.Value)));
+            .Concat(state.Tokens.All.Select(token => OfToken(token.Key, token.Value)));
 
     public static AuthRecord OfSettings(AuthState state)
     {
@@ -40,7 +40,7 @@ internal readonly record struct AuthRecord(byte[] Id, byte[] Content)
         {
             content = LargeArray.Allocate(2 + (int)role.EncodedBytes);
             var output = new ByteWriter(content);
-            output.U16(role.Permissions.Length);
+            output.U16(role.Permissions.Count);
             foreach (var permission in role.Permissions)
             {
                 permission.Write(ref output);
@@ -59,7 +59,7 @@ internal readonly record struct AuthRecord(byte[] Id, byte[] Content)
             var output = new ByteWriter(content);
             output.U64(user.CredentialRevision);
             output.OptionalText(user.PasswordHash);
-            output.U16(user.Roles.Length);
+            output.U16(user.Roles.Count);
             foreach (var role in user.Roles)
             {
                 output.Text(role);

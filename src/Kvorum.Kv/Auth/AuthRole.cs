@@ -1,9 +1,7 @@
-using System.Collections.Immutable;
-
 namespace Kvorum.Kv;
 
 /// <summary>A named list of permissions. Immutable.</summary>
-public sealed class AuthRole(string name, ImmutableArray<KeyPermission> permissions)
+public sealed class AuthRole(string name, IReadOnlyList<KeyPermission> permissions)
 {
     /// <summary>The role that permits everything, and the user who must hold it while authentication is on.</summary>
     public const string Root = "root";
@@ -11,7 +9,7 @@ public sealed class AuthRole(string name, ImmutableArray<KeyPermission> permissi
     public string Name { get; } = name;
 
     /// <summary>By key, then in the order of granting.</summary>
-    public ImmutableArray<KeyPermission> Permissions { get; } = permissions;
+    public IReadOnlyList<KeyPermission> Permissions { get; } = [.. permissions];
 
     /// <summary>Counts against <see cref="AuthLimits.BytesMax"/>; includes both key sets.</summary>
     internal long Bytes { get; } = 256 + (2 * name.Length)
@@ -32,8 +30,9 @@ public sealed class AuthRole(string name, ImmutableArray<KeyPermission> permissi
         }
 
         var index = Permissions.Count(old => old.Key.Span.SequenceCompareTo(permission.Key.Span) <= 0);
-        return new(Name, Permissions.Insert(index, permission));
+        return new(Name, [.. Permissions.Take(index), permission, .. Permissions.Skip(index)]);
     }
 
-    internal AuthRole Revoke(KeyPermission permission) => new(Name, Permissions.RemoveAll(permission.HasSameRange));
+    internal AuthRole Revoke(KeyPermission permission) =>
+        new(Name, [.. Permissions.Where(old => !old.HasSameRange(permission))]);
 }

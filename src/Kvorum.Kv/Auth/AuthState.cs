@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace Kvorum.Kv;
 
 /// <summary>A login. Only the digest of the token is replicated.</summary>
@@ -35,11 +33,10 @@ public sealed class AuthState
 
     public int TokenCount => Tokens.Count;
 
-    internal ImmutableSortedDictionary<UInt128, AuthToken> Tokens { get; private set; } =
-        ImmutableSortedDictionary<UInt128, AuthToken>.Empty;
+    internal TokenMap Tokens { get; private set; } = TokenMap.Of([]);
 
     /// <summary>Builds a state without tokens from stored users and roles.</summary>
-    /// <exception cref="InvalidDataException">They are inconsistent or exceed <see cref="AuthLimits"/>.</exception>
+    /// <exception cref="ArgumentException">They are inconsistent or exceed <see cref="AuthLimits"/>.</exception>
     public static AuthState Create(
         bool isEnabled, ulong revision, IEnumerable<AuthUser> users, IEnumerable<AuthRole> roles)
     {
@@ -47,7 +44,7 @@ public sealed class AuthState
         state._roles = NameTable<AuthRole>.Of(roles, role => role.Name);
         state._users = NameTable<AuthUser>.Of(users.Select(user => user.Resolve(state._roles)), user => user.Name);
         return (AuthLimits.Check(state) ?? state.FindInconsistency()) is { } problem
-            ? throw new InvalidDataException(problem)
+            ? throw new ArgumentException(problem)
             : state;
     }
 
@@ -56,7 +53,7 @@ public sealed class AuthState
     public AuthRole? FindRole(string name) => _roles.Find(name);
 
     /// <summary>Also finds an expired token: the state machine has no clock.</summary>
-    public AuthToken? FindToken(UInt128 digest) => Tokens.TryGetValue(digest, out var token) ? token : null;
+    public AuthToken? FindToken(UInt128 digest) => Tokens.Find(digest);
 
     internal AuthUser? FindUser(ReadOnlySpan<byte> utf8Name)
     {
@@ -65,8 +62,7 @@ public sealed class AuthState
     }
 
     internal AuthState With(
-        bool? isEnabled = null, ulong? revision = null, UInt128? memberSecret = null,
-        ImmutableSortedDictionary<UInt128, AuthToken>? tokens = null) => new()
+        bool? isEnabled = null, ulong? revision = null, UInt128? memberSecret = null, TokenMap? tokens = null) => new()
         {
             _users = _users,
             _roles = _roles,
@@ -90,7 +86,7 @@ public sealed class AuthState
         var next = With(revision: Revision + 1);
         next._roles = _roles.Set(name, role);
         next._users = _users.Map(user => user.Roles.Contains(name)
-            ? (role is null ? user.WithRoles(user.Roles.Remove(name)) : user).Resolve(next._roles)
+            ? (role is null ? user.WithRoles(user.Roles.Except([name])) : user).Resolve(next._roles)
             : user);
         return next;
     }

@@ -18,7 +18,7 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
     {
         _byExpiry.Clear();
         _byUser.Clear();
-        foreach (var (digest, token) in state.Tokens)
+        foreach (var (digest, token) in state.Tokens.All)
         {
             Index(digest, token);
         }
@@ -101,13 +101,12 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
             }
         }
 
-        if (token is not { } added)
+        if (token is { } added)
         {
-            return state.With(tokens: state.Tokens.Remove(digest));
+            Index(digest, added);
         }
 
-        Index(digest, added);
-        return state.With(tokens: state.Tokens.SetItem(digest, added));
+        return state.With(tokens: state.Tokens.Set(digest, token));
     }
 
     private void Index(UInt128 digest, AuthToken token)

@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace Kvorum.Kv;
 
 /// <summary>
@@ -16,13 +14,13 @@ public sealed class AuthUser
     }
 
     private AuthUser(
-        string name, string? passwordHash, ImmutableArray<string> roles, ulong credentialRevision, AuthRole[] resolved)
+        string name, string? passwordHash, IReadOnlyList<string> roles, ulong credentialRevision, AuthRole[] resolved)
     {
         (Name, PasswordHash, Roles, CredentialRevision) = (name, passwordHash, roles, credentialRevision);
         _resolved = resolved;
         IsRoot = roles.Contains(AuthRole.Root);
         Bytes = 320 + (2 * (name.Length + (passwordHash?.Length ?? 0))) + roles.Sum(role => 48L + (2 * role.Length))
-            + (resolved.Length > 1 ? resolved.Sum(role => 32L * role.Permissions.Length) : 0);
+            + (resolved.Length > 1 ? resolved.Sum(role => 32L * role.Permissions.Count) : 0);
     }
 
     public string Name { get; }
@@ -31,7 +29,7 @@ public sealed class AuthUser
     public string? PasswordHash { get; }
 
     /// <summary>Sorted by their UTF-8 bytes.</summary>
-    public ImmutableArray<string> Roles { get; }
+    public IReadOnlyList<string> Roles { get; }
 
     /// <summary>Whether the user holds the root role.</summary>
     public bool IsRoot { get; }

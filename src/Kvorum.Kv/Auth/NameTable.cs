@@ -1,22 +1,20 @@
-using System.Collections.Immutable;
-
 namespace Kvorum.Kv;
 
 /// <summary>An immutable table sorted by name, which finds an item without allocating a string.</summary>
-internal sealed class NameTable<T>(ImmutableArray<string> names, ImmutableArray<T> items)
+internal sealed class NameTable<T>(string[] names, T[] items)
     where T : class
 {
-    public ImmutableArray<T> Items => items;
+    public IEnumerable<T> Items => items;
 
-    /// <exception cref="InvalidDataException">A name is invalid or occurs twice.</exception>
+    /// <exception cref="ArgumentException">A name is invalid or occurs twice.</exception>
     public static NameTable<T> Of(IEnumerable<T> source, Func<T, string> nameOf)
     {
-        ImmutableArray<T> sorted = [.. source.OrderBy(nameOf, NameOrder.Instance)];
-        ImmutableArray<string> keys = [.. sorted.Select(nameOf)];
+        T[] sorted = [.. source.OrderBy(nameOf, NameOrder.Instance)];
+        string[] keys = [.. sorted.Select(nameOf)];
         var problem = keys.Contains("") || keys.Distinct().Count() < keys.Length
             ? "a name is empty or occurs twice"
             : keys.Select(AuthLimits.CheckName).FirstOrDefault(found => found is not null);
-        return problem is null ? new(keys, sorted) : throw new InvalidDataException(problem);
+        return problem is null ? new(keys, sorted) : throw new ArgumentException(problem);
     }
 
     public T? Find(ReadOnlySpan<char> name) => Search(name) is >= 0 and var index ? items[index] : null;
@@ -24,12 +22,15 @@ internal sealed class NameTable<T>(ImmutableArray<string> names, ImmutableArray<
     /// <summary>Adds or replaces an item; null removes it.</summary>
     public NameTable<T> Set(string name, T? item) => Search(name) switch
     {
-        < 0 and var gap => item is null ? this : new(names.Insert(~gap, name), items.Insert(~gap, item)),
-        var index when item is not null => new(names, items.SetItem(index, item)),
-        var index => new(names.RemoveAt(index), items.RemoveAt(index)),
+        < 0 and var gap => item is null ? this : new(Splice(names, ~gap, 0, name), Splice(items, ~gap, 0, item)),
+        var index when item is not null => new(names, Splice(items, index, 1, item)),
+        var index => new(Splice(names, index, 1), Splice(items, index, 1)),
     };
 
-    public NameTable<T> Map(Func<T, T> replace) => new(names, ImmutableArray.CreateRange(items, replace));
+    public NameTable<T> Map(Func<T, T> replace) => new(names, [.. items.Select(replace)]);
+
+    private static TItem[] Splice<TItem>(TItem[] source, int index, int removed, params ReadOnlySpan<TItem> added) =>
+        [.. source.AsSpan(0, index), .. added, .. source.AsSpan(index + removed)];
 
     private int Search(ReadOnlySpan<char> name)
     {

@@ -93,9 +93,9 @@ public sealed record AuthChange(AuthAction Action) : Command
         AuthAction.ChangePassword => auth.SetUser(User, new AuthUser(User, NewHashOf(user), user.Roles, revision)),
         AuthAction.GrantRole => Role != AuthRole.Root && auth.State.FindRole(Role) is null ? CommandStatus.RoleNotFound
             : user.Roles.Contains(Role) ? CommandStatus.Ok
-            : auth.SetUser(User, user.WithRoles(user.Roles.Add(Role))),
+            : auth.SetUser(User, user.WithRoles(user.Roles.Append(Role))),
         _ => user.Roles.Contains(Role)
-            ? auth.SetUser(User, user.WithRoles(user.Roles.Remove(Role)))
+            ? auth.SetUser(User, user.WithRoles(user.Roles.Except([Role])))
             : CommandStatus.RoleNotGranted,
     };
 

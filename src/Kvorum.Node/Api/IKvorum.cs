@@ -27,11 +27,6 @@ public interface IKvorum
     AuthState Auth => AuthState.Empty;
 
     /// <summary>
-    /// Completes after <see cref="Auth"/> or <see cref="IsAuthKnown"/> has changed. Take it before reading them.
-    /// </summary>
-    Task AuthChanged => new TaskCompletionSource().Task;
-
-    /// <summary>
     /// False after a start while the log holds unapplied entries that restrict access, so that <see cref="Auth"/> may
     /// allow what this node had already refused. Applying them needs a leader. Read it before <see cref="Auth"/>.
     /// </summary>

@@ -96,7 +96,7 @@ public static class EtcdImport
         };
         directory.Write(loaded.State);
         import.Cancel.ThrowIfCancellationRequested();
-        target.Complete(note);
+        target.Complete(note with { Format = loaded.State.ClusterVersion });
         return result;
     }
 }

@@ -22,7 +22,8 @@ internal sealed record ProjectRule(
     public static IReadOnlyList<ProjectRule> All { get; } =
     [
         new("Kvorum.Raft", "Kvorum.Raft", [], [], PureFrameworks),
-        new("Kvorum.Kv", "Kvorum.Kv", ["Kvorum.Raft"], [], PureFrameworks),
+        new("Kvorum.Kv", "Kvorum.Kv", ["Kvorum.Raft"], [],
+            [.. PureFrameworks, "System.Security.Cryptography"]), // SHA-256
         new("Kvorum.RocksDb", "Kvorum.RocksDb", ["Kvorum.Kv", "Kvorum.Raft"], ["RocksDB"]),
         new("Kvorum.Storage", "Kvorum.Storage", ["Kvorum.Raft"], []),
         new("Kvorum.Node", "Kvorum.Node",

@@ -177,7 +177,7 @@ internal sealed class Sample
 
     private static IEnumerable<PropertyInfo> Settable(Type type) =>
         type.GetProperties(BindingFlags.Public | BindingFlags.Instance)
-            .Where(property => property.Name is not ("SkipsCount" or "TryReserve")) // Of local reads; never encoded.
+            .Where(property => property.Name is not ("SkipsCount" or "TryReserve" or "Within")) // Of local reads only.
             .Where(property => property.SetMethod is { IsPublic: true } && property.GetIndexParameters().Length == 0);
 
     private static bool IsCopy(ConstructorInfo constructor, Type type) =>

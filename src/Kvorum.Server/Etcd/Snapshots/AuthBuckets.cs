@@ -58,7 +58,7 @@ internal static class AuthBuckets
                 Rows("authRoles", AuthLimits.RolesMax).Select(RoleOf));
             return IsUnused(auth) ? null : auth;
         }
-        catch (Exception e) when (e is InvalidDataException or InvalidProtocolBufferException)
+        catch (Exception e) when (e is InvalidDataException or ArgumentException or InvalidProtocolBufferException)
         {
             throw new InvalidDataException(
                 $"{path}: its users and roles cannot be restored: {e.Message.TrimEnd('.')}. Correct them in the source "

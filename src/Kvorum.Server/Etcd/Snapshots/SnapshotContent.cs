@@ -27,11 +27,7 @@ internal sealed class SnapshotContent : IDisposable
             new SnapshotSource(path, scratchPath ?? Path.GetTempPath(), cancel).Open(),
             path == SnapshotSource.StandardInput ? "stdin" : path,
             mayLackHash || Directory.Exists(path), // The database in a data directory never has a hash.
-            done =>
-            {
-                cancel.ThrowIfCancellationRequested();
-                progress?.Report(done);
-            })
+            Cancellable(progress, cancel))
     {
     }
 
@@ -114,6 +110,13 @@ internal sealed class SnapshotContent : IDisposable
     }
 
     public void Dispose() => _source.Dispose();
+
+    private static Action<EtcdSnapshotProgress> Cancellable(
+        IProgress<EtcdSnapshotProgress>? progress, CancellationToken cancel) => done =>
+        {
+            cancel.ThrowIfCancellationRequested();
+            progress?.Report(done);
+        };
 
     /// <param name="detached">Rows that are put on no lease, whatever they say.</param>
     private (long Revision, long Compacted) Fill(InitialState? state, HashSet<Revision> detached)
