@@ -93,12 +93,7 @@ internal static class ServeSettingsTable
         .. Backup(),
         .. Mirror(),
         .. Auth(),
-        new("lab", "true|false", "Enable fault injection; not for production data.", "false",
-            (settings, text) => settings with { HasLab = SettingText.Boolean(text) })
-        { IsSwitch = true },
-        new("lab-remote", "true|false", "Allow fault injection from other machines; needs --lab.", "false",
-            (settings, text) => settings with { IsLabRemote = SettingText.Boolean(text) })
-        { IsSwitch = true },
+        .. Lab(),
         new("log-format", "text|json", "Format of the log on stderr.", "text",
             (settings, text) => settings with { LogFormat = SettingText.OneOf<LogFormat>(text) }),
         new("log-level", "LEVEL", "trace, debug, info, warn, error or none.", "info",
@@ -161,6 +156,16 @@ internal static class ServeSettingsTable
         new("join-password-file", "FILE", "File with that password; overrides --join-password.", "none",
             (settings, text) => settings.WithAuth(auth =>
                 auth with { JoinPassword = PasswordFile.Read("--join-password-file", SettingText.File(text)) })),
+    ];
+
+    private static Setting[] Lab() =>
+    [
+        new("lab", "true|false", "Enable fault injection; not for production data.", "false",
+            (settings, text) => settings with { HasLab = SettingText.Boolean(text) })
+        { IsSwitch = true },
+        new("lab-remote", "true|false", "Allow fault injection from other machines; needs --lab.", "false",
+            (settings, text) => settings with { IsLabRemote = SettingText.Boolean(text) })
+        { IsSwitch = true },
     ];
 
     private static Setting[] Tls() =>
