@@ -1,8 +1,6 @@
-import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { keep, openBrowser, openPage, post, startCluster, until, type Cluster } from './page';
+import { accessibilityViolations, keep, openBrowser, openPage, post, startCluster, until, type Cluster } from './page';
 
 interface Status { id: string; leader: string | null; state: string; term: number; state_hash: string; state_hash_index: number; keys: number }
 
@@ -182,20 +180,14 @@ test('a step of a tour that is over can be played again', async () => {
 });
 
 test('every view is usable with a screen reader and a keyboard, light and dark', async () => {
-  const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
   await put('shop/tea', 'green');
   for (const colorScheme of ['light', 'dark'] as const) {
     const { page, errors } = await openPage(browser, url(), { colorScheme });
-    await page.evaluate(axe);
-    for (const view of ['Cluster', 'Lab', 'Time', 'Data', 'Health']) {
+    for (const view of ['Cluster', 'Lab', 'Time', 'Data', 'Health', 'Users']) {
       await page.getByRole('navigation', { name: 'Views' }).getByRole('link', { name: view }).press('Enter');
       await until(`the view ${view}`, async () => (await page.title()).startsWith(view));
       await page.waitForFunction(() => (document.querySelector('main')?.textContent?.length ?? 0) > 40);
-      const found = await page.evaluate(async () => {
-        const { axe: checker } = window as unknown as { axe: { run(): Promise<{ violations: { id: string; impact: string; nodes: { html: string }[] }[] }> } };
-        return (await checker.run()).violations.filter((one) => one.impact === 'serious' || one.impact === 'critical')
-          .map((one) => `${one.id}: ${one.nodes[0]?.html}`);
-      });
+      const found = await accessibilityViolations(page);
       await keep(page, `${view.toLowerCase()}-${colorScheme}`);
       expect(found, `${view}, ${colorScheme}`).toEqual([]);
     }

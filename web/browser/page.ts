@@ -1,5 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
@@ -79,6 +80,17 @@ export async function keep(page: Page, name: string): Promise<void> {
   await page.screenshot({ path: join(shots, `${name}.png`) });
 }
 
+/** What axe-core finds on the page. */
+export async function accessibilityViolations(page: Page): Promise<string[]> {
+  if (!await page.evaluate(() => 'axe' in window)) {
+    await page.evaluate(readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'));
+  }
+  return page.evaluate(async () => {
+    const { axe } = window as unknown as { axe: { run(): Promise<{ violations: { id: string; nodes: { html: string }[] }[] }> } };
+    return (await axe.run()).violations.map((one) => `${one.id}: ${one.nodes[0]?.html}`);
+  });
+}
+
 /** Seconds that the page itself computes for something: by its own clock, which a busy machine does not turn faster. */
 export async function costOf(page: Page, work: () => Promise<void>): Promise<number> {
   const session = await page.context().newCDPSession(page);
@@ -134,7 +146,7 @@ function firstDocument(child: ChildProcess): Promise<string> {
 
 /** The first of so many ports in a row that nobody uses. */
 async function freePorts(count: number): Promise<number> {
-  for (let first = 23_000 + Math.floor(Math.random() * 5_000); first < 32_000; first += count) {
+  for (let first = 23_000 + Math.floor(Math.random() * 700); first < 32_000; first += count) {
     const free = await Promise.all(Array.from({ length: count }, (_, index) => isFree(first + index)));
     if (free.every(Boolean)) return first;
   }

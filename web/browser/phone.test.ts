@@ -42,6 +42,7 @@ test.each<[string, string, ((page: Page) => Promise<void>)?]>([
   ['data-key', 'data/shop%2F/shop%2Ftea%2Fgreen'],
   ['data-history', 'data/shop%2F/shop%2Ftea%2Fgreen', (page) => page.getByRole('tab', { name: 'History' }).click()],
   ['health', 'health'],
+  ['users', 'users'],
 ])('on a phone all of %s can be seen and pressed', async (name, route, first) => {
   await page.goto(`${cluster.urls[0]}/#/${route}`);
   await page.reload();

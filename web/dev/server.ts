@@ -41,6 +41,7 @@ export function json(response: ServerResponse, value: unknown): void {
 
 function dashboard(cluster: MadeUpCluster): Record<string, Answer> {
   return {
+    'GET /v1/auth': (_, response) => json(response, { enabled: false, user: null, root: false }),
     'GET /dashboard/info': (_, response) => json(response, {
       node: 'n1', version: 'dev', lab: true, nodes: cluster.nodes.map((node, index) => ({ name: node.name, url: `http://127.0.0.1:${2379 + index}` })),
     }),

@@ -2,6 +2,8 @@ import { signal } from '@preact/signals';
 import type { ComponentType } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import './app.css';
+import { Login } from './auth/Login';
+import { canLogOut, identity, isAdmitted, logOut, sessionNotice } from './auth/session';
 import { Clusters, linkTo, ownName } from './clusters/Clusters';
 import { allKeys, keyName, useKeys } from './keys';
 import { info } from './live';
@@ -18,8 +20,10 @@ import { byName } from './views/cluster/layout';
 import { Data } from './views/data/Data';
 import { Health } from './views/health/Health';
 import { Lab } from './views/lab/Lab';
+import { leaveTour } from './views/lab/tours/run';
 import { stopWriter, writer } from './views/lab/writer';
 import { Time } from './views/time/Time';
+import { Users } from './views/users/Users';
 
 /** Each gets what stands behind its name in the route. */
 const views: Record<string, { title: string; view: ComponentType<{ rest: string[] }> }> = {
@@ -28,12 +32,23 @@ const views: Record<string, { title: string; view: ComponentType<{ rest: string[
   time: { title: 'Time', view: Time },
   data: { title: 'Data', view: Data },
   health: { title: 'Health', view: Health },
+  users: { title: 'Users', view: Users },
 };
 
 const isShowingKeys = signal(false);
 const isShowingClusters = signal(false);
 
 export function App() {
+  if (isAdmitted.value) return <Dashboard />;
+  return (
+    <div class="shell">
+      <header class="top"><span class="brand"><Icon name="clusters" />Kvorum</span><span class="push" /><ThemeButton /></header>
+      <main class="main">{identity.value ? <Login /> : <p class="empty" role="status">{sessionNotice.value || 'Connecting…'}</p>}</main>
+    </div>
+  );
+}
+
+function Dashboard() {
   const { view, rest } = route.value;
   const shown = views[view];
   const View = shown?.view;
@@ -64,6 +79,8 @@ export function App() {
         </Button>
         <ThemeButton />
         <Button look="quiet" icon="keyboard" label="Keys (?)" onClick={() => { isShowingKeys.value = true; }} />
+        {identity.value?.user && <bdi class="own-name cut soft where-wide" title="Current user">{identity.value.user}</bdi>}
+        {canLogOut.value && <Button onClick={() => void leaveTour().then(logOut)}>Log out</Button>}
       </header>
       <main class="main" id="main">
         {shown && <h1 class="unseen">{shown.title}</h1>}

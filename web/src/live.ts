@@ -1,4 +1,5 @@
 import { signal } from '@preact/signals';
+import { isAdmitted } from './auth/session';
 import { labStatus, type LabFault } from './lab/actions';
 import { ask, askJson } from './node';
 import { ClusterClock } from './recording/clock';
@@ -61,7 +62,7 @@ const beginSpan = 2000;
 export function startLive(onGap: (gap: Gap, since: number) => void): void {
   listen(take);
   startStream();
-  void askInfo();
+  isAdmitted.subscribe(() => void askInfo());
   connection.subscribe((now) => {
     watchOwn(now);
     if (now.is !== 'open') return;
@@ -96,6 +97,7 @@ function watchOwn(now: Connection): void {
 }
 
 export async function askInfo(): Promise<void> {
+  if (!isAdmitted.peek()) return;
   try {
     info.value = await askJson<Info>('dashboard/info', { timeout: 5000 });
     if (info.value.lab) await askFaults();

@@ -1,13 +1,24 @@
-// The node that served this page. All paths are relative to it, so that the page also works behind a prefix.
+import { signal } from '@preact/signals';
 
-function root(): URL {
-  const here = import.meta.url;
-  return import.meta.env.DEV ? new URL('/', location.href) : new URL('../', here);
-}
+// All paths are relative to a node's root, so that the page also works behind a prefix.
+
+const script = import.meta.url;
+
+/** The node that served this page. */
+export const homeUrl = (import.meta.env.DEV ? new URL('/', globalThis.location?.href ?? script) : new URL('../', script)).href;
+
+/** The node that the page uses: another member after a failover. */
+export const rootUrl = signal(homeUrl);
 
 /** Say `nodeUrl('lab/status')`. */
 export function nodeUrl(path: string): string {
-  return new URL(path, root()).href;
+  return new URL(path, rootUrl.peek()).href;
+}
+
+/** Discards everything in memory and loads the same view from the node in use. */
+export function reload(): void {
+  if (rootUrl.peek() === homeUrl) location.reload();
+  else location.replace(rootUrl.peek() + location.hash);
 }
 
 /** What a node refused, in its words. */
@@ -22,17 +33,47 @@ export interface Request {
   headers?: Record<string, string>;
   /** An object is sent as JSON, anything else as it is. */
   body?: unknown;
-  /** Milliseconds. */
+  /** Milliseconds; Infinity for a stream. */
   timeout?: number;
   signal?: AbortSignal;
 }
 
+export interface Credentials {
+  /** The value of the Authorization header. */
+  header(): string | null;
+  /** Called with a header that the node rejected. True if there is a new one to try. */
+  renew(rejected: string | null): Promise<boolean>;
+}
+
+let credentials: Credentials | null = null;
+
+export function setCredentials(source: Credentials): void {
+  credentials = source;
+}
+
+export function hasStatus(error: unknown, ...statuses: number[]): boolean {
+  return error instanceof Refusal && statuses.includes(error.status);
+}
+
 /** Asks this node. Throws a Refusal that can be shown as it stands, also when nobody answers. */
 export async function ask(path: string, request: Request = {}): Promise<Response> {
-  const { method = 'GET', headers = {}, body, timeout = 10_000, signal } = request;
+  const header = credentials?.header() ?? null;
+  try {
+    return await askAs(header, path, request);
+  } catch (error) {
+    // An unauthenticated request had no effect, so it is safe to repeat.
+    if (!hasStatus(error, 401) || !credentials || !await credentials.renew(header)) throw error;
+    return askAs(credentials.header(), path, request);
+  }
+}
+
+/** One attempt with the given Authorization header. */
+export async function askAs(authorization: string | null, path: string, request: Request = {}): Promise<Response> {
+  const { method = 'GET', body, timeout = 10_000, signal } = request;
+  const headers = { ...request.headers, ...(authorization && { Authorization: authorization }) };
   const isRaw = body === undefined || typeof body === 'string' || body instanceof Blob || body instanceof ArrayBuffer
     || ArrayBuffer.isView(body);
-  const limit = AbortSignal.timeout(timeout);
+  const limit = timeout === Infinity ? new AbortController().signal : AbortSignal.timeout(timeout);
   let response: Response;
   try {
     response = await fetch(nodeUrl(path), {

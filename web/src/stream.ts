@@ -1,6 +1,7 @@
 import { signal } from '@preact/signals';
+import { isAdmitted } from './auth/session';
 import { readLine, type RecordedEvent } from './recording/format';
-import { nodeUrl } from './node';
+import { ask } from './node';
 
 /** Every node tells something at least once a second; after this long the connection counts as gone. */
 const silenceMax = 4000;
@@ -37,7 +38,10 @@ export function listen(listener: Listener): () => void {
 
 /** Opens the page's one stream and keeps it open. */
 export function startStream(): void {
-  connect();
+  isAdmitted.subscribe(() => {
+    connection.value = { is: 'connecting' };
+    connect();
+  });
   setInterval(watch, 1000);
   document.addEventListener('visibilitychange', () => {
     clearTimeout(sleep);
@@ -54,6 +58,7 @@ export function startStream(): void {
 
 function connect(): void {
   close();
+  if (!isAdmitted.peek()) return;
   heard = performance.now();
   const own = source = new AbortController();
   read(own.signal).catch(() => {}).finally(() => { if (source === own) lose(); });
@@ -64,8 +69,8 @@ function connect(): void {
  * times a second.
  */
 async function read(signal: AbortSignal): Promise<void> {
-  const response = await fetch(nodeUrl('dashboard/stream'), { headers: { Accept: 'text/event-stream' }, signal, cache: 'no-store' });
-  if (!response.ok || !response.body) return;
+  const response = await ask('dashboard/stream', { headers: { Accept: 'text/event-stream' }, signal, timeout: Infinity });
+  if (!response.body) return;
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (;;) {

@@ -1,3 +1,4 @@
+import { isAdmin } from '../auth/session';
 import { info } from '../live';
 import { ask, Refusal } from '../node';
 import { headers } from './actions';
@@ -37,7 +38,7 @@ const answerMax = 15_000;
 /** Those of the nodes that this page can send requests to: without a lab nobody hands them on. */
 export function askable(names: readonly string[]): string[] {
   const served = info.value;
-  return served?.lab ? [...names] : names.filter((name) => name === served?.node);
+  return served?.lab && isAdmin.value ? [...names] : names.filter((name) => name === served?.node);
 }
 
 /** Sends a request about a key to a node. Never throws: a refusal is an answer, too. */

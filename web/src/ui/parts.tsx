@@ -39,7 +39,7 @@ export interface DialogProps {
   actions?: ComponentChildren;
   onClose: () => void;
   /** Makes a form of it: Enter submits. */
-  onSubmit?: () => void;
+  onSubmit?: (form: FormData) => void;
 }
 
 /** Open while it is rendered. The browser keeps the focus inside and gives it back. */
@@ -73,7 +73,7 @@ export function Dialog({ title, children, actions, onClose, onSubmit }: DialogPr
       onClick={(event) => { if (event.target === element.current) onClose(); }}
     >
       {onSubmit
-        ? <form onSubmit={(event) => { event.preventDefault(); onSubmit(); }}>{inside}</form>
+        ? <form onSubmit={(event) => { event.preventDefault(); onSubmit(new FormData(event.currentTarget)); }}>{inside}</form>
         : <div class="inside">{inside}</div>}
     </dialog>
   );

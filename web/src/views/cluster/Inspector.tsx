@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact';
+import { isAdmin } from '../../auth/session';
 import { linkTo } from '../../clusters/Clusters';
 import type { NodeAction } from '../../lab/actions';
 import { info } from '../../live';
@@ -26,7 +27,7 @@ export interface InspectorProps {
 
 /** The fields of a node or a message, and what can be done to it. */
 export function Inspector({ selection, state, isPast = false, clock, onClose, children }: InspectorProps) {
-  const canAct = !isPast && info.value?.lab === true;
+  const canAct = isAdmin.value && !isPast && info.value?.lab === true;
   const node = 'node' in selection ? state.nodes.get(selection.node) : undefined;
   const title = 'node' in selection ? selection.node : selection.message.m;
   return (
@@ -41,7 +42,7 @@ export function Inspector({ selection, state, isPast = false, clock, onClose, ch
         {'node' in selection
           ? node && <NodeFields node={node} state={state} clock={clock} />
           : <MessageFields message={selection.message} clock={clock} />}
-        {!isPast && node?.up && node.role === 'leader' && state.members.filter((one) => one.kind === 'voter').length > 1 && (
+        {!isPast && isAdmin.value && node?.up && node.role === 'leader' && state.members.filter((one) => one.kind === 'voter').length > 1 && (
           <div class="actions">
             <Button disabled={busy.value !== ''} onClick={() => void run(`${node.name} has handed leadership over`, doHandOver(node.name))}>Hand leadership over</Button>
           </div>

@@ -1,5 +1,6 @@
 import type { TargetedKeyboardEvent } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { isAdmin } from '../../auth/session';
 import { count } from '../../recording/words';
 import { href } from '../../route';
 import { Icon } from '../../ui/icons';
@@ -70,7 +71,7 @@ export function Way({ prefix }: { prefix: Key }) {
   const { steps } = stepsOf(prefix);
   return (
     <nav class="way" aria-label="Folders">
-      <a href={href('data')} aria-current={steps.length === 0 ? 'true' : undefined}>All keys</a>
+      <a href={href('data')} aria-current={steps.length === 0 ? 'true' : undefined}>{isAdmin.value ? 'All keys' : 'Readable keys'}</a>
       {steps.map((step, index) => (
         <>
           <span aria-hidden="true">/</span>
@@ -160,6 +161,7 @@ function RowInside({ row, folder }: { row: Row; folder: Key }) {
 }
 
 function Nothing({ prefix }: { prefix: Key }) {
+  if (!isAdmin.value) return <Empty title="No readable keys here"><p>Only keys that <a href={href('users')}>your roles</a> can read are listed.</p></Empty>;
   return (
     <Empty title={prefix ? 'No key begins so' : 'The store is empty'}>
       {prefix ? <p class="cut"><KeyName name={prefix} /></p> : <p>Create the first key here, or with <code>kvorum put greeting hello</code>.</p>}

@@ -1,3 +1,4 @@
+import { isAdmin } from '../../auth/session';
 import { ask, askJson, Refusal } from '../../node';
 import { bytesOf, endOfPrefix, fromBase64, toBase64, toBase64Url, type Key } from './bytes';
 import { behind, flatPage, folderKeysMax, levelRow, type KeyRow, type LevelItem, type Page } from './folders';
@@ -73,11 +74,12 @@ export interface Place {
 
 /** One page of a prefix, all of it at one revision. Nothing is loaded that is not on it. */
 export function list(place: Place, signal?: AbortSignal): Promise<Listing> {
-  return place.hasFolders ? listLevel(place, signal) : listAll(place, signal);
+  // etcd's API refuses a range that is only partly readable; /v1/kv returns the readable part.
+  return place.hasFolders || !isAdmin.peek() ? listLevel(place, signal) : listAll(place, signal);
 }
 
-async function listLevel({ prefix, from, at }: Place, signal?: AbortSignal): Promise<Listing> {
-  const query = `delimiter=/&keysOnly&limit=${rowsMax}&prefix=${percent(prefix)}&from=${percent(from)}${at > 0 ? `&at=${at}` : ''}`;
+async function listLevel({ prefix, from, at, hasFolders }: Place, signal?: AbortSignal): Promise<Listing> {
+  const query = `${hasFolders ? 'delimiter=/&' : ''}keysOnly&limit=${rowsMax}&prefix=${percent(prefix)}&from=${percent(from)}${at > 0 ? `&at=${at}` : ''}`;
   const answer = await askJson<{ revision: number; items: LevelItem[]; next: string | null }>(`v1/kv?${query}`, { signal, timeout: readTimeout });
   const rows = answer.items.map(levelRow);
   const last = rows.at(-1);

@@ -17,6 +17,7 @@ const problems: Record<string, [title: string, text: string]> = {
   'space-exceeded': ['The store is full', 'It has outgrown its quota (alarm NOSPACE): nothing can be written, reading and deleting go on. Delete what is not needed, then lift the alarm.'],
   'disk-full': ['The leader’s disk is full', 'Nothing was written; reading goes on. Make room on the disk, or hand leadership to a node that has some.'],
   'cluster-corrupt': ['The data is not to be trusted', 'The alarm CORRUPT is raised: nothing is read or written until it is lifted.'],
+  'permission-denied': ['Permission denied', 'Your roles do not allow this. The Users view lists your permissions.'],
   overloaded: ['Too busy', 'A queue of the node is full. Nothing was changed; try again in a moment.'],
   'too-large': ['Too large', 'A value may have 1.5 MiB.'],
   'key-too-large': ['The key is too long', 'A key may have 65,535 bytes.'],
@@ -26,6 +27,7 @@ const problems: Record<string, [title: string, text: string]> = {
 
 /** etcd's interface says the same with texts of its own, which its clients rely on. */
 const etcdTexts: [part: string, problem: string][] = [
+  ['permission denied', 'permission-denied'],
   ['no leader', 'no-leader'],
   ['leader changed', 'proposal-dropped'],
   ['request timed out', 'outcome-unknown'],

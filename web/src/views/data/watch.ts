@@ -1,8 +1,10 @@
-import { nodeUrl } from '../../node';
+import { refreshIdentity } from '../../auth/session';
+import { ask } from '../../node';
 import { bytesOf, endOfPrefix, fromBase64, toBase64, type Key } from './bytes';
 import { readTold, type Change } from './changes';
 import type { Entry } from './store';
 
+const denied = 'Watching requires read access to every key under this prefix. Open a folder that your roles cover.';
 const retryPause = 1000;
 /** So long a node may take to tell what a key was. */
 const lookMax = 30_000;
@@ -37,7 +39,13 @@ async function run(options: WatchOptions, signal: AbortSignal): Promise<void> {
     try {
       for await (const line of linesOf(await open(options.prefix, next, signal), bytesPerSecondMax)) {
         const told = readTold(line);
-        if (told.is === 'refused') return options.onState({ is: 'ended', why: told.why });
+        if (told.is === 'refused') {
+          if (!told.why.includes('invalid auth token')) {
+            return options.onState({ is: 'ended', why: told.why.includes('permission denied') ? denied : told.why });
+          }
+          await refreshIdentity();
+          break;
+        }
         if (told.is === 'compacted') {
           next = told.revision;
           options.onGap();
@@ -63,11 +71,9 @@ function open(prefix: Key, from: number, signal: AbortSignal): Promise<Response>
 }
 
 /** The requests of a watch, one after the other in one body. */
-async function send(requests: object[], signal: AbortSignal): Promise<Response> {
+function send(requests: object[], signal: AbortSignal): Promise<Response> {
   const body = requests.map((request) => JSON.stringify(request)).join('');
-  const response = await fetch(nodeUrl('v3/watch'), { method: 'POST', body, signal, cache: 'no-store' });
-  if (!response.ok || !response.body) throw new Error(`status ${response.status}`);
-  return response;
+  return ask('v3/watch', { method: 'POST', body, signal, timeout: Infinity });
 }
 
 export interface Life {

@@ -1,4 +1,5 @@
 import { useEffect, useMemo, useState } from 'preact/hooks';
+import { isAdmin } from '../../auth/session';
 import { useKeys } from '../../keys';
 import { info } from '../../live';
 import { timeOfDay } from '../../recording/words';
@@ -35,7 +36,7 @@ export function Lab({ rest }: { rest: string[] }) {
   const state = useShown(player);
   const calm = useCalm(state);
   const [selection, setSelection] = useState<Selection>(null);
-  const canBreak = info.value?.lab === true;
+  const canBreak = info.value?.lab === true && isAdmin.value;
   const isTour = canBreak && rest[0] === 'tour';
   const tab: Tab = tabs.find((one) => one.value === rest[0])?.value ?? (canBreak ? 'break' : 'ask');
   useEffect(() => {
@@ -89,6 +90,7 @@ export function Lab({ rest }: { rest: string[] }) {
 
 /** A node lets itself be broken only when it was started for that. */
 function NoLab() {
+  if (info.value?.lab) return <p>Injecting faults and running tours requires the root role.</p>;
   return (
     <div class="stack">
       <h2>This cluster cannot be broken from here</h2>

@@ -1,4 +1,5 @@
 import { signal } from '@preact/signals';
+import { isAdmitted } from '../../auth/session';
 import { send } from '../../lab/requests';
 import { fateOf, Tally } from './tally';
 
@@ -66,7 +67,7 @@ async function write(lane: Lane, id: number, until: number): Promise<void> {
   const key = writerKey(lane.node);
   while (id === run) {
     const start = performance.now();
-    if (start > until) return stopWriter();
+    if (start > until || !isAdmitted.peek()) return stopWriter();
     const write = lane.tally.begin(start);
     const answer = await send({ node: lane.node, method: 'put', key, value: String(lane.tally.count) }, answerMax);
     lane.tally.end(write, performance.now(), fateOf(answer.status, answer.outcome), answer.refusal);

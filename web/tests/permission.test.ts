@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest';
+import { describePermission, permissionOf } from '../src/views/users/permission';
+
+test.each([
+  ['prefix', 'é/', '', '\xc3\xa90', 'prefix é/'],
+  ['key', 'a', 'ignored', '', 'key a'],
+  ['range', 'a', 'k', 'k', 'keys from a up to, but excluding, k'],
+  ['range', 'a', '', '\0', 'keys from a'],
+  ['all', '', '', '\0', 'all keys'],
+] as const)('a permission on %s "%s" "%s" has the range end that etcd expects', (scope, key, end, rangeEnd, text) => {
+  const permission = permissionOf('WRITE', scope, key, end);
+  expect(permission.range_end).toBe(btoa(rangeEnd));
+  expect(describePermission(permission)).toBe(`Write: ${text}`);
+});
+
+test('omitted fields have their default values', () => {
+  expect(describePermission({ key: btoa('a') })).toBe('Read: key a');
+});
