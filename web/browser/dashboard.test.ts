@@ -87,7 +87,7 @@ test('the node that serves the page shows as unreachable when it dies, and as it
   await until('n5 in the picture', async () => (await nodeText(page, 'n5'))?.includes('term'));
   await lab('nodes/n5/kill');
   await until('n5 as unreachable, for a while already', async () => /unreachable.*seen [1-9].* s ago/.test(await nodeText(page, 'n5') ?? ''));
-  await page.getByText('Nothing is heard of the cluster since').waitFor();
+  await page.getByText('Connected through').waitFor();
   await keep(page, 'own-node-killed');
   await lab('nodes/n5/restart');
   await until('n5 to be back', async () => (await nodeText(page, 'n5'))?.includes('follower'));
@@ -137,6 +137,15 @@ test('a page that slept says what it has missed, and catches up', async () => {
   expect(errors.filter((error) => !error.includes('net::ERR_'))).toEqual([]);
 });
 
+/** What the picture must show while a step's result is on the screen. */
+const drawn: Record<string, [selector: string, count: number][]> = {
+  'replication-1': [['.trouble text:text-is("500 ms")', 4]],
+  'minority-partition-4': [['.entry del:text-is("plum")', 2]],
+  'split-vote-1': [['.node.candidate', 2]],
+  'membership-1': [['[data-node]:not(.away)', 6]],
+  'membership-3': [['[data-node]', 5]],
+};
+
 test.each([
   'election', 'replication', 'leader-crash', 'minority-partition', 'split-vote', 'snapshot', 'membership',
 ])('the tour %s can be played to its end, and leaves one history', async (name) => {
@@ -151,6 +160,7 @@ test.each([
     if (await button.count() > 0) await button.click();
     await tour.locator('.result').waitFor();
     await keep(page, `${name}-${step}`);
+    for (const [selector, count] of drawn[`${name}-${step}`] ?? []) expect(await page.locator(selector).count(), selector).toBe(count);
     await tour.getByRole('button', { name: /^(Next|Finish)$/ }).click();
   }
   await tour.getByText('That was it').waitFor();

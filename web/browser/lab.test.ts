@@ -58,13 +58,13 @@ test('nodes are dragged apart; u takes back the last step, h heals', async () =>
   await until('n5 alone again', async () => (await groups()).join() === 'n1 n2 n3 n4 | n5');
   await page.getByText('No majority 1 of 5').waitFor();
   await page.keyboard.press('u');
-  await faults.getByText('Nothing is broken').waitFor();
+  await faults.getByText('No injected faults').waitFor();
   expect(await groups()).toEqual([]);
 
   await drag(page, 'n2', '.island.free rect');
   await faults.getByText('Faults (1)').waitFor();
   await page.keyboard.press('h');
-  await faults.getByText('Nothing is broken').waitFor();
+  await faults.getByText('No injected faults').waitFor();
   expect(await groups()).toEqual([]);
   expect(errors).toEqual([]);
 });
@@ -112,10 +112,27 @@ test('a link to a later step of a tour leads there, after what comes before it h
   await tour.getByRole('button', { name: /^Start n\d again/ }).click();
   await tour.locator('.result').getByText('is as long as the others').waitFor();
   await tour.getByRole('link', { name: 'Step 1:' }).click();
-  await tour.getByText('nodes have it on disk: it is committed').waitFor();
+  await tour.getByText('nodes had it on disk, it was committed').waitFor();
   await page.keyboard.press('Escape');
-  await page.getByRole('region', { name: 'Faults' }).getByText('Nothing is broken').waitFor();
+  await page.getByRole('region', { name: 'Faults' }).getByText('No injected faults').waitFor();
   expect(errors).toEqual([]);
+});
+
+test('a tour recovers from being healed and reloaded, and closing its tab ends its fault', async () => {
+  const { page } = await openPage(browser, url('/#/lab/tour/minority-partition/3'));
+  const write = page.getByRole('button', { name: /= amber/ });
+  await write.click();
+  await page.getByRole('button', { name: 'Back', exact: true }).click();
+  await page.getByText('Paused at').waitFor();
+  await page.getByRole('button', { name: 'Next', exact: true }).click();
+  await page.getByRole('button', { name: 'Heal all' }).click();
+  await page.getByRole('button', { name: 'Replay the tour up to this step' }).click();
+  await write.waitFor();
+  await page.reload();
+  await write.waitFor();
+  expect((await labStatus()).faults).toHaveLength(1);
+  await page.goto('about:blank');
+  await until('the end of the partition', async () => (await labStatus()).faults.length === 0);
 });
 
 /** The browser itself tells of each refusal, and of what it did not get. A write that was late is refused when it is repeated. */
@@ -151,7 +168,7 @@ test('while most nodes are down an open page says so and keeps what is typed, an
   expect(own(errors)).toEqual([]);
 });
 
-test('a node that answers slowly is waited for, and the page says that it waits', async () => {
+test('a write to a frozen node is waited for, while the page continues through another member', async () => {
   const { page, errors } = await openPage(browser, url('/#/data'));
   await page.getByRole('region', { name: 'Keys' }).getByText('at revision').waitFor();
   process.kill(cluster.pids[0] as number, 'SIGSTOP');
@@ -161,12 +178,12 @@ test('a node that answers slowly is waited for, and the page says that it waits'
     await dialog.getByLabel('Key').fill('slow');
     await dialog.getByRole('textbox', { name: 'Value' }).fill('but sure');
     await dialog.getByRole('button', { name: 'Create' }).click();
-    await page.getByText('n1 does not answer').waitFor();
+    await page.getByText('Connected through').waitFor();
     await keep(page, 'slow');
   } finally {
     process.kill(cluster.pids[0] as number, 'SIGCONT');
   }
   await page.getByRole('region', { name: 'Key slow' }).getByText('but sure').waitFor();
-  await page.getByText('n1 does not answer').waitFor({ state: 'detached' });
+  await page.getByText('Writes are available').filter({ hasNotText: 'n1 is down' }).waitFor();
   expect(own(errors)).toEqual([]);
 });

@@ -53,6 +53,7 @@ test('the views of a cluster that is broken in two', async () => {
     await work();
     for (const colorScheme of ['light', 'dark'] as const) {
       const { page } = await openPage(browser, `${first}/#/cluster`, { colorScheme });
+      await page.getByRole('button', { name: 'Dismiss the introduction' }).click();
       const take = async (name: string) => {
         await until('a picture that is not slow', async () => await page.locator('.stage-slow').count() === 0);
         await page.screenshot({ path: join(images, `${name}-${colorScheme}.png`) });

@@ -59,3 +59,20 @@ test('leadership is handed over on the leader\'s card, and what happened is chos
   await page.waitForURL(/#\/time\/\d+$/);
   expect(errors).toEqual([]);
 });
+
+test('the first visit leads to an election, whose moments have links, and to a first key', async () => {
+  const { page, errors } = await openPage(browser, cluster.urls[0] as string);
+  await page.getByRole('button', { name: 'Watch an election' }).click();
+  await page.locator('.time .node.candidate').first().waitFor();
+  const election = page.url();
+  await page.locator('.timeline').click();
+  await page.waitForURL((url) => url.href !== election);
+  const moment = await page.locator('.controls .clock').textContent() as string;
+  await page.reload();
+  await page.locator('.controls .clock', { hasText: moment }).waitFor();
+
+  await page.getByRole('link', { name: 'Cluster', exact: true }).click();
+  await page.getByRole('button', { name: 'Write your first key' }).click();
+  await page.getByRole('dialog', { name: 'New key' }).waitFor();
+  expect(errors).toEqual([]);
+});

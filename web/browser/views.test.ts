@@ -39,7 +39,7 @@ test('the lab view shows the faults that the API tells, and what a person does t
   await keep(page, 'lab-faults');
 
   await list.getByRole('button', { name: 'Heal all' }).click();
-  await list.getByText('Nothing is broken').waitFor();
+  await list.getByText('No injected faults').waitFor();
   expect(await faults()).toEqual([]);
 
   // And back: a fault that is made on the page is one for the API.
@@ -162,6 +162,8 @@ test('a hundred thousand keys under one prefix are counted and turned over like 
   }
   const { page, errors } = await openPage(browser, url('/#/data/many%2F'));
   const keys = page.getByRole('region', { name: 'Keys' });
+  await keys.getByRole('button', { name: 'Count' }).click();
+  await keys.getByText('100,000 keys at revision').waitFor();
   await keys.getByRole('button', { name: /^Group keys/ }).click();
   const cost = await costOf(page, async () => {
     for (const [number, first] of [[1, '00000'], [2, '00050'], [3, '00100']] as const) {
@@ -175,4 +177,16 @@ test('a hundred thousand keys under one prefix are counted and turned over like 
   expect(cost).toBeLessThan(2);
   await keep(page, 'many-keys');
   expect(errors).toEqual([]);
+});
+
+test('when no node responds, health is unknown instead of good or zero', async () => {
+  const { page } = await openPage(browser, url('/#/health'));
+  const members = page.getByRole('table', { name: 'Members' });
+  await members.getByRole('row', { name: /^n3 http.* entr.*iB$/ }).waitFor();
+  for (const pid of cluster.pids) process.kill(pid, 'SIGKILL');
+  await page.getByText('Unknown since').waitFor();
+  await until('no rates', async () => await page.locator('.card .sum').count() === 0);
+  expect(await members.getByText('unreachable').count()).toBe(3);
+  expect(await page.getByText('Nothing is wrong').count()).toBe(0);
+  await keep(page, 'health-unknown');
 });

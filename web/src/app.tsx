@@ -1,22 +1,19 @@
 import { signal } from '@preact/signals';
 import type { ComponentType } from 'preact';
-import { useEffect, useRef } from 'preact/hooks';
+import { useEffect } from 'preact/hooks';
 import './app.css';
 import { Login } from './auth/Login';
 import { canLogOut, identity, isAdmitted, logOut, sessionNotice } from './auth/session';
-import { Clusters, linkTo, ownName } from './clusters/Clusters';
+import { Clusters, ownName } from './clusters/Clusters';
 import { allKeys, keyName, useKeys } from './keys';
-import { info } from './live';
 import { MissedNotice } from './missed';
-import { timeOfDay } from './recording/words';
 import { href, go, route } from './route';
-import { connection } from './stream';
 import { theme, type Theme } from './theme';
 import { Button, Dialog, Empty } from './ui/parts';
 import { Icon } from './ui/icons';
 import { Toasts } from './ui/toast';
+import { VerdictBar } from './VerdictBar';
 import { Cluster } from './views/cluster/Cluster';
-import { byName } from './views/cluster/layout';
 import { Data } from './views/data/Data';
 import { Health } from './views/health/Health';
 import { Lab } from './views/lab/Lab';
@@ -24,6 +21,7 @@ import { leaveTour } from './views/lab/tours/run';
 import { stopWriter, writer } from './views/lab/writer';
 import { Time } from './views/time/Time';
 import { Users } from './views/users/Users';
+import { Welcome } from './Welcome';
 
 /** Each gets what stands behind its name in the route. */
 const views: Record<string, { title: string; view: ComponentType<{ rest: string[] }> }> = {
@@ -74,8 +72,8 @@ function Dashboard() {
         </nav>
         <span class="push" />
         {view !== 'lab' && <WriterMark />}
-        <Button look="quiet" icon="down" label={`${ownName() ?? info.value?.node ?? 'Clusters'}: list of clusters (c)`} onClick={() => { isShowingClusters.value = true; }}>
-          <span class="own-name cut">{ownName() ?? info.value?.node ?? 'Clusters'}</span>
+        <Button look="quiet" icon="down" label={`${ownName() ?? 'Clusters'}: list of clusters (c)`} onClick={() => { isShowingClusters.value = true; }}>
+          <span class="own-name cut">{ownName() ?? 'Clusters'}</span>
         </Button>
         <ThemeButton />
         <Button look="quiet" icon="keyboard" label="Keys (?)" onClick={() => { isShowingKeys.value = true; }} />
@@ -84,7 +82,8 @@ function Dashboard() {
       </header>
       <main class="main" id="main">
         {shown && <h1 class="unseen">{shown.title}</h1>}
-        <ConnectionNotice />
+        <VerdictBar />
+        {view === 'cluster' && <Welcome />}
         <MissedNotice />
         {View ? <View rest={rest} /> : (
           <Empty title="There is no such page"><p><a href={href('cluster')}>To the cluster</a></p></Empty>
@@ -118,23 +117,6 @@ function ThemeButton() {
       look="quiet" icon={themeIcon[theme.value]} label={`Colours: ${themeText[theme.value]}`}
       onClick={() => { theme.value = nextTheme[theme.value]; }}
     />
-  );
-}
-
-/** Says which node no longer answers, and where the others are. */
-function ConnectionNotice() {
-  const now = connection.value;
-  const before = useRef<string>(now.is);
-  useEffect(() => { before.current = now.is; });
-  if (now.is !== 'lost') return null;
-  const name = info.value?.node;
-  const others = info.value?.nodes.filter((node) => node.name !== name && node.url).sort((a, b) => byName(a.name, b.name)) ?? [];
-  return (
-    <div class="notice" role="alert">
-      <strong>{name ? `${name} does not answer` : 'The node does not answer'}</strong>
-      <span>since {timeOfDay(now.since)}. What you see is from then; it is asked again every second.</span>
-      {others.length > 0 && <span>Other nodes: {others.map((node) => <> <a key={node.name} href={linkTo(node.url)}>{node.name}</a></>)}</span>}
-    </div>
   );
 }
 

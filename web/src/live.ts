@@ -1,7 +1,8 @@
 import { signal } from '@preact/signals';
 import { isAdmitted } from './auth/session';
+import { info, type Info } from './failover';
 import { labStatus, type LabFault } from './lab/actions';
-import { ask, askJson } from './node';
+import { ask, askJson, rootUrl } from './node';
 import { ClusterClock } from './recording/clock';
 import { ClusterState } from './recording/cluster';
 import { readRecording } from './recording/file';
@@ -12,16 +13,7 @@ import { Series } from './recording/series';
 import { isStory } from './recording/words';
 import { connection, listen, startStream, type Connection } from './stream';
 
-export interface Info {
-  node: string;
-  version: string;
-  /** Whether this node lets people break things: `--lab`. */
-  lab: boolean;
-  nodes: { name: string; url: string }[];
-}
-
-/** Who served this page, and where the others are. Null until it answered. */
-export const info = signal<Info | null>(null);
+export { info };
 
 /**
  * The cluster as it is now. A new object whenever something changed, at most every 100 ms; what people watch for (a
@@ -67,6 +59,8 @@ export function startLive(onGap: (gap: Gap, since: number) => void): void {
     watchOwn(now);
     if (now.is !== 'open') return;
     void askInfo();
+    // After a failover the new node's reports count, even if they are older than this page's own.
+    for (const name of state.nodes.keys()) newest.delete(`reach ${name}`);
     gaps.begin();
     const since = Date.now();
     setTimeout(() => {
@@ -85,7 +79,7 @@ function watchOwn(now: Connection): void {
   if (!n) return;
   const t = clusterNow();
   if (now.is === 'lost') {
-    take([{ k: 'reach', n, t, i: 0, up: false, seen: t - (Date.now() - now.since), why: 'it does not answer this page' }]);
+    take([{ k: 'reach', n, t, i: 0, up: false, seen: t - (Date.now() - now.since), why: 'it does not respond to this page' }]);
     // Nothing else moves the time on, and the words say how long ago it was seen.
     ageing = window.setInterval(() => {
       state.t = clusterNow();
@@ -99,8 +93,11 @@ function watchOwn(now: Connection): void {
 export async function askInfo(): Promise<void> {
   if (!isAdmitted.peek()) return;
   try {
-    info.value = await askJson<Info>('dashboard/info', { timeout: 5000 });
-    if (info.value.lab) await askFaults();
+    const asked = rootUrl.peek();
+    const found = await askJson<Info>('dashboard/info', { timeout: 5000 });
+    if (asked !== rootUrl.peek()) return;
+    info.value = found;
+    if (found.lab) await askFaults();
   } catch {
     // Busy, or away: the connection says so.
     if (!info.peek()) setTimeout(() => void askInfo(), askAgain);
@@ -177,5 +174,9 @@ function publish(): void {
   clearTimeout(timer);
   timer = 0;
   published = performance.now();
-  cluster.value = state.copy();
+  const copy = state.copy();
+  if (connection.peek().is === 'lost') {
+    for (const node of copy.nodes.values()) if (node.up) copy.nodes.set(node.name, { ...node, up: false, why: 'this page has no connection to the cluster' });
+  }
+  cluster.value = copy;
 }

@@ -11,8 +11,8 @@ export const homeUrl = (import.meta.env.DEV ? new URL('/', globalThis.location?.
 export const rootUrl = signal(homeUrl);
 
 /** Say `nodeUrl('lab/status')`. */
-export function nodeUrl(path: string): string {
-  return new URL(path, rootUrl.peek()).href;
+export function nodeUrl(path: string, root = rootUrl.peek()): string {
+  return new URL(path, root).href;
 }
 
 /** Discards everything in memory and loads the same view from the node in use. */
@@ -36,13 +36,17 @@ export interface Request {
   /** Milliseconds; Infinity for a stream. */
   timeout?: number;
   signal?: AbortSignal;
+  /** The URL of another node than the one in use. */
+  root?: string;
+  /** Lets the request outlive the page. */
+  keepalive?: boolean;
 }
 
 export interface Credentials {
   /** The value of the Authorization header. */
   header(): string | null;
   /** Called with a header that the node rejected. True if there is a new one to try. */
-  renew(rejected: string | null): Promise<boolean>;
+  renew(rejected: string | null, root?: string): Promise<boolean>;
 }
 
 let credentials: Credentials | null = null;
@@ -62,7 +66,7 @@ export async function ask(path: string, request: Request = {}): Promise<Response
     return await askAs(header, path, request);
   } catch (error) {
     // An unauthenticated request had no effect, so it is safe to repeat.
-    if (!hasStatus(error, 401) || !credentials || !await credentials.renew(header)) throw error;
+    if (!hasStatus(error, 401) || !credentials || !await credentials.renew(header, request.root)) throw error;
     return askAs(credentials.header(), path, request);
   }
 }
@@ -76,11 +80,12 @@ export async function askAs(authorization: string | null, path: string, request:
   const limit = timeout === Infinity ? new AbortController().signal : AbortSignal.timeout(timeout);
   let response: Response;
   try {
-    response = await fetch(nodeUrl(path), {
+    response = await fetch(nodeUrl(path, request.root), {
       method,
       headers: isRaw ? headers : { 'Content-Type': 'application/json', ...headers },
       body: isRaw ? (body as BodyInit | undefined) : JSON.stringify(body),
       signal: signal ? AbortSignal.any([signal, limit]) : limit,
+      keepalive: request.keepalive,
       cache: 'no-store',
     });
   } catch (error) {

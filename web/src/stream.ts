@@ -1,12 +1,15 @@
 import { signal } from '@preact/signals';
 import { isAdmitted } from './auth/session';
+import { failOver } from './failover';
 import { readLine, type RecordedEvent } from './recording/format';
 import { ask } from './node';
 
 /** Every node tells something at least once a second; after this long the connection counts as gone. */
 const silenceMax = 4000;
+/** After this long the page checks whether its node still responds. */
+const suspectAfter = 1300;
 const retryPause = 1000;
-/** The page looks every second: when it has not for so long, it was frozen, or the machine slept. */
+/** The page looks twice a second: when it has not for so long, it was frozen, or the machine slept. */
 const sleptMin = 15_000;
 /** A page that nobody looks at lets go of the stream after this long. */
 const hiddenMax = 60_000;
@@ -42,7 +45,7 @@ export function startStream(): void {
     connection.value = { is: 'connecting' };
     connect();
   });
-  setInterval(watch, 1000);
+  setInterval(watch, 500);
   document.addEventListener('visibilitychange', () => {
     clearTimeout(sleep);
     if (document.hidden) {
@@ -94,6 +97,13 @@ let drowsyUntil = 0;
 function watch(): void {
   if (hasSlept()) wake();
   else if (source && performance.now() - heard > silenceMax) lose();
+  else if (source && performance.now() - heard > suspectAfter) void tryOtherMembers();
+}
+
+async function tryOtherMembers(): Promise<void> {
+  if (!await failOver()) return;
+  connection.value = { is: 'connecting' };
+  connect();
 }
 
 function hasSlept(): boolean {
@@ -120,6 +130,7 @@ function lose(): void {
   if (connection.value.is !== 'lost') connection.value = { is: 'lost', since: Date.now() - (performance.now() - heard) };
   clearTimeout(retry);
   retry = window.setTimeout(() => { if (!document.hidden) connect(); }, retryPause);
+  void tryOtherMembers();
 }
 
 function close(): void {

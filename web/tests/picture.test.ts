@@ -107,6 +107,11 @@ describe('an election that is shown slowly', () => {
     expect(electionIn(events, 95, 101)).toEqual([99, 112.5]);
   });
 
+  test('is not a failed pre-vote, unless that is asked for', () => {
+    expect(electionIn(events.slice(0, 5), 95, 101)).toBeNull();
+    expect(electionIn(events.slice(0, 5), 95, 101, true)).toEqual([99.6, 105]);
+  });
+
   test('is not begun before its time, nor in its middle', () => {
     expect(electionIn(events, 80, 99)).toBeNull();
     expect(electionIn(events, 100, 101)).toBeNull();

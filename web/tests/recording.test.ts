@@ -109,7 +109,7 @@ describe('a cluster', () => {
     cluster.apply(state(0, { role: 'follower', term: 0, members }));
     cluster.apply({ ...state(0, { role: 'follower', members: [] }), n: 'n2' });
     const words = () => cluster.present.map((node) => [node.name, wordsOf(node, cluster)[0]]);
-    expect(words()).toEqual([['n1', 'follower'], ['n3', 'no news yet'], ['n2', 'no member']]);
+    expect(words()).toEqual([['n1', 'follower'], ['n3', 'no news yet'], ['n2', 'not a member']]);
     for (const n of ['n1', 'n2']) cluster.apply({ t: 5000, n, i: 9, k: 'reach', up: false });
     expect(words()).toEqual([['n1', 'unreachable'], ['n3', 'no news yet']]);
     expect(wordsOf(cluster.nodes.get('n1') as NodeState, cluster)[1]).toBe('seen 5.0 s ago');

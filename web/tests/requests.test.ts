@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { identity } from '../src/auth/session';
 import { askable, send } from '../src/lab/requests';
 import { info } from '../src/live';
 import { ClusterState } from '../src/recording/cluster';
@@ -21,6 +22,9 @@ test('without a lab only the node that served the page can be asked', () => {
   info.value = served1(false);
   expect(askable(names)).toEqual(['n1']);
   info.value = served1(true);
+  identity.value = { enabled: true, user: 'ann', root: false };
+  expect(askable(names)).toEqual(['n1']);
+  identity.value = { enabled: false, user: null, root: false };
   expect(askable(names)).toEqual(names);
 });
 

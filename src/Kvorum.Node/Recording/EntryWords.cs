@@ -6,6 +6,7 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>What a log entry does, in a few words for people: "put colour", "transaction of 3".</summary>
+/// <remarks>The server's KeyRedaction parses these texts, and must know every form that names a key.</remarks>
 internal static class EntryWords
 {
     /// <summary>The longest text, in characters.</summary>
@@ -63,6 +64,8 @@ internal static class EntryWords
 
     private static string OfCommand(Command? command) => command switch
     {
+        // Values may be secrets, and recordings are shared. Only the tours' sample value is recorded.
+        Put put when put.Key.Span.SequenceEqual("tour/colour"u8) => $"put tour/colour={Key(put.Value.Span, 8)}",
         Put put => $"put {Key(put.Key.Span)}",
         Append append => $"append to {Key(append.Key.Span)}",
         DeleteRange delete => OfDelete(delete.Key.Span, delete.RangeEnd.Span),

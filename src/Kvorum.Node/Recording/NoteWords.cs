@@ -66,8 +66,8 @@ internal static class NoteWords
         }
 
         return campaign.Reason == "timeout"
-            ? Say("campaign", $"starts an election: no contact with a leader for {silence.TotalMilliseconds:N0} ms")
-            : Say("campaign", $"starts an election: its connection to the leader broke");
+            ? Say("campaign", $"starts a pre-vote: no contact with a leader for {silence.TotalMilliseconds:N0} ms")
+            : Say("campaign", $"starts a pre-vote: its connection to the leader broke");
     }
 
     private static Note OfTransfer(SnapshotTransfer transfer, string peer)

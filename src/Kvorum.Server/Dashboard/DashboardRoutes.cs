@@ -7,11 +7,6 @@ namespace Kvorum.Server.Dashboard;
 /// <summary>The dashboard: its page, and what it is told.</summary>
 internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
 {
-    /// <summary>Nothing but this node's own files, and nobody may frame them.</summary>
-    private const string ContentSecurityPolicy =
-        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; "
-        + "font-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-
     private int _feeds;
     private int _recordings;
 
@@ -27,13 +22,13 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
     };
 
     /// <summary>The page, where a browser asks for the root of the node.</summary>
-    public static Task GetPageAsync(HttpContext http)
+    public Task GetPageAsync(HttpContext http)
     {
-        Secure(http.Response);
+        Secure(http);
         return Bundle.SendPageAsync(http);
     }
 
-    private static Task GetFileAsync(HttpContext http, RequestTarget target)
+    private Task GetFileAsync(HttpContext http, RequestTarget target)
     {
         if (target.Path.Length < RestRoute.DashboardPrefix.Length)
         {
@@ -41,7 +36,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
             return Task.CompletedTask;
         }
 
-        Secure(http.Response);
+        Secure(http);
         var name = target.Path[RestRoute.DashboardPrefix.Length..];
         return Bundle.SendAsync(http, name.IsEmpty ? Bundle.PageName : name.ToString());
     }
@@ -110,6 +105,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         {
             json.WriteStartObject();
             json.WriteString("node"u8, context.Self.Name);
+            json.WriteString("cluster"u8, $"{context.Status.ClusterId:x16}");
             json.WriteString("version"u8, context.Version);
             json.WriteBoolean("lab"u8, context.Options.Lab is not null);
             json.WriteStartArray("nodes"u8);
@@ -129,10 +125,18 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
 
-    private static void Secure(HttpResponse response)
+    /// <summary>The page loads only this node's files, connects only to members, and cannot be framed.</summary>
+    private void Secure(HttpContext http)
     {
-        var headers = response.Headers;
-        headers.ContentSecurityPolicy = ContentSecurityPolicy;
+        // The policy's grammar has no other host characters, and so no IPv6 addresses.
+        var members = string.Concat(MemberOrigins.Of(context, http.Request)
+            .Where(url => url.Host.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-'))
+            .Select(url => $" {url.Scheme}://{url.Authority}"));
+        var headers = http.Response.Headers;
+        headers.ContentSecurityPolicy =
+            "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
+            + $"connect-src 'self'{members}; font-src 'self'; base-uri 'none'; form-action 'none'; "
+            + "frame-ancestors 'none'";
         headers.XFrameOptions = "DENY";
         headers["Referrer-Policy"] = "no-referrer";
         headers["Cross-Origin-Opener-Policy"] = "same-origin";

@@ -61,6 +61,13 @@ internal sealed class Figures(ServerContext context)
         json.WriteNumber("cluster_version"u8, status.ClusterVersion);
         json.WriteNumber("supported_version"u8, status.SupportedVersion);
         json.WriteNumber("required_version"u8, status.RequiredVersion);
+        json.WriteString("version"u8, context.Version.Split('+')[0]);
+        json.WriteNumber("uptime_seconds"u8, Rest.StatusRoutes.UptimeSeconds(context));
+        if (DataDisk.FreeBytes(context.Options.DataPath) is { } free)
+        {
+            json.WriteNumber("disk_free_bytes"u8, free);
+        }
+
         WriteProcessorShare(json);
     }
 

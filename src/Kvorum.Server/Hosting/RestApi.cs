@@ -45,7 +45,7 @@ internal sealed class RestApi
         _shortFormRoutes = new ShortFormRoutes(context);
         _dashboardRoutes = new DashboardRoutes(context, pages);
         _labRoutes = lab is not null
-            ? new LabRoutes(lab, new Origins(context.Options), context.NewMemberClient())
+            ? new LabRoutes(lab, new Origins(context), context.NewMemberClient())
             : null;
     }
 
@@ -218,7 +218,7 @@ internal sealed class RestApi
     {
         http.Response.Headers.Vary = "Accept";
         return RequestHeaders.PrefersHtml(http.Request)
-            ? DashboardRoutes.GetPageAsync(http)
+            ? _dashboardRoutes.GetPageAsync(http)
             : _statusRoutes.GetJsonAsync(http, target);
     }
 

@@ -40,7 +40,7 @@ internal static class RouteTable
     private static void UseFirst(ApplicationBuilder app, ServerContext context, ILogger logger)
     {
         app.Use(next => request => CountAsync(request, next, context.Gate.Requests));
-        new Origins(context.Options).Use(app);
+        new Origins(context).Use(app);
         app.UseEtcd(context, logger);
     }
 

@@ -10,18 +10,19 @@ namespace Kvorum.Server;
 /// <summary>
 /// Which pages may use the client port from a browser. Any page that a person opens can send requests here, and some
 /// without asking first (a form, or a body without a type). So what comes from a page changes nothing, and becomes no
-/// WebSocket, unless this node served the page or the options name its origin; and only named ones may read answers
+/// WebSocket, unless a member served the page or the options name its origin; and only those may read answers
 /// (the CORS protocol of the Fetch standard). A stranger's name can be made to lead here after its page was loaded, and
 /// to the browser it is this node's own then: so browsers must call this node by a name that it knows.
 /// </summary>
-internal sealed class Origins(ServerOptions options)
+internal sealed class Origins(ServerContext context)
 {
     private const string Methods = "POST, GET, OPTIONS, PUT, DELETE";
     private const string RequestHeaders = "accept, authorization, content-type, grpc-timeout, idempotency-key, "
         + "if-match, if-none-match, kvorum-sequence, kvorum-session";
 
-    private readonly FrozenSet<string> _ownNames = options.AdvertiseClientUrls.Concat(options.ListenClientUrls)
-        .Concat(options.AllowedOrigins.Where(origin => origin != OptionCheck.AnyOrigin)
+    private readonly FrozenSet<string> _ownNames = context.Options.AdvertiseClientUrls
+        .Concat(context.Options.ListenClientUrls)
+        .Concat(context.Options.AllowedOrigins.Where(origin => origin != OptionCheck.AnyOrigin)
             .Select(origin => new Uri(origin)))
         .Select(url => url.Host).Concat(["localhost", Environment.MachineName, Dns.GetHostName()])
         .ToFrozenSet(StringComparer.OrdinalIgnoreCase);
@@ -35,6 +36,9 @@ internal sealed class Origins(ServerOptions options)
         Uri.TryCreate(request.Headers.Origin, UriKind.Absolute, out var page)
         && string.Equals(page.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase)
         && LeadsHere(request.Host);
+
+    /// <summary>The page is another member's dashboard that has failed over to this node.</summary>
+    public bool IsOfMember(HttpRequest request) => MemberOrigins.Include(context, request);
 
     /// <summary>Whether a name, as the caller calls this node, is one of its own or of those in the options.</summary>
     public bool LeadsHere(HostString name) =>
@@ -66,10 +70,10 @@ internal sealed class Origins(ServerOptions options)
             return next(http);
         }
 
-        if (isNamed)
+        if (isNamed || IsOfMember(request))
         {
             // At the last moment: a failure clears what was set before it.
-            http.Response.OnStarting(static state => Mark((HttpContext)state), http);
+            http.Response.OnStarting(() => Mark(http));
             var asksFirst = HttpMethods.IsOptions(request.Method)
                 && request.Headers.ContainsKey("Access-Control-Request-Method");
             return asksFirst ? Task.CompletedTask : next(http);
@@ -83,17 +87,17 @@ internal sealed class Origins(ServerOptions options)
     }
 
     private Task RefuseAsync(HttpContext http, string expected, string? found) => ProblemWriter.WriteAsync(
-        http, Problem.PageRefused, $"{OptionNames.For(options, expected)}{Problem.Quote(found)}.");
+        http, Problem.PageRefused, $"{OptionNames.For(context.Options, expected)}{Problem.Quote(found)}.");
 
-    private bool IsNamed(string? origin) => options.AllowedOrigins.Any(
+    private bool IsNamed(string? origin) => context.Options.AllowedOrigins.Any(
         one => one == OptionCheck.AnyOrigin || string.Equals(one, origin, StringComparison.OrdinalIgnoreCase));
 
-    private static Task Mark(HttpContext http)
+    private Task Mark(HttpContext http)
     {
         var headers = http.Response.Headers;
         headers.AccessControlAllowOrigin = http.Request.Headers.Origin;
         headers.AccessControlAllowMethods = Methods;
-        headers.AccessControlAllowHeaders = RequestHeaders;
+        headers.AccessControlAllowHeaders = IsOfMember(http.Request) ? $"{RequestHeaders}, kvorum-lab" : RequestHeaders;
         headers.AccessControlExposeHeaders = "*";
         headers.Append("Vary", "Origin");
         return Task.CompletedTask;

@@ -46,6 +46,11 @@ internal sealed class FaultNotes(string node, Recording recording)
         json.WriteString("kind"u8, fault.Kind.Name);
         json.WriteString("text"u8, fault.Text);
         FaultJson.WriteTarget(json, fault);
+        if (fault.Amount is { } amount)
+        {
+            json.WriteNumber("amount"u8, amount);
+        }
+
         json.WriteString("owner"u8, fault.Owner);
         if (fault.Until is { } until)
         {

@@ -6,7 +6,7 @@ namespace Kvorum.Server.Lab;
 
 /// <summary>
 /// Who may use the lab. Any page that a person opens can send requests to this machine: so a browser must show that the
-/// page is this node's own, by what it says of itself and by a header that no page of a stranger can set.
+/// page is a member's own, by what it says of itself and by a header that no page of a stranger can set.
 /// </summary>
 internal sealed class LabDoor(LabOptions lab, Origins origins)
 {
@@ -35,8 +35,8 @@ internal sealed class LabDoor(LabOptions lab, Origins origins)
         }
 
         var site = request.Headers["Sec-Fetch-Site"].ToString();
-        var isOwn = site is "" or "same-origin" && origins.LeadsHere(request.Host)
-            && (request.Headers.Origin.Count == 0 || origins.IsOwn(request));
+        var isOwn = origins.IsOfMember(request) || (site is "" or "same-origin" && origins.LeadsHere(request.Host)
+            && (request.Headers.Origin.Count == 0 || origins.IsOwn(request)));
         if (!isOwn || !HasHeader(request))
         {
             throw Refused(

@@ -34,6 +34,8 @@ export const canLogOut = computed(() => header.value !== null);
 
 const header = signal<string | null>(null);
 let login: Login | null = null;
+/** The member that ended the session during a failover: the node in use cannot take the next login. */
+let rejectedBy: string | undefined;
 let renewal: Promise<boolean> | null = null;
 /** Whose data the page holds: null with authentication off, undefined before any was loaded. */
 let dataOwner: string | null | undefined;
@@ -67,7 +69,7 @@ export async function refreshIdentity(): Promise<void> {
 }
 
 export async function logIn(name: string, password: string): Promise<void> {
-  const granted = await authenticate({ name, password });
+  const granted = await authenticate({ name, password }, rejectedBy);
   login = { name, password };
   keep(granted.header);
   admit(granted.identity);
@@ -90,40 +92,42 @@ export async function logOut(): Promise<void> {
   reload();
 }
 
-async function identify(authorization: string | null): Promise<Identity> {
+async function identify(authorization: string | null, root?: string): Promise<Identity> {
   try {
-    return await (await askAs(authorization, 'v1/auth')).json() as Identity;
+    return await (await askAs(authorization, 'v1/auth', { root })).json() as Identity;
   } catch (error) {
     if (hasStatus(error, 401)) return anonymous;
+    // During an upgrade, a load balancer may pick a node whose version has no authentication.
+    if (hasStatus(error, 404)) return { ...anonymous, enabled: false };
     throw error;
   }
 }
 
-async function authenticate(given: Login): Promise<{ header: string; identity: Identity }> {
+async function authenticate(given: Login, root?: string): Promise<{ header: string; identity: Identity }> {
   let granted: string;
   try {
-    const response = await askAs(null, 'v1/auth/login', { method: 'POST', body: given, timeout: quorumTimeout });
+    const response = await askAs(null, 'v1/auth/login', { method: 'POST', body: given, timeout: quorumTimeout, root });
     granted = `Bearer ${(await response.json() as { token: string }).token}`;
   } catch (error) {
     if (!hasStatus(error, 0, 503, 504)) throw error;
     granted = `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${given.name}:${given.password}`)))}`;
   }
-  const found = await identify(granted);
+  const found = await identify(granted, root);
   if (found.enabled && found.user === null) throw new Refusal('Incorrect user name or password.', 401);
   return { header: granted, identity: found };
 }
 
 /** Requests that are rejected together share one login. */
-async function renew(rejected: string | null): Promise<boolean> {
+async function renew(rejected: string | null, root?: string): Promise<boolean> {
   if (rejected !== header.peek()) return header.peek() !== null;
-  return renewal ??= logInAgain().finally(() => { renewal = null; });
+  return renewal ??= logInAgain(root).finally(() => { renewal = null; });
 }
 
-async function logInAgain(): Promise<boolean> {
+async function logInAgain(root?: string): Promise<boolean> {
   const used = login;
   try {
     if (used) {
-      const granted = await authenticate(used);
+      const granted = await authenticate(used, root);
       if (login !== used) return false;
       keep(granted.header);
       return true;
@@ -131,6 +135,7 @@ async function logInAgain(): Promise<boolean> {
   } catch (error) {
     if (login !== used || !hasStatus(error, 401)) return false;
   }
+  rejectedBy = root;
   if (identity.peek() !== anonymous) end(header.peek() ? 'Your session has ended. Log in again.' : '');
   return false;
 }

@@ -56,7 +56,7 @@ export function partition(groups: string[][], seconds?: number, by = owner): Pro
 }
 
 export async function endFault(id: string): Promise<void> {
-  await ask(`lab/faults/${encodeURIComponent(id)}`, { method: 'DELETE', headers });
+  await ask(`lab/faults/${encodeURIComponent(id)}`, { method: 'DELETE', headers, keepalive: true });
 }
 
 /** Ends all faults, starts what stands still. */

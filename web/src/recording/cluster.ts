@@ -1,5 +1,5 @@
 import type {
-  FaultEvent, Finding, FindingsEvent, LogCell, Member, MessageEvent, MetricsEvent, Peer, ReachEvent, RecordedEvent, Role, StateEvent,
+  FaultEvent, Finding, LogCell, Member, MessageEvent, MetricsEvent, Peer, ReachEvent, RecordedEvent, Role, StateEvent,
   ViolationEvent,
 } from './format';
 
@@ -56,6 +56,8 @@ const endedFaultsMax = 100;
 const silenceMax = 3000;
 /** Messages that put off an election. */
 const fromLeader = new Set(['AppendEntries', 'Heartbeat', 'InstallSnapshot']);
+/** A running node records its state every 10 s. */
+const stateIntervalMax = 12_000;
 const violationsMax = 100;
 
 /** A cluster at some time, made of all events until then. */
@@ -67,6 +69,10 @@ export class ClusterState {
   /** Messages that faults dropped, by "from>to". */
   losses = new Map<string, Loss>();
   findings: readonly Finding[] = [];
+  /** When the findings were made. They are out of date if that is before `changedAt`. */
+  checkedAt = 0;
+  /** When a node last came, went or changed its leader. */
+  changedAt = 0;
   violations: readonly ViolationEvent[] = [];
   phase = '';
 
@@ -78,6 +84,8 @@ export class ClusterState {
     copy.faults = new Map(this.faults);
     copy.losses = new Map(this.losses);
     copy.findings = this.findings;
+    copy.checkedAt = this.checkedAt;
+    copy.changedAt = this.changedAt;
     copy.violations = this.violations;
     copy.phase = this.phase;
     return copy;
@@ -85,6 +93,7 @@ export class ClusterState {
 
   apply(event: RecordedEvent): void {
     if (event.t > this.t) this.t = event.t;
+    if (event.t > this.changedAt && outdatesFindings(event, this.nodes.get(event.n))) this.changedAt = event.t;
     switch (event.k) {
       case 'state':
         this.nodes.set(event.n, withState(this.node(event.n), event));
@@ -100,7 +109,7 @@ export class ClusterState {
         this.losses.set(link, { t: event.t, count: (this.losses.get(link)?.count ?? 0) + event.count });
         break;
       }
-      case 'findings': this.findings = (event as FindingsEvent).findings; break;
+      case 'findings': [this.findings, this.checkedAt] = [event.findings, event.t]; break;
       case 'phase': this.phase = event.text; break;
       case 'violation': this.violations = [...this.violations, event].slice(-violationsMax); break;
     }
@@ -132,7 +141,11 @@ export class ClusterState {
   /** Members, and whoever else runs; before anybody told who is a member, whoever was heard of. */
   get present(): NodeState[] {
     const members = new Set(this.members.map((one) => one.name));
-    return [...this.nodes.values()].filter((node) => members.size === 0 || members.has(node.name) || (node.up && node.told !== null));
+    return [...this.nodes.values()].filter((node) => members.size === 0 || members.has(node.name) || isRunningOutside(node, this.t));
+  }
+
+  get presentNames(): string[] {
+    return this.present.map((node) => node.name);
   }
 
   private node(name: string): NodeState {
@@ -183,6 +196,16 @@ export class ClusterState {
       }
     }
   }
+}
+
+function outdatesFindings(event: RecordedEvent, node: NodeState | undefined): boolean {
+  if (event.k === 'reach') return event.up !== (node?.up ?? true);
+  return event.k === 'state' && event.leader !== undefined && event.leader !== node?.leader;
+}
+
+/** Only the simulator, whose nodes have no metrics, keeps recording a node that is not a member. */
+function isRunningOutside(node: NodeState, t: number): boolean {
+  return node.up && node.metrics === null && node.told !== null && t - node.told < stateIntervalMax;
 }
 
 /** Whether a node runs at time t, as far as it or the others tell. */

@@ -39,11 +39,11 @@ function pairsOf(fault: Fault, names: string[]): [string, string][] {
 }
 
 function troubleOf(fault: Fault): LinkTrouble {
-  const amount = fault.amount ?? 0;
+  const amount = fault.amount;
   switch (fault.kind) {
-    case 'delay': return { kind: 'delay', text: `${amount} ms`, fault };
-    case 'drop': return { kind: 'drop', text: `−${Math.round(amount * 100)} %`, fault };
-    case 'bandwidth': return { kind: 'bandwidth', text: `${bytes(amount)}/s`, fault };
+    case 'delay': return { kind: 'delay', text: amount == null ? 'delay' : `${amount} ms`, fault };
+    case 'drop': return { kind: 'drop', text: amount == null ? 'loss' : `−${Math.round(amount * 100)} %`, fault };
+    case 'bandwidth': return { kind: 'bandwidth', text: amount == null ? 'limit' : `${bytes(amount)}/s`, fault };
     case 'drop-next': return { kind: 'drop-next', text: `−${amount || 1}`, fault };
     default: return { kind: 'cut', text: '', fault };
   }

@@ -66,6 +66,8 @@ export function lanesOf(recording: Recording): Lanes {
         const spans = lanes.nodes.get(event.n) ?? [];
         lanes.nodes.set(event.n, spans);
         const last = spans.at(-1);
+        // That a node is reachable says nothing about its role.
+        if (!last && event.k === 'reach' && event.up) break;
         const role = (event.k === 'state' ? event.role : undefined) ?? last?.role ?? 'follower';
         const term = (event.k === 'state' ? event.term : undefined) ?? last?.term ?? 0;
         const up = event.k === 'reach' ? event.up : last?.up ?? true;

@@ -14,27 +14,27 @@ const messages: Record<string, string> = {
   AppendEntries: 'has new entries for it',
   AppendReply: 'says how far its log agrees',
   Heartbeat: 'says that it still leads',
-  HeartbeatReply: 'has heard that',
+  HeartbeatReply: 'acknowledges the heartbeat',
   RequestVote: 'asks for its vote',
   VoteReply: 'answers a request for its vote',
   InstallSnapshot: 'sends a part of a snapshot',
   InstallSnapshotReply: 'says how much of the snapshot it has',
-  ForwardProposals: 'hands on writes of its clients',
+  ForwardProposals: 'forwards its clients’ writes',
   ForwardReply: 'tells what became of forwarded writes',
   ReadIndexRequest: 'asks at which index its readers may read',
   ReadIndexReply: 'says at which index to read',
   TimeoutNow: 'hands leadership over',
-  MembershipNotice: 'tells it that it is no member any more',
+  MembershipNotice: 'tells it that it was removed',
   ChangeRequest: 'asks for a change of members',
   TransferRequest: 'asks for a transfer of leadership',
   AdminReply: 'tells what became of a request',
-  MendRequest: 'helps it to mend its log',
+  MendRequest: 'requests entries to repair its log',
   MendReply: 'says what its log has',
 };
 
 export function purpose(message: MessageEvent): string {
   if (message.m === 'VoteReply') return message.granted ? 'votes for it' : 'refuses its vote';
-  if (message.m === 'RequestVote' && message.preVote) return 'asks whether it would vote for it';
+  if (message.m === 'RequestVote' && message.preVote) return 'requests a pre-vote';
   if (message.m === 'AppendEntries' && typeof message.entries === 'number') {
     return message.entries === 1 ? 'has a new entry for it' : message.entries > 1 ? `has ${message.entries} new entries for it`
       : 'asks whether the logs agree';
@@ -55,7 +55,7 @@ export function sentence(event: RecordedEvent, fault?: FaultEvent): Sentence | n
     case 'fault': return say(event.text, 'warning', event.owner ?? 'fault');
     case 'healed': return fault ? say(fault.text, 'info', 'ended:') : say('the fault has ended', 'info', event.id);
     case 'lost': return say(`→ ${event.to}: ${event.count === 1 ? 'a message is' : `${event.count} messages are`} lost`, 'warning', event.from);
-    case 'reach': return event.up ? say('answers again') : say(event.why ? `is not reached: ${event.why}` : 'is not reached', 'warning');
+    case 'reach': return event.up ? say('is reachable again') : say(event.why ? `is unreachable: ${event.why}` : 'is unreachable', 'warning');
     case 'state': return event.role ? say(`${roleWords[event.role] ?? event.role}, term ${event.term ?? '?'}`) : null;
     case 'phase': return say(event.text, 'info', 'phase');
     case 'operation': return say(event.answer === undefined ? event.text : `${event.text} → ${event.answer}`, 'info', event.client ?? event.n);
@@ -66,12 +66,42 @@ export function sentence(event: RecordedEvent, fault?: FaultEvent): Sentence | n
 
 export const roleWords: Record<string, string> = {
   follower: 'follower',
-  'pre-candidate': 'asks around',
+  'pre-candidate': 'pre-vote',
   candidate: 'candidate',
   leader: 'leader',
   stopped: 'stopped',
-  mending: 'mends its log',
+  mending: 'repairing log',
 };
+
+/** Shown on hover. */
+export const roleHints: Record<string, string> = {
+  follower: 'A follower copies the leader’s log and votes in elections.',
+  'pre-candidate': 'In a pre-vote, a node checks that it could win before it starts an election.',
+  candidate: 'A candidate has started a new term and needs the votes of a majority.',
+  leader: 'The leader orders all writes and replicates them to the other nodes.',
+  learner: 'A learner copies the log but does not vote.',
+  stopped: 'The process is running, but Raft is stopped.',
+  mending: 'The node is fetching damaged log entries from its peers.',
+  away: 'The dashboard cannot reach this node, so its state is unknown.',
+};
+
+export const termHint = 'A term is a numbered election round. Each node has one vote per term, so a term has at most one leader.';
+
+function isPreVoteNote(event: RecordedEvent): boolean {
+  // Older recordings call a pre-vote an election.
+  return event.k === 'note' && event.event === 'campaign' && /^starts (a pre-vote|an election)/.test(event.text);
+}
+
+/** One group for each line of a list: a partitioned node repeats its pre-vote every second or two. */
+export function groupPreVotes(events: readonly RecordedEvent[]): [RecordedEvent, ...RecordedEvent[]][] {
+  const groups: [RecordedEvent, ...RecordedEvent[]][] = [];
+  for (const event of events) {
+    const last = groups.at(-1);
+    if (last && isPreVoteNote(last[0]) && isPreVoteNote(event)) last.push(event);
+    else groups.push([event]);
+  }
+  return groups;
+}
 
 /** Events that tell the story; messages and states only carry it. */
 export function isStory(event: RecordedEvent): boolean {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { bytesOfWriting, turned, writingOf } from '../../src/views/data/edit';
-import { blocks, comparable, glimpse, hexLines, indentJson, readable } from '../../src/views/data/value';
+import { blocks, comparable, glimpse, glimpseOfChange, hexLines, indentJson, readable } from '../../src/views/data/value';
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
@@ -71,4 +71,10 @@ describe('an unchanged edit', () => {
     expect(hex && turned(hex)).toMatchObject({ text: 'hi', isHex: false });
     expect(turned({ text: 'ff', isHex: true, lineEnd: '\n' })).toBeNull();
   });
+});
+
+test('the preview of a version starts near its change, at a whole character', () => {
+  const version = (end: string) => new TextEncoder().encode(`${'é'.repeat(100)}=${end}`);
+  expect(glimpseOfChange(version('new'), version('old'))).toBe('…éééééé=new');
+  expect(glimpseOfChange(version('new'))).toMatch(/^é/);
 });

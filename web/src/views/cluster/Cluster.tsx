@@ -25,7 +25,7 @@ export function Cluster(_: { rest: string[] }) {
   const calm = useCalm(state);
   const story = useStory(player, state);
   const [selection, setSelection] = useState<Selection>(null);
-  const names = [...state.nodes.keys()].sort(byName);
+  const names = state.presentNames.sort(byName);
   useKeys('Cluster', [
     { key: ' ', text: 'Hold the picture, and look closer in Time', run: () => go('time', [String(Math.round(player.now()))]) },
     { key: 'n', text: 'Next node', run: () => setSelection({ node: next(names, selection) }) },

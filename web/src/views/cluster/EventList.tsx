@@ -1,6 +1,6 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import type { RecordedEvent } from '../../recording/format';
-import { sentence } from '../../recording/words';
+import { groupPreVotes, sentence } from '../../recording/words';
 import './events.css';
 
 export interface EventListProps {
@@ -33,8 +33,11 @@ export function EventList({ events, clock, current, onPick, label }: EventListPr
   pick.current = onPick;
   const canPick = onPick !== undefined;
   const faults = useMemo(() => new Map(events.flatMap((event) => event.k === 'fault' ? [[event.id, event] as const] : [])), [events]);
-  const items = useMemo(() => events.map((event) => {
-    const words = sentence(event, event.k === 'healed' ? faults.get(event.id) : undefined);
+  const items = useMemo(() => groupPreVotes(events).map((group) => {
+    const [event] = group;
+    const words = group.length > 1
+      ? { who: [...new Set(group.map((one) => one.n))].sort().join(', '), text: `started ${group.length} pre-votes`, level: 'info' }
+      : sentence(event, event.k === 'healed' ? faults.get(event.id) : undefined);
     if (!words) return null;
     const inside = (
       <>
@@ -43,7 +46,7 @@ export function EventList({ events, clock, current, onPick, label }: EventListPr
       </>
     );
     return (
-      <li key={`${event.n} ${event.i} ${event.k} ${event.t}`} class={words.level} aria-current={event === current ? 'time' : undefined}>
+      <li key={`${event.n} ${event.i} ${event.k} ${event.t}`} class={words.level} aria-current={current && group.includes(current) ? 'time' : undefined}>
         {canPick ? <button type="button" onClick={() => pick.current?.(event)}>{inside}</button> : inside}
       </li>
     );

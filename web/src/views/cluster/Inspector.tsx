@@ -71,7 +71,7 @@ function NodeFields({ node, state, clock }: { node: NodeState; state: ClusterSta
   const fields: [string, ComponentChildren][] = [
     ['Term', count(node.term)],
     ['Voted for', node.vote ?? 'nobody'],
-    ['Leader', node.leader ?? 'knows none'],
+    ['Leader', node.leader ?? 'unknown'],
     ['Committed', count(node.commit)],
     ['Applied', count(node.applied)],
     ['Log', node.last > node.start ? `${count(node.start + 1)} to ${count(node.last)}` : 'empty'],
@@ -80,19 +80,19 @@ function NodeFields({ node, state, clock }: { node: NodeState; state: ClusterSta
   if (last?.[0] === node.last) fields.push(['Last entry', `of term ${count(last[1])}`]);
   const unconnected = state.members.map((one) => one.name).filter((name) => node.unconnected.includes(name)).sort(byName);
   if (unconnected.length > 0) fields.push(['No connection to', unconnected.join(', ')]);
-  if (node.timeout > 0 && node.role !== 'leader') fields.push(['Election after', duration(node.timeout)]);
+  if (node.timeout > 0 && node.role !== 'leader') fields.push(['Election timeout', duration(node.timeout)]);
   if (member) fields.push(['Member', member.kind]);
   if (node.seen !== null && !node.up) fields.push(['Last heard', clock(node.seen)]);
   if (!node.up && node.why) fields.push(['Why', node.why]);
-  if (member?.url) fields.push(['Its page', <a key="url" href={linkTo(member.url)} rel="noreferrer">{member.url.replace(/^https?:\/\//, '')}</a>]);
-  if (member?.peerUrl) fields.push(['For other nodes', member.peerUrl.replace(/^https?:\/\//, '')]);
+  if (member?.url) fields.push(['Client address', <a key="url" href={linkTo(member.url)} rel="noreferrer">{member.url.replace(/^https?:\/\//, '')}</a>]);
+  if (member?.peerUrl) fields.push(['Peer address', member.peerUrl.replace(/^https?:\/\//, '')]);
   return (
     <>
       <Fields fields={fields} />
       {peers.length > 0 && (
         <table class="table peers">
-          <caption>What it knows of the others</caption>
-          <thead><tr><th scope="col">Node</th><th scope="col" class="number">Agrees to</th><th scope="col" class="number">Next</th><th scope="col">State</th></tr></thead>
+          <caption>Replication progress</caption>
+          <thead><tr><th scope="col">Node</th><th scope="col" class="number">Match index</th><th scope="col" class="number">Next</th><th scope="col">State</th></tr></thead>
           <tbody>
             {peers.map(([name, peer]) => (
               <tr key={name}><td>{name}</td><td class="number">{count(peer.match)}</td><td class="number">{count(peer.next)}</td><td>{peer.state}</td></tr>
@@ -106,7 +106,7 @@ function NodeFields({ node, state, clock }: { node: NodeState; state: ClusterSta
 
 const hidden = new Set(['t', 'n', 'i', 'k', 'from', 'm', 'term', 'skipped']);
 const fieldNames: Record<string, string> = {
-  previous: 'Entry before', last: 'Last entry', preVote: 'Only asks around', commit: 'Committed', match: 'Agrees to',
+  previous: 'Previous entry', last: 'Last entry', preVote: 'Pre-vote', commit: 'Committed', match: 'Match index',
 };
 
 function MessageFields({ message, clock }: { message: MessageEvent; clock: (t: number) => string }) {
@@ -166,7 +166,7 @@ function NodeActions({ node, state }: { node: NodeState; state: ClusterState }) 
         <Button disabled={isBusy} onClick={() => void run(`${node.name} is isolated`, doFault({ kind: 'isolate', nodes: [node.name] }, `isolate ${node.name}`))}>Isolate</Button>
       )}
       {state.members.length > 1 && state.members.some((member) => member.name === node.name) && node.name !== info.value?.node && (
-        <Button look="danger" disabled={isBusy} onClick={() => void run(`${node.name} is no member any more`, doRemove(node.name))}>Take it out of the cluster</Button>
+        <Button look="danger" disabled={isBusy} onClick={() => void run(`${node.name} was removed`, doRemove(node.name))}>Take it out of the cluster</Button>
       )}
       {faults.filter((fault) => !['stop', 'pause', 'kill'].includes(fault.kind)).map((fault) => (
         <Button key={fault.id} disabled={isBusy} onClick={() => void run('Ended', doEnd(fault))}>End: {fault.text}</Button>

@@ -1,5 +1,6 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { ClusterState } from '../../recording/cluster';
+import type { LogCell } from '../../recording/format';
 import { count } from '../../recording/words';
 import { Button } from '../../ui/parts';
 import { logWindow, newestIndex, oldestIndex, type Cell, type LogRow } from './logWindow';
@@ -8,8 +9,12 @@ import './log.css';
 const columnWidth = 66;
 
 /** The newest entries of each node's log, side by side. Follows the newest one until somebody scrolls back. */
-export function LogTable({ state, isCompact = false, onSelect }: {
+export function LogTable({ state, isCompact = false, onSelect, before, focus }: {
   state: ClusterState; isCompact?: boolean; onSelect?: (node: string) => void;
+  /** Entries of this earlier state that were replaced are shown struck through. */
+  before?: ClusterState;
+  /** An index to scroll to. */
+  focus?: number;
 }) {
   const box = useRef<HTMLDivElement>(null);
   const [columns, setColumns] = useState(12);
@@ -24,9 +29,10 @@ export function LogTable({ state, isCompact = false, onSelect }: {
     observer.observe(element);
     return () => observer.disconnect();
   }, []);
+  useEffect(() => setHeld(focus === undefined ? null : focus + Math.floor(columns / 2)), [focus, focus === undefined || columns]);
   // One column is free: there the next entry will be.
   const newest = newestIndex(state) + 1;
-  const lowest = Math.min(newest, oldestIndex(state) + columns - 1);
+  const lowest = Math.min(newest, oldestIndex(state) + columns - 1, focus ?? Infinity);
   const edge = Math.max(columns, held === null ? newest : Math.max(lowest, Math.min(held, newest)));
   const move = (by: number) => {
     const next = Math.max(lowest, edge + by);
@@ -49,7 +55,7 @@ export function LogTable({ state, isCompact = false, onSelect }: {
   return (
     <section class={`panel logs${isCompact ? ' compact' : ''}`}>
       <header>
-        <h2>Logs</h2>
+        <h2 title="Each colour is a term">Logs</h2>
         <Legend />
         <span class="push" />
         {held !== null && <Button look="quiet" icon="now" onClick={() => setHeld(null)}>Newest</Button>}
@@ -72,14 +78,14 @@ export function LogTable({ state, isCompact = false, onSelect }: {
               {rows[0]?.cells.map((cell, column) => <th scope="col" key={column}>{count(cell.index)}</th>)}
             </tr>
           </thead>
-          <tbody>{rows.map((row) => <Row key={row.node.name} row={row} onSelect={onSelect} />)}</tbody>
+          <tbody>{rows.map((row) => <Row key={row.node.name} row={row} former={before?.nodes.get(row.node.name)?.log} onSelect={onSelect} />)}</tbody>
         </table>
       </div>
     </section>
   );
 }
 
-function Row({ row, onSelect }: { row: LogRow; onSelect?: (node: string) => void }) {
+function Row({ row, former, onSelect }: { row: LogRow; former?: readonly LogCell[]; onSelect?: (node: string) => void }) {
   const { node } = row;
   return (
     <tr class={node.up && node.role !== 'stopped' ? '' : 'away'}>
@@ -92,7 +98,7 @@ function Row({ row, onSelect }: { row: LogRow; onSelect?: (node: string) => void
       </th>
       {row.cells.map((cell, column) => (
         <td key={column} class={markOf(row, cell)}>
-          <Entry cell={cell} />
+          <Entry cell={cell} replaced={former?.find(([index, term]) => index === cell.index && term !== cell.term)} />
         </td>
       ))}
     </tr>
@@ -104,7 +110,7 @@ function markOf(row: LogRow, cell: Cell): string {
   return `${row.match === cell.index ? 'match' : ''} ${row.next === cell.index ? 'next' : ''}`;
 }
 
-function Entry({ cell }: { cell: Cell }) {
+function Entry({ cell, replaced }: { cell: Cell; replaced?: LogCell }) {
   if (cell.kind === 'none') return <span class="entry none" />;
   if (cell.kind === 'unknown') return <span class="entry unknown" title={`Entry ${cell.index}: not in the recording`}>·</span>;
   if (cell.kind === 'snapshot') return <span class="entry snapshot" title={`Entry ${cell.index}: in the snapshot`} />;
@@ -112,7 +118,7 @@ function Entry({ cell }: { cell: Cell }) {
   const [above, below] = linesOf(cell);
   return (
     <span class={`entry ${cell.kind} term-${cell.term % 6}`} title={`Entry ${cell.index}, term ${cell.term}, ${state}: ${cell.text}`}>
-      {above && <small>{above}</small>}
+      {replaced ? <small><del>{linesOf({ ...cell, term: replaced[1], text: replaced[2] })[1]}</del></small> : above && <small>{above}</small>}
       <b class={above ? '' : 'words'}>{below}</b>
       <span class="unseen">, term {cell.term}, {state}</span>
     </span>
@@ -122,6 +128,8 @@ function Entry({ cell }: { cell: Cell }) {
 /** What it does, above to what; or a few words over both lines. */
 function linesOf({ text, term }: Cell): [string, string] {
   if (text.startsWith('new leader')) return ['begins', `term ${term}`];
+  const [, tourKey, value] = /^put tour\/(.*?)=(.*)$/.exec(text) ?? [];
+  if (value) return [`${tourKey} =`, value];
   const [, verb, key] = /^(put|append|delete)(?: to)? (.*)$/.exec(text) ?? [];
   if (!verb || key === undefined) return ['', text];
   // There is little room, and keys of a folder differ in what stands behind it.
@@ -132,11 +140,12 @@ function linesOf({ text, term }: Cell): [string, string] {
 function Legend() {
   return (
     <ul class="plain legend small" aria-label="Marks">
-      <li><span class="entry committed term-0" /> committed</li>
-      <li><span class="entry open term-0" /> not yet</li>
-      <li><span class="entry snapshot" /> in the snapshot</li>
-      <li><span class="mark">●</span> agrees with the leader</li>
-      <li><span class="mark">▲</span> sent next</li>
+      <li><span class="entry committed" /> committed</li>
+      <li><span class="entry open" /> uncommitted</li>
+      <li><span class="entry unknown" /> not recorded</li>
+      <li><span class="entry snapshot" /> snapshot</li>
+      <li title="The last entry that the leader knows this node has"><span class="mark">●</span> match index</li>
+      <li title="The entry that the leader sends next"><span class="mark">▲</span> next index</li>
     </ul>
   );
 }

@@ -2,7 +2,7 @@ import type { TargetedKeyboardEvent, TargetedPointerEvent } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';
 import { isRunning, type ClusterState, type NodeState } from '../../recording/cluster';
 import { nodeFaults } from '../../recording/faults';
-import { duration, roleWords } from '../../recording/words';
+import { duration, roleHints, roleWords, termHint } from '../../recording/words';
 import type { Layout, Place } from './layout';
 
 export type Shape = 'leader' | 'follower' | 'candidate' | 'pre-candidate' | 'learner' | 'stopped' | 'mending' | 'away';
@@ -64,6 +64,7 @@ function Shown({ latest, place, shape, words, isCandidate }: {
   return (
     <g
       class={`node ${shape}${isSelected ? ' selected' : ''}${onGrab ? ' grab' : ''}`} role="button" tabindex={0} data-node={node.name}
+      data-hint={`${roleHints[shape]}\n${termHint}`}
       aria-pressed={isSelected} onKeyDown={press} onPointerDown={onGrab && ((event) => latest.current.onGrab?.(node.name, event))}
       onClick={(event) => { event.stopPropagation(); latest.current.onSelect?.(); }}
     >
@@ -87,16 +88,16 @@ export function wordsOf(node: NodeState, state: ClusterState, shape = shapeOf(no
     return node.seen === null ? ['no news yet'] : [...(node.role === 'leader' ? ['leader', `term ${node.term}`] : ['runs']), 'not recorded'];
   }
   const isMember = state.members.length === 0 || state.members.some((member) => member.name === node.name);
-  const first = shape === 'learner' ? 'learner' : !isMember && node.role === 'follower' ? 'no member' : roleWords[node.role] ?? node.role;
+  const first = shape === 'learner' ? 'learner' : !isMember && node.role === 'follower' ? 'not a member' : roleWords[node.role] ?? node.role;
   const voters = state.members.filter((member) => member.kind === 'voter').length || state.nodes.size;
   const isCandidate = node.role === 'candidate' || node.role === 'pre-candidate';
-  const third = fault || (isCandidate ? `${node.votes.length} of ${voters} votes`
+  const third = fault || (isCandidate ? `${node.votes.length} of ${voters} ${node.role === 'candidate' ? 'votes' : 'pre-votes'}`
     : node.vote && node.role !== 'leader' ? `voted ${node.vote}` : '');
   return [first, `term ${node.term}`, third].filter(Boolean);
 }
 
 const faultWords: Record<string, string> = {
-  'slow-disk': 'slow disk', 'failing-disk': 'disk fails', clock: 'clock runs wrong', pause: 'paused', kill: 'killed',
+  'slow-disk': 'slow disk', 'failing-disk': 'disk fails', clock: 'clock skew', pause: 'paused', kill: 'killed',
 };
 
 function Words({ place, radius, words, term }: { place: Place; radius: number; words: string[]; term: number | null }) {

@@ -65,7 +65,7 @@ export function Stage({ state, player, selected, onSelect, arrange = ringLayout,
   const isTroubled = ([a, b]: readonly [NodeState, NodeState]) => Number(troubles.has(`${a.name}>${b.name}`) || troubles.has(`${b.name}>${a.name}`));
   pairs.sort((one, other) => isTroubled(one) - isTroubled(other));
   return (
-    <div class="stage" ref={box} onClick={pick}>
+    <div class="stage" ref={box} onClick={pick} onPointerOver={showHint}>
       <svg width={size.width} height={size.height} aria-hidden="true">
         {below?.(layout)}
         {pairs.map(([a, b]) => (
@@ -88,6 +88,11 @@ export function Stage({ state, player, selected, onSelect, arrange = ringLayout,
       {children}
     </div>
   );
+}
+
+/** An SVG title would replace the node's accessible name, so the stage carries the tooltip. */
+function showHint(event: TargetedPointerEvent<HTMLElement>): void {
+  event.currentTarget.title = (event.target as Element).closest('[data-hint]')?.getAttribute('data-hint') ?? '';
 }
 
 function useSize(box: { current: HTMLElement | null }): { width: number; height: number } {

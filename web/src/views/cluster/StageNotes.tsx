@@ -13,7 +13,7 @@ export function StageTitle({ state, calm = state }: { state: ClusterState; calm?
   const committed = calm.leader?.commit ?? leader?.commit ?? 0;
   const nodes = state.present;
   const running = nodes.filter((node) => isRunning(node, state.t)).length;
-  if (nodes.length === 0) return <p class="stage-title"><b>No node has told its state yet</b></p>;
+  if (nodes.length === 0) return <p class="stage-title"><b>No node has reported its state yet</b></p>;
   return (
     <p class="stage-title">
       {leader ? <><b>{leader.name}</b> leads in term {leader.term}</> : <b>No leader</b>}
@@ -28,7 +28,7 @@ export function LiveTitle(props: { state: ClusterState; calm?: ClusterState }) {
   if (now.is !== 'lost') return <StageTitle {...props} />;
   return (
     <p class="stage-title">
-      <b>Nothing is heard of the cluster</b><span class="faint"> since {timeOfDay(now.since)}</span>
+      <b>No contact with the cluster</b><span class="faint"> since {timeOfDay(now.since)}</span>
     </p>
   );
 }
@@ -39,7 +39,7 @@ export function SlowNote({ player }: { player: LivePlayer }) {
   useEffect(() => {
     const timer = setInterval(() => {
       const { slow, pace } = player;
-      setText(slow ? `${Math.round(1 / pace)} times slower: this election takes ${duration(slow[1] - slow[0])}` : '');
+      setText(slow ? `${Math.round(1 / pace)} times slower: this vote takes ${duration(slow[1] - slow[0])}` : '');
     }, 100);
     return () => clearInterval(timer);
   }, [player]);

@@ -3,10 +3,11 @@ import type { RecordedEvent } from '../../recording/format';
 /** Votes that are further apart than this do not belong to one election. */
 const electionGap = 40;
 
-/** The election that begins between two times, with a little before and after it. */
-export function electionIn(events: readonly RecordedEvent[], from: number, to: number): [number, number] | null {
+/** The election that begins between two times, with a little before and after it. A failed pre-vote counts only on request. */
+export function electionIn(events: readonly RecordedEvent[], from: number, to: number, withPreVotes = false): [number, number] | null {
   let start = 0;
   let end = 0;
+  let counts = withPreVotes;
   const candidates = new Set<string>();
   for (const event of events) {
     const isCandidate = event.k === 'state' && (event.role === 'candidate' || event.role === 'pre-candidate');
@@ -22,8 +23,9 @@ export function electionIn(events: readonly RecordedEvent[], from: number, to: n
       break;
     }
     end = event.t;
+    counts ||= isCandidate && event.role === 'candidate';
     if (isElected) break;
   }
   const span = end - start;
-  return start && span > 0 ? [start - span * 0.1, end + span * 0.25] : null;
+  return counts && start && span > 0 ? [start - span * 0.1, end + span * 0.25] : null;
 }

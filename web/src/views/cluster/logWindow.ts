@@ -21,7 +21,7 @@ export interface LogRow {
 
 /** The index at the right edge when the table follows: the newest entry, or where most are when writes rush by. */
 export function newestIndex(state: ClusterState): number {
-  const lasts = [...state.nodes.values()].filter((node) => node.up && node.told !== null).map((node) => node.last).sort((a, b) => b - a);
+  const lasts = state.present.filter((node) => node.up && node.told !== null).map((node) => node.last).sort((a, b) => b - a);
   const newest = lasts[0] ?? 0;
   const most = lasts[Math.floor(lasts.length / 2)] ?? 0;
   return newest - most <= 6 ? newest : most;

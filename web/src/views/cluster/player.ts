@@ -32,6 +32,9 @@ export class LivePlayer implements Player {
   isSlowing = !window.matchMedia('(prefers-reduced-motion: reduce)').matches;
   /** The time of the frame that is shown. */
   shown = 0;
+  /** The picture stops at this time. */
+  limit = Infinity;
+  slowsPreVotes = false;
   private frame = 0;
   private rested = 0;
 
@@ -39,20 +42,20 @@ export class LivePlayer implements Player {
     const frame = performance.now();
     const passed = Math.min(frame - this.frame, 1000);
     this.frame = frame;
-    const goal = clusterNow() - liveDelay;
+    const goal = Math.min(clusterNow() - liveDelay, this.limit);
     const lag = goal - this.shown;
     if (lag > lagMax || lag < -1000) {
       this.slow = null;
       this.pace = 1;
       return (this.shown = goal);
     }
-    if (this.slow && this.shown >= this.slow[1]) {
+    if (this.slow && this.shown >= Math.min(this.slow[1], this.limit)) {
       this.slow = null;
-      this.rested = frame + restAfterSlow;
+      this.rested = this.slowsPreVotes ? frame : frame + restAfterSlow;
     }
     let next = this.shown + passed * (lag > 60 ? 1.5 : lag < -20 ? 0.8 : 1);
     if (!this.slow && this.isSlowing && frame > this.rested) {
-      this.slow = electionIn(this.recording.between(this.shown, next + electionMax), this.shown, next);
+      this.slow = electionIn(this.recording.between(this.shown, next + electionMax), this.shown, next, this.slowsPreVotes);
       if (this.slow) next = Math.max(this.shown, this.slow[0]);
     } else if (this.slow) {
       next = this.shown + passed * this.pace;

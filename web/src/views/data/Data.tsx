@@ -1,5 +1,7 @@
+import { signal } from '@preact/signals';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { useKeys } from '../../keys';
+import { rootUrl } from '../../node';
 import { go, href } from '../../route';
 import { connection } from '../../stream';
 import { Button, Dialog, Empty } from '../../ui/parts';
@@ -14,13 +16,17 @@ import { list, type Listing, type Place } from './store';
 import { troubleOf, type Trouble } from './trouble';
 import { watchPrefix, type WatchState } from './watch';
 
+/** Whether the dialog for a new key is open. */
+export const isCreating = signal(false);
+
 /** `#/data/PREFIX` lists what begins with it, `#/data/PREFIX/KEY` shows a key beside that. */
 export function Data({ rest }: { rest: string[] }) {
   const prefix = fromRoute(rest[0] ?? '');
   const selected = rest[1] === undefined ? null : fromRoute(rest[1]);
   const [hasFolders, setFolders] = useState(true);
   const [isWatching, setWatching] = useState(false);
-  const [isCreating, setCreating] = useState(false);
+  const setCreating = (isOpen: boolean) => { isCreating.value = isOpen; };
+  useEffect(() => () => setCreating(false), []);
   const pages = usePages(prefix, hasFolders);
   const view = useListing(pages.place);
   const watch = useWatch(isWatching && connection.value.is !== 'asleep', pages.place, view, selected);
@@ -54,7 +60,7 @@ export function Data({ rest }: { rest: string[] }) {
               <Empty title="Choose a key"><p>Its value, its history and what can be done with it are shown here. Watch shows what changes, as it does.</p></Empty>
             </section>
           )}
-      {isCreating && (
+      {isCreating.value && (
         <Dialog title="New key" onClose={() => setCreating(false)}>
           <Editor found={null} prefix={prefix} onCancel={() => setCreating(false)} onSaved={(key) => { setCreating(false); view.look(); open(key); }} />
         </Dialog>
@@ -110,7 +116,7 @@ function useListing(place: Place): View {
       setLoading(false);
     });
     return () => stop.abort();
-  }, [place, asked]);
+  }, [place, asked, rootUrl.value]);
   // Until the next page is there the one before it stays, so that nothing jumps.
   return {
     listing: shown?.listing ?? null, trouble, isLoading, look: () => ask((count) => count + 1),
@@ -161,6 +167,6 @@ function useWatch(isOn: boolean, place: Place, view: View, selected: Key | null)
       },
     });
     return () => { stop(); clearTimeout(timer); };
-  }, [isOn, prefix, isReady]);
+  }, [isOn, prefix, isReady, rootUrl.value]);
   return { state, ...seen };
 }

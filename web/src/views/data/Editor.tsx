@@ -173,7 +173,7 @@ function ValueField({ writing, onWriting, wrong, wasJson, hasFocus }: {
   };
   return (
     <div class="value-field">
-      <Field label={writing.isHex ? 'Value, in hexadecimal' : 'Value'} wrong={wrong} hint={mistake && `It was JSON and is none now: ${mistake}`}>
+      <Field label={writing.isHex ? 'Value, in hexadecimal' : 'Value'} wrong={wrong} hint={mistake && `This is no longer valid JSON: ${mistake}`}>
         {(attributes) => (
           <textarea
             {...attributes} ref={field} rows={14} value={writing.text} spellcheck={false} autocomplete="off" autocapitalize="off"

@@ -7,7 +7,7 @@ import { walkBack, type Ending, type History } from './history';
 import { read, type Entry } from './store';
 import { problemOf, troubleOf, type Trouble } from './trouble';
 import { TroubleNote } from './TroubleNote';
-import { glimpse } from './value';
+import { glimpseOfChange } from './value';
 import { ValueView } from './ValueView';
 
 /** Versions asked for at a time: fewer of large values, so that a click never loads more than some megabytes. */
@@ -26,14 +26,16 @@ async function readAt(key: string, revision: number, signal: AbortSignal) {
 
 type Compare = 'change' | 'now' | 'value';
 
-export function HistoryView({ entry, isBusy, onRevert }: { entry: Entry; isBusy: boolean; onRevert: (to: Entry) => void }) {
+export function HistoryView({ entry, isBusy, isDeleted = false, onRevert }: {
+  entry: Entry; isBusy: boolean; isDeleted?: boolean; onRevert: (to: Entry) => void;
+}) {
   const { versions, ending, trouble, isLoading, more } = useHistory(entry);
   const [chosen, choose] = useState(entry.modRevision);
   const [compare, setCompare] = useState<Compare>('change');
   const at = Math.max(0, versions.findIndex((one) => one.modRevision === chosen));
   const shown = versions[at] ?? entry;
   const before = versions[at + 1];
-  const isNow = at === 0;
+  const isNow = at === 0 && !isDeleted;
   return (
     <div class="history">
       <div class="versions">
@@ -41,8 +43,8 @@ export function HistoryView({ entry, isBusy, onRevert }: { entry: Entry; isBusy:
           {versions.map((one, index) => (
             <li key={one.modRevision}>
               <button type="button" aria-current={one === shown ? 'true' : undefined} onClick={() => choose(one.modRevision)}>
-                <span class="when">{index === 0 ? 'Now' : `Revision ${count(one.modRevision)}`}</span>
-                <span class="glimpse cut">{one.value.length === 0 ? <i>empty</i> : glimpse(one.value, 60)}</span>
+                <span class="when">{index === 0 && !isDeleted ? 'Now' : `Revision ${count(one.modRevision)}`}</span>
+                <span class="glimpse cut">{one.value.length === 0 ? <i>empty</i> : glimpseOfChange(one.value, versions[index + 1]?.value)}</span>
               </button>
             </li>
           ))}
@@ -62,7 +64,7 @@ export function HistoryView({ entry, isBusy, onRevert }: { entry: Entry; isBusy:
         </div>
         <Tabs
           label="Show of this version" value={compare} onChange={setCompare}
-          tabs={[{ value: 'change', text: 'What it changed' }, { value: 'now', text: 'Until now' }, { value: 'value', text: 'Its value' }]}
+          tabs={[{ value: 'change', text: 'What it changed' }, { value: 'now', text: isDeleted ? 'Until deletion' : 'Until now' }, { value: 'value', text: 'Its value' }]}
         />
         {compare === 'value' ? <ValueView value={shown.value} />
           : compare === 'now' ? (isNow ? <p class="faint">This is the present version.</p> : <DiffView before={shown.value} after={entry.value} label="What changed since" />)

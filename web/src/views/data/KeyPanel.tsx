@@ -20,7 +20,7 @@ export interface KeyPanelProps {
   /** The newest change of this key that a watch told of. */
   news: Change | null;
   onClose: () => void;
-  /** Something was written here; the list should look again. */
+  /** Something was written here; the list should refresh. */
   onWritten: () => void;
 }
 
@@ -48,13 +48,13 @@ export function KeyPanel({ name, news, onClose, onWritten }: KeyPanelProps) {
   };
   const revert = (to: Entry) => act(async () => {
     const result = await write(name, to.value, entry?.modRevision ?? 0, entry?.lease);
-    if (result.is === 'written') say(`${nameOf(name, 40)} is again as at revision ${count(to.modRevision)}`, 'good');
-    else say('Somebody wrote this key meanwhile. Nothing is reverted; look again.', 'bad');
+    if (result.is === 'written') say(`${nameOf(name, 40)} was reverted to revision ${count(to.modRevision)}`, 'good');
+    else say('Somebody wrote this key meanwhile. Nothing is reverted; refresh.', 'bad');
   });
   const drop = (seen: Entry) => act(async () => {
     setDeleting(false);
     if (await remove(name, seen.modRevision)) say(`${nameOf(name, 40)} is deleted`, 'good');
-    else say('The key has changed since you saw it. Nothing is deleted; look again.', 'bad');
+    else say('The key has changed since you saw it. Nothing is deleted; refresh.', 'bad');
   });
 
   useKeys('A key', [
@@ -68,12 +68,12 @@ export function KeyPanel({ name, news, onClose, onWritten }: KeyPanelProps) {
       <header>
         <h2><KeyName name={name} /></h2>
         <span class="push" />
-        <Button look="quiet" icon="refresh" label="Look again" onClick={look} />
+        <Button look="quiet" icon="refresh" label="Refresh" onClick={look} />
         <Button look="quiet" icon="close" label="Close (Esc)" onClick={onClose} />
       </header>
       {entry && <Facts entry={entry} isFresh={news?.revision === entry.modRevision} />}
-      {trouble && <TroubleNote trouble={trouble}><Button onClick={look}>Look again</Button></TroubleNote>}
-      {failure && <TroubleNote trouble={failure}><Button onClick={() => { setFailure(null); look(); }}>Look again</Button></TroubleNote>}
+      {trouble && <TroubleNote trouble={trouble}><Button onClick={look}>Refresh</Button></TroubleNote>}
+      {failure && <TroubleNote trouble={failure}><Button onClick={() => { setFailure(null); look(); }}>Refresh</Button></TroubleNote>}
       {!found ? !trouble && <p class="faint">Reading…</p> : isEditing ? (
         <Editor found={found} prefix={name} onCancel={() => setEditing(false)} onSaved={() => { setEditing(false); written(); }} />
       ) : !entry ? <Missing found={found} name={name} isBusy={isBusy} onRevert={(to) => { void revert(to); }} /> : (
@@ -154,6 +154,7 @@ function Lease({ lease }: { lease: string }) {
 }
 
 function Missing({ found, name, isBusy, onRevert }: { found: Found; name: Key; isBusy: boolean; onRevert: (to: Entry) => void }) {
+  const [showsHistory, showHistory] = useState(false);
   const [life, setLife] = useState<Life | null | undefined>(undefined);
   const [trouble, setTrouble] = useState<Trouble | null>(null);
   useEffect(() => {
@@ -175,11 +176,14 @@ function Missing({ found, name, isBusy, onRevert }: { found: Found; name: Key; i
       {life && (
         <>
           <div class="row">
-            <h3>Its last value, of revision {count(life.entry.modRevision)}</h3>
+            <h3>Last written at revision {count(life.entry.modRevision)}</h3>
             <span class="push" />
+            <Button pressed={showsHistory} onClick={() => showHistory(!showsHistory)}>History</Button>
             <Button icon="undo" disabled={isBusy} onClick={() => onRevert({ ...life.entry, lease: '0' })}>Create it again</Button>
           </div>
-          <ValueView value={life.entry.value} />
+          {showsHistory
+            ? <HistoryView entry={life.entry} isBusy={isBusy} isDeleted onRevert={onRevert} />
+            : <ValueView value={life.entry.value} />}
         </>
       )}
     </>

@@ -5,10 +5,11 @@ import { count } from '../../recording/words';
 import { href } from '../../route';
 import { Icon } from '../../ui/icons';
 import { Button, Empty } from '../../ui/parts';
+import { sayError } from '../../ui/toast';
 import { keyOfText, nameOf, textOf, toRoute, type Key } from './bytes';
 import { folderKeysMax, stepsOf, type Row } from './folders';
 import { KeyName } from './KeyName';
-import type { Listing } from './store';
+import { countKeys, type Listing } from './store';
 import { TroubleNote } from './TroubleNote';
 import type { Trouble } from './trouble';
 
@@ -38,27 +39,37 @@ export function ListPanel(props: ListPanelProps) {
       <div class="filter">
         <Filter key={folder} prefix={prefix} folder={folder} onPrefix={props.onPrefix} />
         <Button look="quiet" pressed={props.hasFolders} label="Group keys into folders at their slashes" icon="folder" onClick={() => props.onFolders(!props.hasFolders)} />
-        <Button look="quiet" icon="refresh" label="Look again" onClick={props.onLook} />
+        <Button look="quiet" icon="refresh" label="Refresh" onClick={props.onLook} />
       </div>
-      {trouble && <TroubleNote trouble={trouble}><Button onClick={props.onLook}>Look again</Button></TroubleNote>}
+      {trouble && <TroubleNote trouble={trouble}><Button onClick={props.onLook}>Refresh</Button></TroubleNote>}
       {listing && (listing.rows.length > 0 ? <Rows {...props} listing={listing} folder={folder} /> : <Nothing prefix={prefix} />)}
       {!listing && !trouble && <p class="faint">Reading…</p>}
       {listing && (
         <footer>
-          <span class="small soft">
-            {listing.isMore && 'At least '}{keys(listing.count)} at revision {count(listing.told ?? listing.revision)}
-          </span>
+          <Total key={`${listing.told ?? listing.revision} ${prefix}`} listing={listing} prefix={prefix} />
           <span class="push" />
           {(page > 1 || listing.next !== null) && (
             <>
               <span class="small soft">Page {count(page)}</span>
-              <Button look="quiet" icon="back" label="Page before" disabled={page === 1} onClick={props.onBack} />
+              <Button look="quiet" icon="back" label="Previous page" disabled={page === 1} onClick={props.onBack} />
               <Button look="quiet" icon="forward" label="Next page" disabled={listing.next === null} onClick={props.onNext} />
             </>
           )}
         </footer>
       )}
     </section>
+  );
+}
+
+function Total({ listing, prefix }: { listing: Listing; prefix: Key }) {
+  const [total, setTotal] = useState<number | null>(null);
+  const revision = listing.told ?? listing.revision;
+  const isPartial = listing.isMore && total === null;
+  return (
+    <>
+      <span class="small soft">{isPartial && 'At least '}{keys(total ?? listing.count)} at revision {count(revision)}</span>
+      {isPartial && <Button look="quiet" onClick={() => void countKeys(prefix, revision).then(setTotal, sayError)}>Count</Button>}
+    </>
   );
 }
 
@@ -163,7 +174,7 @@ function RowInside({ row, folder }: { row: Row; folder: Key }) {
 function Nothing({ prefix }: { prefix: Key }) {
   if (!isAdmin.value) return <Empty title="No readable keys here"><p>Only keys that <a href={href('users')}>your roles</a> can read are listed.</p></Empty>;
   return (
-    <Empty title={prefix ? 'No key begins so' : 'The store is empty'}>
+    <Empty title={prefix ? 'No keys with this prefix' : 'The store is empty'}>
       {prefix ? <p class="cut"><KeyName name={prefix} /></p> : <p>Create the first key here, or with <code>kvorum put greeting hello</code>.</p>}
     </Empty>
   );

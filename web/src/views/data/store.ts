@@ -91,6 +91,11 @@ async function listLevel({ prefix, from, at, hasFolders }: Place, signal?: Abort
   };
 }
 
+/** Reads every key under the prefix, which listing a folder avoids. */
+export async function countKeys(prefix: Key, at: number): Promise<number> {
+  return (await askJson<{ count: number }>(`v1/kv?countOnly&prefix=${percent(prefix)}&at=${at}`, { timeout: readTimeout })).count;
+}
+
 function percent(key: Key): string {
   return Array.from(key, (letter) => `%${letter.charCodeAt(0).toString(16).padStart(2, '0')}`).join('');
 }

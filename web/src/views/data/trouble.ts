@@ -11,7 +11,7 @@ export interface Trouble {
 const problems: Record<string, [title: string, text: string]> = {
   'no-leader': ['No leader', 'The nodes that answer are not a majority, or are electing a leader. Nothing was changed; try again in a moment.'],
   'proposal-dropped': ['The leader changed', 'Nothing was changed; try again.'],
-  'outcome-unknown': ['Nobody knows whether it was written', 'No majority confirmed it in time. It may have been applied, or may still be: look again before you repeat it.'],
+  'outcome-unknown': ['Nobody knows whether it was written', 'No majority confirmed it in time. It may have been applied, or may still be: refresh before you repeat it.'],
   'read-timeout': ['No majority answered', 'The store only shows what a majority confirms, and none did in time. Try again, or see under Health which nodes are missing.'],
   'node-stopped': ['This node has stopped', 'Open the page of another node.'],
   'space-exceeded': ['The store is full', 'It has outgrown its quota (alarm NOSPACE): nothing can be written, reading and deleting go on. Delete what is not needed, then lift the alarm.'],
@@ -57,7 +57,7 @@ export function troubleOf(error: unknown, isWrite: boolean): Trouble {
   // A request that went out and was never answered is as open as one that timed out.
   if (error instanceof Refusal && error.status === 0) {
     return isWrite
-      ? { title: 'No answer', text: `${text} The write may have been applied: look again before you repeat it.`, isUnknown: true }
+      ? { title: 'No answer', text: `${text} The write may have been applied: refresh before you repeat it.`, isUnknown: true }
       : { title: 'No answer', text, isUnknown: false };
   }
   return { title: 'That did not work', text, isUnknown: false };

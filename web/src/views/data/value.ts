@@ -136,3 +136,14 @@ export function blocks(text: string, charactersMax = 16_384): string[] {
 function isLow(code: number): boolean {
   return code >= 0xdc00 && code < 0xe000;
 }
+
+const changeContextBytes = 12;
+
+/** A preview that starts shortly before the first difference from the previous version. */
+export function glimpseOfChange(value: Uint8Array, previous: Uint8Array = new Uint8Array()): string {
+  let same = 0;
+  while (same < value.length && value[same] === previous[same]) same++;
+  let start = same - changeContextBytes;
+  while (start > 0 && ((value[start] as number) & 0xc0) === 0x80) start--; // Not inside a UTF-8 character.
+  return start > 0 ? `…${glimpse(value.subarray(start), 60)}` : glimpse(value, 60);
+}

@@ -21,7 +21,7 @@ export interface WatchOptions {
   prefix: Key;
   onChanges: (changes: Change[]) => void;
   onState: (state: WatchState) => void;
-  /** Changes may have been missed, before it began or because compaction was faster: look again. */
+  /** Changes may have been missed, before it began or because compaction was faster: refresh. */
   onGap: () => void;
 }
 

@@ -1,17 +1,24 @@
 import { cluster } from '../../live';
 import type { Finding } from '../../recording/format';
+import { timeOfDay } from '../../recording/words';
+import { connection } from '../../stream';
 import { Icon } from '../../ui/icons';
+import { verdictLevel } from '../../VerdictBar';
 
 const order = { error: 0, warning: 1, ok: 2 } as const;
 const words = { error: 'Error: ', warning: 'Warning: ', ok: '' } as const;
 
 /** What is wrong, and what to do, by the same rules as `kvorum doctor`. */
 export function Findings() {
-  const findings = [...cluster.value.findings].sort((a, b) => order[a.level] - order[b.level]);
+  const { checkedAt, changedAt, findings: all } = cluster.value;
+  const isLost = connection.value.is === 'lost';
+  const findings = all.filter((one) => one.level !== 'ok' || verdictLevel.value === 'ok').sort((a, b) => order[a.level] - order[b.level]);
+  const note = isLost ? 'Health is unknown while no node responds.'
+    : all.length === 0 || checkedAt < changedAt ? 'Checking the nodes…' : '';
   return (
-    <section class="findings" aria-label="What is wrong, and what to do" aria-live="polite">
-      {findings.length === 0 ? <p class="finding none">The nodes are being looked at …</p>
-        : findings.map((finding) => <One key={`${finding.text}${finding.nodes?.join()}`} finding={finding} />)}
+    <section class={`findings${note ? ' stale' : ''}`} aria-label="What is wrong, and what to do" aria-live="polite">
+      {note && <p class="finding none">{note}{all.length > 0 && ` The last check was at ${timeOfDay(checkedAt)}.`}</p>}
+      {findings.map((finding) => <One key={`${finding.text}${finding.nodes?.join()}`} finding={finding} />)}
     </section>
   );
 }

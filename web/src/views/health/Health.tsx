@@ -14,6 +14,7 @@ import { Chart } from './Chart';
 import { describe, nameOfFigure, percentiles, say, shown, type Figure, type Percentile } from './figures';
 import { FigureTable } from './FigureTable';
 import { Findings } from './Findings';
+import { NodeTable } from './NodeTable';
 import { describeVersions } from './versions';
 import './health.css';
 
@@ -41,12 +42,13 @@ export function Health(_: { rest: string[] }) {
     { key: '+', text: 'Longer time', run: () => turn(1) },
     { key: '-', text: 'Shorter time', run: () => turn(-1) },
   ]);
-  if (frame.nodes.length === 0) return <Empty title="Waiting for figures"><p>Each node tells its figures once a second.</p></Empty>;
+  if (frame.nodes.length === 0) return <Empty title="Waiting for metrics"><p>Each node reports its metrics once a second.</p></Empty>;
   return (
     <div class="health">
       <h1 class="unseen">Health</h1>
       <Findings />
-      <p class="small soft">{describeVersions([...frame.state.nodes.values()].sort((a, b) => byName(a.name, b.name)))}</p>
+      <NodeTable />
+      <p class="small soft">{describeVersions(frame.state.present.sort((a, b) => byName(a.name, b.name)))}</p>
       <div class="health-head">
         <Nodes frame={frame} marked={marked} onMark={mark} />
         <span class="push" />
@@ -71,6 +73,8 @@ function turn(by: number): void {
 
 /** Rises when figures of the past have come, which are drawn at once. */
 const past = signal(0);
+/** Redraws at once what would otherwise contradict the table of nodes. */
+const topology = computed(() => cluster.value.present.map((node) => `${node.name} ${node.up} ${node.role}`).join());
 const hasFigures = computed(() => figuresVersion.value > 0);
 
 /** What the nodes recorded before the page was open, or while it slept. */
@@ -89,7 +93,7 @@ function usePast(): void {
 function useFrame(length: number): Frame {
   const step = stepOf(length);
   const [to, setTo] = useState(() => Math.floor(clusterNow() / step) * step);
-  const fresh = `${hasFigures.value} ${past.value}`;
+  const fresh = `${hasFigures.value} ${past.value} ${topology.value}`;
   useEffect(() => {
     const move = () => { if (!document.hidden) setTo(Math.floor(clusterNow() / step) * step); };
     move();
@@ -99,7 +103,7 @@ function useFrame(length: number): Frame {
   return useMemo(() => {
     const state = cluster.peek();
     return {
-      nodes: figures.nodeNames.sort(byName), from: to - length, to, span: `the last ${duration(length)}`,
+      nodes: figures.nodeNames.filter((name) => state.presentNames.includes(name)).sort(byName), from: to - length, to, span: `the last ${duration(length)}`,
       elections: figures.leaderChanges(to - length, to), state,
     };
   }, [to, length, fresh]);
@@ -118,7 +122,7 @@ function Nodes({ frame, marked, onMark }: { frame: Frame; marked: string | null;
               onClick={() => onMark(marked === name ? null : name)}
             >
               <i class={`swatch node-${index % 9}`} />{name}
-              <span class="soft">{!node?.up ? 'not reached' : node.role === 'leader' ? 'leads' : ''}</span>
+              <span class="soft">{!node?.up ? 'unreachable' : node.role === 'leader' ? 'leads' : ''}</span>
             </button>
           </li>
         );
@@ -139,14 +143,15 @@ function Card({ figure, frame, marked, looked, onLook }: CardProps) {
   const name = nameOfFigure(figure, percentile.value);
   const { nodes, from, to } = frame;
   const points: Points = useMemo(() => figures.points(nodes, name, from, to), [frame, name]);
-  const values = points.y.map((line, index) => looked === null ? figures.latest(nodes[index] as string, name, clusterNow()) : line[looked] ?? null);
-  const sum = figure.hasSum ? values.reduce<number>((all, one) => all + (one ?? 0), 0) : null;
+  const latest = (node: string) => frame.state.nodes.get(node)?.up ? figures.latest(node, name, clusterNow()) : null;
+  const values = points.y.map((line, index) => looked === null ? latest(nodes[index] as string) : line[looked] ?? null);
+  const sum = figure.hasSum && values.some((one) => one !== null) ? values.reduce<number>((all, one) => all + (one ?? 0), 0) : null;
   const hasPercentiles = typeof figure.figure !== 'string';
   return (
     <section class="panel card" aria-label={figure.title}>
       <header>
         <h2 title={figure.hint}>{figure.title}</h2>
-        {sum !== null && <span class="sum">{say(sum, figure.unit)}</span>}
+        {sum !== null && <span class="sum">{values.includes(null) && 'at least '}{say(sum, figure.unit)}</span>}
         <span class="push" />
         {looked !== null && <span class="small faint">{timeOfDay((points.x[looked] ?? 0) * 1000)}</span>}
         {hasPercentiles && looked === null && <PercentileChoice />}
@@ -172,7 +177,7 @@ function Card({ figure, frame, marked, looked, onLook }: CardProps) {
 }
 
 export function whyNone(figure: Figure, frame: Frame, node: string): string {
-  if (frame.state.nodes.get(node)?.up === false) return 'not reached';
+  if (frame.state.nodes.get(node)?.up === false) return 'unreachable';
   if (figure.figure === 'behind') {
     const { leader } = frame.state;
     return leader?.name === node ? 'leads' : leader || frame.state.nodes.get(node)?.told == null ? '–' : 'no leader';

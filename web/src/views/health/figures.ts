@@ -26,15 +26,15 @@ export const shown: Figure[] = [
   { title: 'Writes', unit: 'perSecond', figure: 'writes', hasSum: true, hint: 'Writes that clients asked this node for, and that were applied.' },
   { title: 'Reads', unit: 'perSecond', figure: 'reads', hasSum: true, hint: 'Reads that this node answered after a majority confirmed them.' },
   {
-    title: 'Time of a write', unit: 'ms', figure: { p50: 'write50', p90: 'write90', p99: 'write99' }, none: 'no writes',
+    title: 'Write latency', unit: 'ms', figure: { p50: 'write50', p90: 'write90', p99: 'write99' }, none: 'no writes',
     hint: 'From the request until a majority has it on disk and it is applied.',
   },
-  { title: 'Time of a read', unit: 'ms', figure: { p50: 'read50', p90: 'read90', p99: 'read99' }, none: 'no reads', hint: 'With the question to a majority.' },
+  { title: 'Read latency', unit: 'ms', figure: { p50: 'read50', p90: 'read90', p99: 'read99' }, none: 'no reads', hint: 'Includes confirming the leader with a majority.' },
   {
-    title: 'Time of a sync', unit: 'ms', figure: { p50: 'sync50', p90: 'sync90', p99: 'sync99' }, none: 'no syncs',
+    title: 'Sync latency', unit: 'ms', figure: { p50: 'sync50', p90: 'sync90', p99: 'sync99' }, none: 'no syncs',
     hint: 'How long the disk takes until the log would survive a power failure. Every write waits for it.',
   },
-  { title: 'Behind the leader', unit: 'entries', figure: 'behind', none: 'leads', hint: 'Committed entries that a follower has not applied yet.' },
+  { title: 'Replication lag (entries)', unit: 'entries', figure: 'behind', none: 'leads', hint: 'Committed entries that a follower has not applied yet.' },
   { title: 'Store', unit: 'bytes', figure: 'store', hint: 'All keys and values, with the history that is not compacted.' },
   { title: 'Log', unit: 'bytes', figure: 'log', hint: 'The write-ahead log on disk, in files that have their full size from the beginning. Snapshots cut it.' },
   { title: 'Memory', unit: 'bytes', figure: 'memory', hint: 'What the process takes of the machine’s memory.' },
@@ -57,7 +57,7 @@ const sizes = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 /** A value with its unit, short enough to stand beside a chart. */
 export function say(value: number, unit: Unit): string {
   switch (unit) {
-    case 'perSecond': return `${digits(value < 0.05 ? 0 : value)}/s`;
+    case 'perSecond': return `${digits(Math.round(value * 10) / 10)}/s`;
     case 'ms': return value >= 1000 ? `${digits(value / 1000)} s` : `${digits(value)} ms`;
     case 'entries': return whole.format(value);
     case 'cores': return `${digits(value * 100)} %`;

@@ -30,7 +30,7 @@ const methods: { method: Method; title: string; hint: string }[] = [
 
 /** A client on the page: one request to one node, and what became of it. */
 export function Ask({ state }: { state: ClusterState }) {
-  const names = askable([...state.nodes.keys()]).sort(byName);
+  const names = askable(state.presentNames).sort(byName);
   const [method, setMethod] = useState<Method>('put');
   const [key, setKey] = useState('colour');
   const [value, setValue] = useState('teal');

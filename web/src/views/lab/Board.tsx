@@ -25,7 +25,7 @@ export function Board({ state, player, selected, onSelect, canBreak, children }:
   state: ClusterState; player: LivePlayer; selected: Selection; onSelect: (selection: Selection) => void; canBreak: boolean;
   children?: ComponentChildren;
 }) {
-  const names = [...state.nodes.keys()].sort(byName);
+  const names = state.presentNames.sort(byName);
   const groups = groupsOf(state, names);
   const key = JSON.stringify(groups);
   const [drag, setDrag] = useState<Drag | null>(null);
@@ -101,7 +101,7 @@ function putInto(groups: Groups, name: string, to: number): void {
 
 /** The same as dragging, for a chosen node. */
 export function GroupChoice({ state, name }: { state: ClusterState; name: string }) {
-  const groups = groupsOf(state, [...state.nodes.keys()].sort(byName));
+  const groups = groupsOf(state, state.presentNames.sort(byName));
   const own = groups.findIndex((group) => group.includes(name));
   const isAlone = groups[own]?.length === 1;
   return (

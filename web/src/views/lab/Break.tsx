@@ -20,7 +20,7 @@ const spans = [
 /** One fault, put together as a sentence: what, to whom, how much, how long. */
 export function Break({ state }: { state: ClusterState }) {
   const hasOwner = useOwner();
-  const names = [...state.nodes.keys()].sort(byName);
+  const names = state.presentNames.sort(byName);
   const [kind, setKind] = useState<Kind>(kinds[0] as Kind);
   const [from, setFrom] = useState<string[]>([]);
   const [to, setTo] = useState<string[]>([]);

@@ -3,6 +3,7 @@ import { useKeys } from '../../keys';
 import { clusterNow } from '../../live';
 import type { ClusterState, Fault } from '../../recording/cluster';
 import { duration, timeOfDay } from '../../recording/words';
+import { connection } from '../../stream';
 import { Button } from '../../ui/parts';
 import { useOwner } from './Break';
 import { busy, deeds, doAdd, doEnd, doHealAll, undoLast } from './deeds';
@@ -26,7 +27,7 @@ export function FaultList({ state, canBreak }: { state: ClusterState; canBreak: 
   return (
     <section class="panel faults" aria-label="Faults">
       <header>
-        <h2>{faults.length > 0 ? `Faults (${faults.length})` : 'Nothing is broken'}</h2>
+        <h2>{faults.length > 0 ? `Faults (${faults.length})` : connection.value.is === 'lost' ? 'Faults are unknown' : 'No injected faults'}</h2>
         <span class="push" />
         {canBreak && (
           <>
@@ -37,7 +38,7 @@ export function FaultList({ state, canBreak }: { state: ClusterState; canBreak: 
         )}
       </header>
       {faults.length > 0 ? (
-        <ul class="plain">
+        <ul class="plain" tabIndex={0}>
           {faults.map((fault) => (
             <li key={fault.id}>
               <span class="what">{sentenceOf(fault)}</span>

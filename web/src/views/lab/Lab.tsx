@@ -4,7 +4,7 @@ import { useKeys } from '../../keys';
 import { info } from '../../live';
 import { timeOfDay } from '../../recording/words';
 import { go } from '../../route';
-import { Empty, Tabs } from '../../ui/parts';
+import { Button, Empty, Tabs } from '../../ui/parts';
 import { Inspector } from '../cluster/Inspector';
 import { LogTable } from '../cluster/LogTable';
 import { LivePlayer } from '../cluster/player';
@@ -15,11 +15,10 @@ import { Ask } from './Ask';
 import { Board, GroupChoice } from './Board';
 import { Break } from './Break';
 import { FaultList } from './FaultList';
-import { picture } from './tours/run';
+import { held, picture, pictureLimit, release, shown } from './tours/run';
 import { TourCard } from './tours/TourCard';
 import { TourList } from './tours/TourList';
 import { WriterPanel } from './WriterPanel';
-import { writer } from './writer';
 import './lab.css';
 
 const tabs = [
@@ -33,8 +32,14 @@ type Tab = typeof tabs[number]['value'];
 /** `#/lab`, `#/lab/ask`, `#/lab/tours`, `#/lab/tour/<id>/<step>` */
 export function Lab({ rest }: { rest: string[] }) {
   const player = useMemo(() => new LivePlayer(), []);
-  const state = useShown(player);
-  const calm = useCalm(state);
+  const live = useShown(player);
+  const moment = held.value;
+  const state = moment?.state ?? live;
+  const calmLive = useCalm(live);
+  const calm = moment?.state ?? calmLive;
+  const step = shown.value?.tour.steps[shown.value.at];
+  player.limit = pictureLimit.value;
+  player.slowsPreVotes = step?.slowsPreVotes ?? false;
   const [selection, setSelection] = useState<Selection>(null);
   const canBreak = info.value?.lab === true && isAdmin.value;
   const isTour = canBreak && rest[0] === 'tour';
@@ -50,18 +55,19 @@ export function Lab({ rest }: { rest: string[] }) {
     ...(selection ? [{ key: 'Escape', text: 'Close the fields', run: () => setSelection(null) }] : []),
   ]);
   if (state.nodes.size === 0) return <Empty title="Waiting for the cluster"><p>Nothing has been heard of it yet.</p></Empty>;
-  const withWriter = !isTour || writer.value.lanes.length > 0;
   return (
     <div class={`lab${isTour ? ' touring' : ''}`}>
       <section class="panel ring" aria-label="The cluster now">
         <LiveTitle state={state} calm={calm} />
-        <SlowNote player={player} />
+        {moment
+          ? <p class="stage-held">Paused at {timeOfDay(moment.state.t)} <Button icon="play" onClick={release}>Resume</Button></p>
+          : <SlowNote player={player} />}
         <Board state={state} player={player} selected={selection} onSelect={setSelection} canBreak={canBreak && !isTour} />
       </section>
       <aside class="panel side">
         {selection && (
-          <Inspector selection={selection} state={state} clock={timeOfDay} onClose={() => setSelection(null)}>
-            {canBreak && 'node' in selection && <GroupChoice state={state} name={selection.node} />}
+          <Inspector selection={selection} state={state} isPast={moment !== null} clock={timeOfDay} onClose={() => setSelection(null)}>
+            {canBreak && !moment && 'node' in selection && <GroupChoice state={state} name={selection.node} />}
           </Inspector>
         )}
         {isTour && (
@@ -80,9 +86,12 @@ export function Lab({ rest }: { rest: string[] }) {
         )}
       </aside>
       <div class="below">
-        {(!isTour || state.activeFaults.length > 0) && <FaultList state={state} canBreak={canBreak} />}
-        {withWriter && <WriterPanel state={state} />}
-        {isTour && <LogTable state={calm} onSelect={(node) => setSelection({ node })} />}
+        {isTour && step?.showsWriter && <WriterPanel state={live} />}
+        {isTour && (
+          <LogTable state={calm} before={moment?.before} focus={moment ? step?.focus?.(moment) : undefined} onSelect={(node) => setSelection({ node })} />
+        )}
+        <FaultList state={live} canBreak={canBreak} />
+        {!isTour && <WriterPanel state={live} />}
       </div>
     </div>
   );
@@ -93,8 +102,8 @@ function NoLab() {
   if (info.value?.lab) return <p>Injecting faults and running tours requires the root role.</p>;
   return (
     <div class="stack">
-      <h2>This cluster cannot be broken from here</h2>
-      <p>That is as it should be where people rely on it. A cluster to play with starts like this:</p>
+      <h2>Fault injection is disabled</h2>
+      <p>Faults and tours need a test cluster. Start one with:</p>
       <pre class="code">kvorum up --nodes 5 --lab</pre>
       <p class="soft">A single node takes <code>--lab</code>, too: <code>kvorum serve --lab …</code></p>
     </div>

@@ -11,7 +11,7 @@ import { lanesMax, rates, startWriter, stopWriter, writer } from './writer';
 /** Somebody who needs the cluster: writes all the time, and shows when it could not. */
 export function WriterPanel({ state }: { state: ClusterState }) {
   const { lanes, rate, until } = writer.value;
-  const names = askable([...state.nodes.keys()]).sort(byName);
+  const names = askable(state.presentNames).sort(byName);
   const [chosen, setChosen] = useState<string[]>(() => lanes.length > 0 ? lanes.map((lane) => lane.node) : []);
   const isRunning = until !== null;
   const nodes = (isRunning ? lanes.map((lane) => lane.node) : chosen).filter((name) => names.includes(name));
@@ -29,7 +29,7 @@ export function WriterPanel({ state }: { state: ClusterState }) {
         <Button look={isRunning ? undefined : 'main'} icon={isRunning ? 'pause' : 'play'} onClick={toggle}>{isRunning ? 'Stop' : 'Write'}</Button>
         <span class="small soft">to</span>
         <Nodes label={`Nodes to write to, at most ${lanesMax}`} names={names} chosen={effective} onChange={choose} max={lanesMax} />
-        {names.length < state.nodes.size && <span class="small faint">only: the others need a lab</span>}
+        {names.length < state.present.length && <span class="small faint">only: other nodes require access to the lab</span>}
         <label class="small soft row">
           <select class="input" value={rate} aria-label="Writes per second" onChange={(event) => {
             writer.value = { ...writer.value, rate: Number(event.currentTarget.value) };

@@ -6,7 +6,7 @@ import type { RecordedEvent } from '../../recording/format';
 import { lanesOf, lateText, type Lanes } from '../../recording/lanes';
 import { Recording } from '../../recording/recording';
 import { duration, isStory, timeOfDay } from '../../recording/words';
-import { go } from '../../route';
+import { go, route } from '../../route';
 import { Button, Empty } from '../../ui/parts';
 import { sayError } from '../../ui/toast';
 import { EventList } from '../cluster/EventList';
@@ -24,6 +24,7 @@ import './time.css';
 
 const refresh = 100;
 const listedMax = 240;
+const linkDelay = 150;
 const spanMin = 5;
 
 export function Time({ rest }: { rest: string[] }) {
@@ -42,10 +43,22 @@ export function Time({ rest }: { rest: string[] }) {
   useEffect(() => { if (isOpen) void recallLive(); }, [isOpen]);
   // A link may lead to a time that is still to be read.
   const wanted = useRef<number | null>(null);
+  const linked = useRef('');
   useEffect(() => {
     const t = Number(rest[0]);
-    wanted.current = rest[0] && Number.isFinite(t) ? t : null;
+    wanted.current = isLive && rest[0] && rest[0] !== linked.current && Number.isFinite(t) ? t : null;
+    linked.current = '';
   }, [player, rest[0]]);
+  // The address names the paused moment. Browsers limit how often it may change, so it waits for a drag to rest.
+  const moment = isLive && !player.isNow && !player.isPlaying ? String(Number(player.shown.toFixed(3))) : '';
+  useEffect(() => {
+    const timer = setTimeout(() => {
+      if (wanted.current !== null || route.peek().view !== 'time' || moment === (route.peek().rest[0] ?? '')) return;
+      linked.current = moment;
+      go('time', moment ? [moment] : [], true);
+    }, linkDelay);
+    return () => clearTimeout(timer);
+  }, [moment]);
   const hasEvents = recording.length > 0;
   useEffect(() => {
     if (wanted.current === null || !hasEvents) return;
@@ -86,6 +99,7 @@ export function Time({ rest }: { rest: string[] }) {
     }
   };
   const play = () => {
+    wanted.current = null;
     if (player.isNow) seek(player.shown);
     else {
       if (player.shown >= player.end - 1 && !isLive) player.seek(recording.from);
@@ -171,6 +185,9 @@ export function Time({ rest }: { rest: string[] }) {
             <span><b>Violated</b> at {clock(lanes.violations[0].t)}: {lanes.violations[0].text}</span>
             <Button onClick={() => seek(lanes.violations[0]?.t ?? 0)}>Show</Button>
           </p>
+        )}
+        {!isReading.value && wanted.current !== null && wanted.current < recording.from && (
+          <p class="small problem">The linked moment is older than the nodes’ recordings. This is the earliest one available.</p>
         )}
         {problems.map((problem) => <p class="small problem" key={problem}>{problem}</p>)}
         {!isReading.value && lanes.late.length > 0 && <p class="small faint">{lateText(lanes.late, clock === preciseTime ? timeOfDay : clock)}</p>}

@@ -9,6 +9,12 @@ export function paceText(pace: number): string {
   return pace < 1 ? `1/${Math.round(1 / pace)} ×` : `${pace} ×`;
 }
 
+/** A recording may begin with events that draw nothing. */
+function firstState(recording: Recording): number {
+  for (const event of recording) if (event.k === 'state' && event.members) return event.t;
+  return recording.from;
+}
+
 /** Plays a recording: any time, any pace, or along with the living cluster. */
 export class TimePlayer implements Player {
   pace: number = 1;
@@ -20,7 +26,7 @@ export class TimePlayer implements Player {
 
   constructor(readonly recording: Recording, readonly isLive: boolean) {
     this.isNow = isLive;
-    this.shown = isLive ? this.end : recording.from;
+    this.shown = isLive ? this.end : firstState(recording);
   }
 
   get end(): number {

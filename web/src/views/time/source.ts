@@ -78,8 +78,7 @@ export function closeFile(): void {
 }
 
 export function saveFile({ recording, header, name }: Source): void {
-  const title = header.title || document.title;
-  const blob = new Blob(writeRecording(recording, { ...header, version: versionMax, title }), { type: 'application/jsonl' });
+  const blob = new Blob(writeRecording(recording, { ...header, version: versionMax }), { type: 'application/jsonl' });
   const link = document.createElement('a');
   link.href = URL.createObjectURL(blob);
   link.download = name || `kvorum-${new Date().toISOString().slice(0, 19).replace(/:/g, '-')}.jsonl`;

@@ -5,7 +5,7 @@ import { Button } from '../../../ui/parts';
 import { say } from '../../../ui/toast';
 import { Answers } from '../Ask';
 import { tours } from './all';
-import { doStep, leaveTour, openTour, restartTour, shown, type Shown } from './run';
+import { doStep, held, leaveTour, openTour, restartTour, shown, type Shown } from './run';
 import type { Situation } from './tour';
 import './tours.css';
 
@@ -70,20 +70,29 @@ function Waiting({ view }: { view: Shown }) {
 
 function StepView({ view, isDone }: { view: Shown; isDone: boolean }) {
   const step = view.tour.steps[view.at];
-  const situation = view.situation;
+  const situation = held.value ?? view.situation;
   if (!step || !situation) return null;
+  if (view.phase === 'interrupted') {
+    return (
+      <>
+        <h2>{step.title}</h2>
+        <p class="late" role="alert">{view.text}</p>
+        <div><Button look="main" onClick={() => void restartTour(view.at)}>Replay the tour up to this step</Button></div>
+      </>
+    );
+  }
   const isRunning = view.running === view.at;
   return (
     <>
       <h2>{step.title}</h2>
       {step.text(situation).map((text, index) => <p key={index}><Names text={text} situation={situation} /></p>)}
-      <p class="look"><b>Look at</b> <Names text={step.look(situation)} situation={situation} /></p>
+      <p class="look"><b>Watch</b> <Names text={step.look(situation)} situation={situation} /></p>
       {step.button && !isDone && (
         <div><Button look="main" disabled={view.running !== null && !view.isLate} onClick={doStep}>{step.button(situation)}</Button></div>
       )}
-      {isRunning && <p class="under-way">{view.text || 'Waiting until it is seen in the cluster…'}</p>}
+      {isRunning && <p class="under-way">{view.text || 'Waiting for the cluster…'}</p>}
       {isRunning && view.command && <Command text={view.command} />}
-      {isRunning && view.isLate && <p class="late"><b>It takes long.</b> {step.help}</p>}
+      {isRunning && view.isLate && <p class="late"><b>This is taking longer than expected.</b> {step.help}</p>}
       {!isRunning && view.phase === 'failed' && <p class="trouble" role="alert">{view.text}</p>}
       {isDone && <p class="result"><Names text={view.results[view.at] ?? ''} situation={situation} /></p>}
       {isDone && step.button && (

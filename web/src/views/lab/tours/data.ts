@@ -1,5 +1,5 @@
 import { count, duration } from '../../../recording/words';
-import { isWhole, list, successor, type Situation, type Tour } from './tour';
+import { electionNote, isWhole, list, successor, type Situation, type Tour } from './tour';
 
 const slowness = 500;
 
@@ -22,14 +22,14 @@ export const replication: Tour = {
         await hands.fault({ kind: 'delay', from: [cast.leader], to: [...cast.followers], amount: slowness });
         await hands.ask(cast.leader, 'put', 'tour/colour', 'teal');
       },
-      until: ({ answers }) => isWritten(answers.at(-1)),
-      done: ({ cast, answers }) => `${cast.quorum} of ${cast.names.length} nodes have it on disk: it is committed, and nothing can take it away. Only then was the client told “done”, after ${duration(answers.at(-1)?.ms ?? 0)}.`,
+      until: (situation) => isWritten(situation.answers.at(-1)) && isCommittedOn(situation, situation.cast.names),
+      done: ({ cast, answers }) => `Once ${cast.quorum} of ${cast.names.length} nodes had it on disk, it was committed. Only then was the client told “done”, after ${duration(answers.at(-1)?.ms ?? 0)}.`,
       help: 'Without a leader nobody can write. See whether one node is a hexagon; if not, wait for an election.',
     },
     {
       title: 'One node is missing',
       text: ({ cast }) => [
-        `${cast.followers[0]} stops. Must everybody wait for it? No: ${cast.quorum} of ${cast.names.length} are enough.`,
+        `Next we stop ${cast.followers[0]}. Must everybody wait for it? No: ${cast.quorum} of ${cast.names.length} are enough.`,
       ],
       look: ({ cast }) => `The row of ${cast.followers[0]} stays behind, while the others go on.`,
       button: ({ cast }) => `Stop ${cast.followers[0]} and write three times`,
@@ -38,7 +38,8 @@ export const replication: Tour = {
         await hands.heal('delay');
         for (const value of ['amber', 'navy', 'plum']) await hands.ask(cast.leader, 'put', 'tour/colour', value);
       },
-      until: ({ answers }) => answers.filter(isWritten).length >= 3,
+      until: (situation) => situation.answers.filter(isWritten).length >= 3
+        && isCommittedOn(situation, situation.cast.names.filter((name) => name !== situation.cast.followers[0])),
       done: ({ cast, answers }) => `All three are committed, each within ${duration(Math.max(...answers.map((answer) => answer.ms)))}. ${cast.followers[0]} knows nothing of them.`,
       help: 'Perhaps another node is away, too. “Heal all” below the picture brings them back.',
     },
@@ -80,12 +81,14 @@ export const crash: Tour = {
   isLeaderElsewhere: true,
   steps: [
     {
-      title: 'Somebody writes',
+      title: 'A client writes',
+      staysLive: true,
+      showsWriter: true,
       text: ({ cast }) => [
-        `The test writer at the bottom sends one write after the other to ${cast.followers.at(-1)}, which hands them on to the leader, ${cast.leader}.`,
-        'Each answer is a green line. A write that was not answered with “done” would be red or amber.',
+        `The test writer sends one write after the other to ${cast.followers.at(-1)}, which forwards them to the leader, ${cast.leader}.`,
+        'An acknowledged write is a green line, and a refused one is red. Amber means unknown: the write may or may not have been committed, and only a read can tell.',
       ],
-      look: () => 'The strip at the bottom: the last minute, now at its right end.',
+      look: () => 'The test writer’s strip will show the last minute, with the newest write on the right.',
       button: () => 'Start writing',
       act: async (hands, { cast }) => hands.write(cast.followers.slice(-1)),
       until: ({ written }) => written >= 10,
@@ -94,12 +97,13 @@ export const crash: Tour = {
     },
     {
       title: 'The leader is gone',
+      showsWriter: true,
       text: ({ cast }) => [
         cast.hasOwner ? `We kill the process of ${cast.leader}, as a power failure would: it cannot say goodbye, and what it had only in memory is lost.`
           : `We stop ${cast.leader}. (With “kvorum up --lab” its process would be killed.)`,
         'The others must find out, elect one of them, and go on.',
       ],
-      look: () => 'The gap in the strip. The write that was under way waits in it.',
+      look: () => 'The gap in the strip. A write in flight may turn amber: the leader died before reporting its outcome.',
       button: ({ cast }) => cast.hasOwner ? `Kill ${cast.leader}` : `Stop ${cast.leader}`,
       act: (hands, { cast }) => hands.node(cast.leader, cast.hasOwner ? 'kill' : 'stop'),
       until: (situation) => successor(situation) !== null && situation.written >= 5,
@@ -108,6 +112,7 @@ export const crash: Tour = {
     },
     {
       title: 'What is lost?',
+      showsWriter: true,
       text: () => [
         'Every write that was answered with “done” was on the disks of a majority. And a node without it cannot win an election, because a majority would refuse its vote to a shorter log.',
         'So the new leader must have them all. Let us read the last one.',
@@ -131,7 +136,7 @@ export const crash: Tour = {
       button: ({ cast }) => `Start ${cast.leader} again`,
       act: (hands) => hands.heal(),
       until: ({ state }) => isWhole(state),
-      done: ({ cast, state }) => `${cast.leader} follows ${state.leader?.name}. The writer has not noticed anything.`,
+      done: ({ cast, state }) => `${cast.leader} follows ${state.leader?.name}.`,
       help: 'A process needs a few seconds to start. If it does not come, its log file tells why.',
       patience: 20,
     },
@@ -163,7 +168,8 @@ export const snapshot: Tour = {
       text: ({ cast }) => [
         `Now we write a lot, until ${cast.leader} takes a snapshot and cuts its log behind the place where ${cast.followers[0]} stopped.`,
       ],
-      look: () => 'Striped entries are those that are only in the snapshot any more.',
+      look: () => 'Striped entries have been compacted: they exist only in the snapshot.',
+      focus: ({ state }) => state.leader?.start,
       button: () => 'Write until the log is cut',
       act: async (hands, { cast }) => {
         const isCut = () => isBehindCut(hands.now().leader?.start, hands.now().nodes.get(cast.followers[0] as string)?.last);
@@ -171,7 +177,7 @@ export const snapshot: Tour = {
       },
       until: ({ cast, state }) => isBehindCut(state.leader?.start, state.nodes.get(cast.followers[0] as string)?.last),
       done: ({ cast, state }) => `The log of ${state.leader?.name} begins at ${count((state.leader?.start ?? 0) + 1)} now. What ${cast.followers[0]} needs next is gone.`,
-      help: 'This cluster keeps a long log. One of “kvorum up --lab” cuts it early; elsewhere that is what KVORUM_SNAPSHOT_LOG_BYTES=256KiB and KVORUM_TRAILING_ENTRIES=100 do.',
+      help: 'With “kvorum up --lab” this takes a few hundred writes. Other clusters need KVORUM_SNAPSHOT_LOG_BYTES=256KiB and KVORUM_TRAILING_ENTRIES=100.',
       patience: 45,
     },
     {
@@ -180,6 +186,7 @@ export const snapshot: Tour = {
         `When ${cast.followers[0]} comes back, the leader cannot send it the missing entries. It sends the snapshot, in pieces, and then the log from there on.`,
       ],
       look: ({ cast }) => `Squares that fly to ${cast.followers[0]} are pieces of the snapshot.`,
+      focus: ({ cast, state }) => state.nodes.get(cast.followers[0] as string)?.start,
       button: ({ cast }) => `Start ${cast.followers[0]} again`,
       act: (hands) => hands.heal(),
       until: ({ cast, state, before }) => isWhole(state)
@@ -205,7 +212,7 @@ export const partition: Tour = {
     {
       title: 'The network breaks',
       text: ({ cast }) => [
-        `A cable is cut. ${list(cast.minority)} ${cast.minority.length > 1 ? 'still hear each other' : 'is alone'}, and so ${cast.majority.length > 1 ? 'do' : 'is'} ${list(cast.majority)}. Nobody knows whether the others are dead or only far away.`,
+        `Cutting a cable will separate ${list(cast.minority)} from ${list(cast.majority)}. Neither side can tell whether the other is dead or only unreachable.`,
         `In the same moment a client writes tour/colour = plum to ${cast.leader}, which still believes that it leads.`,
       ],
       look: ({ cast }) => `The new entry in the log of ${cast.leader}: it stays dashed. And who leads on the other side?`,
@@ -230,7 +237,7 @@ export const partition: Tour = {
       look: ({ cast }) => `The logs of ${list(cast.majority)} get an entry in the colour of the new term.`,
       button: ({ cast }) => `Write tour/colour = teal to ${cast.majority[0]}`,
       act: async (hands, { cast }) => { await hands.ask(cast.majority[0] as string, 'put', 'tour/colour', 'teal'); },
-      until: ({ answers }) => isWritten(answers.at(-1)),
+      until: (situation) => isWritten(situation.answers.at(-1)) && isCommittedOn(situation, situation.cast.majority),
       done: ({ answers }) => `Written in ${duration(answers.at(-1)?.ms ?? 0)}, as if nothing had happened.`,
       help: 'See whether one node of the majority leads; then press the button once more.',
     },
@@ -245,20 +252,20 @@ export const partition: Tour = {
       act: async (hands, { cast }) => { await hands.ask(cast.minority.at(-1) as string, 'put', 'tour/colour', 'amber'); },
       until: ({ answers }) => answers.some((answer) => answer.request.value === 'amber' && !isWritten(answer)),
       done: ({ cast, answers }) => `Refused after ${duration(answers.at(-1)?.ms ?? 0)}. ${cast.minority.at(-1)} can still read its own copy, if somebody asks for an old value on purpose.`,
-      help: 'If it was written, the network is whole again. Go back to the first step and cut it once more.',
+      help: 'A node waits about five seconds for a leader. Press the button again.',
       patience: 12,
     },
     {
       title: 'One history',
       text: ({ cast }) => [
-        `The cable is mended. ${cast.leader} still has tour/colour = plum in its log, and the others have teal in the same place.`,
-        'Plum was never on a majority of disks and nobody was told “done”. So it goes, and the entries of the majority take its place.',
+        `The logs diverged during the partition. Where ${cast.leader} appended plum, the majority has the first entry of its new leader’s term, followed by teal.`,
+        'Plum never reached a majority and was never acknowledged. Once the network is repaired, the leader’s entries replace it.',
       ],
       look: ({ cast }) => `The dashed entry of ${cast.leader}: it is replaced by one in the colour of the newer term.`,
-      button: () => 'Mend the cable',
+      button: () => 'Repair the network',
       act: (hands) => hands.heal(),
       until: ({ state, cast }) => isWhole(state) && cast.minority.every((name) => (state.nodes.get(name)?.commit ?? 0) >= (state.leader?.commit ?? Infinity)),
-      done: ({ state }) => `All logs are the same. ${state.leader?.name} leads as before, and nobody had to vote again.`,
+      done: (situation) => `${replacement(situation)}All logs are the same, and ${situation.state.leader?.name} leads. ${electionNote(situation)}`,
       help: 'Connections need a moment to come back. “Heal all” ends faults that others have made.',
     },
     {
@@ -275,6 +282,18 @@ export const partition: Tour = {
     },
   ],
 };
+
+/** A response can arrive before the nodes have reported the step's entries. */
+function isCommittedOn({ state, before, answers }: Situation, names: readonly string[]): boolean {
+  const wanted = (before.leader?.last ?? 0) + answers.filter(isWritten).length;
+  return names.every((name) => (state.nodes.get(name)?.commit ?? 0) >= wanted);
+}
+
+function replacement({ cast, before, state }: Situation): string {
+  const old = before.nodes.get(cast.leader)?.log.findLast(([, , text]) => text === 'put tour/colour=plum');
+  const now = state.nodes.get(cast.leader)?.log.find(([index]) => index === old?.[0]);
+  return old && now && old[1] !== now[1] ? `At index ${count(old[0])}, an entry of term ${now[1]} replaced plum. ` : '';
+}
 
 function isWritten(answer: Situation['answers'][number] | undefined): boolean {
   return answer !== undefined && answer.status >= 200 && answer.status < 300;

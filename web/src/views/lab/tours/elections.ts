@@ -1,5 +1,5 @@
 import { duration } from '../../../recording/words';
-import { isWhole, list, successor, type Cast, type Situation, type Tour } from './tour';
+import { electionNote, isWhole, list, successor, type Cast, type Situation, type Tour } from './tour';
 
 export const election: Tour = {
   id: 'election',
@@ -10,23 +10,25 @@ export const election: Tour = {
   steps: [
     {
       title: 'One node leads',
+      staysLive: true,
       text: ({ cast }) => [
         `These ${cast.names.length} nodes keep the same data. One of them, ${cast.leader}, leads: every write goes through it, and the others do as it says.`,
-        `${cast.leader} tells them ten times a second that it is still there.`,
+        `${cast.leader} sends them a heartbeat ten times a second.`,
       ],
-      look: ({ cast }) => `The arc around each follower is its clock. It is wound up again by every dot that comes from ${cast.leader}.`,
+      look: ({ cast }) => `The arc around each follower is its election timer. Every heartbeat from ${cast.leader} resets it.`,
       until: ({ state }) => isWhole(state),
       done: ({ state, cast }) => `${cast.leader} leads in term ${state.leader?.term ?? '?'}. A term is a number that grows with each election; each has at most one leader.`,
       help: 'Somebody may have broken the cluster elsewhere. “Heal all” below the picture ends that.',
     },
     {
-      title: 'A clock that runs out too early',
+      title: 'A pre-vote protects the leader',
+      slowsPreVotes: true,
       text: ({ cast }) => [
         `What if ${cast.followers[0]} misses its leader, and the others do not? Perhaps only its own cable is loose.`,
-        'It must not disturb everybody. So it asks the others first whether they would vote for it.',
+        'It must not disrupt the cluster, so it starts with a pre-vote: it asks the others whether they would vote for it.',
       ],
-      look: ({ cast }) => `Diamonds are questions about votes, crosses are refusals. ${cast.followers[0]} becomes a diamond itself while it asks.`,
-      button: ({ cast }) => `Let the clock of ${cast.followers[0]} run out`,
+      look: ({ cast }) => `Diamonds are vote requests, and crosses are rejections. ${cast.followers[0]} becomes a diamond itself while it asks.`,
+      button: ({ cast }) => `Make ${cast.followers[0]} time out`,
       act: (hands, { cast }) => hands.node(cast.followers[0] as string, 'campaign'),
       until: ({ cast, events, state }) => events.some((event) => event.k === 'state' && event.n === cast.followers[0] && event.role === 'pre-candidate')
         && state.nodes.get(cast.followers[0] as string)?.role === 'follower',
@@ -36,10 +38,10 @@ export const election: Tour = {
     {
       title: 'The leader falls silent',
       text: ({ cast }) => [
-        `Now nobody hears ${cast.leader} any more. Each follower waits for another time, drawn by chance between one and two seconds, so that they do not all wake up together.`,
-        `Whose clock runs out first asks around, opens a new term, votes for itself and asks for the other votes. ${cast.quorum} of ${cast.names.length} make it leader.`,
+        `Next we cut ${cast.leader} off. Each follower has a different, random election timeout of one to two seconds, so they rarely time out together.`,
+        `The first to time out holds a pre-vote, starts a new term, votes for itself and asks for the other votes. ${cast.quorum} of ${cast.names.length} make it leader.`,
       ],
-      look: () => 'See the arcs run down. When the votes fly, the picture becomes slow: in truth it takes a few milliseconds.',
+      look: () => 'The arcs run down. The vote is shown in slow motion: it really takes a few milliseconds.',
       button: ({ cast }) => `Cut ${cast.leader} off`,
       act: (hands, { cast }) => hands.fault({ kind: 'isolate', nodes: [cast.leader] }),
       until: (situation) => successor(situation) !== null,
@@ -56,8 +58,8 @@ export const election: Tour = {
       button: ({ cast }) => `Let ${cast.leader} back`,
       act: (hands) => hands.heal(),
       until: ({ state }) => isWhole(state),
-      done: ({ cast, state }) => `${cast.leader} follows ${state.leader?.name}. Nobody had to vote again.`,
-      help: 'Wait a moment: it follows with the next sign of life from the new leader.',
+      done: (situation) => `All nodes follow ${situation.state.leader?.name}. ${electionNote(situation)}`,
+      help: 'Wait a moment: it follows with the next heartbeat from the new leader.',
     },
   ],
 };
@@ -66,7 +68,7 @@ export const election: Tour = {
 function electionTime({ events, state }: Situation): string {
   const end = events.find((event) => event.k === 'state' && event.role === 'leader' && event.term === state.leader?.term)?.t;
   const start = events.findLast((event) => event.k === 'state' && event.role === 'pre-candidate' && event.t <= (end ?? 0) && event.n === state.leader?.name)?.t;
-  return end && start ? ` From its first question to the last vote it took ${duration(Math.max(1, end - start))}.` : '';
+  return end && start ? ` From its pre-vote to the last vote it took ${duration(Math.max(1, end - start))}.` : '';
 }
 
 
@@ -81,7 +83,7 @@ export const splitVote: Tour = {
       title: 'Two candidates, no majority',
       text: ({ cast }) => [
         'Each node has one vote in a term, and gives it to whoever asks first. When two ask at the same time, the votes can be split so that nobody has a majority.',
-        `Here that is rare: clocks run out by chance, and a node asks around before it opens a new term. To see it for sure, ${cast.leader} falls silent, the others are parted in two sides, and on each of them one node opens the new term without asking first.`,
+        `Random timeouts and pre-votes make that rare. To force it, we cut ${cast.leader} off, split the others into two sides, and make one node on each side start an election without a pre-vote.`,
       ],
       look: ({ cast }) => `A dot fills for each vote that a candidate has. It takes ${cast.quorum}.`,
       button: ({ cast }) => `Make ${list(candidates(cast))} candidates`,
@@ -92,16 +94,17 @@ export const splitVote: Tour = {
       },
       until: ({ state, cast }) => {
         const [one, other] = candidates(cast).map((name) => state.nodes.get(name));
-        return one?.role === 'candidate' && other?.role === 'candidate' && one.term === other.term;
+        return one?.role === 'candidate' && other?.role === 'candidate' && one.term === other.term
+          && state.present.every((node) => node.role !== 'pre-candidate' || node.name === cast.leader);
       },
-      done: ({ state, cast }) => `${list(candidates(cast))} are candidates in the same term, ${state.nodes.get(candidates(cast)[0])?.term ?? '?'}, and neither can get ${cast.quorum} of ${cast.names.length} votes. This term will never have a leader.`,
+      done: ({ state, cast }) => `${list(candidates(cast))} are candidates in the same term, ${state.nodes.get(candidates(cast)[0])?.term ?? '?'}, and neither can get ${cast.quorum} of ${cast.names.length} votes. This term will never have a leader.${state.nodes.get(cast.leader)?.role === 'pre-candidate' ? ` ${cast.leader} is cut off, so its pre-vote gets no response.` : ''}`,
       help: 'One of them may have been faster than the other. Press the button once more.',
     },
     {
       title: 'The next try decides',
       text: () => [
-        'Each of them draws a new time and tries again, and asks around first, as usual. Now both sides hear each other.',
-        'Whoever wakes up first has all promises before the next one wakes up. It opens a new term, and gets the votes.',
+        'Each node picks a new random timeout and tries again, starting with a pre-vote. Next we reconnect the two sides.',
+        'The first to time out usually wins its pre-vote before the next one times out. It starts a new term and collects the votes.',
       ],
       look: () => 'The term: it grows by one, and somebody leads in it.',
       button: () => 'Join the two sides',

@@ -11,13 +11,16 @@ export const membership: Tour = {
       title: 'A new node',
       text: ({ cast }) => [
         `${cast.names.length} nodes vote, and ${cast.quorum} of them decide. Now one more joins.`,
-        'It has nothing yet. Would it vote at once, it could hold up the others. So it begins as a learner: it receives everything and counts for nothing.',
+        'Its log is empty, so as a voter it could delay commits. It starts as a learner: it receives the log but does not count towards a majority.',
       ],
       look: () => 'A square appears in the picture. Its log fills.',
       button: () => 'Start a node that joins',
       act: (hands) => hands.join(),
-      until: (situation) => newcomer(situation) !== null,
-      done: (situation) => `${newcomer(situation)} belongs to the cluster.`,
+      until: (situation) => {
+        const node = situation.state.nodes.get(newcomer(situation) ?? '');
+        return node !== undefined && node.up && node.told !== null;
+      },
+      done: (situation) => `${newcomer(situation)} has joined as a learner${voters(situation.state).length > situation.cast.names.length ? ', and has already been promoted' : ''}.`,
       help: 'A new process needs a few seconds. When this page cannot start one, it says how you can, in a terminal.',
       patience: 20,
     },
@@ -25,7 +28,7 @@ export const membership: Tour = {
       title: 'It gets its vote',
       text: (situation) => [
         `As soon as ${newcomer(situation) ?? 'it'} has caught up, the leader makes it a voter by itself.`,
-        'Two majorities that do not share a node could decide two different things. So for a moment a majority of the old and one of the new members are needed for everything.',
+        'Two majorities that do not share a node could decide two different things. So Raft changes the voters in steps whose majorities always overlap.',
       ],
       look: () => 'The square becomes a circle.',
       until: ({ cast, state }) => voters(state).length > cast.names.length,
@@ -37,13 +40,13 @@ export const membership: Tour = {
       title: 'And it goes again',
       text: (situation) => [
         `Taking ${newcomer(situation) ?? 'it'} away is a write like any other: an entry in the log. When a majority has it, it holds for all.`,
-        'The node hears of it and ends its process by itself.',
+        'The node exits when it learns of its removal.',
       ],
       look: () => 'The entry that changes the members, in the logs.',
       button: (situation) => `Take ${newcomer(situation) ?? 'it'} away`,
       act: (hands, situation) => hands.remove(newcomer(situation) ?? ''),
-      until: ({ cast, state }) => voters(state).length === cast.names.length && state.members.length === cast.names.length && state.leader !== null,
-      done: ({ cast }) => `${cast.names.length} nodes vote as before. Clients have noticed nothing.`,
+      until: ({ cast, state }) => voters(state).length === cast.names.length && state.present.length === cast.names.length && state.leader !== null,
+      done: ({ cast }) => `${cast.names.length} nodes vote as before.`,
       help: 'A change needs a leader and a majority. Press the button once more.',
     },
   ],

@@ -5,6 +5,7 @@ import { cluster, clusterNow, info } from '../../../live';
 import { ask } from '../../../node';
 import type { ClusterState } from '../../../recording/cluster';
 import type { RecordedEvent } from '../../../recording/format';
+import { timeOfDay } from '../../../recording/words';
 import { listen } from '../../../stream';
 import { sayError } from '../../../ui/toast';
 import { remember } from '../Ask';
@@ -22,7 +23,7 @@ export interface Shown {
   reached: number;
   /** What happened in each of them. */
   results: readonly string[];
-  phase: 'preparing' | 'ready' | 'failed';
+  phase: 'preparing' | 'ready' | 'failed' | 'interrupted';
   /** The step that happens now. */
   running: number | null;
   /** What is under way, or why it cannot go on. */
@@ -39,8 +40,26 @@ export const shown = signal<Shown | null>(null);
 /** The time that the picture shows, set by whoever draws it: nothing is told before it can be seen. */
 export const picture = { now: (): number => Infinity };
 
+/** The time at which the picture stops. */
+export const pictureLimit = signal(Infinity);
+/** What is drawn once it has stopped: the state from which the step's result was written. */
+export const held = signal<Situation | null>(null);
+
+export function release(): void {
+  held.value = null;
+  pictureLimit.value = Infinity;
+}
+
+/** Something that the tour did and must undo. */
+interface Undo {
+  kind: string;
+  node?: string;
+  faultId?: string;
+  end: () => Promise<unknown>;
+}
+
 const owner = 'tour';
-/** Faults end by themselves when the page is closed in the middle of a tour. */
+/** Faults end by themselves when the browser crashes in the middle of a tour. */
 const faultSeconds = 900;
 const eventsMax = 3000;
 const wholeMax = 25_000;
@@ -58,7 +77,9 @@ class Run {
   private answers: Answer[] = [];
   private fatesBefore = 0;
   private attempt = 0;
-  private readonly ends: { kind: string; end: () => Promise<unknown> }[] = [];
+  private ends: Undo[] = [];
+  /** By step. */
+  private readonly moments: Situation[] = [];
   /** It has started the test writer. */
   private isWriting = false;
   /** What it wrote. */
@@ -70,16 +91,17 @@ class Run {
     this.unlisten = listen((events) => {
       for (const event of events) if (isTelling(event)) this.events.push(event);
       if (this.events.length > eventsMax) this.events.splice(0, this.events.length - eventsMax);
+      this.checkFaults();
     });
-    shown.value = { tour, at: 0, reached: 0, results: [], phase: 'preparing', running: null, text: 'The cluster is made whole first…', command: '', isLate: false, situation: null };
+    shown.value = { tour, at: 0, reached: 0, results: [], phase: 'preparing', running: null, text: 'Waiting for a healthy cluster…', command: '', isLate: false, situation: null };
   }
 
   /** Brings the cluster to where the tour begins. */
   async begin(): Promise<boolean> {
     const status = await labStatus();
-    if (!isWhole(cluster.peek())) await healAll();
+    if (status.faults.length > 0 || !isWhole(cluster.peek())) await healAll();
     if (!await this.until(() => isWhole(cluster.peek()), wholeMax)) {
-      return this.fail(`The tour needs a whole cluster, but ${troubleOf(cluster.peek()) || 'it is none'}. It begins when that is over.`);
+      return this.fail(`The tour needs a healthy cluster, but ${troubleOf(cluster.peek()) || 'it recovered too late'}.`);
     }
     const here = info.peek()?.node ?? '';
     if (this.tour.isLeaderElsewhere && cluster.peek().leader?.name === here) {
@@ -101,12 +123,15 @@ class Run {
   /** Shows a step. Those before it that have not happened yet happen now, so that it makes sense. */
   async goTo(at: number): Promise<void> {
     if (!this.situation) return;
+    if (at < (shown.peek()?.running ?? 0)) this.cancelStep();
     while (!this.isOver && this.reached < at) {
       const next = this.reached;
       this.show({ at: next });
       if (!await this.step(next, true)) return;
     }
+    if (this.isOver) return;
     this.show({ at });
+    this.hold(at);
     if (at === this.reached && !this.tour.steps[at]?.act) void this.step(at, false);
   }
 
@@ -116,6 +141,8 @@ class Run {
     const view = shown.peek();
     // What takes too long can be tried again: the former attempt ends without a word.
     if (!step || !this.situation || this.isOver || (view?.running !== null && !(view?.running === at && view.isLate))) return false;
+    if (view.phase === 'interrupted') return false;
+    release();
     const attempt = ++this.attempt;
     const isOld = () => attempt !== this.attempt;
     this.events = [];
@@ -132,10 +159,16 @@ class Run {
       if (!hasHappened) {
         return this.fail(`“${step.title}” did not happen. ${step.help}`);
       }
-      const seen = clusterNow();
-      if (!isHurried) await this.until(() => picture.now() >= seen, pictureMax);
+      const moment = this.situation;
+      if (!isHurried) {
+        if (!step.staysLive) pictureLimit.value = moment.state.t;
+        await this.until(() => picture.now() >= moment.state.t, pictureMax);
+        if (isOld() || this.isOver) return false;
+      }
+      this.moments[at] = moment;
+      if (!isHurried) this.hold(at);
       const results = [...(shown.peek()?.results ?? [])];
-      results[at] = step.done(this.refresh());
+      results[at] = step.done(moment);
       this.show({ results, reached: Math.max(at + 1, this.reached), text: '' });
       return !this.isOver;
     } catch (error) {
@@ -150,9 +183,42 @@ class Run {
     if (this.isOver) return;
     this.isOver = true;
     this.unlisten();
+    release();
     if (this.isWriting) stopWriter();
     await this.heal().catch(sayError);
     await this.forget().catch(sayError);
+  }
+
+  /** The page is closing: there is no time to wait for responses. */
+  abandon(): void {
+    for (const { faultId } of this.ends) if (faultId) endFault(faultId).catch(() => {});
+  }
+
+  private hold(at: number): void {
+    const moment = this.moments[at];
+    if (!moment || this.tour.steps[at]?.staysLive) return release();
+    held.value = moment;
+    pictureLimit.value = moment.state.t;
+  }
+
+  private cancelStep(): void {
+    this.attempt++;
+    this.show({ running: null, command: '', isLate: false });
+  }
+
+  /** The remaining steps make no sense once a fault of the tour has been ended from outside. */
+  private checkFaults(): void {
+    const state = cluster.peek();
+    for (const undo of this.ends) {
+      const { node, kind } = undo;
+      if (node) undo.faultId ??= state.activeFaults.find((fault) => fault.kind === kind && fault.nodes?.includes(node))?.id;
+      const fault = state.faults.get(undo.faultId ?? '');
+      if (!fault?.ended) continue;
+      this.ends = this.ends.filter((other) => other !== undo);
+      this.cancelStep();
+      release();
+      this.show({ phase: 'interrupted', text: `The tour’s fault (${fault.text}) was ended outside the tour at ${timeOfDay(fault.ended)}.` });
+    }
   }
 
   private async forget(): Promise<void> {
@@ -202,7 +268,7 @@ class Run {
   private async heal(kind?: string): Promise<void> {
     const ends = this.ends.filter((one) => kind === undefined || one.kind === kind);
     for (const one of ends) {
-      this.ends.splice(this.ends.indexOf(one), 1);
+      this.ends = this.ends.filter((other) => other !== one);
       await one.end();
     }
   }
@@ -210,21 +276,26 @@ class Run {
   private readonly hands: Hands = {
     fault: async (request: FaultRequest) => {
       const fault = await breakIt({ ...request, owner, seconds: request.seconds ?? faultSeconds });
-      this.ends.push({ kind: request.kind, end: () => endIfThere(fault.id) });
+      this.ends.push({ kind: request.kind, faultId: fault.id, end: () => endIfThere(fault.id) });
     },
     partition: async (groups) => {
+      // A partition replaces the previous one.
+      this.ends = this.ends.filter((one) => one.kind !== 'partition');
       const fault = await split(groups.map((group) => [...group]), faultSeconds, owner);
-      this.ends.push({ kind: 'partition', end: () => endIfThere(fault.id) });
+      this.ends.push({ kind: 'partition', faultId: fault.id, end: () => endIfThere(fault.id) });
     },
     node: async (name: string, action: NodeAction) => {
       const back = ({ stop: 'start', pause: 'resume', kill: 'restart' } as const)[action as 'stop'];
       await toNode(name, action, owner, back && faultSeconds);
-      if (back) this.ends.push({ kind: action, end: () => toNode(name, back, owner) });
+      if (back) this.ends.push({ kind: action, node: name, end: () => toNode(name, back, owner) });
     },
     heal: (kind) => this.heal(kind),
     ask: async (node, method, key, value) => {
       if (value !== undefined) this.keys.add(key);
+      const { attempt } = this;
       const answer = await send({ node, method, key, ...(value !== undefined && { value }) });
+      // A late response belongs to an earlier step.
+      if (attempt !== this.attempt) return answer;
       remember(answer);
       this.answers = [...this.answers, answer];
       return answer;
@@ -236,7 +307,11 @@ class Run {
     },
     fill: (node, entriesMax, isEnough) => {
       for (let lane = 0; lane < fillAtOnce; lane++) this.keys.add(fillKey(lane));
-      return fill(node, entriesMax, () => this.isOver || isEnough());
+      const { attempt } = this;
+      return fill(node, entriesMax, (entries) => {
+        if (entries % 10 === 0) this.show({ text: `Writing: ${entries * fillBytes / 1024} KiB so far…` });
+        return this.isOver || attempt !== this.attempt || isEnough();
+      });
     },
     join: async () => {
       if (!this.situation?.cast.hasOwner) return this.show({ command: joinLine(cluster.peek()) });
@@ -263,11 +338,11 @@ function fillKey(lane: number): string {
   return `lab/fill/${lane}`;
 }
 
-async function fill(node: string, entriesMax: number, isEnough: () => boolean): Promise<void> {
+async function fill(node: string, entriesMax: number, isEnough: (entries: number) => boolean): Promise<void> {
   const value = 'x'.repeat(fillBytes);
   let begun = 0;
   await Promise.all(Array.from({ length: fillAtOnce }, async (_, lane) => {
-    while (begun++ < entriesMax && !isEnough()) await send({ node, method: 'put', key: fillKey(lane), value });
+    while (begun++ < entriesMax && !isEnough(begun)) await send({ node, method: 'put', key: fillKey(lane), value });
   }));
 }
 
@@ -280,6 +355,8 @@ export function joinLine(state: ClusterState): string {
 }
 
 let current: Run | null = null;
+
+window.addEventListener('pagehide', () => current?.abandon());
 
 /** Opens a tour at a step, and leaves the one before. */
 export async function openTour(id: string, at: number): Promise<void> {

@@ -78,6 +78,12 @@ export interface Step {
   help: string;
   /** Seconds after which that is shown; 10 when missing. */
   patience?: number;
+  /** The picture keeps moving after the step. Otherwise it pauses at the moment that `done` describes. */
+  staysLive?: boolean;
+  showsWriter?: boolean;
+  slowsPreVotes?: boolean;
+  /** The log index that the result is about. */
+  focus?: (situation: Situation) => number | undefined;
 }
 
 export interface Tour {
@@ -134,6 +140,10 @@ export function troubleOf(state: ClusterState): string {
 export function successor({ state, before }: Situation): string | null {
   const [old, now] = [before.leader, state.leader];
   return now && now.term > (old?.term ?? 0) ? now.name : null;
+}
+
+export function electionNote(situation: Situation): string {
+  return successor(situation) ? 'There was another election meanwhile.' : 'No new election was needed.';
 }
 
 /** "n1", "n1 and n2", "n1, n2 and n3" */

@@ -1,0 +1,45 @@
+import { batch, signal } from '@preact/signals';
+import { addressOf } from './clusters/list';
+import { askJson, hasStatus, homeUrl, rootUrl } from './node';
+
+export interface Info {
+  node: string;
+  cluster?: string;
+  version: string;
+  /** Whether this node lets people break things: `--lab`. */
+  lab: boolean;
+  nodes: { name: string; url: string }[];
+}
+
+/** The node in use, and where the others are. Null until it has responded. */
+export const info = signal<Info | null>(null);
+
+const ownTimeout = 700;
+const memberTimeout = 2000;
+
+let isSearching = false;
+
+/** Switches to another member if the node in use does not respond. True if it has switched. */
+export async function failOver(): Promise<boolean> {
+  if (isSearching) return false;
+  isSearching = true;
+  return findMember().finally(() => { isSearching = false; });
+}
+
+async function findMember(): Promise<boolean> {
+  const known = info.peek();
+  if (!known) return false;
+  const isGone = await askJson('dashboard/info', { timeout: ownTimeout }).then(() => false, (error) => hasStatus(error, 0, 502, 503, 504));
+  if (!isGone) return false;
+  const urls = new Set([homeUrl, ...known.nodes.flatMap(({ name, url }) => (name !== known.node && url && addressOf(url)) || [])]);
+  urls.delete(rootUrl.peek());
+  const member = await Promise.any([...urls].map((url) => probe(url, known))).catch(() => null);
+  if (member) batch(() => { [rootUrl.value, info.value] = member; });
+  return member !== null;
+}
+
+async function probe(url: string, known: Info): Promise<[string, Info]> {
+  const found = await askJson<Info>('dashboard/info', { root: url, timeout: memberTimeout });
+  if (found.cluster !== known.cluster) throw new Error(`${url} belongs to another cluster.`);
+  return [url, found];
+}

@@ -1,0 +1,44 @@
+import { expect, test } from 'vitest';
+import { ClusterState } from '../src/recording/cluster';
+import type { Finding, RecordedEvent } from '../src/recording/format';
+import { verdictOf } from '../src/recording/verdict';
+import { groupPreVotes } from '../src/recording/words';
+
+const members = ['n1', 'n2', 'n3'].map((name) => ({ name, kind: 'voter', url: '' }));
+const down = (n: string) => ({ k: 'reach', n, up: false });
+const leaderless = (n: string) => ({ k: 'state', n, role: 'pre-candidate', leader: null });
+const found = (level: Finding['level'], text = '') => ({ k: 'findings', findings: [{ level, text }] });
+
+function after(events: object[]): ClusterState {
+  const state = new ClusterState();
+  const healthy = members.map(({ name }) => ({ k: 'state', n: name, role: name === 'n1' ? 'leader' : 'follower', leader: 'n1', members }));
+  [...healthy, found('ok'), ...events].forEach((event, t) => state.apply({ t, i: t, n: 'n1', ...event } as RecordedEvent));
+  return state;
+}
+
+test.each<[string, string, object[]]>([
+  ['ok', 'all 3 nodes are healthy', []],
+  ['warning', 'available, but n3 is down', [down('n3')]],
+  ['warning', 'n2 is out of contact with the leader', [leaderless('n2')]],
+  ['warning', 'Slow disk', [found('warning', 'Slow disk')]],
+  ['error', 'unavailable: 2 of 3 nodes are down', [down('n2'), down('n3'), leaderless('n1')]],
+  ['error', 'no leader is elected', members.map(({ name }) => leaderless(name))],
+  ['error', 'NOSPACE', [found('error', 'NOSPACE')]],
+  ['unknown', 'no majority confirms', [down('n2'), down('n3')]],
+  ['unknown', 'no majority confirms', [down('n1')]],
+  ['unknown', 'checking', [down('n3'), found('error', 'outdated'), { ...down('n3'), up: true }]],
+])('the verdict is %s: %s', (level, text, events) => {
+  expect(verdictOf(after(events))).toEqual({ level, text: expect.stringContaining(text) });
+});
+
+test('a removed node leaves the picture and the verdict', () => {
+  const state = after([{ k: 'metrics', n: 'n3' }, { k: 'state', commit: 5, members: members.slice(0, 2) }]);
+  expect(state.presentNames).toEqual(['n1', 'n2']);
+  expect(verdictOf(state).text).toContain('all 2 nodes');
+});
+
+test('consecutive pre-votes share a line', () => {
+  const texts = ['starts a pre-vote: a', 'starts an election: b', 'asks for votes', 'starts a pre-vote: c'];
+  const groups = groupPreVotes(texts.map((text, t) => ({ k: 'note', event: 'campaign', n: 'n1', t, i: t, text })));
+  expect(groups.map((group) => group.length)).toEqual([2, 1, 1]);
+});
