@@ -101,6 +101,8 @@ test('history shows what each version changed, and brings back an old one, also 
   await page.getByRole('dialog').getByRole('button', { name: 'Delete', exact: true }).click();
   await panel.getByText('It was deleted at revision').waitFor();
   expect(await get('shop/cup')).toBe('status 404');
+  await panel.getByRole('button', { name: 'History' }).click();
+  await panel.getByText('Created at revision').waitFor();
   await panel.getByRole('button', { name: 'Create it again' }).click();
   await panel.getByText('version 1').first().waitFor();
   expect(await get('shop/cup')).toBe('green\nlarge');

@@ -79,6 +79,8 @@ internal static class EntryWords
         LeaseCheckpoint => "lease checkpoint",
         SetAlarm { IsRaised: true } => "alarm raised",
         SetAlarm => "alarm cleared",
+        AuthChange => "users or roles changed",
+        TokenChange => "token changed",
         SetClusterVersion set => Text($"cluster version {set.Version}"),
         _ => Unknown,
     };

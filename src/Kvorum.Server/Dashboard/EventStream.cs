@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>Sends events to one reader until it leaves or the server stops.</summary>
+/// <summary>Sends events to one reader until it leaves, its credentials are revoked or the server stops.</summary>
 internal static class EventStream
 {
     public const string ContentType = "text/event-stream";
@@ -29,7 +29,8 @@ internal static class EventStream
             return;
         }
 
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, context.Draining);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(
+            http.RequestAborted, context.Draining, ClientRequest.Of(http).Revoked);
         using var timer = new PeriodicTimer(DashboardLimits.FlushInterval, context.Time);
         var quiet = DashboardLimits.QuietMax; // The first comment at once: it carries the headers.
         try
@@ -49,7 +50,7 @@ internal static class EventStream
         }
         catch (OperationCanceledException)
         {
-            // The reader left, or the server stops.
+            // The reader left or lost access, or the server stops.
         }
     }
 
@@ -58,7 +59,8 @@ internal static class EventStream
     {
         foreach (var text in events)
         {
-            var flush = http.Response.BodyWriter.WriteAsync(text, cancel); // One chunk: no event is split.
+            var readable = KeyRedaction.Apply(text, ClientRequest.Of(http).MayRead);
+            var flush = http.Response.BodyWriter.WriteAsync(readable, cancel); // One chunk: no event is split.
             if (!flush.IsCompletedSuccessfully)
             {
                 await WaitForReaderAsync(http, flush.AsTask(), time, cancel).ConfigureAwait(false);

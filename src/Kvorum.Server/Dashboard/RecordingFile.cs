@@ -23,6 +23,7 @@ internal sealed class RecordingFile(ServerContext context)
             return;
         }
 
+        using var revocation = ClientRequest.Of(http).Revoked.Register(http.Abort);
         using var client = context.NewMemberClient();
         var sources = new List<Source> { new(context.Self.Name, RecordedLines.OfAsync(context.Recording), null) };
         try
@@ -63,6 +64,7 @@ internal sealed class RecordingFile(ServerContext context)
     private static async Task MergeAsync(HttpContext http, List<Source> sources)
     {
         var output = http.Response.BodyWriter;
+        KeyRedaction.MayRead mayRead = ClientRequest.Of(http).MayRead;
         var open = new List<RecordedLines>();
         try
         {
@@ -80,7 +82,7 @@ internal sealed class RecordingFile(ServerContext context)
             var unread = 0;
             while (open.MinBy(lines => lines.Time) is { } next)
             {
-                output.Write(next.Line.Span);
+                output.Write(KeyRedaction.Apply(next.Line, mayRead).Span);
                 unread += next.Line.Length;
                 if (!await next.MoveNextAsync().ConfigureAwait(false))
                 {

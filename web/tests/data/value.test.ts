@@ -73,7 +73,7 @@ describe('an unchanged edit', () => {
   });
 });
 
-test('the preview of a version starts near its change, at a whole character', () => {
+it('the preview of a version starts near its change, at a whole character', () => {
   const version = (end: string) => new TextEncoder().encode(`${'é'.repeat(100)}=${end}`);
   expect(glimpseOfChange(version('new'), version('old'))).toBe('…éééééé=new');
   expect(glimpseOfChange(version('new'))).toMatch(/^é/);

@@ -1,0 +1,84 @@
+using System.Buffers;
+using System.Text;
+using System.Text.Json;
+using Kvorum.Kv;
+
+namespace Kvorum.Server.Dashboard;
+
+/// <summary>Hides the keys that a caller may not read. Events name keys only in descriptions of log entries.</summary>
+/// <remarks>
+/// A description may be truncated or ambiguous. It is kept only if the caller may read every key that it could stand
+/// for.
+/// </remarks>
+internal static class KeyRedaction
+{
+    private const string Delete = "delete ";
+
+    private static readonly string[] Verbs = ["put ", "append to ", Delete];
+
+    public delegate bool MayRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end);
+
+    /// <summary>Cannot occur inside a JSON string, where quotes are escaped.</summary>
+    private static ReadOnlySpan<byte> LogField => "\"log\":["u8;
+
+    /// <param name="events">Whole events, as JSON lines or server-sent events.</param>
+    public static ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> events, MayRead mayRead)
+    {
+        var rest = events.Span;
+        if (mayRead([0], [0]) || rest.IndexOf(LogField) < 0)
+        {
+            return events;
+        }
+
+        var output = new ArrayBufferWriter<byte>(rest.Length);
+        while (rest.IndexOf(LogField) is >= 0 and var field)
+        {
+            var array = field + LogField.Length - 1;
+            output.Write(rest[..array]);
+            rest = rest[(array + CopyLog(rest[array..], output, mayRead))..];
+        }
+
+        output.Write(rest);
+        return output.WrittenMemory;
+    }
+
+    /// <returns>The length of the array at the start of <paramref name="log"/>.</returns>
+    private static int CopyLog(ReadOnlySpan<byte> log, ArrayBufferWriter<byte> output, MayRead mayRead)
+    {
+        var json = new Utf8JsonReader(log);
+        var copied = 0;
+        json.Read();
+        while (json.Read() && json.CurrentDepth > 0)
+        {
+            if (json.TokenType is JsonTokenType.String && json.GetString() is { } text
+                && Array.Find(Verbs, one => text.StartsWith(one, StringComparison.Ordinal)) is { } verb
+                && !IsReadable(verb, text[verb.Length..], mayRead))
+            {
+                output.Write(log[copied..(int)json.TokenStartIndex]);
+                Encoding.UTF8.GetBytes($"\"{verb}(hidden)\"", output);
+                copied = (int)json.BytesConsumed;
+            }
+        }
+
+        output.Write(log[copied..(int)json.BytesConsumed]);
+        return (int)json.BytesConsumed;
+    }
+
+    private static bool IsReadable(string verb, string keys, MayRead mayRead)
+    {
+        if (verb == Delete && keys.Contains(' ', StringComparison.Ordinal))
+        {
+            return false; // Possibly a range: "a to b", "from a on".
+        }
+
+        // What precedes an escape, a truncation mark or a value is a literal prefix of the key.
+        var literal = keys.AsSpan().IndexOfAny('\\', '…', '=');
+        if (literal < 0)
+        {
+            return mayRead(Encoding.UTF8.GetBytes(keys), []);
+        }
+
+        var range = RangeQuery.Prefix(Encoding.UTF8.GetBytes(keys[..literal]));
+        return mayRead(range.Key.Span, range.RangeEnd.Span);
+    }
+}
