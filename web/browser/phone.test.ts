@@ -35,6 +35,7 @@ test.each<[string, string, ((page: Page) => Promise<void>)?]>([
   ['lab-ask', 'lab/ask'],
   ['lab-tours', 'lab/tours'],
   ['lab-tour', 'lab/tour/election/1'],
+  ['lab-tour-paused', 'lab/tour/replication/1', (page) => press(/= teal/)(page).then(() => page.getByText('Paused at').waitFor())],
   ['time', 'time'],
   ['time-past', 'time', press('To the beginning (Home)')],
   ['time-node', 'time', node],

@@ -1,5 +1,5 @@
 import { isAdmin } from './auth/session';
-import { info, story } from './live';
+import { info, recent } from './live';
 import { nodeUrl } from './node';
 import { remembered } from './remember';
 import { go } from './route';
@@ -33,7 +33,7 @@ export function Welcome() {
 async function watchElection(): Promise<void> {
   if (info.peek()?.lab && isAdmin.peek()) return go('lab', ['tour', 'election', '1']);
   await recallLive();
-  const campaign = [...story].findLast((event) => event.k === 'note' && event.event === 'campaign');
+  const campaign = [...recent].findLast((event) => event.k === 'state' && event.role === 'candidate');
   if (!campaign) return say('No election is recorded. To cause one safely, start a test cluster with “kvorum up --lab”.');
   go('time', [String(campaign.t)]);
   say('This is the latest election. Step through it with the arrow buttons or keys.');

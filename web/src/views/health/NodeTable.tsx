@@ -1,4 +1,4 @@
-import { cluster } from '../../live';
+import { cluster, info } from '../../live';
 import type { NodeState } from '../../recording/cluster';
 import { duration, roleHints } from '../../recording/words';
 import { Badge, Table, type Column } from '../../ui/parts';
@@ -23,7 +23,7 @@ export function NodeTable() {
     : <Badge tone="bad">{wordsOf(node, state).join(', ')}</Badge>;
   const columns: Column<NodeState>[] = [
     { title: 'Node', cell: (node) => <b>{node.name}</b> },
-    { title: 'Address', cell: (node) => members.find((member) => member.name === node.name)?.url || unknown },
+    { title: 'Address', cell: (node) => [...members, ...info.value?.nodes ?? []].find(({ name, url }) => name === node.name && url)?.url || unknown },
     { title: 'Role', cell: role },
     { title: 'Version', cell: (node) => typeof node.metrics?.version === 'string' ? node.metrics.version : unknown },
     { title: 'Uptime', isNumber: true, cell: metric('uptime_seconds', (seconds) => duration(seconds * 1000)) },
