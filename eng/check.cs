@@ -85,7 +85,7 @@ Step[] steps =
     new(
         "browser",
         $"cd web && {Vitest} --config vitest.browser.config.ts --outputFile=\"$RESULTS/browser.xml\" "
-        + (isLong ? "" : "browser/plain browser/data"),
+        + (isLong ? "" : "browser/plain browser/data browser/auth"),
         ($"{HasNode} && type chromium", "chromium and Node.js 20.19 or later")),
 ];
 

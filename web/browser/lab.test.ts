@@ -158,7 +158,7 @@ test('while most nodes are down an open page says so and keeps what is typed, an
   await keep(page, 'down-health');
 
   await lab('heal');
-  await page.getByText('Nothing is wrong').waitFor();
+  await page.getByText('Nothing is wrong').waitFor().finally(() => keep(page, 'recovered'));
   await page.getByRole('link', { name: 'Cluster', exact: true }).click();
   await page.getByText('5 of 5 nodes run').waitFor();
   await page.goto(url('/#/data//shade'));

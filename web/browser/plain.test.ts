@@ -1,5 +1,5 @@
 import type { Browser } from 'playwright-core';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { openBrowser, openPage, startCluster, until, type Cluster } from './page';
 
 // A cluster as people have it: without a lab.
@@ -10,6 +10,8 @@ let browser: Browser;
 beforeAll(async () => {
   [cluster, browser] = await Promise.all([startCluster(3, false), openBrowser()]);
 });
+
+afterEach(() => Promise.all(browser.contexts().map((context) => context.close())));
 
 afterAll(async () => {
   await browser?.close();

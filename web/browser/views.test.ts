@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { say } from '../src/views/health/figures';
 import { costOf, keep, openBrowser, openPage, post, startCluster, until, type Cluster } from './page';
 
@@ -13,6 +13,8 @@ let browser: Browser;
 beforeAll(async () => {
   [cluster, browser] = await Promise.all([startCluster(3), openBrowser()]);
 });
+
+afterEach(() => Promise.all(browser.contexts().map((context) => context.close())));
 
 afterAll(async () => {
   await browser?.close();

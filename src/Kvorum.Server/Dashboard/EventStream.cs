@@ -44,7 +44,7 @@ internal static class EventStream
                     (events, quiet) = ([EventText.Alive], TimeSpan.Zero);
                 }
 
-                await WriteAsync(http, events, context.Time, end.Token).ConfigureAwait(false);
+                await WriteAsync(http, events, context, end.Token).ConfigureAwait(false);
             }
             while (await timer.WaitForNextTickAsync(end.Token).ConfigureAwait(false));
         }
@@ -55,15 +55,15 @@ internal static class EventStream
     }
 
     private static async Task WriteAsync(
-        HttpContext http, IReadOnlyList<byte[]> events, TimeProvider time, CancellationToken cancel)
+        HttpContext http, IReadOnlyList<byte[]> events, ServerContext context, CancellationToken cancel)
     {
         foreach (var text in events)
         {
-            var readable = KeyRedaction.Apply(text, ClientRequest.Of(http).MayRead);
+            var readable = KeyRedaction.Apply(text, ClientRequest.Of(http), context);
             var flush = http.Response.BodyWriter.WriteAsync(readable, cancel); // One chunk: no event is split.
             if (!flush.IsCompletedSuccessfully)
             {
-                await WaitForReaderAsync(http, flush.AsTask(), time, cancel).ConfigureAwait(false);
+                await WaitForReaderAsync(http, flush.AsTask(), context.Time, cancel).ConfigureAwait(false);
             }
         }
     }

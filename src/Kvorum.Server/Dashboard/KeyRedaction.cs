@@ -22,10 +22,18 @@ internal static class KeyRedaction
     private static ReadOnlySpan<byte> LogField => "\"log\":["u8;
 
     /// <param name="events">Whole events, as JSON lines or server-sent events.</param>
-    public static ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> events, MayRead mayRead)
+    public static ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> events, ClientRequest request, ServerContext context)
+    {
+        // Without a user, either authentication is off, the caller is a member, or its credentials were revoked.
+        var seesAll = request.User?.IsRoot ?? request.MayRead([0], [0]);
+        return seesAll ? events : Apply(events, context.Status.AppliedIndex, request.MayRead);
+    }
+
+    /// <param name="applied">Keys of later entries are hidden: this node may have missed a revocation.</param>
+    public static ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> events, ulong applied, MayRead mayRead)
     {
         var rest = events.Span;
-        if (mayRead([0], [0]) || rest.IndexOf(LogField) < 0)
+        if (rest.IndexOf(LogField) < 0)
         {
             return events;
         }
@@ -35,7 +43,7 @@ internal static class KeyRedaction
         {
             var array = field + LogField.Length - 1;
             output.Write(rest[..array]);
-            rest = rest[(array + CopyLog(rest[array..], output, mayRead))..];
+            rest = rest[(array + CopyLog(rest[array..], output, applied, mayRead))..];
         }
 
         output.Write(rest);
@@ -43,16 +51,21 @@ internal static class KeyRedaction
     }
 
     /// <returns>The length of the array at the start of <paramref name="log"/>.</returns>
-    private static int CopyLog(ReadOnlySpan<byte> log, ArrayBufferWriter<byte> output, MayRead mayRead)
+    private static int CopyLog(ReadOnlySpan<byte> log, ArrayBufferWriter<byte> output, ulong applied, MayRead mayRead)
     {
         var json = new Utf8JsonReader(log);
         var copied = 0;
+        var index = ulong.MaxValue;
         json.Read();
         while (json.Read() && json.CurrentDepth > 0)
         {
-            if (json.TokenType is JsonTokenType.String && json.GetString() is { } text
+            if (json.TokenType is JsonTokenType.StartArray && json.Read())
+            {
+                index = json.GetUInt64();
+            }
+            else if (json.TokenType is JsonTokenType.String && json.GetString() is { } text
                 && Array.Find(Verbs, one => text.StartsWith(one, StringComparison.Ordinal)) is { } verb
-                && !IsReadable(verb, text[verb.Length..], mayRead))
+                && (index > applied || !IsReadable(verb, text[verb.Length..], mayRead)))
             {
                 output.Write(log[copied..(int)json.TokenStartIndex]);
                 Encoding.UTF8.GetBytes($"\"{verb}(hidden)\"", output);

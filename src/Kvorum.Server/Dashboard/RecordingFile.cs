@@ -61,10 +61,10 @@ internal sealed class RecordingFile(ServerContext context)
         response.BodyWriter.Write("\n"u8);
     }
 
-    private static async Task MergeAsync(HttpContext http, List<Source> sources)
+    private async Task MergeAsync(HttpContext http, List<Source> sources)
     {
         var output = http.Response.BodyWriter;
-        KeyRedaction.MayRead mayRead = ClientRequest.Of(http).MayRead;
+        var request = ClientRequest.Of(http);
         var open = new List<RecordedLines>();
         try
         {
@@ -82,7 +82,7 @@ internal sealed class RecordingFile(ServerContext context)
             var unread = 0;
             while (open.MinBy(lines => lines.Time) is { } next)
             {
-                output.Write(KeyRedaction.Apply(next.Line, mayRead).Span);
+                output.Write(KeyRedaction.Apply(next.Line, request, context).Span);
                 unread += next.Line.Length;
                 if (!await next.MoveNextAsync().ConfigureAwait(false))
                 {

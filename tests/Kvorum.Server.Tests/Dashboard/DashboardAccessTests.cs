@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json;
 using Kvorum.Server.Dashboard;
-using Kvorum.Server.Tests.Auth;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
 namespace Kvorum.Server.Tests.Dashboard;
@@ -54,10 +53,11 @@ public sealed class DashboardAccessTests
     [InlineData(@"put \xff", "\0", "\0")]
     public void A_description_needs_access_to_every_key_it_could_stand_for(string text, string key, string end)
     {
-        var line = JsonSerializer.SerializeToUtf8Bytes(new { log = new[] { new object[] { 1, 1, text } } });
-        Assert.Equal(line, KeyRedaction.Apply(line, IsNeeded).ToArray());
-        var hidden = Encoding.UTF8.GetString(KeyRedaction.Apply(line, (_, _) => false).Span);
-        Assert.Matches("""^{"log":\[\[1,1,"(put|append to|delete) \(hidden\)"]]}$""", hidden);
+        var line = JsonSerializer.SerializeToUtf8Bytes(new { log = new[] { new object[] { 7, 1, text } } });
+        Assert.Equal(line, KeyRedaction.Apply(line, applied: 7, IsNeeded).ToArray());
+        var hidden = Encoding.UTF8.GetString(KeyRedaction.Apply(line, applied: 7, (_, _) => false).Span);
+        Assert.Matches("""^{"log":\[\[7,1,"(put|append to|delete) \(hidden\)"]]}$""", hidden);
+        Assert.Equal(hidden, Encoding.UTF8.GetString(KeyRedaction.Apply(line, applied: 6, (_, _) => true).Span));
 
         bool IsNeeded(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to) =>
             Encoding.UTF8.GetString(from) == key && Encoding.UTF8.GetString(to) == end;
