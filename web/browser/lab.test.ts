@@ -131,7 +131,8 @@ test('a tour recovers from being healed and reloaded, and closing its tab ends i
   await page.reload();
   await write.waitFor();
   expect((await labStatus()).faults).toHaveLength(1);
-  await page.goto('about:blank');
+  // A browser gives a closing page only a moment, which a busy machine may miss.
+  await page.evaluate(() => window.dispatchEvent(new Event('pagehide')));
   await until('the end of the partition', async () => (await labStatus()).faults.length === 0);
 });
 

@@ -9,6 +9,8 @@ export interface Info {
   /** Whether this node lets people break things: `--lab`. */
   lab: boolean;
   nodes: { name: string; url: string }[];
+  /** All client URLs of the other members that this browser may use. */
+  failover?: string[];
 }
 
 /** The node in use, and where the others are. Null until it has responded. */
@@ -31,7 +33,7 @@ async function findMember(): Promise<boolean> {
   if (!known) return false;
   const isGone = await askJson('dashboard/info', { timeout: ownTimeout }).then(() => false, (error) => hasStatus(error, 0, 502, 503, 504));
   if (!isGone) return false;
-  const urls = new Set([homeUrl, ...known.nodes.flatMap(({ name, url }) => (name !== known.node && url && addressOf(url)) || [])]);
+  const urls = new Set([homeUrl, ...(known.failover ?? []).flatMap((url) => addressOf(url) ?? [])]);
   urls.delete(rootUrl.peek());
   const member = await Promise.any([...urls].map((url) => probe(url, known))).catch(() => null);
   if (member) batch(() => { [rootUrl.value, info.value] = member; });

@@ -36,7 +36,7 @@ export interface Request {
   /** Milliseconds; Infinity for a stream. */
   timeout?: number;
   signal?: AbortSignal;
-  /** The URL of another node than the one in use. */
+  /** The URL of another node than the one in use. Its 401 neither ends the session nor starts a login there. */
   root?: string;
   /** Lets the request outlive the page. */
   keepalive?: boolean;
@@ -46,7 +46,7 @@ export interface Credentials {
   /** The value of the Authorization header. */
   header(): string | null;
   /** Called with a header that the node rejected. True if there is a new one to try. */
-  renew(rejected: string | null, root?: string): Promise<boolean>;
+  renew(rejected: string | null): Promise<boolean>;
 }
 
 let credentials: Credentials | null = null;
@@ -66,7 +66,7 @@ export async function ask(path: string, request: Request = {}): Promise<Response
     return await askAs(header, path, request);
   } catch (error) {
     // An unauthenticated request had no effect, so it is safe to repeat.
-    if (!hasStatus(error, 401) || !credentials || !await credentials.renew(header, request.root)) throw error;
+    if (!hasStatus(error, 401) || request.root || !credentials || !await credentials.renew(header)) throw error;
     return askAs(credentials.header(), path, request);
   }
 }

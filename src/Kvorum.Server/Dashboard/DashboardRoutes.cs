@@ -118,6 +118,13 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
             }
 
             json.WriteEndArray();
+            json.WriteStartArray("failover"u8);
+            foreach (var url in MemberOrigins.Of(context, http.Request))
+            {
+                json.WriteStringValue(url.AbsoluteUri);
+            }
+
+            json.WriteEndArray();
             json.WriteEndObject();
         }
 

@@ -34,8 +34,6 @@ export const canLogOut = computed(() => header.value !== null);
 
 const header = signal<string | null>(null);
 let login: Login | null = null;
-/** The member that ended the session during a failover: the node in use cannot take the next login. */
-let rejectedBy: string | undefined;
 let renewal: Promise<boolean> | null = null;
 /** Whose data the page holds: null with authentication off, undefined before any was loaded. */
 let dataOwner: string | null | undefined;
@@ -69,7 +67,7 @@ export async function refreshIdentity(): Promise<void> {
 }
 
 export async function logIn(name: string, password: string): Promise<void> {
-  const granted = await authenticate({ name, password }, rejectedBy);
+  const granted = await authenticate({ name, password });
   login = { name, password };
   keep(granted.header);
   admit(granted.identity);
@@ -92,9 +90,9 @@ export async function logOut(): Promise<void> {
   reload();
 }
 
-async function identify(authorization: string | null, root?: string): Promise<Identity> {
+async function identify(authorization: string | null): Promise<Identity> {
   try {
-    return await (await askAs(authorization, 'v1/auth', { root })).json() as Identity;
+    return await (await askAs(authorization, 'v1/auth')).json() as Identity;
   } catch (error) {
     if (hasStatus(error, 401)) return anonymous;
     // During an upgrade, a load balancer may pick a node whose version has no authentication.
@@ -103,31 +101,31 @@ async function identify(authorization: string | null, root?: string): Promise<Id
   }
 }
 
-async function authenticate(given: Login, root?: string): Promise<{ header: string; identity: Identity }> {
+async function authenticate(given: Login): Promise<{ header: string; identity: Identity }> {
   let granted: string;
   try {
-    const response = await askAs(null, 'v1/auth/login', { method: 'POST', body: given, timeout: quorumTimeout, root });
+    const response = await askAs(null, 'v1/auth/login', { method: 'POST', body: given, timeout: quorumTimeout });
     granted = `Bearer ${(await response.json() as { token: string }).token}`;
   } catch (error) {
     if (!hasStatus(error, 0, 503, 504)) throw error;
     granted = `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${given.name}:${given.password}`)))}`;
   }
-  const found = await identify(granted, root);
+  const found = await identify(granted);
   if (found.enabled && found.user === null) throw new Refusal('Incorrect user name or password.', 401);
   return { header: granted, identity: found };
 }
 
 /** Requests that are rejected together share one login. */
-async function renew(rejected: string | null, root?: string): Promise<boolean> {
+async function renew(rejected: string | null): Promise<boolean> {
   if (rejected !== header.peek()) return header.peek() !== null;
-  return renewal ??= logInAgain(root).finally(() => { renewal = null; });
+  return renewal ??= logInAgain().finally(() => { renewal = null; });
 }
 
-async function logInAgain(root?: string): Promise<boolean> {
+async function logInAgain(): Promise<boolean> {
   const used = login;
   try {
     if (used) {
-      const granted = await authenticate(used, root);
+      const granted = await authenticate(used);
       if (login !== used) return false;
       keep(granted.header);
       return true;
@@ -135,7 +133,6 @@ async function logInAgain(root?: string): Promise<boolean> {
   } catch (error) {
     if (login !== used || !hasStatus(error, 401)) return false;
   }
-  rejectedBy = root;
   if (identity.peek() !== anonymous) end(header.peek() ? 'Your session has ended. Log in again.' : '');
   return false;
 }
