@@ -14,6 +14,8 @@ internal sealed class Principal(AuthIdentity identity, UInt128 digest = default,
 
     public AuthIdentity Identity { get; } = identity;
 
+    public string AuditName { get; init; } = identity.User;
+
     public UInt128 Digest { get; } = digest;
 
     /// <summary>Unix milliseconds. Expiry stops new requests, but not open streams.</summary>

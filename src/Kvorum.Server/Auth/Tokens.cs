@@ -54,7 +54,7 @@ internal sealed class Tokens(Func<IKvorum> node, ServerOptions options, TimeProv
 
         if (RecoveryToken.IsValid(token, options.DataPath, time))
         {
-            return new Principal(new AuthIdentity("root", ulong.MaxValue));
+            return new Principal(new AuthIdentity("root", ulong.MaxValue)) { AuditName = "root (recovery)" };
         }
 
         var digest = DigestOf(token);

@@ -158,7 +158,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
             }
 
             var detail = DetailOf(answer, status)
-                + (status is 401 or 403 ? " Joining needs the root role: set --join-user and --join-password." : "");
+                + (status is 401 or 403 ? " Joining needs root: set --join-user and --join-password-file." : "");
             var isRefused = answer.Contains("change-refused", StringComparison.Ordinal); // Not now; perhaps soon.
             return isRefused || status is 429 or 500 or 503
                 ? (null, detail)

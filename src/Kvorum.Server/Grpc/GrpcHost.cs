@@ -87,7 +87,8 @@ internal sealed class GrpcHost
             Fail(http, code, detail);
 
             // A final failure carries no effect header, which would invite a retry.
-            if (failure is KvorumException expected and not (ExceedsBudgetException or CallerRefusedException))
+            if (failure is KvorumException expected
+                and not (ExceedsBudgetException or CallerRefusedException or ClusterVersionException))
             {
                 var headers = response.HasStarted ? Trailers(http) : response.Headers;
                 headers[KvorumMetadata.Effect] = expected.IsSafeToRetry && call is not { IsApplied: true }

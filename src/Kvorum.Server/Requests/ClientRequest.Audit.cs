@@ -21,7 +21,8 @@ internal partial class ClientRequest
     }
 
     private bool IsAudited(Command command) => _gate.Audit is not null
-        && (command is AuthChange or Compact or SetAlarm || (_gate.AuditsWrites && command is not LeaseRenew));
+        && (command is AuthChange or Compact or SetAlarm
+            || (_gate.AuditsWrites && command is not (LeaseRenew or Txn { IsReadOnly: true })));
 
     /// <summary>Administration without a command of its own, such as a backup or a membership change.</summary>
     private void AuditAdministration()
@@ -32,11 +33,14 @@ internal partial class ClientRequest
         }
     }
 
+    private string? NameOf(ulong? node) => _gate.Status.Members.Where(member => member.Node == node)
+        .Select(member => member.Address is { Name.Length: > 0 } known ? known.Name : $"{node:x}").FirstOrDefault();
+
     private void Audit(string result, in Need need = default, bool isRefusal = false)
     {
         _isAudited = true;
         _gate.Audit?.Add(new AuditEvent(
-            _principal?.Identity.User ?? _claimedUser, _caller.Address,
+            _principal?.AuditName ?? _claimedUser, _caller.Address,
             _caller.FrontEnd is FrontEnd.Http ? $"{_method} {_action}" : _action, result, _target)
         {
             Key = need.Range?.Key ?? default,

@@ -228,14 +228,14 @@ internal partial class ClientRequest : IDisposable
 
     public async Task<MemberChangePlan> ChangeMembersAsync(MemberChange change, bool isDryRun)
     {
-        _target ??= $"{(change.Node == 0 ? change.New?.Node : change.Node):x}{(isDryRun ? " (dry run)" : "")}";
+        _target ??= (NameOf(change.Node) ?? change.New?.Name) + (isDryRun ? " (dry run)" : "");
         await ConfirmRuleAsync().ConfigureAwait(false);
         return await Node.ChangeMembersAsync(change, isDryRun, Remaining, Cancel).ConfigureAwait(false);
     }
 
     public async Task TransferLeadershipAsync(ulong? to)
     {
-        _target = $"{to:x}";
+        _target = NameOf(to);
         await ConfirmRuleAsync().ConfigureAwait(false);
         await Node.TransferLeadershipAsync(to, Remaining, Cancel).ConfigureAwait(false);
     }

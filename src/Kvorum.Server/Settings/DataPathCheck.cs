@@ -57,6 +57,15 @@ internal static class DataPathCheck
             logger.DataDirectoryHoldsEtcd(shown);
         }
 
+        // The second is the first node of 'kvorum up'.
+        string[] below = [Path.Combine(path, options.Name), Path.Combine(path, "n1")];
+        if (!holdsNode && below.FirstOrDefault(HoldsNode) is { } meant)
+        {
+            throw new IOException(
+                $"{shown} holds no node, but {TypedText.Quote(meant)} does; nothing was changed. Set --data-dir to a "
+                + "node's directory, or to a new one.");
+        }
+
         logger.DataDirectory(shown, holdsNode ? "existing" : "new");
         if (TypedPath.MistakeIn(path) is { } mistake)
         {

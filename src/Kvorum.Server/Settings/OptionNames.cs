@@ -37,7 +37,7 @@ internal static partial class OptionNames
         ["audit-log"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.AuditLogPath)}",
         ["audit-writes"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.AuditsWrites)}",
         ["join-user"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.JoinUser)}",
-        ["join-password"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.JoinPassword)}",
+        ["join-password-file"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.JoinPassword)}",
         ["cors"] = nameof(KvorumOptions.AllowedOrigins),
         ["allow-insecure"] = nameof(KvorumOptions.AllowInsecure),
         ["cert-file"] = $"{nameof(KvorumOptions.ClientTls)}.{nameof(TlsFiles.CertificatePath)}",

@@ -7,6 +7,17 @@ namespace Kvorum.Server.Tests.Hosting;
 public sealed class KvorumServerTests
 {
     [Fact]
+    public async Task The_parent_of_a_data_directory_is_refused()
+    {
+        await using var cluster = new TestCluster(1);
+        var options = cluster.Options(1);
+        await (await cluster.StartAsync(options)).StopAsync();
+        var error = await Assert.ThrowsAsync<IOException>(
+            () => cluster.StartAsync(options with { DataPath = Path.Combine(options.DataPath, "..") }));
+        Assert.Contains("holds no node, but", error.Message);
+    }
+
+    [Fact]
     public async Task Three_servers_elect_a_leader_and_become_ready()
     {
         await using var cluster = new TestCluster(3);
