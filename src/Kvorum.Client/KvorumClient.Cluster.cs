@@ -95,13 +95,8 @@ public sealed partial class KvorumClient
 
     /// <summary>Calls the HTTP API of one node, once. The node need not be among the endpoints.</summary>
     internal Task<Attempt<RestResponse>> SendToAsync(
-        Uri node, RestRequest request, TimeSpan limit, CancellationToken cancel)
-    {
-        // A user who named only TLS endpoints does not expect the password to follow an advertised plaintext URL.
-        var isDowngrade = node.Scheme == Uri.UriSchemeHttp
-            && _options.Endpoints.All(url => EndpointUrl.SchemeOf(url) == Uri.UriSchemeHttps);
-        return _caller.Pool.At(node).SendAsync(request, isDowngrade ? null : _caller.Login.Basic, limit, cancel);
-    }
+        Uri node, RestRequest request, TimeSpan limit, CancellationToken cancel) => _caller.Pool.At(node)
+        .SendAsync(request, _options.SafeAmong([node]) is [] ? null : _caller.Login.Basic, limit, cancel);
 
     private static async Task<long> CopyAsync(
         MessageReader<V3.SnapshotResponse> reader, Stream output, Action<SnapshotProgress> onProgress,

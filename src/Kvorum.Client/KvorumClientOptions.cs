@@ -83,6 +83,23 @@ public sealed record KvorumClientOptions
             : Parse(url.OriginalString.Trim(), Tls is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps))],
     };
 
+    /// <summary>
+    /// Those of a member's advertised URLs that may receive the password. Plaintext and local ones need an endpoint of
+    /// the same kind: a remote member's loopback URL leads to whatever listens on this machine.
+    /// </summary>
+    internal Uri[] SafeAmong(Uri[] advertised)
+    {
+        if (User is null)
+        {
+            return advertised;
+        }
+
+        var allowsPlaintext = Endpoints.Any(url => EndpointUrl.SchemeOf(url) == Uri.UriSchemeHttp);
+        var byLocality = advertised.Where(url => allowsPlaintext || url.Scheme == Uri.UriSchemeHttps)
+            .ToLookup(EndpointUrl.IsLocal);
+        return [.. byLocality[Endpoints.Any(EndpointUrl.IsLocal) && byLocality.Contains(true)]];
+    }
+
     internal void Validate()
     {
         if (Endpoints.Count == 0)

@@ -114,6 +114,37 @@ public sealed class LoginTests : IAsyncLifetime
         Assert.Equal(("Range", "Basic YWxpY2U6czNjcmV0"), Assert.Single(_calls));
     }
 
+    [Fact]
+    public async Task A_login_at_a_stalled_node_does_not_block_one_at_another()
+    {
+        using var silent = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
+        silent.Start();
+        using var client = Connect();
+        using var stalled = new Endpoint(new Uri($"http://{silent.LocalEndpoint}"), address: null, client.Options);
+        using var healthy = new Endpoint(client.Options.Endpoints[0], address: null, client.Options);
+        var login = new Login(client.Options);
+        var pending = login.TokenAsync(stalled, default);
+
+        Assert.Equal("t1", await login.TokenAsync(healthy, default));
+        Assert.False(pending.IsCompleted);
+
+        silent.Stop();
+        await Assert.ThrowsAsync<IOException>(() => pending);
+        Assert.Equal("t1", await login.TokenAsync(healthy, default));
+    }
+
+    [Theory]
+    [InlineData("https://a", "http://b,https://b", "https://b")]
+    [InlineData("http://a", "http://localhost,http://0.0.0.0,http://[::],http://b", "http://b")]
+    [InlineData("http://127.0.0.1", "http://b,http://localhost", "http://localhost")]
+    [InlineData("http://127.0.0.1", "http://b", "http://b")]
+    public void The_password_goes_only_to_advertised_URLs_like_the_given_ones(string given, string all, string safe)
+    {
+        var options = new KvorumClientOptions { Endpoints = [new Uri(given)], User = "alice" };
+
+        Assert.Equal([new Uri(safe)], options.SafeAmong([.. KvorumClientOptions.ParseEndpoints(all)]));
+    }
+
     public async ValueTask InitializeAsync() => await _server.StartAsync();
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();

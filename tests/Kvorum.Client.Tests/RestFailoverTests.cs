@@ -17,6 +17,19 @@ public sealed class RestFailoverTests
     public async Task A_write_is_retried_under_one_key_unless_the_error_is_final(
         int firstStatus, string body, int status, bool isRepeated)
     {
+        var response = await WriteAsync(firstStatus, body, laterStatus: 200);
+
+        Assert.Equal((status, isRepeated), (response.Status, response.IsRepeated));
+    }
+
+    [Theory]
+    [InlineData(401)]
+    [InlineData(422)]
+    public Task A_refused_retry_leaves_the_outcome_unknown(int status) =>
+        Assert.ThrowsAsync<KvorumOutcomeUnknownException>(() => WriteAsync(502, "", status));
+
+    private static async Task<RestResponse> WriteAsync(int firstStatus, string body, int laterStatus)
+    {
         var cancel = TestContext.Current.CancellationToken;
         var keys = new List<string>();
         var builder = WebApplication.CreateEmptyBuilder(new());
@@ -25,7 +38,7 @@ public sealed class RestFailoverTests
         server.Run(http =>
         {
             keys.Add(http.Request.Headers["Idempotency-Key"].ToString());
-            http.Response.StatusCode = keys.Count == 1 ? firstStatus : 200;
+            http.Response.StatusCode = keys.Count == 1 ? firstStatus : laterStatus;
             return http.Response.WriteAsync(body, cancel);
         });
         await server.StartAsync(cancel);
@@ -39,7 +52,7 @@ public sealed class RestFailoverTests
 
         var response = await client.SendAsync(RestRequest.Write(HttpMethod.Post, "/v1/txn", null), cancel);
 
-        Assert.Equal((status, isRepeated), (response.Status, response.IsRepeated));
         Assert.NotEmpty(Assert.Single(keys.Distinct()));
+        return response;
     }
 }

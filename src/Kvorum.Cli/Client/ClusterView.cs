@@ -89,9 +89,9 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
                 {
                     _nodes[silent] = _nodes[silent] with { Name = member.Name, NodeId = member.Id };
                 }
-                else if (urls.Length > 0)
+                else if (client.Options.SafeAmong(urls) is [_, ..] safe)
                 {
-                    unknown.Add((urls, member));
+                    unknown.Add((safe, member));
                 }
                 else
                 {
@@ -100,7 +100,9 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
                         Endpoint = null,
                         Name = member.Name,
                         NodeId = member.Id,
-                        Problem = "its client URL is unknown: it has not contacted any reachable node",
+                        Problem = urls.Length > 0
+                            ? $"the password is not sent to its plaintext or local URL {urls[0]}; use --endpoints"
+                            : "its client URL is unknown: it has not contacted any reachable node",
                     });
                 }
             }

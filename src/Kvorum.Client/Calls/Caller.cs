@@ -69,7 +69,10 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
                     throw call.Failover.MayBeApplied ? call.Unknown(refusal) : refusal;
                 }
 
-                return response with { IsRepeated = call.Failover.MayBeApplied };
+                // 422: the idempotency key seems reused, because authentication was switched between the attempts.
+                return response.Status == 422 && call.Failover.MayBeApplied
+                    ? throw call.Unknown()
+                    : response with { IsRepeated = call.Failover.MayBeApplied };
             }
 
             Failed(call, step.Endpoint, attempt.Outcome, attempt.Problem);

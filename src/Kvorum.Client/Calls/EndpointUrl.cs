@@ -17,6 +17,9 @@ internal static class EndpointUrl
     /// <summary>Every address of its host is an endpoint.</summary>
     public static bool IsByName(Uri url) => url.Scheme.StartsWith(ByName, StringComparison.Ordinal);
 
+    /// <summary>A loopback or wildcard address, which means this machine.</summary>
+    public static bool IsLocal(Uri url) => url.IsLoopback || url.Host is "0.0.0.0" or "[::]";
+
     /// <summary>Scheme, host and port, as HTTP knows them.</summary>
     public static Uri Plain(Uri url)
     {

@@ -1,4 +1,4 @@
-using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Text;
 using Kvorum.Protocol.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
@@ -9,7 +9,6 @@ namespace Kvorum.Client;
 /// A client's credentials and the token that its calls share. A login is part of an attempt at one endpoint, so it
 /// has the failover, timeout and error messages of the call that needs it.
 /// </summary>
-[SuppressMessage("Design", "CA1001", Justification = "Disposing the semaphore would strand its waiters.")]
 internal sealed class Login(KvorumClientOptions options)
 {
     /// <summary>How many rejected tokens in a row a call replaces before it fails.</summary>
@@ -24,9 +23,11 @@ internal sealed class Login(KvorumClientOptions options)
     /// <summary>Keeps a busy application with a wrong password from flooding the nodes with logins.</summary>
     private static readonly TimeSpan RefusalLifetime = TimeSpan.FromSeconds(1);
 
-    private readonly SemaphoreSlim _turn = new(1);
+    /// <summary>One login at a time per endpoint, so that a stalled node delays no login at another.</summary>
+    private readonly ConditionalWeakTable<Endpoint, SemaphoreSlim> _turns = [];
+
     private string? _token = options.Token;
-    private (Attempt<string> Attempt, long At)? _refusal;
+    private volatile Refusal? _refusal;
 
     /// <summary>Basic credentials, which a node verifies without a quorum; null without a user.</summary>
     public string? Basic { get; } = options.User is null ? null : BasicOf(options.User, options.Password);
@@ -100,7 +101,8 @@ internal sealed class Login(KvorumClientOptions options)
     private async Task<Attempt<string>> LogInAsync(Endpoint endpoint, TimeSpan limit, CancellationToken cancel)
     {
         var began = options.Time.GetTimestamp();
-        if (!await _turn.WaitAsync((int)Math.Min(limit.TotalMilliseconds, int.MaxValue), cancel).ConfigureAwait(false))
+        var turn = _turns.GetValue(endpoint, _ => new SemaphoreSlim(1));
+        if (!await turn.WaitAsync((int)Math.Min(limit.TotalMilliseconds, int.MaxValue), cancel).ConfigureAwait(false))
         {
             return Attempt<string>.Failed(hadNoEffect: true, $"no login within {limit.TotalSeconds:0.0} s");
         }
@@ -118,15 +120,20 @@ internal sealed class Login(KvorumClientOptions options)
             }
 
             var login = await AuthenticateAsync(endpoint, Left(limit, began), cancel).ConfigureAwait(false);
-            Volatile.Write(ref _token, login.Answer);
-            _refusal = login is { Outcome: AttemptOutcome.Answered, Answer: null }
-                ? (login, options.Time.GetTimestamp())
-                : null;
+            if (login.Answer is not null)
+            {
+                Volatile.Write(ref _token, login.Answer);
+            }
+            else if (login.Outcome is AttemptOutcome.Answered)
+            {
+                _refusal = new Refusal(login, options.Time.GetTimestamp());
+            }
+
             return login;
         }
         finally
         {
-            _turn.Release();
+            turn.Release();
         }
     }
 
@@ -148,4 +155,6 @@ internal sealed class Login(KvorumClientOptions options)
 
     private TimeSpan Left(TimeSpan limit, long began) =>
         TimeSpan.FromTicks(Math.Max((limit - options.Time.GetElapsedTime(began)).Ticks, Failover.AttemptMin.Ticks));
+
+    private sealed record Refusal(Attempt<string> Attempt, long At);
 }
