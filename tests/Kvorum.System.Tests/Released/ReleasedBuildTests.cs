@@ -23,6 +23,38 @@ public sealed class ReleasedBuildTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task A_new_feature_is_refused_without_retries_until_the_upgrade_is_finalized()
+    {
+        using var directory = new TemporaryDirectory();
+        var (old, port) = (await ReleasedBuild.ProgramAsync(), FreePorts.Block(2));
+        var url = $"http://127.0.0.1:{port}";
+        string[] serve =
+        [
+            "serve", "--data-dir", directory.Path, "--listen-client-urls", url,
+            "--listen-peer-urls", $"http://127.0.0.1:{port + 1}",
+        ];
+        using (var released = KvorumProcess.Start(old, serve, new Dictionary<string, string>()))
+        {
+            await RunAsync("put a b", 0);
+            released.Kill();
+            await released.WaitForExitAsync(Wait.Usual);
+        }
+
+        using var node = KvorumProcess.Start(serve);
+        Assert.Contains("kvorum upgrade finalize", await RunAsync("role add r", 1), StringComparison.Ordinal);
+        await RunAsync("upgrade finalize", 0);
+        await RunAsync("role add r", 0);
+
+        async Task<string> RunAsync(string line, int exitCode)
+        {
+            using var run = await KvorumProcess.RunAsync([.. line.Split(' '), "--endpoints", url, "--timeout", "25s"]);
+            Assert.True(run.ExitCode == exitCode, $"{line}: {run.ExitCode} {run.Errors}");
+            return run.Errors;
+        }
+    }
+
+    [Fact]
     [Trait("Campaign", "long")]
     public async Task Upgrade_rollback_and_finalization_pass_under_load()
     {
