@@ -5,11 +5,11 @@
 
 // What authentication costs, measured by turns on one cluster of three nodes:
 //
-//   dotnet run -c Release bench/auth.cs [rounds, default 4] [seconds per measurement, default 2]
+//   dotnet run -c Release bench/auth.cs [rounds, default 16] [seconds per measurement, default 1]
 //
 // 1. The rate of puts and linearizable reads with authentication off, and on for a user with 1,000 disjoint ranges.
 // 2. The 99th percentile of other requests without logins, and from the start to the end of 100 concurrent logins at
-//    the leader (half as many rounds). Every login has its own user and a new password, so no cache saves it bcrypt.
+//    the leader (a fifth as many rounds). Each login has its own user and a new password, so none is cached.
 //
 // Exits with 1 if a median rate is below 95 % or the percentile more than doubles.
 using System.Collections.Concurrent;
@@ -25,8 +25,8 @@ const int Permissions = 1_000;
 const string Password = "benchmark";
 
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
-var rounds = args.Length > 0 ? int.Parse(args[0], null) : 4;
-var seconds = args.Length > 1 ? int.Parse(args[1], null) : 2;
+var rounds = args.Length > 0 ? int.Parse(args[0], null) : 16;
+var seconds = args.Length > 1 ? int.Parse(args[1], null) : 1;
 var binary = Environment.GetEnvironmentVariable("KVORUM_BINARY") ?? Path.Combine(AppContext.BaseDirectory, "kvorum");
 
 // Not among the temporary files: these may be in memory, where a sync costs nothing.
@@ -59,7 +59,7 @@ try
     var reads = await CompareAsync("reads/s, authentication", rounds, isOn => RateAsync("range", isOn));
     await root.Auth.EnableAsync();
     await PercentileAsync(hasLogins: false);
-    var latency = await CompareAsync("p99 in µs, 100 logins", Math.Max(1, rounds / 2), PercentileAsync);
+    var latency = await CompareAsync("p99 in µs, 100 logins", Math.Max(1, rounds / 5), PercentileAsync);
     return puts >= 0.95 && reads >= 0.95 && latency <= 2 ? 0 : 1;
 }
 finally
@@ -125,7 +125,7 @@ async Task<double> PercentileAsync(bool hasLogins)
         ? root.Auth.ChangePasswordAsync(guest, password + guest, cancel)
         : root.Auth.AddUserAsync(guest, password + guest, cancel)));
 
-    var period = hasLogins ? LogInAllAsync(password) : Task.Delay(TimeSpan.FromSeconds(2 * seconds));
+    var period = hasLogins ? LogInAllAsync(password) : Task.Delay(TimeSpan.FromSeconds(4 * seconds));
     var latencies = new ConcurrentBag<double>();
     await Task.WhenAll(Enumerable.Range(0, 8).Select(async caller =>
     {
