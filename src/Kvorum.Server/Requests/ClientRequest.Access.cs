@@ -90,7 +90,7 @@ internal partial class ClientRequest
 
         if (Check(need) is not (Refusal.None or Refusal.WrongPassword))
         {
-            await TryCatchUpWithLeaderAsync().ConfigureAwait(false);
+            await CatchUpWithLeaderAsync().ConfigureAwait(false);
         }
 
         return Check(need);
@@ -155,7 +155,8 @@ internal partial class ClientRequest
         }
     }
 
-    private Task TryCatchUpWithLeaderAsync() => _gate.Status.Leader is null ? Task.CompletedTask : TryCatchUpAsync();
+    /// <summary>A node that lags times out rather than refuse. Without a leader, it waits only briefly.</summary>
+    private Task CatchUpWithLeaderAsync() => _gate.Status.Leader is null ? TryCatchUpAsync() : CatchUpAuthAsync();
 
     /// <summary>
     /// Membership changes bypass the state machine's check, and a node that lags or has just joined may not know that

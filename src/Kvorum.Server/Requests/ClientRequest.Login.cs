@@ -74,7 +74,7 @@ internal partial class ClientRequest
                 throw Refuse(e.Refusal);
             }
 
-            await TryCatchUpWithLeaderAsync().ConfigureAwait(false);
+            await CatchUpWithLeaderAsync().ConfigureAwait(false);
             if (Auth.FindUser(name)?.PasswordHash == user?.PasswordHash)
             {
                 return null;

@@ -86,15 +86,16 @@ public sealed class RevocationTests
     }
 
     [Fact]
-    public async Task A_follower_that_has_not_heard_of_enabling_lets_nobody_through()
+    public async Task A_lagging_follower_admits_no_anonymous_caller_and_accepts_a_new_token()
     {
         await using var cluster = await StartAsync(
-            3, options => options with { Lab = new(), ElectionTimeout = TimeSpan.FromSeconds(2) }, enables: false);
+            3, options => options with { Lab = new(), ElectionTimeout = TimeSpan.FromSeconds(3) }, enables: false);
         var leader = cluster.Nodes.Servers.FindIndex(one => one.Node.Status.Leader == one.Node.Status.Node) + 1;
         var node = (leader % 3) + 1;
-        await cluster.OkAsync(
-            null, "POST /lab/faults",
-            new { kind = "delay", from = new[] { $"n{leader}" }, to = new[] { $"n{node}" }, amount = 300 });
+        Task DelayAsync(int amount) => cluster.OkAsync(
+            Root, "POST /lab/faults",
+            new { kind = "delay", from = new[] { $"n{leader}" }, to = new[] { $"n{node}" }, amount });
+        await DelayAsync(300);
         await cluster.OkAsync(null, "POST /v3/auth/enable", new { }, leader);
 
         var statuses = await Task.WhenAll(
@@ -103,6 +104,11 @@ public sealed class RevocationTests
             cluster.StatusAsync(Alice, "PUT /v1/kv/app/a", 1, node));
 
         Assert.Equal([401, 401, 401, 204], statuses);
+
+        await DelayAsync(1_100);
+        var login = await cluster.OkAsync(
+            null, "POST /v1/auth/login", new { name = "alice", password = PasswordOf("alice") }, leader);
+        await cluster.OkAsync($"{login?["token"]}", "GET /", null, node);
     }
 
     private static async Task<WatchResponse> CreateAsync(GrpcStream<WatchResponse> stream, string key, string end = "")
