@@ -53,6 +53,24 @@ public class PermissionModelTests
         ];
     }
 
+    [Theory]
+    [MemberData(nameof(Seeds))]
+    public void Long_keys_with_shared_prefixes_are_found_like_short_ones(int seed)
+    {
+        var random = new Random(seed);
+        byte[] Key(int shared) =>
+            [.. "/registry/"u8[..shared], .. random.GetItems<byte>([0, 255, 255], random.Next(1, 14))];
+        var granted = Enumerable.Range(0, seed * seed * 3).Select(_ => Key(seed - 1))
+            .Select(key => new KeyPermission(KeyAccess.Read, key, key.Length % 2 == 0 ? [] : (byte[])[.. key, 0, 1]))
+            .ToArray();
+        var set = KeySet.Of(granted, KeyAccess.Read);
+
+        foreach (var key in Enumerable.Range(0, 2_000).Select(i => Key(i % 2 == 0 ? seed - 1 : random.Next(11))))
+        {
+            Assert.Equal(granted.Any(one => RangeQuery.Contains(one.Key.Span, one.End.Span, key)), set.Covers(key, []));
+        }
+    }
+
     private static void Compare(AuthUser user, HashSet<string> readable, HashSet<string> writable, Random random)
     {
         foreach (var (key, end) in Bounds.SelectMany(_ => Bounds.Append(""), (key, end) => (key, end)))

@@ -5,6 +5,12 @@ internal sealed class KeySet
 {
     private readonly Interval[] _intervals;
 
+    /// <summary>Shared by all starts.</summary>
+    private readonly ReadOnlyMemory<byte> _prefix;
+
+    /// <summary>The next eight bytes of each start, so that most searches touch only one interval.</summary>
+    private readonly ulong[] _heads;
+
     private KeySet(IEnumerable<Interval> intervals)
     {
         List<Interval> merged = [];
@@ -21,6 +27,10 @@ internal sealed class KeySet
         }
 
         _intervals = [.. merged];
+        _prefix = merged is [{ Start: var first }, ..]
+            ? first.AsMemory(0, first.AsSpan().CommonPrefixLength(merged[^1].Start))
+            : default;
+        _heads = Array.ConvertAll(_intervals, interval => HeadOf(interval.Start));
     }
 
     private static ReadOnlySpan<byte> LeastKey => [0];
@@ -63,6 +73,12 @@ internal sealed class KeySet
     private Interval? Find(ReadOnlySpan<byte> key)
     {
         var (low, high) = (0, _intervals.Length);
+        if (high > 1 && key.StartsWith(_prefix.Span))
+        {
+            var head = HeadOf(key);
+            (low, high) = (CountHeadsBelow(head), head == ulong.MaxValue ? high : CountHeadsBelow(head + 1));
+        }
+
         while (low < high)
         {
             var middle = (low + high) / 2;
@@ -70,6 +86,29 @@ internal sealed class KeySet
         }
 
         return low > 0 && _intervals[low - 1].EndsAfter(key) ? _intervals[low - 1] : null;
+    }
+
+    private ulong HeadOf(ReadOnlySpan<byte> key)
+    {
+        var head = 0UL;
+        for (var i = _prefix.Length; i < _prefix.Length + sizeof(ulong); i++)
+        {
+            head = (head << 8) | (i < key.Length ? key[i] : 0UL);
+        }
+
+        return head;
+    }
+
+    /// <summary>A binary search without branches, which random keys would mispredict.</summary>
+    private int CountHeadsBelow(ulong head)
+    {
+        var low = 0;
+        for (var count = _heads.Length; count > 1; count -= count / 2)
+        {
+            low += count / 2 * (_heads[low + (count / 2)] < head ? 1 : 0);
+        }
+
+        return low + (_heads[low] < head ? 1 : 0);
     }
 
     /// <param name="End">Exclusive; null for no upper bound.</param>
