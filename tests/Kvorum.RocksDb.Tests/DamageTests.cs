@@ -14,6 +14,7 @@ public sealed class DamageTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public void A_flipped_byte_is_refused_with_the_files_name_or_changes_nothing()
     {
         var sound = Fill();

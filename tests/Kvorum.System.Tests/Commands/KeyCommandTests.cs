@@ -63,6 +63,7 @@ public sealed class KeyCommandTests(CommandFixture kvorum)
 
     /// <summary>More than are asked for at once, while others write.</summary>
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_long_list_is_of_one_revision()
     {
         var steps = Enumerable.Range(0, 1_100).Select(i => $"put many/{i:0000} x").Chunk(100);

@@ -27,6 +27,7 @@ public sealed class OutputTests(CommandFixture kvorum)
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Long_work_has_the_three_forms()
     {
         string[][] commands =

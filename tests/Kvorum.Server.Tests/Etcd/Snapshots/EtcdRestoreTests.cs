@@ -68,6 +68,7 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Etcd_8_11_a_hundred_thousand_keys_are_saved_while_writers_run()
     {
         for (var i = 0; i < 100_000; i += 100)
