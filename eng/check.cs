@@ -4,11 +4,12 @@
 #:property GenerateDocumentationFile=true
 #:property RestorePackagesWithLockFile=false
 
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Xml.Linq;
 
-const string Release = "dotnet src/Kvorum.Cli/bin/Release/net10.0/kvorum.dll";
+const string Release = "dotnet out/check/kvorum.dll"; // Apart from bin/, which the package tests rebuild meanwhile.
 const string Mutated = "dotnet src/Kvorum.Cli/bin/mutants/Release/net10.0/kvorum.dll";
 const string Build = "dotnet build --no-restore -v quiet";
 const string Test = "dotnet test --no-build --logger trx --results-directory \"$RESULTS\"";
@@ -37,7 +38,35 @@ Step[] steps =
         (HasNode, "Node.js 20.19 or later")),
     new(
         "image", "mkdir \"$RESULTS/images\" && tests/Kvorum.Deploy.Tests/image.sh \"$RESULTS/images\"",
-        (HasContainers, "root, podman, runc and nftables")),
+        (HasContainers, "root, podman, runc and nftables"), Before: "campaigns"),
+    new(
+        "cluster",
+        $"""
+        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false -o out/check &&
+        for engine in memory {(isLong ? "rocksdb" : "")}; do
+          {Release} verify cluster --minutes 1 --engine $engine --seed $((SEED % 1000000000)) \
+            --out "$RESULTS/$engine" || (tail -n 60 "$RESULTS/$engine"/nodes/*.log; false) || exit 1
+        done
+        """),
+    new(
+        "mutants",
+        $"""
+        {Build} src/Kvorum.Cli -c Release -p:Mutants=true &&
+        {Mutated} verify mutants --seed 1000 {(isLong ? "" : "--mutants 2-6")} &&
+        {Build} tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true &&
+        {Test} tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true --filter Build=mutants
+        """,
+        Before: "cluster-mutants"),
+    new(
+        "simulation",
+        $"""
+        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false -o out/check &&
+        ({Release} verify simulation --seed $SEED --seeds {(isLong ? 1000 : 200)} --out "$RESULTS" ||
+         (cat "$RESULTS"/*.txt; false)) &&
+        {Release} verify determinism --seed $SEED --seeds {(isLong ? 20 : 4)} \
+          --other src/Kvorum.Cli/bin/Debug/net10.0/kvorum.dll
+        """,
+        Before: "cluster-mutants"),
     new(
         "campaigns", // One project at a time: they measure how soon a cluster recovers.
         $"""
@@ -49,31 +78,10 @@ Step[] steps =
         $"KVORUM_ENGINE=rocksdb KVORUM_ENGINE_BUFFER_BYTES=1MiB {Test} tests/Kvorum.System.Tests --filter "
         + $"'{string.Join('|', onRocksDb.Select(name => $"FullyQualifiedName~.{name}Tests"))}'"),
     new(
-        "simulation",
-        $"""
-        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false &&
-        ({Release} verify simulation --seed $SEED --seeds {(isLong ? 1000 : 200)} --out "$RESULTS" ||
-         (cat "$RESULTS"/*.txt; false)) &&
-        {Release} verify determinism --seed $SEED --seeds {(isLong ? 20 : 4)} \
-          --other src/Kvorum.Cli/bin/Debug/net10.0/kvorum.dll
-        """),
-    new(
-        "mutants",
-        $"""
-        {Build} src/Kvorum.Cli -c Release -p:Mutants=true &&
-        {Mutated} verify mutants --seed 1000 {(isLong ? "" : "--mutants 2-6")} &&
-        {Build} tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true &&
-        {Test} tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true --filter Build=mutants
-        """),
-    new(
-        "cluster",
-        $"""
-        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false &&
-        for engine in memory {(isLong ? "rocksdb" : "")}; do
-          {Release} verify cluster --minutes 1 --engine $engine --seed $((SEED % 1000000000)) \
-            --out "$RESULTS/$engine" || (tail -n 60 "$RESULTS/$engine"/nodes/*.log; false) || exit 1
-        done
-        """),
+        "browser",
+        $"cd web && {Vitest} --config vitest.browser.config.ts --outputFile=\"$RESULTS/browser.xml\" "
+        + (isLong ? "" : "browser/plain browser/data browser/auth"),
+        ($"{HasNode} && type chromium", "chromium and Node.js 20.19 or later")),
     new(
         "cluster-mutants", // Each seeded bug must be found by the check that it is aimed at.
         $"""
@@ -82,11 +90,6 @@ Step[] steps =
         finds 58 partition 'history: stale read' && finds 74 kill watch: && finds 75 none lease:
         """,
         (isLong ? "true" : "false", "--long")),
-    new(
-        "browser",
-        $"cd web && {Vitest} --config vitest.browser.config.ts --outputFile=\"$RESULTS/browser.xml\" "
-        + (isLong ? "" : "browser/plain browser/data browser/auth"),
-        ($"{HasNode} && type chromium", "chromium and Node.js 20.19 or later")),
 ];
 
 var asked = args.Where(argument => argument != "--long").ToArray();
@@ -99,9 +102,11 @@ if (!File.Exists("Kvorum.slnx") || asked.Except(steps.Select(step => step.Name))
 
 var results = Directory.CreateTempSubdirectory("kvorum-check-");
 var total = Stopwatch.StartNew();
-var failedSteps = new List<string>();
+var failedSteps = new ConcurrentBag<string>();
+var background = new List<(Step Step, Task Done)>();
 foreach (var step in steps.Where(step => asked.Length == 0 || asked.Contains(step.Name)))
 {
+    await Task.WhenAll(background.Where(other => other.Step.Before == step.Name).Select(other => other.Done));
     if (step.Needs is var (probe, what) && !Run($"({probe}) &> /dev/null"))
     {
         Console.WriteLine($"== {step.Name}: skipped, it needs {what}");
@@ -109,16 +114,16 @@ foreach (var step in steps.Where(step => asked.Length == 0 || asked.Contains(ste
     }
 
     Console.WriteLine($"== {step.Name}");
-    var watch = Stopwatch.StartNew();
-    var isGood = Run(step.Script);
-    Console.WriteLine($"== {step.Name}: {(isGood ? "ok" : "FAILED")}, {watch.Elapsed.TotalSeconds:F0} s");
-    failedSteps.AddRange(isGood ? [] : [step.Name]);
+    var done = Task.Factory.StartNew(() => RunStep(step), TaskCreationOptions.LongRunning);
+    background.Add((step, done));
+    await (step.Before is null ? done : Task.CompletedTask);
     if (failedSteps.Contains("build"))
     {
         break;
     }
 }
 
+await Task.WhenAll(background.Select(other => other.Done));
 var tests = results.GetFiles().Where(file => file.Extension is ".trx" or ".xml").SelectMany(Read).ToList();
 results.Delete(recursive: true);
 List("slowest tests", tests.OrderByDescending(test => test.Seconds).Take(20));
@@ -129,6 +134,20 @@ var passed = tests.Count(test => test.Outcome == "Passed");
 Console.WriteLine($"Took {total.Elapsed.TotalSeconds:F0} s. Failed steps: [{string.Join(", ", failedSteps)}]");
 Console.WriteLine($"{passed} passed, {Math.Max(failed.Count, failedSteps.Count)} failed");
 return failed.Count + failedSteps.Count == 0 && (passed > 0 || asked.Length > 0) ? 0 : 1;
+
+void RunStep(Step step)
+{
+    var watch = Stopwatch.StartNew();
+    var log = $"\"$RESULTS/{step.Name}.log\"";
+    var isGood = Run(step.Before is null
+        ? step.Script
+        : $"renice -n 10 $$ > /dev/null; trap 'cat {log}' EXIT; ({step.Script}) &> {log}");
+    Console.WriteLine($"== {step.Name}: {(isGood ? "ok" : "FAILED")}, {watch.Elapsed.TotalSeconds:F0} s");
+    if (!isGood)
+    {
+        failedSteps.Add(step.Name);
+    }
+}
 
 // The seeds depend on the commit, so every change meets new ones. A step that hangs fails.
 bool Run(string script)
@@ -177,6 +196,8 @@ static void List(string title, IEnumerable<Result> tests)
 }
 
 /// <param name="Needs">A command that succeeds where the step can run, and what it looks for.</param>
-internal sealed record Step(string Name, string Script, (string Probe, string What)? Needs = null);
+/// <param name="Before">The step runs in the background, at low priority, and this later step waits for it.</param>
+internal sealed record Step(
+    string Name, string Script, (string Probe, string What)? Needs = null, string? Before = null);
 
 internal sealed record Result(string? Name, string? Outcome, double Seconds, string? Message);

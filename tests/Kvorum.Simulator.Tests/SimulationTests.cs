@@ -33,7 +33,7 @@ public sealed class SimulationTests
     public void Ten_seeds_are_clean_and_run_twice_the_same() => RunTwice(100, 110);
 
     [Fact]
-    [Trait("Campaign", "sample")]
+    [Trait("Campaign", "long")]
     public void Forty_more_seeds_are_clean_and_run_twice_the_same() => RunTwice(110, 150);
 
     private static void RunTwice(ulong start, ulong end)

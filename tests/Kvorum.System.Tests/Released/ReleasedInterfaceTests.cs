@@ -20,6 +20,7 @@ public sealed class ReleasedInterfaceTests
     ];
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public Task Commands_flags_routes_fields_metrics_and_codes_are_kept() =>
         AssertKeptAsync(KvorumProcess.Binary, _ => true);
 
