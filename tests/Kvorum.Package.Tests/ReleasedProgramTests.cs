@@ -55,7 +55,8 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
     {
         Array.ForEach(Directory.GetFiles(output, "Kvorum.*"), File.Delete);
         foreach (var dependency in new DirectoryInfo(AppContext.BaseDirectory).GetFiles("*.dll")
-            .Where(file => file.Name.Split('.')[0] is not ("Kvorum" or "kvorum" or "Microsoft" or "xunit")))
+            .Where(file => file.Name.Split('.')
+                is ["Microsoft", "IdentityModel", ..] or not ["Kvorum" or "kvorum" or "Microsoft" or "xunit", ..]))
         {
             dependency.CopyTo(Path.Combine(output, dependency.Name), overwrite: true);
         }

@@ -32,14 +32,14 @@ internal sealed partial class JwtTokens(
 
     /// <returns>Null for simple tokens.</returns>
     /// <exception cref="ArgumentException">The setting or a key file is invalid.</exception>
-    public static JwtTokens? Parse(string setting, TimeProvider time)
-    {
-        var parts = setting.Split(',', StringSplitOptions.TrimEntries);
-        if (parts is [var only] && only.Equals("simple", StringComparison.OrdinalIgnoreCase))
-        {
-            return null;
-        }
+    public static JwtTokens? Parse(string setting, TimeProvider time) =>
+        setting.Trim().Equals("simple", StringComparison.OrdinalIgnoreCase)
+            ? null
+            : Parse(setting.Split(',', StringSplitOptions.TrimEntries), time);
 
+    /// <summary>A method of its own, so that a node with simple tokens never loads the library.</summary>
+    private static JwtTokens Parse(string[] parts, TimeProvider time)
+    {
         // The value is not shown: the flag's name invites passing a token.
         Require(parts[0].Equals("jwt", StringComparison.OrdinalIgnoreCase), "simple or jwt,OPTIONS", "another type");
         var values = new Dictionary<string, string>();
