@@ -9,7 +9,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Xml.Linq;
 
-const string Release = "dotnet out/check/kvorum.dll"; // Apart from bin/, which the package tests rebuild meanwhile.
+const string Release = "dotnet src/Kvorum.Cli/bin/Release/net10.0/kvorum.dll";
 const string Mutated = "dotnet src/Kvorum.Cli/bin/mutants/Release/net10.0/kvorum.dll";
 const string Build = "dotnet build --no-restore -v quiet";
 const string Test = "dotnet test --no-build --logger trx --results-directory \"$RESULTS\"";
@@ -42,7 +42,7 @@ Step[] steps =
     new(
         "cluster",
         $"""
-        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false -o out/check &&
+        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false &&
         for engine in memory {(isLong ? "rocksdb" : "")}; do
           {Release} verify cluster --minutes 1 --engine $engine --seed $((SEED % 1000000000)) \
             --out "$RESULTS/$engine" || (tail -n 60 "$RESULTS/$engine"/nodes/*.log; false) || exit 1
@@ -60,7 +60,7 @@ Step[] steps =
     new(
         "simulation",
         $"""
-        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false -o out/check &&
+        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false &&
         ({Release} verify simulation --seed $SEED --seeds {(isLong ? 1000 : 200)} --out "$RESULTS" ||
          (cat "$RESULTS"/*.txt; false)) &&
         {Release} verify determinism --seed $SEED --seeds {(isLong ? 20 : 4)} \
