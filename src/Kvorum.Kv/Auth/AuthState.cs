@@ -57,7 +57,7 @@ public sealed class AuthState
 
     internal AuthUser? FindUser(ReadOnlySpan<byte> utf8Name)
     {
-        Span<char> name = stackalloc char[AuthLimits.NameBytesMax];
+        Span<char> name = stackalloc char[Math.Min(utf8Name.Length, AuthLimits.NameBytesMax)];
         return _users.Find(name[..System.Text.Encoding.UTF8.GetChars(utf8Name, name)]);
     }
 

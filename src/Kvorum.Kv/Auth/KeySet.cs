@@ -8,8 +8,11 @@ internal sealed class KeySet
     /// <summary>Shared by all starts.</summary>
     private readonly ReadOnlyMemory<byte> _prefix;
 
-    /// <summary>The next eight bytes of each start, so that most searches touch only one interval.</summary>
+    /// <summary>The next eight bytes of each start, so that most searches compare no keys.</summary>
     private readonly ulong[] _heads;
+
+    /// <summary>The same of each end; 0 if it lacks the prefix.</summary>
+    private readonly ulong[] _endHeads;
 
     private KeySet(IEnumerable<Interval> intervals)
     {
@@ -31,6 +34,8 @@ internal sealed class KeySet
             ? first.AsMemory(0, first.AsSpan().CommonPrefixLength(merged[^1].Start))
             : default;
         _heads = Array.ConvertAll(_intervals, interval => HeadOf(interval.Start));
+        _endHeads = Array.ConvertAll(
+            _intervals, one => one.End.AsSpan().StartsWith(_prefix.Span) ? HeadOf(one.End) : 0);
     }
 
     private static ReadOnlySpan<byte> LeastKey => [0];
@@ -72,11 +77,12 @@ internal sealed class KeySet
 
     private Interval? Find(ReadOnlySpan<byte> key)
     {
-        var (low, high) = (0, _intervals.Length);
+        var (low, high, head) = (0, _intervals.Length, ulong.MaxValue);
         if (high > 1 && key.StartsWith(_prefix.Span))
         {
-            var head = HeadOf(key);
-            (low, high) = (CountHeadsBelow(head), head == ulong.MaxValue ? high : CountHeadsBelow(head + 1));
+            head = HeadOf(key);
+            low = CountHeadsBelow(head);
+            high = low == high || _heads[low] != head ? low : head == ulong.MaxValue ? high : CountHeadsBelow(head + 1);
         }
 
         while (low < high)
@@ -85,7 +91,9 @@ internal sealed class KeySet
             (low, high) = key.SequenceCompareTo(_intervals[middle].Start) < 0 ? (low, middle) : (middle + 1, high);
         }
 
-        return low > 0 && _intervals[low - 1].EndsAfter(key) ? _intervals[low - 1] : null;
+        return low > 0 && (head < _endHeads[low - 1] || _intervals[low - 1].EndsAfter(key))
+            ? _intervals[low - 1]
+            : null;
     }
 
     private ulong HeadOf(ReadOnlySpan<byte> key)

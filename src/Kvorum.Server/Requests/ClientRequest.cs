@@ -64,8 +64,10 @@ internal partial class ClientRequest : IDisposable
     public async Task<CommandResult> ProposeAsync(Command command, int copies = 1)
     {
         // A retry is owed its recorded result even if the permission is gone, and only the state machine knows that.
+        // A small put costs the log little, so it is checked only there too.
         var need = new Need(Access.User, command);
-        await RequireAsync(command.Session is null ? need : new Need(Access.User)).ConfigureAwait(false);
+        var isScreened = command is { Session: null } and not Put { ReturnPrevious: false, Value.Length: <= 1_024 };
+        await RequireAsync(isScreened ? need : new Need(Access.User)).ConfigureAwait(false);
         if (command.Session is null || await CheckAsync(need).ConfigureAwait(false) is Refusal.None)
         {
             await ReserveResponseAsync(command, copies).ConfigureAwait(false); // Its size reveals what compares find.

@@ -42,7 +42,7 @@ internal sealed class HeaderWriter(string authority, string? token)
         Write(block, "te", "trailers", knownName: 0);
         if (token is not null)
         {
-            Write(block, "token", token, knownName: 0);
+            Write(block, "authorization", token, knownName: 23);
         }
 
         return block.ToArray();
