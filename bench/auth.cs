@@ -3,13 +3,14 @@
 #:property RestorePackagesWithLockFile=false
 #:property PublishAot=false
 
-// What authentication costs, measured by turns on one cluster of three nodes:
+// What authentication costs, measured by turns on clusters of three nodes:
 //
-//   dotnet run -c Release bench/auth.cs [rounds, default 16] [seconds per measurement, default 1]
+//   dotnet run -c Release bench/auth.cs [rounds, default 4] [seconds per measurement, default 8]
 //
 // 1. The rate of puts and linearizable reads with authentication off, and on for a user with 1,000 disjoint ranges.
+//    Two clusters swap roles every round. Their load generators take turns of 100 ms, which cancels out drift.
 // 2. The 99th percentile of other requests without logins, and from the start to the end of 100 concurrent logins at
-//    the leader (a fifth as many rounds). Each login has its own user and a new password, so none is cached.
+//    the leader. Each login has its own user and a new password, so none is cached.
 //
 // Exits with 1 if a median rate is below 95 % or the percentile more than doubles.
 using System.Collections.Concurrent;
@@ -17,6 +18,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Net.Http.Json;
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using Kvorum.Client;
 
@@ -25,49 +27,63 @@ const int Permissions = 1_000;
 const string Password = "benchmark";
 
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
-var rounds = args.Length > 0 ? int.Parse(args[0], null) : 16;
-var seconds = args.Length > 1 ? int.Parse(args[1], null) : 1;
+var rounds = args.Length > 0 ? int.Parse(args[0], null) : 4;
+var seconds = args.Length > 1 ? int.Parse(args[1], null) : 8;
 var binary = Environment.GetEnvironmentVariable("KVORUM_BINARY") ?? Path.Combine(AppContext.BaseDirectory, "kvorum");
 
 // Not among the temporary files: these may be in memory, where a sync costs nothing.
 var directory = Directory.CreateDirectory($"kvorum-bench-auth-{Environment.ProcessId}").FullName;
-string[] urls = [.. Enumerable.Range(0, 3).Select(n => $"http://127.0.0.1:{FirstPort + (10 * n)}")];
+int[] sides = [0, 1];
+var urls = UrlsOf(0);
 string[] guests = [.. Enumerable.Range(0, 100).Select(n => $"guest{n}")];
 using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
-using var root = Connect("root");
-using var app = Connect("app");
-using var cluster = Start($"up --port {FirstPort} --output json");
+using var root = Connect("root", 0);
+using var otherRoot = Connect("root", 1);
+using var app = Connect("app", 0);
+KvorumClient[] roots = [root, otherRoot];
+Process[] clusters = [.. sides.Select(n => Start($"up --port {FirstPort + (50 * n)} --data-dir c{n} --output json"))];
 try
 {
-    _ = await cluster.StandardOutput.ReadLineAsync() ?? throw new InvalidOperationException("No cluster started.");
-    await root.Auth.AddUserAsync("root", Password);
-    await root.Auth.AddUserAsync("app", Password);
-    await root.Auth.AddRoleAsync("app");
-    await root.Auth.GrantRoleAsync("app", "app");
+    foreach (var (cluster, admin) in clusters.Zip(roots))
+    {
+        _ = await cluster.StandardOutput.ReadLineAsync() ?? throw new InvalidOperationException("No cluster started.");
+        await admin.Auth.AddUserAsync("root", Password);
+        await admin.Auth.AddUserAsync("app", Password);
+        await admin.Auth.AddRoleAsync("app");
+        await admin.Auth.GrantRoleAsync("app", "app");
 
-    // Each range holds ten of the keys; the gaps between ranges keep a node from merging them.
-    await Parallel.ForAsync(0, Permissions, new ParallelOptions { MaxDegreeOfParallelism = 32 }, (i, cancel) =>
-        new(root.Auth.GrantPermissionAsync(
-            "app", PermissionType.ReadWrite, KeyRange.Between($"bench-{i:D9}0", $"bench-{i:D9}:"), cancel)));
-    await RateAsync("fill", isOn: false);
-    await RateAsync("mixed", isOn: true); // Warms up both paths.
-    await RateAsync("mixed", isOn: false);
+        // Each range holds ten of the keys; the gaps between ranges keep a node from merging them.
+        await Parallel.ForAsync(0, Permissions, new ParallelOptions { MaxDegreeOfParallelism = 32 }, (i, cancel) =>
+            new(admin.Auth.GrantPermissionAsync(
+                "app", PermissionType.ReadWrite, KeyRange.Between($"bench-{i:D9}0", $"bench-{i:D9}:"), cancel)));
+    }
+
+    await RatesAsync("fill", secured: 0);
+    await RatesAsync("mixed", secured: 1); // Warm-up.
 
     Console.WriteLine("| measurement | without | with | median ratio | ratio by round |");
     Console.WriteLine("| --- | ---: | ---: | ---: | --- |");
-    var puts = await CompareAsync("puts/s, authentication", rounds, isOn => RateAsync("put", isOn));
-    var reads = await CompareAsync("reads/s, authentication", rounds, isOn => RateAsync("range", isOn));
+    var reads = await CompareAsync("reads/s, authentication", round => RatesAsync("range", round % 2));
+    var puts = await CompareAsync("puts/s, authentication", round => RatesAsync("put", round % 2));
+    clusters[1].Kill(entireProcessTree: true);
     await root.Auth.EnableAsync();
     await PercentileAsync(hasLogins: false);
-    var latency = await CompareAsync("p99 in µs, 100 logins", Math.Max(1, rounds / 5), PercentileAsync);
+    var latency = await CompareAsync(
+        "p99 in µs, 100 logins", async _ => (await PercentileAsync(false), await PercentileAsync(true)));
     return puts >= 0.95 && reads >= 0.95 && latency <= 2 ? 0 : 1;
 }
 finally
 {
-    cluster.Kill(entireProcessTree: true);
-    cluster.WaitForExit();
+    Array.ForEach(clusters, cluster => cluster.Kill(entireProcessTree: true));
+    Array.ForEach(clusters, cluster => cluster.WaitForExit());
     Directory.Delete(directory, recursive: true);
 }
+
+static string[] UrlsOf(int side) =>
+    [.. Enumerable.Range(0, 3).Select(n => $"http://127.0.0.1:{FirstPort + (50 * side) + (10 * n)}")];
+
+[DllImport("libc", EntryPoint = "kill")]
+static extern int Signal(int process, int signal);
 
 static double Median(IEnumerable<double> values)
 {
@@ -75,14 +91,14 @@ static double Median(IEnumerable<double> values)
     return (sorted[(sorted.Length - 1) / 2] + sorted[sorted.Length / 2]) / 2;
 }
 
-// The order alternates, so that drift affects both sides alike.
-static async Task<double> CompareAsync(string name, int rounds, Func<bool, Task<double>> measure)
+async Task<double> CompareAsync(string name, Func<int, Task<(double Without, double With)>> measure)
 {
     List<double> without = [], with = [];
-    for (var turn = 0; turn < 2 * rounds; turn++)
+    for (var round = 0; round < rounds; round++)
     {
-        var isWith = turn % 4 is 1 or 2;
-        (isWith ? with : without).Add(await measure(isWith));
+        var pair = await measure(round);
+        without.Add(pair.Without);
+        with.Add(pair.With);
     }
 
     double[] ratios = [.. with.Zip(without, (a, b) => a / b)];
@@ -91,9 +107,9 @@ static async Task<double> CompareAsync(string name, int rounds, Func<bool, Task<
     return Median(ratios);
 }
 
-KvorumClient Connect(string user) => new(new KvorumClientOptions
+KvorumClient Connect(string user, int side) => new(new KvorumClientOptions
 {
-    Endpoints = [.. urls.Select(url => new Uri(url))],
+    Endpoints = [.. UrlsOf(side).Select(url => new Uri(url))],
     Timeout = TimeSpan.FromMinutes(1),
     User = user,
     Password = Password,
@@ -103,12 +119,32 @@ Process Start(string arguments) => Process.Start(
     new ProcessStartInfo(binary, arguments) { WorkingDirectory = directory, RedirectStandardOutput = true })
     ?? throw new InvalidOperationException($"{binary} did not start.");
 
-async Task<double> RateAsync(string operation, bool isOn)
+async Task<(double Without, double With)> RatesAsync(string operation, int secured)
 {
-    await (isOn ? root.Auth.EnableAsync() : root.Auth.DisableAsync());
-    using var load = Start(
-        $"bench --endpoints {string.Join(',', urls)} --via leader --op {operation} --filled --keys {10 * Permissions} "
-        + $"--clients 256 --seconds {seconds} --output json{(isOn ? $" --user app:{Password}" : "")}");
+    const int Continue = 18, Stop = 19;
+    await Task.WhenAll(roots[secured].Auth.EnableAsync(), roots[1 - secured].Auth.DisableAsync());
+    Process[] loads =
+    [
+        .. sides.Select(side => Start(
+            $"bench --endpoints {string.Join(',', UrlsOf(side))} --via leader --op {operation} --filled --clients 256 "
+            + $"--keys {10 * Permissions} --seconds {seconds} --output json --user app:{Password}")),
+    ];
+    await Task.Delay(500); // Both start their clocks before the first turn.
+    for (var turn = 0; loads.Any(load => !load.HasExited); turn++)
+    {
+        foreach (var side in sides.Where(side => !loads[side].HasExited))
+        {
+            _ = Signal(loads[side].Id, side == turn % 2 ? Continue : Stop);
+        }
+
+        await Task.Delay(100);
+    }
+
+    return (2 * await RateAsync(loads[1 - secured]), 2 * await RateAsync(loads[secured]));
+}
+
+static async Task<double> RateAsync(Process load)
+{
     using var output = JsonDocument.Parse(await load.StandardOutput.ReadToEndAsync());
     var report = output.RootElement.GetProperty("load")[0];
     return report.GetProperty("failures").GetPropertyCount() == 0
@@ -125,7 +161,7 @@ async Task<double> PercentileAsync(bool hasLogins)
         ? root.Auth.ChangePasswordAsync(guest, password + guest, cancel)
         : root.Auth.AddUserAsync(guest, password + guest, cancel)));
 
-    var period = hasLogins ? LogInAllAsync(password) : Task.Delay(TimeSpan.FromSeconds(4 * seconds));
+    var period = hasLogins ? LogInAllAsync(password) : Task.Delay(TimeSpan.FromSeconds(seconds / 2.0));
     var latencies = new ConcurrentBag<double>();
     await Task.WhenAll(Enumerable.Range(0, 8).Select(async caller =>
     {
