@@ -80,6 +80,7 @@ public sealed partial class KvorumServer
             Recording = recording,
             SharesCaWithPeers = tls.SharesCa,
             BytesSent = () => host.Transport.BytesSent,
+            PeerTraffic = () => host.Transport.Traffic,
         };
         context.Gate.Audit = audit;
         context.NewMemberClient = () => JoinQuestion.NewClient(tls, new MemberToken(() => context.Gate.Auth, time));

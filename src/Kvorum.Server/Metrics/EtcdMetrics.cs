@@ -24,6 +24,7 @@ internal static class EtcdMetrics
         page.Gauge("etcd_server_proposals_pending", "Pending proposals on this node.",
             Volatile.Read(ref metrics.ProposalsPending));
         WriteRoundTrips(page, metrics);
+        WritePeerTraffic(page, context.PeerTraffic());
         page.Histogram("etcd_disk_wal_fsync_duration_seconds", "Latency of a log write and sync.", metrics.Sync);
         page.Histogram("etcd_disk_backend_commit_duration_seconds",
             "Latency of applying a batch of entries.", metrics.Apply);
@@ -47,6 +48,23 @@ internal static class EtcdMetrics
         foreach (var (node, times) in metrics.RoundTrips)
         {
             page.Buckets(Name, times, ("To", node.ToString("x", null)));
+        }
+    }
+
+    private static void WritePeerTraffic(PrometheusWriter page, (ulong Peer, PeerTraffic Traffic)[] peers)
+    {
+        Write("etcd_network_peer_sent_bytes_total", "Bytes sent, by peer.", "To", peer => peer.BytesSent);
+        Write("etcd_network_peer_received_bytes_total", "Bytes received, by peer.", "From", peer => peer.BytesReceived);
+        Write("etcd_network_peer_sent_failures_total", "Messages that could not be sent, by peer.", "To",
+            peer => peer.FramesDropped);
+
+        void Write(string name, string help, string label, Func<PeerTraffic, long> valueOf)
+        {
+            page.Header(name, help, "counter");
+            foreach (var (node, traffic) in peers)
+            {
+                page.Sample(name, valueOf(traffic), (label, node.ToString("x", null)));
+            }
         }
     }
 

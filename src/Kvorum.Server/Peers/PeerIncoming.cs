@@ -5,7 +5,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>An accepted connection after its handshake: what one peer says to this node.</summary>
-internal sealed class PeerIncoming(ConnectionContext connection, ServerMember peer, PeerGate gate, ILogger logger)
+internal sealed class PeerIncoming(
+    ConnectionContext connection, ServerMember peer, PeerGate gate, PeerTraffic traffic, ILogger logger)
 {
     private readonly TaskCompletionSource _finished = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -43,6 +44,7 @@ internal sealed class PeerIncoming(ConnectionContext connection, ServerMember pe
                     return;
                 }
 
+                traffic.CountReceived(result.Buffer.Length - buffer.Length);
                 input.AdvanceTo(buffer.Start, buffer.End);
                 if (result.IsCompleted)
                 {

@@ -35,8 +35,6 @@ internal sealed class PeerLink
     private volatile bool _isUp;
     private volatile bool _isRefusedAsStranger;
     private volatile string? _clientUrl;
-    private long _framesDropped;
-    private long _bytesSent;
 
     public PeerLink(ServerMember peer, PeerTransport transport, ILogger logger, TimeProvider time)
     {
@@ -62,19 +60,17 @@ internal sealed class PeerLink
 
     public string? ClientUrl => _clientUrl;
 
-    public long FramesDropped => Interlocked.Read(ref _framesDropped);
-
-    public long BytesSent => Interlocked.Read(ref _bytesSent);
+    public PeerTraffic Traffic { get; } = new();
 
     public void Send(ReadOnlySpan<byte> frame)
     {
         if (_outgoing is not { } outgoing || !outgoing.TrySend(frame))
         {
-            Interlocked.Increment(ref _framesDropped);
+            Traffic.CountDropped();
             return;
         }
 
-        Interlocked.Add(ref _bytesSent, PeerWire.FrameHeaderBytes + frame.Length);
+        Traffic.CountSent(PeerWire.FrameHeaderBytes + frame.Length);
     }
 
     /// <summary>What the system still holds of this connection is dropped with it; the peer is dialled anew.</summary>
@@ -170,7 +166,7 @@ internal sealed class PeerLink
     /// </summary>
     public async Task HearAsync(ConnectionContext connection, PeerGate gate)
     {
-        var incoming = new PeerIncoming(connection, _peer, gate, _logger);
+        var incoming = new PeerIncoming(connection, _peer, gate, Traffic, _logger);
         PeerIncoming? previous;
         lock (_stateLock)
         {

@@ -51,10 +51,14 @@ internal sealed class PeerTransport : ITransport
 
     /// <summary>Frames that found no connection or a full buffer.</summary>
     public long FramesDropped =>
-        Interlocked.Read(ref _retiredFramesDropped) + _links.Values.Sum(link => link.FramesDropped);
+        Interlocked.Read(ref _retiredFramesDropped) + _links.Values.Sum(link => link.Traffic.FramesDropped);
 
     /// <summary>Bytes of all frames that were given to a connection.</summary>
-    public long BytesSent => Interlocked.Read(ref _retiredBytesSent) + _links.Values.Sum(link => link.BytesSent);
+    public long BytesSent =>
+        Interlocked.Read(ref _retiredBytesSent) + _links.Values.Sum(link => link.Traffic.BytesSent);
+
+    /// <summary>The counters of each current peer.</summary>
+    public (ulong Peer, PeerTraffic Traffic)[] Traffic => [.. _links.Select(pair => (pair.Key, pair.Value.Traffic))];
 
     /// <summary>Peers with a working connection in both directions.</summary>
     public int ConnectedCount => _links.Values.Count(link => link.IsUp);
@@ -352,8 +356,8 @@ internal sealed class PeerTransport : ITransport
             {
                 _logger.PeerRemoved(link.Peer.Name);
                 _former.Remember(node, link.Peer.Name);
-                Interlocked.Add(ref _retiredFramesDropped, link.FramesDropped);
-                Interlocked.Add(ref _retiredBytesSent, link.BytesSent);
+                Interlocked.Add(ref _retiredFramesDropped, link.Traffic.FramesDropped);
+                Interlocked.Add(ref _retiredBytesSent, link.Traffic.BytesSent);
                 _retiring.Add(link.RetireAsync(_gate));
             }
 

@@ -77,6 +77,8 @@ internal sealed class ServerContext : IDisposable
     /// <summary>Bytes sent to peers since the process started.</summary>
     public Func<long> BytesSent { get; init; } = () => 0;
 
+    public Func<(ulong Peer, PeerTraffic Traffic)[]> PeerTraffic { get; init; } = () => [];
+
     /// <summary>What the node's mirror tells; null on a node without one.</summary>
     public Mirror.MirrorBoard? Mirror { get; set; }
 

@@ -1,0 +1,22 @@
+namespace Kvorum.Server;
+
+/// <summary>Counts the frames exchanged with one peer. Thread-safe.</summary>
+internal sealed class PeerTraffic
+{
+    private long _bytesSent;
+    private long _bytesReceived;
+    private long _framesDropped;
+
+    public long BytesSent => Volatile.Read(ref _bytesSent);
+
+    public long BytesReceived => Volatile.Read(ref _bytesReceived);
+
+    /// <summary>Outgoing frames that found no connection or a full buffer.</summary>
+    public long FramesDropped => Volatile.Read(ref _framesDropped);
+
+    public void CountSent(long bytes) => Interlocked.Add(ref _bytesSent, bytes);
+
+    public void CountReceived(long bytes) => Interlocked.Add(ref _bytesReceived, bytes);
+
+    public void CountDropped() => Interlocked.Increment(ref _framesDropped);
+}
