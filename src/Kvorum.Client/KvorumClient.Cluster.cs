@@ -25,7 +25,7 @@ public sealed partial class KvorumClient
     /// SHA-256. The copy is a database file of etcd with the checksum at its end.
     /// </summary>
     /// <param name="output">Written from its present place on; of no use unless this returns.</param>
-    /// <returns>The revision of the store that was copied.</returns>
+    /// <returns>The revision of the store that was copied; 0 from etcd, which does not report it.</returns>
     /// <exception cref="KvorumUnavailableException">No node began to send one, or it broke off on the way.</exception>
     /// <exception cref="InvalidDataException">What arrived is not what was sent.</exception>
     /// <exception cref="IOException"><paramref name="output"/> cannot be written.</exception>
@@ -115,7 +115,7 @@ public sealed partial class KvorumClient
             }
 
             total = total == 0 ? part.Blob.Length + (long)part.RemainingBytes + HashBytes : total;
-            revision = part.Header.Revision;
+            revision = part.Header?.Revision ?? 0;
             try
             {
                 await output.WriteAsync(part.Blob.Memory, cancel).ConfigureAwait(false);

@@ -74,7 +74,7 @@ public sealed partial class KvorumClient
     {
         var answer = await _caller.ReadAsync(
             EtcdMethods.LeaseLeases, new V3.LeaseLeasesRequest(), options?.Timeout, cancel).ConfigureAwait(false);
-        return [.. answer.Leases.Select(lease => lease.ID)];
+        return [.. answer.Leases.Select(lease => lease.ID).Order()];
     }
 
     /// <summary>Tells of changes as they happen; connects when it is enumerated.</summary>

@@ -22,7 +22,7 @@ public sealed record KvorumClientOptions
 
     /// <summary>
     /// A connection on which calls wait and nothing arrives for so long is asked for a sign of life, and given up after
-    /// as long again. Default 2 s; at least 1 s.
+    /// as long again. Default 2 s; at least 1 s. Connections to etcd use at least 10 s.
     /// </summary>
     public TimeSpan PingInterval { get; init; } = TimeSpan.FromSeconds(2);
 

@@ -13,6 +13,7 @@ public sealed class FrozenLink : IDisposable
     private readonly Uri _node;
     private readonly CancellationTokenSource _end = new();
     private volatile TaskCompletionSource _open = Opened();
+    private volatile bool _dropsResponses;
 
     public FrozenLink(string nodeUrl)
     {
@@ -26,6 +27,16 @@ public sealed class FrozenLink : IDisposable
     public void Freeze() => _open = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public void Thaw() => _open.TrySetResult();
+
+    /// <summary>From now on requests arrive, and responses do not.</summary>
+    public void DropResponses() => _dropsResponses = true;
+
+    /// <summary>Closes all connections for good.</summary>
+    public void Cut()
+    {
+        _listener.Stop();
+        _end.Cancel();
+    }
 
     public void Dispose()
     {
@@ -64,7 +75,7 @@ public sealed class FrozenLink : IDisposable
         try
         {
             await far.ConnectAsync(_node.Host, _node.Port, _end.Token);
-            await Task.WhenAny(CarryAsync(near, far), CarryAsync(far, near));
+            await Task.WhenAny(CarryAsync(near, far, isResponse: false), CarryAsync(far, near, isResponse: true));
         }
         catch (Exception e) when (e is OperationCanceledException or SocketException or ObjectDisposedException)
         {
@@ -72,7 +83,7 @@ public sealed class FrozenLink : IDisposable
         }
     }
 
-    private async Task CarryAsync(TcpClient from, TcpClient to)
+    private async Task CarryAsync(TcpClient from, TcpClient to, bool isResponse)
     {
         var block = new byte[16 * 1024];
         try
@@ -80,7 +91,7 @@ public sealed class FrozenLink : IDisposable
             while (await from.GetStream().ReadAsync(block, _end.Token) is > 0 and var count)
             {
                 await _open.Task.WaitAsync(_end.Token);
-                await to.GetStream().WriteAsync(block.AsMemory(0, count), _end.Token);
+                await to.GetStream().WriteAsync(block.AsMemory(0, isResponse && _dropsResponses ? 0 : count), _end.Token);
             }
         }
         catch (Exception e) when (e is OperationCanceledException or IOException or ObjectDisposedException)

@@ -166,7 +166,8 @@ public sealed class LoginTests : IAsyncLifetime
         await http.Request.Body.CopyToAsync(Stream.Null);
         var (method, token) = ($"{http.Request.Path}".Split('/')[^1], $"{http.Request.Headers.Authorization}");
         _calls.Enqueue((method, token));
-        var status = (_error(method, token) ?? "0 ok").Split(' ', 2);
+        var error = http.Request.Headers["kvorum-sequence"] == "0" ? "3 kvorum-session" : _error(method, token);
+        var status = (error ?? "0 ok").Split(' ', 2);
         http.Response.Headers["grpc-status"] = status[0];
         http.Response.Headers["grpc-message"] = status[1];
         if (status[0] == "0")

@@ -161,8 +161,14 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         {
             var step = await NextAsync(call).ConfigureAwait(false);
             var endpoint = endpoints[step.Endpoint];
+            if (call is { Stamp: not null, Failover.MayBeApplied: true }
+                && !await DeduplicatesAsync(call, step).ConfigureAwait(false))
+            {
+                continue;
+            }
+
             string? leader = null;
-            var attempt = await Login.AttemptAsync(endpoint, step.Limit, call.IsLocal, (token, left) =>
+            var attempt = await Login.AttemptAsync(endpoint, LimitOf(call, step), call.IsLocal, (token, left) =>
                 endpoint.AskAsync(method, body, call.Stamp, token, left, url => leader = url, call.Cancel), call.Cancel)
                 .ConfigureAwait(false);
             if (attempt.Answer is { } answer)
@@ -178,6 +184,11 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             if (attempt.Outcome is not AttemptOutcome.Answered)
             {
                 Failed(call, step.Endpoint, attempt.Outcome, attempt.Problem);
+                if (endpoint.IsEtcd && call is { Stamp: not null, Failover.MayBeApplied: true })
+                {
+                    Pool.Prefer(step.Endpoint + 1);
+                    throw call.Unknown();
+                }
             }
             else if (attempt.Problem.StartsWith(KvorumMetadata.UnknownSession, StringComparison.Ordinal))
             {
@@ -206,6 +217,39 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
                 throw call.Failover.MayBeApplied && isInconclusive ? call.Unknown(refusal) : refusal;
             }
         }
+    }
+
+    /// <summary>
+    /// Checks that an endpoint reads session stamps before a write that may have been applied is sent again: a Kvorum
+    /// node rejects sequence number 0, whereas etcd ignores it and would apply the write twice.
+    /// </summary>
+    /// <returns>False if the endpoint failed.</returns>
+    /// <exception cref="KvorumOutcomeUnknownException">It ignores stamps, or refuses the caller.</exception>
+    private async Task<bool> DeduplicatesAsync(Call call, FailoverStep step)
+    {
+        var (endpoint, invalid) = (call.Endpoints[step.Endpoint], new SessionStamp("0", 0));
+        var probe = await Login.AttemptAsync(endpoint, step.Limit, isLocal: false, (token, left) =>
+            endpoint.AskAsync(EtcdMethods.Txn, OpeningBody, invalid, token, left, _ => { }, call.Cancel), call.Cancel)
+            .ConfigureAwait(false);
+        if (probe.Outcome is not AttemptOutcome.Answered)
+        {
+            Failed(call, step.Endpoint, AttemptOutcome.NoEffect, probe.Problem);
+            return false;
+        }
+
+        Pool.Prefer(step.Endpoint);
+        return probe.Problem.StartsWith(KvorumMetadata.Session, StringComparison.Ordinal)
+            ? true
+            : throw call.Unknown(probe.Answer is null ? Refusal(probe.Code, probe.Problem) : null);
+    }
+
+    /// <summary>A write to etcd cannot be retried after a timeout, so it gets all the remaining time.</summary>
+    private TimeSpan LimitOf(Call call, FailoverStep step)
+    {
+        var left = TimeSpan.FromTicks(
+            Math.Max(Failover.AttemptMin.Ticks, (call.Limit - Time.GetElapsedTime(call.BeganAt)).Ticks));
+        var isLastAttempt = call is { IsWrite: true, Stamp: not null } && call.Endpoints[step.Endpoint].IsEtcd;
+        return isLastAttempt || left < step.Limit ? left : step.Limit;
     }
 
     /// <summary>The next attempt, after any pause; throws once the call has timed out.</summary>

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net;
-using System.Net.Http.Headers;
 using System.Net.Security;
 using System.Net.Sockets;
 using Google.Protobuf;
@@ -11,12 +10,22 @@ namespace Kvorum.Client;
 /// <summary>One node's client port, and the connections to it.</summary>
 internal sealed class Endpoint : IDisposable
 {
+    /// <summary>HTTP/2's ENHANCE_YOUR_CALM, which etcd sends after too many pings.</summary>
+    private const long TooManyPings = 0xb;
+
+    /// <summary>etcd closes a connection that pings more often than every 5 s (--grpc-keepalive-min-time).</summary>
+    private static readonly TimeSpan EtcdPingMin = TimeSpan.FromSeconds(10);
+
     private readonly HttpMessageInvoker _http;
+    private readonly HttpMessageInvoker _etcdHttp;
     private readonly IPAddress? _address;
     private readonly TimeProvider _time;
 
     /// <summary>A connection has come about, TLS included: what is sent since may have arrived.</summary>
     private volatile bool _wasReached;
+
+    private volatile bool _hasResponded;
+    private volatile bool _isEtcd;
 
     /// <summary>
     /// In TLS 1.3 a server rejects a client certificate only after the client has finished its handshake, which looks
@@ -34,29 +43,17 @@ internal sealed class Endpoint : IDisposable
         _certificateHint = url.Scheme == Uri.UriSchemeHttps
             ? $" The node may require a client certificate ({options.CertificateSetting}); see its log."
             : "";
-        _http = new HttpMessageInvoker(new SocketsHttpHandler
-        {
-            AllowAutoRedirect = false,
-            UseProxy = false,
-            UseCookies = false,
-            AutomaticDecompression = DecompressionMethods.None,
-            EnableMultipleHttp2Connections = true,
-            ConnectTimeout = options.ConnectTimeout ?? options.PingInterval,
-            KeepAlivePingDelay = options.PingInterval,
-            KeepAlivePingTimeout = options.PingInterval,
-            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-            SslOptions = options.Tls ?? new SslClientAuthenticationOptions(),
-            ActivityHeadersPropagator = null,
-            ConnectCallback = ConnectAsync,
-            PlaintextStreamFilter = (connected, _) =>
-            {
-                _wasReached = true;
-                return ValueTask.FromResult(connected.PlaintextStream);
-            },
-        });
+        _http = NewInvoker(options, options.PingInterval);
+        _etcdHttp = NewInvoker(options, options.PingInterval > EtcdPingMin ? options.PingInterval : EtcdPingMin);
     }
 
     public Uri Url { get; }
+
+    /// <summary>
+    /// Its last gRPC response had no Date header, which every Kvorum node sends and Go's gRPC server omits. A proxy in
+    /// front of etcd may add one, so false is no proof that a retry is safe.
+    /// </summary>
+    public bool IsEtcd => _isEtcd;
 
     /// <summary>When it last could not serve a call; null while it always could.</summary>
     public long? FailedAt { get; set; }
@@ -80,8 +77,7 @@ internal sealed class Endpoint : IDisposable
         Action<string> onLeader, CancellationToken cancel)
         where TResponse : class, IMessage<TResponse> => AttemptAsync(limit, async token =>
         {
-            using var request = Request(method.Path, new ByteArrayContent(body));
-            request.Content!.Headers.ContentType = new MediaTypeHeaderValue(GrpcText.ContentType);
+            using var request = Request(method.Path, body);
             request.Headers.TryAddWithoutValidation(GrpcText.TimeoutHeader, GrpcText.FormatTimeout(limit));
             request.Headers.TryAddWithoutValidation(KvorumMetadata.Hints, "1");
             if (method.Flag is { } flag)
@@ -94,9 +90,14 @@ internal sealed class Endpoint : IDisposable
                 request.Headers.TryAddWithoutValidation(KvorumMetadata.Session, once.Session);
                 request.Headers.TryAddWithoutValidation(
                     KvorumMetadata.Sequence, once.Sequence.ToString(CultureInfo.InvariantCulture));
+                if (_isEtcd)
+                {
+                    // Without a leader it then refuses at once, instead of timing out with an unknown outcome.
+                    request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
+                }
             }
 
-            using var response = await ExchangeAsync(request, authorization, token).ConfigureAwait(false);
+            using var response = await CallAsync(request, authorization, token).ConfigureAwait(false);
             var stream = await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false);
             var reader = new MessageReader<TResponse>(response, stream, method.Parser);
             var answer = await reader.ReadAsync(token).ConfigureAwait(false);
@@ -132,15 +133,59 @@ internal sealed class Endpoint : IDisposable
     public async Task<HttpResponseMessage> OpenAsync(
         string path, HttpContent requests, string? authorization, CancellationToken cancel)
     {
+        if (!_hasResponded)
+        {
+            // The ping interval is fixed per connection, so it must be known before a stream picks one.
+            using var check = Request(EtcdMethods.HealthCheckPath, new byte[GrpcFraming.HeaderBytes]);
+            using var response = await CallAsync(check, authorization: null, cancel).ConfigureAwait(false);
+            await response.Content.CopyToAsync(Stream.Null, cancel).ConfigureAwait(false);
+        }
+
         var request = Request(path, requests);
         request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
-        return await ExchangeAsync(request, authorization, cancel).ConfigureAwait(false);
+        return await CallAsync(request, authorization, cancel).ConfigureAwait(false);
     }
 
-    public void Dispose() => _http.Dispose();
+    public void Dispose()
+    {
+        _http.Dispose();
+        _etcdHttp.Dispose();
+    }
 
     /// <summary>What an exception of the framework's HTTP client is about.</summary>
     public static string ReasonOf(HttpRequestException e) => e.GetBaseException().Message;
+
+    private HttpMessageInvoker NewInvoker(KvorumClientOptions options, TimeSpan pingDelay) =>
+        new(new SocketsHttpHandler
+        {
+            AllowAutoRedirect = false,
+            UseProxy = false,
+            UseCookies = false,
+            AutomaticDecompression = DecompressionMethods.None,
+            EnableMultipleHttp2Connections = true,
+            ConnectTimeout = options.ConnectTimeout ?? options.PingInterval,
+            KeepAlivePingDelay = pingDelay,
+            KeepAlivePingTimeout = pingDelay,
+            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
+            SslOptions = options.Tls ?? new SslClientAuthenticationOptions(),
+            ActivityHeadersPropagator = null,
+            ConnectCallback = ConnectAsync,
+            PlaintextStreamFilter = (connected, _) =>
+            {
+                _wasReached = true;
+                return ValueTask.FromResult(connected.PlaintextStream);
+            },
+        });
+
+    private async Task<HttpResponseMessage> CallAsync(
+        HttpRequestMessage request, string? authorization, CancellationToken cancel)
+    {
+        // etcd 3.4 verifies a token even while authentication is off.
+        authorization = _isEtcd && authorization == Login.Placeholder ? null : authorization;
+        var response = await ExchangeAsync(request, authorization, cancel).ConfigureAwait(false);
+        (_isEtcd, _hasResponded) = (!response.Headers.NonValidated.Contains("date"), true);
+        return response;
+    }
 
     private async Task<HttpResponseMessage> ExchangeAsync(
         HttpRequestMessage request, string? authorization, CancellationToken cancel)
@@ -150,7 +195,7 @@ internal sealed class Endpoint : IDisposable
             request.Headers.TryAddWithoutValidation("Authorization", authorization);
         }
 
-        var response = await _http.SendAsync(request, cancel).ConfigureAwait(false);
+        var response = await (_isEtcd ? _etcdHttp : _http).SendAsync(request, cancel).ConfigureAwait(false);
         _certificateHint = "";
         return response;
     }
@@ -167,6 +212,11 @@ internal sealed class Endpoint : IDisposable
         }
         catch (HttpRequestException e)
         {
+            if (e.GetBaseException() is HttpProtocolException { ErrorCode: TooManyPings })
+            {
+                _isEtcd = true;
+            }
+
             var hint = WasSent(e) ? _certificateHint : "";
             return Attempt<TResponse>.Failed(hadNoEffect: !WasSent(e), ReasonOf(e) + hint);
         }
@@ -198,13 +248,21 @@ internal sealed class Endpoint : IDisposable
         }
 
         // A node says so when another attempt may do better; what stands between may fail without saying anything.
-        var effect = MessageReader<TResponse>.HeaderOf(response, KvorumMetadata.Effect);
+        var effect = MessageReader<TResponse>.HeaderOf(response, KvorumMetadata.Effect)
+            ?? (IsRefusedBeforeProposal(detail) ? KvorumMetadata.NoEffect : null);
         return effect is not null
             || code is GrpcStatusCode.Unavailable or GrpcStatusCode.DeadlineExceeded or GrpcStatusCode.Canceled
                 or GrpcStatusCode.Internal or GrpcStatusCode.Unknown
             ? Attempt<TResponse>.Failed(effect == KvorumMetadata.NoEffect, detail)
             : Attempt<TResponse>.Refused(code, detail);
     }
+
+    /// <summary>etcd sends no effect header, but returns these only from the checks that precede a request.</summary>
+    private static bool IsRefusedBeforeProposal(string detail) =>
+        detail is "etcdserver: no leader" or "etcdserver: rpc not supported for learner";
+
+    private HttpRequestMessage Request(string path, byte[] body) =>
+        Request(path, new ByteArrayContent(body) { Headers = { ContentType = new(GrpcText.ContentType) } });
 
     private HttpRequestMessage Request(string path, HttpContent content)
     {

@@ -8,6 +8,8 @@ internal static class EtcdMethods
 {
     public const string Auth = "etcdserverpb.Auth";
 
+    public const string HealthCheckPath = "/grpc.health.v1.Health/Check";
+
     private const string Kv = "etcdserverpb.KV";
     private const string LeaseService = "etcdserverpb.Lease";
     private const string Cluster = "etcdserverpb.Cluster";

@@ -18,7 +18,7 @@ internal sealed class Login(KvorumClientOptions options)
     /// Sent while authentication is off. Once it is on, nodes reject this, whereas a request without a token would
     /// run as the user of the client certificate.
     /// </summary>
-    private const string Placeholder = "none";
+    public const string Placeholder = "none";
 
     /// <summary>Keeps a busy application with a wrong password from flooding the nodes with logins.</summary>
     private static readonly TimeSpan RefusalLifetime = TimeSpan.FromSeconds(1);

@@ -120,7 +120,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             while (true)
             {
                 var answer = await stream.ReadAsync().ConfigureAwait(false);
-                if (Take(answer) is { } told)
+                if (Take(answer, endpoint) is { } told)
                 {
                     (_isConnected, _rejectedTokens) = (true, 0);
                     return told;
@@ -154,7 +154,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     private static bool IsFinal(GrpcStatusCode code) => code is GrpcStatusCode.InvalidArgument
         or GrpcStatusCode.PermissionDenied or GrpcStatusCode.Unauthenticated or GrpcStatusCode.Unimplemented;
 
-    private KeyChanges? Take(V3.WatchResponse answer)
+    private KeyChanges? Take(V3.WatchResponse answer, Endpoint endpoint)
     {
         if (answer.CompactRevision > 0)
         {
@@ -186,7 +186,10 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             _parts.Clear();
         }
 
-        _hasCaughtUp = !answer.Created && (_hasCaughtUp || answer.Events.Count == 0);
+        // Since 3.5.22, etcd reports no progress until it has reached the watch's first revision.
+        _hasCaughtUp = answer.Created
+            ? endpoint.IsEtcd && answer.Header.Revision <= Revision
+            : _hasCaughtUp || answer.Events.Count == 0;
         if (answer.Created)
         {
             if (Revision >= 0)

@@ -1,0 +1,71 @@
+using Kvorum.SystemTests.Running;
+
+namespace Kvorum.Client.Tests;
+
+/// <summary>The client against etcd, which limits pings and does not deduplicate writes.</summary>
+[Trait("Campaign", "sample")]
+public sealed class RealEtcdTests
+{
+    [Fact]
+    public async Task An_idle_watch_stays_connected()
+    {
+        // The notification arrives only on a stream that lives for 7 s; a ping per second would end it before.
+        using var etcd = await EtcdProcess.StartAsync("--experimental-watch-progress-notify-interval=7s");
+        using var client = new KvorumClient(Options(etcd.ClientUrl) with { PingInterval = TimeSpan.FromSeconds(1) });
+        using var limit = new CancellationTokenSource(Wait.Usual);
+        var watch = client.Watch(KeyRange.Prefix("idle/"), new WatchOptions { TellsProgress = true });
+        await using var batches = watch.GetAsyncEnumerator(limit.Token);
+
+        Assert.True(await batches.MoveNextAsync());
+        Assert.True(await batches.MoveNextAsync());
+
+        Assert.True(watch.IsCurrent, "The second batch came from a new stream, not from a progress notification.");
+    }
+
+    [Fact]
+    public async Task A_write_whose_response_is_lost_is_not_sent_again()
+    {
+        using var etcd = await EtcdProcess.StartAsync();
+        using var direct = new KvorumClient(Options(etcd.ClientUrl));
+        using var link = new FrozenLink(etcd.ClientUrl);
+        using var client = new KvorumClient(Options($"{link.Url},{etcd.ClientUrl}"));
+        await client.PutAsync("first", "");
+
+        link.DropResponses();
+        var put = client.PutAsync("once", "");
+        await Wait.UntilAsync("the write", Wait.Usual, async () => await direct.GetAsync("once") is not null);
+        link.Cut();
+
+        await Assert.ThrowsAsync<KvorumOutcomeUnknownException>(() => put);
+        Assert.Equal(1, (await client.GetAsync("once"))?.Version);
+    }
+
+    [Fact]
+    public async Task Keys_leases_locks_snapshots_and_logins_work()
+    {
+        using var etcd = await EtcdProcess.StartAsync("--bcrypt-cost=4");
+        using var client = new KvorumClient(Options(etcd.ClientUrl) with { User = "root", Password = "secret" });
+        await client.Auth.AddUserAsync("root", "secret");
+        await client.Auth.GrantRoleAsync("root", "root");
+        await client.Auth.EnableAsync();
+
+        await using var lease = await client.GrantLeaseAsync(TimeSpan.FromMinutes(1));
+        await client.PutAsync("a/1", "x", new PutOptions { LeaseId = lease.Id });
+        var local = new ReadOptions { Consistency = ReadConsistency.Local };
+        Assert.Equal(["x"], await client.ScanAsync(KeyRange.Prefix("a/"), local).Select(key => key.Text).ToListAsync());
+        Assert.Equal(TimeSpan.FromMinutes(1), await client.RenewLeaseAsync(lease.Id));
+        Assert.Equal([lease.Id], await client.ListLeasesAsync());
+        await using var held = await new DistributedLock(client, "lock").AcquireAsync();
+        await using var orders = await DistributedDictionary<int>.OpenAsync(client, "orders");
+        Assert.Equal(1, await orders.AddOrUpdateAsync("tea", 1, count => count + 1));
+        using var snapshot = new MemoryStream();
+        await client.SaveSnapshotAsync(snapshot);
+        Assert.NotEqual(0, snapshot.Length);
+    }
+
+    private static KvorumClientOptions Options(string endpoints) => new()
+    {
+        Endpoints = KvorumClientOptions.ParseEndpoints(endpoints),
+        Timeout = Wait.Usual,
+    };
+}
