@@ -431,7 +431,7 @@ public sealed partial class RaftNode
     {
         if (FindProgress(lead, lost.Node) is { State: not ProgressState.Snapshot } peer)
         {
-            peer.BecomeProbe(peer.Match.Next);
+            peer.ProbeAgain();
             peer.IsPaused = true;
         }
     }
@@ -450,7 +450,7 @@ public sealed partial class RaftNode
         }
         else
         {
-            peer.BecomeProbe(peer.Match.Next);
+            peer.ProbeAgain();
         }
     }
 

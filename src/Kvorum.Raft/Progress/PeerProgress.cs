@@ -117,6 +117,12 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
         Inflight.Clear();
     }
 
+    /// <summary>
+    /// Messages in flight may be lost. A probe keeps its place: <see cref="Match"/> is still zero on a new leader, and
+    /// starting there would send a snapshot to a peer that has the log.
+    /// </summary>
+    public void ProbeAgain() => BecomeProbe(State == ProgressState.Probe ? Next : Match.Next);
+
     /// <summary>What the peer acknowledged is void; its first refusal tells where its log ends.</summary>
     public void Forget()
     {

@@ -24,6 +24,35 @@ public sealed class SnapshotTests
         Assert.Equal(EntryId.Start, node.LogStart);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Returning_peer_that_has_the_log_gets_entries_from_a_new_leader_and_no_snapshot(bool wasSeenLeaving)
+    {
+        var node = Leader(term: 1, log: [1, 1, 1, 1, 1], options: Options() with { TrailingEntries = 2 });
+        node.Step(new Persisted(new WriteId(2)));
+        node.Step(new Receive(Messages.Accept(2, 2, 6)));
+        node.Step(new Applied(new LogIndex(6)));
+        for (var i = 0; i < 12; i++)
+        {
+            TickFor(node, 10);
+            node.Step(new Receive(Messages.HeartbeatReply(2, 2)));
+        }
+
+        node.Step(new SnapshotTaken(Five));
+        Assert.Equal(Id(1, 3), node.LogStart);
+        if (wasSeenLeaving)
+        {
+            node.Step(new ConnectionLost(new NodeId(3)));
+        }
+
+        var sent = node.Step(new ConnectionMade(new NodeId(3))).Send.ToList();
+        sent.AddRange(node.Step(new Receive(Messages.HeartbeatReply(3, 2))).Send);
+
+        Assert.Empty(sent.OfType<InstallSnapshot>());
+        Assert.Equal(Id(1, 5), Sent<AppendEntries>(sent, 3).Previous);
+    }
+
     [Fact]
     public void Follower_asks_its_host_for_the_place_and_reports_it()
     {
