@@ -158,6 +158,8 @@ public sealed partial class KvorumNode
             _options.SnapshotLogBytes, (long)(state.Snapshot?.Length ?? 0), raft.RecoveredLogBytes, _time)
         {
             IsStateKept = machine.Engine.KeepsRecords,
+            EntriesMin = _options.SnapshotEntries,
+            Entries = (long)(raft.LastEntry.Index.Value - (state.Snapshot?.LastIncluded.Index.Value ?? 0)),
         };
         var writer = new LogWriter(
             NodeRecovery.Group, _recovery.Wal, _room, _syncs, new Outbox(_transport, _fence.Withholds), _time, Metrics,

@@ -76,6 +76,9 @@ public sealed record NodeOptions
     /// </summary>
     public long SnapshotLogBytes { get; init; } = 256L * 1024 * 1024;
 
+    /// <summary>So many entries count like <see cref="SnapshotLogBytes"/>. Null, the default: only bytes count.</summary>
+    public long? SnapshotEntries { get; init; }
+
     /// <summary>
     /// Applied entries kept in the log before a snapshot, up to 256 MiB and a quarter of <see cref="MemoryBytesMax"/>.
     /// Default 10,000.
@@ -230,6 +233,7 @@ public sealed record NodeOptions
         Require(InboxMax >= 1, nameof(InboxMax), "at least 1", InboxMax);
         Require(InboxBytesMax >= KvLimits.CommandBytesMax, nameof(InboxBytesMax), "room for one command", InboxBytesMax);
         Require(SnapshotLogBytes >= 1, nameof(SnapshotLogBytes), "at least 1", SnapshotLogBytes);
+        Require(SnapshotEntries is null or > 0, nameof(SnapshotEntries), "at least 1", SnapshotEntries);
         Require(SnapshotBytesPerSecond >= 1, nameof(SnapshotBytesPerSecond), "at least 1", SnapshotBytesPerSecond);
         Require(SlowSyncMax > TimeSpan.Zero, nameof(SlowSyncMax), "more than 0", SlowSyncMax);
         Require(SessionIdleMax >= TimeSpan.FromSeconds(1), nameof(SessionIdleMax), "at least 1 s", SessionIdleMax);

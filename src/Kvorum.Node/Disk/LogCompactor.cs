@@ -18,7 +18,14 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
     /// </summary>
     public bool IsStateKept { get; init; }
 
-    private long LogBytesMax => IsStateKept ? logBytesMin : Math.Max(logBytesMin, _lastSnapshotBytes);
+    /// <summary>So many entries reach the minimum, whatever their size.</summary>
+    public long? EntriesMin { get; init; }
+
+    /// <summary>Entries since the last snapshot.</summary>
+    public long Entries { private get; set; }
+
+    private bool IsDue =>
+        (_logBytes >= logBytesMin || Entries >= EntriesMin) && (IsStateKept || _logBytes >= _lastSnapshotBytes);
 
     private readonly Lock _lock = new();
     private TimeSpan _retry = RetryMin;
@@ -48,7 +55,8 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
         lock (_lock)
         {
             _logBytes += bytes;
-            if (_isTaking || _failedAt is not null || _logBytes < LogBytesMax)
+            Entries += entries.Count;
+            if (_isTaking || _failedAt is not null || !IsDue)
             {
                 return false;
             }
@@ -65,7 +73,7 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
             _isTaking = false;
             _failedAt = null;
             _retry = RetryMin;
-            _logBytes = 0;
+            (_logBytes, Entries) = (0, 0);
             _lastSnapshotBytes = (long)snapshot.Length;
             _next?.TrySetResult();
             _next = null;

@@ -35,28 +35,40 @@ public sealed partial class KvorumServer
         options = OptionCheck.Resolve(options);
         RestoreTarget.RefuseIncomplete(options.DataPath);
         DataPathCheck.BeforeStart(options, loggers.CreateLogger<KvorumServer>());
+        WalDirectory.Check(options);
         _ = JwtTokens.Parse(options.Auth.Token, time);
         Listeners.RequireFree("listen-client-urls", options.ListenClientUrls);
+        Listeners.RequireFree("listen-client-http-urls", options.ClientPort.HttpUrls);
+        Listeners.RequireFree("listen-metrics-urls", options.ClientPort.MetricsUrls);
         Listeners.RequireFree("listen-peer-urls", options.ListenPeerUrls);
 
-        var tls = new ServerTls(options, loggers.CreateLogger<KvorumServer>(), time);
+        var logger = loggers.CreateLogger<KvorumServer>();
+        var tls = new ServerTls(options, logger, time);
+        IDisposable? walLock = null;
         try
         {
-            return await StartAsync(options, tls, loggers, time, cancel).ConfigureAwait(false);
+            var audit = AuditLog.Open(options.Auth, logger, time);
+            ForcedCluster.RequireNode(options);
+            var note = await new Admission(options, tls, logger, time).DecideAsync(cancel).ConfigureAwait(false);
+            walLock = WalDirectory.Claim(options);
+            note = ForcedCluster.Apply(options, note, logger);
+            var server = await StartAsync(options, note, audit, tls, loggers, time, cancel).ConfigureAwait(false);
+            server._walLock = walLock;
+            return server;
         }
         catch
         {
+            walLock?.Dispose();
             tls.Dispose();
             throw;
         }
     }
 
     private static async Task<KvorumServer> StartAsync(
-        ServerOptions options, ServerTls tls, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
+        ServerOptions options, MemberNote note, AuditLog? audit, ServerTls tls, ILoggerFactory loggers,
+        TimeProvider time, CancellationToken cancel)
     {
         var logger = loggers.CreateLogger<KvorumServer>();
-        var audit = AuditLog.Open(options.Auth, logger, time);
-        var note = await new Admission(options, tls, logger, time).DecideAsync(cancel).ConfigureAwait(false);
         var recording = new Recording(options.Name, time);
         var lab = options.Lab is null ? null : new FaultLab(options, recording, logger, time);
         var host = new NodeHost(options, () => OpenNode(options, note, tls, recording, lab, loggers, time))
@@ -93,7 +105,8 @@ public sealed partial class KvorumServer
             context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time);
         var clients = options.ListenClientUrls.Count == 0
             ? null
-            : Listeners.BuildClients(options.ListenClientUrls, tls.Clients, context.Connections, loggers);
+            : Listeners.BuildClients(
+                options.ListenClientUrls, tls.Clients, context.Connections, loggers, options.ClientPort);
         var server = new KvorumServer(host, context, clients, watch, tls, logger);
         try
         {
@@ -110,9 +123,7 @@ public sealed partial class KvorumServer
                 watch.RunAsync(stop), new Figures(context).RunAsync(stop), context.Gate.Monitor.RunAsync(stop),
                 new PeerUrlUpdate(context, logger).RunAsync(stop), audit?.RunAsync(stop) ?? Task.CompletedTask,
                 backups?.RunAsync(stop) ?? Task.CompletedTask, mirror?.RunAsync(stop) ?? Task.CompletedTask);
-            server._logger.Serving(
-                options.Name, clients is null ? "the host application's ports" : UrlsText(Listeners.UrlsOf(clients)),
-                UrlsText(host.PeerUrls));
+            server.LogUrls(options);
             return server;
         }
         catch
@@ -170,6 +181,7 @@ public sealed partial class KvorumServer
             ElectionTicks = (int)(options.ElectionTimeout / tick),
             MemoryBytesMax = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes,
             SnapshotLogBytes = options.SnapshotLogBytes,
+            SnapshotEntries = options.SnapshotEntries,
             TrailingEntries = options.TrailingEntries,
             WalSegmentBytes = options.WalSegmentBytes,
             SnapshotBytesPerSecond = options.SnapshotBytesPerSecond,
@@ -183,6 +195,21 @@ public sealed partial class KvorumServer
             HistoryAge = options.HistoryAge,
             HistoryRevisions = options.HistoryRevisions,
         };
+    }
+
+    private void LogUrls(ServerOptions options)
+    {
+        _logger.Serving(
+            options.Name, _clients is null ? "the host application's ports" : UrlsText(ClientUrls), UrlsText(PeerUrls));
+        (string Option, IReadOnlyList<Uri> Urls)[] others =
+        [
+            ("listen-client-http-urls", options.ClientPort.HttpUrls),
+            ("listen-metrics-urls", options.ClientPort.MetricsUrls),
+        ];
+        foreach (var (option, urls) in others.Where(other => other.Urls.Count > 0))
+        {
+            _logger.ServingAlso(option, UrlsText(BoundUrls(urls)));
+        }
     }
 
     private static string UrlsText(IReadOnlyList<Uri> urls) =>

@@ -21,6 +21,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
     private readonly Lock _stopLock = new();
     private Task _watching = Task.CompletedTask;
     private Task? _stopping;
+    private IDisposable? _walLock;
 
     private KvorumServer(
         NodeHost host, ServerContext context, WebApplication? clients, MembershipWatch watch, ServerTls tls,
@@ -39,7 +40,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
     public KvorumNode Node => _host.Node;
 
     /// <summary>Where clients are served: the listen URLs, with the ports chosen where they said 0.</summary>
-    public IReadOnlyList<Uri> ClientUrls => _clients is null ? [] : Listeners.UrlsOf(_clients);
+    public IReadOnlyList<Uri> ClientUrls => BoundUrls(_context.Options.ListenClientUrls);
 
     /// <summary>The same for peers.</summary>
     internal IReadOnlyList<Uri> PeerUrls => _host.PeerUrls;
@@ -86,6 +87,10 @@ public sealed partial class KvorumServer : IAsyncDisposable
         }
     }
 
+    /// <summary>Some of the client listener's URLs, with the ports chosen where they said 0.</summary>
+    internal IReadOnlyList<Uri> BoundUrls(IReadOnlyList<Uri> urls) =>
+        _clients is null ? [] : Listeners.UrlsOf(_clients, urls);
+
     internal RequestDelegate BuildRoutes(IServiceProvider services) =>
         RouteTable.Build(services, _context, _pages, Lab);
 
@@ -123,6 +128,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
         _context.Gate.Audit?.Flush();
         _host.Lab?.Dispose();
         _tls.Dispose();
+        _walLock?.Dispose();
         _watchStop.Dispose();
         _context.Dispose();
     }

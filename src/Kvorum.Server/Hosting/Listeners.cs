@@ -20,8 +20,10 @@ namespace Kvorum.Server;
 internal static class Listeners
 {
     public static WebApplication BuildClients(
-        IReadOnlyList<Uri> urls, LiveCredentials credentials, ConnectionBudget budget, ILoggerFactory loggers)
+        IReadOnlyList<Uri> urls, LiveCredentials credentials, ConnectionBudget budget, ILoggerFactory loggers,
+        ClientPortOptions? port = null)
     {
+        port ??= new ClientPortOptions();
         var builder = EmptyBuilder(loggers);
         builder.Services.AddRoutingCore();
         builder.WebHost.UseSockets(sockets => sockets.MaxReadBufferSize = ServerLimits.SocketBufferBytes);
@@ -45,16 +47,20 @@ internal static class Listeners
             limits.MaxRequestLineSize = Rest.RestLimits.RequestLineBytesMax;
             limits.RequestHeadersTimeout = ServerLimits.RequestHeadersTimeout;
             limits.KeepAliveTimeout = TimeSpan.FromDays(3650); // With "infinite", Kestrel closes idle ones at once.
-            limits.Http2.KeepAlivePingDelay = ConnectionLimits.PingDelay;
-            limits.Http2.KeepAlivePingTimeout = ConnectionLimits.PingTimeout;
             limits.MinRequestBodyDataRate = new MinDataRate(bytesPerSecond: 240, ConnectionLimits.RequestBodyGrace);
             limits.MinResponseDataRate = null; // Set per request: in HTTP/2 one slow stream would end the others.
             budget.Configure(limits.Http2);
-            places.Listen(kestrel, urls, (listen, isSecure) =>
+            Configure(limits.Http2, port);
+            places.Listen(kestrel, [.. urls, .. port.HttpUrls, .. port.MetricsUrls], (listen, url) =>
             {
                 listen.Protocols = HttpProtocols.Http1AndHttp2;
                 listen.Use(budget.Use);
-                listen.Use(isSecure
+                if (PortFilter.Of(url, port) is { } filter)
+                {
+                    listen.Use(filter.Mark);
+                }
+
+                listen.Use(SocketUrl.IsSecure(url)
                     ? tls.Use
                     : next => PrefaceSniffer.Use(next, ServerLimits.RequestHeadersTimeout, refusals));
                 listen.Use(ClientConnection.Use);
@@ -62,6 +68,11 @@ internal static class Listeners
         });
         var app = builder.Build();
         app.Use(ClientConnection.CancelOnClose);
+        if (urls.Concat(port.HttpUrls).Concat(port.MetricsUrls).Any(url => PortFilter.Of(url, port) is not null))
+        {
+            app.Use(PortFilter.Apply);
+        }
+
         return app;
     }
 
@@ -80,9 +91,9 @@ internal static class Listeners
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.Limits.MaxConcurrentConnections = PeerLimits.ConnectionsMax;
-            places.Listen(kestrel, urls, (listen, isSecure) =>
+            places.Listen(kestrel, urls, (listen, url) =>
             {
-                if (isSecure)
+                if (SocketUrl.IsSecure(url))
                 {
                     listen.Use(tls.Use);
                 }
@@ -100,7 +111,9 @@ internal static class Listeners
     }
 
     /// <summary>Where a started host listens, with the ports chosen where the URLs said 0.</summary>
-    public static IReadOnlyList<Uri> UrlsOf(WebApplication app) => app.Services.GetRequiredService<Places>().Urls;
+    /// <param name="among">Only these of the URLs that it was given.</param>
+    public static IReadOnlyList<Uri> UrlsOf(WebApplication app, IReadOnlyList<Uri>? among = null) =>
+        app.Services.GetRequiredService<Places>().UrlsOf(among);
 
     /// <summary>Starts a host; a port taken since the check gets the same message as one taken before.</summary>
     public static async Task StartAsync(
@@ -121,7 +134,29 @@ internal static class Listeners
     {
         foreach (var url in urls)
         {
-            PortOwner.RequireFree(option, url, Resolve(url));
+            if (SocketUrl.IsUnix(url))
+            {
+                PortOwner.RequireFreeSocketFile(option, url);
+            }
+            else
+            {
+                PortOwner.RequireFree(option, url, Resolve(url));
+            }
+        }
+    }
+
+    private static void Configure(Http2Limits limits, ClientPortOptions port)
+    {
+        var (delay, timeout) =
+            (port.PingDelay ?? ConnectionLimits.PingDelay, port.PingTimeout ?? ConnectionLimits.PingTimeout);
+        if (delay > TimeSpan.Zero && timeout > TimeSpan.Zero)
+        {
+            (limits.KeepAlivePingDelay, limits.KeepAlivePingTimeout) = (delay, timeout);
+        }
+
+        if (port.StreamsMax > 0)
+        {
+            limits.MaxStreamsPerConnection = (int)Math.Min(limits.MaxStreamsPerConnection, port.StreamsMax);
         }
     }
 
@@ -201,21 +236,26 @@ internal static class Listeners
     /// <summary>The places where one host listens. Kestrel does not know which of them speak our TLS.</summary>
     private sealed class Places
     {
-        private readonly List<(ListenOptions Listen, string Scheme)> _all = [];
+        private readonly List<(ListenOptions Listen, Uri Url)> _all = [];
 
-        public IReadOnlyList<Uri> Urls =>
-            [.. _all.Select(place => new Uri($"{place.Scheme}://{place.Listen.IPEndPoint}"))];
+        public IReadOnlyList<Uri> UrlsOf(IReadOnlyList<Uri>? among) =>
+        [
+            .. _all.Where(place => among?.Contains(place.Url, ReferenceEqualityComparer.Instance) != false)
+                .Select(place => place.Listen.IPEndPoint is { } bound ? new($"{place.Url.Scheme}://{bound}") : place.Url),
+        ];
 
-        public void Listen(KestrelServerOptions kestrel, IReadOnlyList<Uri> urls, Action<ListenOptions, bool> serve)
+        public void Listen(KestrelServerOptions kestrel, IReadOnlyList<Uri> urls, Action<ListenOptions, Uri> serve)
         {
             foreach (var url in urls)
             {
-                foreach (var endpoint in Resolve(url))
+                IEnumerable<EndPoint> endpoints =
+                    SocketUrl.IsUnix(url) ? [new UnixDomainSocketEndPoint(SocketUrl.PathOf(url))] : Resolve(url);
+                foreach (var endpoint in endpoints)
                 {
                     kestrel.Listen(endpoint, listen =>
                     {
-                        serve(listen, url.Scheme == Uri.UriSchemeHttps);
-                        _all.Add((listen, url.Scheme));
+                        serve(listen, url);
+                        _all.Add((listen, url));
                     });
                 }
             }

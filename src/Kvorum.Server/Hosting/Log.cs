@@ -15,4 +15,17 @@ internal static partial class Log
     [LoggerMessage(2152, LogLevel.Warning,
         "The data directory {Path} also holds data of etcd, which this node does not serve; see 'kvorum import'.")]
     public static partial void DataDirectoryHoldsEtcd(this ILogger logger, string path);
+
+    [LoggerMessage(2153, LogLevel.Warning,
+        "Forced new cluster {ClusterId} with this node's data. Members of cluster {FormerClusterId} cannot connect to "
+        + "it: stop them, and add them again with empty data directories. Remove --force-new-cluster.")]
+    public static partial void NewClusterForced(this ILogger logger, string clusterId, string formerClusterId);
+
+    [LoggerMessage(2154, LogLevel.Warning,
+        "--force-new-cluster was applied at an earlier start and is not repeated. To force another cluster, first "
+        + "start once without it.")]
+    public static partial void NewClusterNotForcedAgain(this ILogger logger);
+
+    [LoggerMessage(2155, LogLevel.Information, "--{Option}: serving {Urls}.")]
+    public static partial void ServingAlso(this ILogger logger, string option, string urls);
 }

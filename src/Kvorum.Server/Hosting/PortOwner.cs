@@ -51,6 +51,55 @@ public static class PortOwner
         }
     }
 
+    /// <summary>Deletes the socket file of a process that was killed, and no other file.</summary>
+    /// <exception cref="IOException">The path is in use, or its directory is missing.</exception>
+    internal static void RequireFreeSocketFile(string option, Uri url)
+    {
+        var path = Path.GetFullPath(SocketUrl.PathOf(url));
+        var (socket, address) = SocketUrl.ForDialing(url);
+        using (socket)
+        {
+            try
+            {
+                if (Path.Exists(path) && IsStale(socket, address, path))
+                {
+                    File.Delete(path);
+                }
+
+                using var probe = SocketUrl.ForDialing(url).Socket;
+                probe.Bind(address); // Closing it deletes the file.
+            }
+            catch (SocketException error)
+            {
+                var reason = Directory.Exists(Path.GetDirectoryName(path)) ? error.Message : "No such directory";
+                throw new IOException($"--{option}: cannot listen on {TypedText.Quote(path)}: {reason}.", error);
+            }
+        }
+    }
+
+    private static bool IsStale(Socket socket, EndPoint address, string path)
+    {
+        const int NoSuchDevice = 6; // ENXIO, with which open(2) refuses a socket.
+        try
+        {
+            socket.Blocking = false;
+            socket.Connect(address);
+            return false;
+        }
+        catch (SocketException error) when (error.SocketErrorCode is SocketError.ConnectionRefused)
+        {
+            try
+            {
+                File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite).Dispose();
+                return false;
+            }
+            catch (Exception refusal) when (refusal is IOException or UnauthorizedAccessException)
+            {
+                return refusal.HResult == NoSuchDevice;
+            }
+        }
+    }
+
     private static SocketException? BindingError(IPEndPoint endpoint)
     {
         try

@@ -30,11 +30,18 @@ internal static class RouteTable
         var fixedRoutes = FixedRoutes(context).ToFrozenDictionary(
             route => route.Path, route => route.Answer, StringComparer.OrdinalIgnoreCase);
         var rest = new RestApi(context, pages, lab, loggers);
-        app.Run(http => IsFixedMethod(http.Request.Method)
+        app.Run(http => AnswerFixed(http) ?? rest.HandleAsync(http));
+        var all = app.Build();
+        return context.Options.ClientPort.MetricsUrls.Count == 0
+            ? all
+            : http => http.Features.Get<PortFilter>() is { IsMonitoringOnly: true }
+                ? AnswerFixed(http) ?? PortFilter.NotServedAsync(http)
+                : all(http);
+
+        Task? AnswerFixed(HttpContext http) => IsFixedMethod(http.Request.Method)
             && fixedRoutes.TryGetValue(WithoutSlash(http.Request.Path.Value ?? ""), out var answer)
                 ? answer(http)
-                : rest.HandleAsync(http));
-        return app.Build();
+                : null;
     }
 
     private static void UseFirst(ApplicationBuilder app, ServerContext context, ILogger logger)

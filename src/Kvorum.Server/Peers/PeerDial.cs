@@ -1,5 +1,4 @@
 using System.IO.Pipelines;
-using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using Kvorum.Node;
@@ -21,14 +20,13 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
     public async Task<(Socket Socket, Stream Stream, string ClientUrls)> ConnectAsync(
         byte[] speaker, CancellationToken cancel)
     {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        var (socket, address) = SocketUrl.ForDialing(url);
         Stream? stream = null;
         try
         {
             PeerSocketOptions.Apply(socket);
 
             // The name is resolved at each attempt: addresses may move while this process lives.
-            var address = new DnsEndPoint(url.IdnHost, url.Port);
             await socket.ConnectAsync(address, cancel).ConfigureAwait(false);
             var transport = new NetworkStream(socket, ownsSocket: true);
             stream = await TlsClient.SecureAsync(transport, url, own.Tls, cancel).ConfigureAwait(false);

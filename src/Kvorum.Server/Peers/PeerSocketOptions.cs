@@ -21,6 +21,11 @@ internal static class PeerSocketOptions
 
     public static void Apply(Socket socket)
     {
+        if (socket.AddressFamily is AddressFamily.Unix)
+        {
+            return;
+        }
+
         socket.NoDelay = true;
         socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
         socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, PeerLimits.KeepAliveSeconds);

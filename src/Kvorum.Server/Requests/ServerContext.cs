@@ -113,8 +113,8 @@ internal sealed class ServerContext : IDisposable
     /// else what the node told in its last handshake, remembered while this process lives. Null when it never told.
     /// </summary>
     public string? ClientUrlOf(ulong node) => node == Self.Node
-        ? OwnClientUrls().FirstOrDefault()
-        : ToldOf(node) is { ClientUrls: [var first, ..] } ? first : _clientUrlOf(node);
+        ? OwnClientUrls().FirstOrDefault(IsHttp)
+        : ToldOf(node)?.ClientUrls.FirstOrDefault(IsHttp) ?? _clientUrlOf(node);
 
     /// <summary>
     /// Where this node reaches the client port of another one: the same, but rather an address that is none of
@@ -156,6 +156,8 @@ internal sealed class ServerContext : IDisposable
         ended.Cancel();
         ended.Dispose();
     }
+
+    private static bool IsHttp(string url) => url.StartsWith("http", StringComparison.OrdinalIgnoreCase);
 
     private string[] OwnClientUrls() => [.. Options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))];
 

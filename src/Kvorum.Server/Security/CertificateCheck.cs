@@ -7,29 +7,64 @@ namespace Kvorum.Server;
 /// <summary>Judges the other end's certificate in one handshake, and says why when it is refused.</summary>
 /// <remarks>
 /// Checked are: who vouches for it, its time, its purpose, on the dialling end the name or address that was dialled,
-/// and the common name where only one is allowed. Nothing of this asks the network: revocations are not looked up.
+/// the allowed names, and the revocation list. Nothing of this asks the network.
 /// </remarks>
 internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
 {
     /// <summary>Why the certificate was refused; null when it was not.</summary>
     public string? Refusal { get; private set; }
 
+    /// <summary>The other end is a client URL, whose certificate need not have a name that is allowed here.</summary>
+    public bool IsOfClientUrl { get; init; }
+
     /// <summary>What the handshake calls with the result of the framework's own checks.</summary>
     public bool Judge(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
     {
+        if (!isOfClient && own.Files.IsSelfSigned)
+        {
+            return true; // Nobody vouches for generated certificates: they give encryption only.
+        }
+
         var trusted = own.Files.TrustedCaPath is null ? "this system" : $"--{own.Flags.TrustedCa}";
         Refusal = certificate is null && isOfClient
             ? $"it presented no certificate, and {DemandText()} requires one"
             : CertificateTrust.WhyRefused(sender, certificate, chain, errors, trusted);
-        if (certificate is X509Certificate2 shown && own.Files.AllowedCommonName is { } allowed
-            && Refusal is null && CommonNameOf(shown) != allowed)
+        if (Refusal is null && certificate is X509Certificate2 shown)
         {
-            Refusal = $"its certificate is for {CertificateTrust.NameOf(shown)}, and only the common name {allowed} "
-                + "is allowed";
+            Refusal = WhyRevoked(shown, chain) ?? WhyNotAllowed(shown);
         }
 
         return Refusal is null;
     }
+
+    private string? WhyRevoked(X509Certificate2 shown, X509Chain? chain)
+    {
+        var revoked = own.Now.Revoked;
+        var issuers = chain?.ChainElements.Select(element => element.Certificate).Where(one => one.Subject != one.Issuer);
+        return revoked.Count > 0
+            && (issuers ?? []).Prepend(shown).FirstOrDefault(one => revoked.Contains(RevocationList.SerialOf(one))) is { } found
+            ? $"its certificate ({CertificateTrust.NameOf(found)}) is revoked by --{own.Flags.Revocations}"
+            : null;
+    }
+
+    private string? WhyNotAllowed(X509Certificate2 shown)
+    {
+        var subject = $"its certificate is for {CertificateTrust.NameOf(shown)}";
+        if (own.Files.AllowedCommonName is { } allowed && (!IsOfClientUrl || own.Flags.IsOfPeers)
+            && !IsAmong(CommonNameOf(shown), allowed))
+        {
+            return $"{subject}, and only the common name {allowed} is allowed";
+        }
+
+        var hosts = IsOfClientUrl ? [] : own.Files.AllowedHostnames;
+        return hosts.Count == 0 || hosts.Any(host => shown.MatchesHostname(host, allowCommonName: false))
+            ? null
+            : $"{subject}, and is not valid for a host in --{own.Flags.AllowedHostname}";
+    }
+
+    /// <summary>A comma before a space is part of one name, as in "Example, Inc.".</summary>
+    private static bool IsAmong(string? name, string allowed) => name is [_, ..]
+        && (name == allowed || (!allowed.Contains(", ", StringComparison.Ordinal) && allowed.Split(',').Contains(name)));
 
     /// <summary>
     /// The common name; null when there is none, or more than one. What the framework calls a simple name may be

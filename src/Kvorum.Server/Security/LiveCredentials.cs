@@ -1,3 +1,4 @@
+using System.Net.Security;
 using Kvorum.Protocol.Tls;
 using Microsoft.Extensions.Logging;
 
@@ -35,10 +36,11 @@ internal sealed class LiveCredentials : IDisposable
         Files = files;
         Flags = flags;
         _logger = logger;
+        CipherSuites = PolicyOf(files.CipherSuites);
         _texts = PemTexts.Read(files, flags);
         _now = TlsCredentials.Parse(_texts);
         Tell(_now, time);
-        if (files.CertificatePath is not null || files.TrustedCaPath is not null)
+        if ((files.CertificatePath ?? files.TrustedCaPath ?? files.ClientCertificatePath) is not null)
         {
             _timer = time.CreateTimer(_ => Look(time), null, TlsLimits.LookInterval, TlsLimits.LookInterval);
         }
@@ -48,12 +50,24 @@ internal sealed class LiveCredentials : IDisposable
 
     public TlsFlags Flags { get; }
 
+    /// <summary>Null: the system's.</summary>
+    public CipherSuitesPolicy? CipherSuites { get; }
+
     public TlsCredentials Now => _now;
 
     /// <summary>Whoever connects must show a certificate: with etcd, too, the file of who vouches says so.</summary>
     public bool DemandsCertificate => Files.DemandsCertificate || Files.TrustedCaPath is not null;
 
     public void Dispose() => _timer?.Dispose();
+
+    /// <summary>As in Go, the suites of TLS 1.3 are not configurable.</summary>
+    private static CipherSuitesPolicy? PolicyOf(IReadOnlyList<TlsCipherSuite> suites) => suites.Count == 0 ? null
+        : OperatingSystem.IsWindows() ? throw new ArgumentException("--cipher-suites: not supported on Windows.")
+        : new(suites.Union(
+        [
+            TlsCipherSuite.TLS_AES_128_GCM_SHA256, TlsCipherSuite.TLS_AES_256_GCM_SHA384,
+            TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256,
+        ]));
 
     /// <summary>Takes over what the files hold, if it is new and whole; otherwise all stays as it is.</summary>
     private void Look(TimeProvider time)

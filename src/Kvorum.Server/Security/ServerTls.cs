@@ -8,10 +8,15 @@ internal sealed class ServerTls : IDisposable
     /// <exception cref="ArgumentException">A file is missing or wrong; the message names flag and file.</exception>
     public ServerTls(ServerOptions options, ILogger logger, TimeProvider time)
     {
-        Clients = new LiveCredentials(options.ClientTls, TlsFlags.Clients, logger, time);
+        var clients = SelfSignedCertificate.Provide(
+            options.ClientTls, options.DataPath, "client",
+            [.. options.ListenClientUrls, .. options.AdvertiseClientUrls, .. options.ClientPort.HttpUrls], time);
+        var peers = SelfSignedCertificate.Provide(
+            options.PeerTls, options.DataPath, "peer", options.ListenPeerUrls, time);
+        Clients = new LiveCredentials(clients, TlsFlags.Clients, logger, time);
         try
         {
-            Peers = new LiveCredentials(options.PeerTls, TlsFlags.Peers, logger, time);
+            Peers = new LiveCredentials(peers, TlsFlags.Peers, logger, time);
         }
         catch
         {
@@ -20,8 +25,9 @@ internal sealed class ServerTls : IDisposable
         }
 
         TellClearText(logger, "listen-client-urls", options.ListenClientUrls, Clients);
+        TellClearText(logger, "listen-client-http-urls", options.ClientPort.HttpUrls, Clients);
         TellClearText(logger, "listen-peer-urls", options.ListenPeerUrls, Peers);
-        foreach (var url in options.ListenPeerUrls.Where(url => url.Scheme == Uri.UriSchemeHttps))
+        foreach (var url in options.ListenPeerUrls.Where(SocketUrl.IsSecure))
         {
             if (!Peers.DemandsCertificate)
             {
@@ -39,7 +45,9 @@ internal sealed class ServerTls : IDisposable
     /// vouch for peers.
     /// </summary>
     public LiveCredentials Questions =>
-        Clients.Files.TrustedCaPath is null && Peers.Files.TrustedCaPath is not null ? Peers : Clients;
+        Clients.Files is { TrustedCaPath: null, IsSelfSigned: false } && Peers.Files.TrustedCaPath is not null
+            ? Peers
+            : Clients;
 
     public bool SharesCa() => Clients.Now.Roots is { } clients && Peers.Now.Roots is { } peers
         && clients.Any(peers.Contains);

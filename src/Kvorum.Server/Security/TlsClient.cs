@@ -8,8 +8,6 @@ namespace Kvorum.Server;
 /// <summary>The dialling end of TLS.</summary>
 public static class TlsClient
 {
-    internal const SslProtocols Versions = SslProtocols.Tls12 | SslProtocols.Tls13;
-
     /// <summary>For an HTTP client of a cluster: whom it trusts, and which certificate it shows.</summary>
     /// <exception cref="ArgumentException">
     /// A file is missing or wrong; the message names it and the flag (--cert, --key or --cacert).
@@ -25,10 +23,9 @@ public static class TlsClient
     /// <summary>The same with the credentials of a node; they are taken as they are now.</summary>
     internal static SslClientAuthenticationOptions OptionsFor(LiveCredentials credentials)
     {
-        var now = credentials.Now;
-        return OptionsOf(now, (sender, certificate, chain, errors) =>
+        return OptionsOf(credentials, (sender, certificate, chain, errors) =>
         {
-            var check = new CertificateCheck(credentials, isOfClient: false);
+            var check = new CertificateCheck(credentials, isOfClient: false) { IsOfClientUrl = true };
             return check.Judge(sender, certificate, chain, errors)
                 ? true
                 : throw new AuthenticationException(check.Refusal); // Else nobody would hear the reason.
@@ -41,15 +38,14 @@ public static class TlsClient
     internal static async Task<Stream> SecureAsync(
         Stream transport, Uri url, LiveCredentials credentials, CancellationToken cancel)
     {
-        if (url.Scheme != Uri.UriSchemeHttps)
+        if (!SocketUrl.IsSecure(url))
         {
             return transport;
         }
 
-        var now = credentials.Now;
         var check = new CertificateCheck(credentials, isOfClient: false);
-        var options = OptionsOf(now, check.Judge);
-        options.TargetHost = url.IdnHost;
+        var options = OptionsOf(credentials, check.Judge);
+        options.TargetHost = url.IdnHost is [_, ..] host ? host : "localhost";
         var tls = new SslStream(transport);
         try
         {
@@ -69,14 +65,19 @@ public static class TlsClient
     }
 
     private static SslClientAuthenticationOptions OptionsOf(
-        TlsCredentials now, RemoteCertificateValidationCallback judge) => new()
+        LiveCredentials credentials, RemoteCertificateValidationCallback judge)
+    {
+        var now = credentials.Now;
+        return new()
         {
-            EnabledSslProtocols = Versions,
-            ClientCertificateContext = now.Own,
+            EnabledSslProtocols = credentials.Files.Versions,
+            CipherSuitesPolicy = credentials.CipherSuites,
+            ClientCertificateContext = now.Client ?? now.Own,
             CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
             CertificateChainPolicy = CertificateTrust.PolicyOf(now.Roots),
             RemoteCertificateValidationCallback = judge,
             AllowRenegotiation = false,
             AllowTlsResume = false,
         };
+    }
 }

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Numerics;
 using System.Security.Cryptography.X509Certificates;
 using Kvorum.Protocol.Tls;
 
@@ -9,21 +10,36 @@ namespace Kvorum.Server;
 /// <param name="Roots">Who may vouch for the other end; null: whom the system trusts.</param>
 internal sealed record TlsCredentials(SslStreamCertificateContext? Own, X509Certificate2Collection? Roots)
 {
+    /// <summary>What to present when connecting, if not <see cref="Own"/>.</summary>
+    public SslStreamCertificateContext? Client { get; init; }
+
+    /// <summary>The serial numbers of revoked certificates.</summary>
+    public HashSet<BigInteger> Revoked { get; init; } = [];
+
     /// <summary>Makes credentials of what was read.</summary>
     /// <exception cref="ArgumentException">A file does not hold what it should; the message names it.</exception>
     public static TlsCredentials Parse(PemTexts texts) => new(
         texts.Certificate is { } certificate ? KeyPair.Load(certificate, texts.Key ?? certificate) : null,
-        texts.TrustedCa?.Certificates());
+        texts.TrustedCa?.Certificates())
+    {
+        Client = texts is { ClientCertificate: { } client, ClientKey: { } key } ? KeyPair.Load(client, key) : null,
+        Revoked = texts.Revocations?.Serials() ?? [],
+    };
 }
 
-/// <summary>The texts of the three files; null where none is named.</summary>
-internal sealed record PemTexts(PemFile? Certificate, PemFile? Key, PemFile? TrustedCa)
+/// <summary>The texts of the files; null where none is named.</summary>
+internal sealed record PemTexts(
+    PemFile? Certificate, PemFile? Key, PemFile? TrustedCa, PemFile? ClientCertificate, PemFile? ClientKey,
+    RevocationList? Revocations)
 {
     /// <exception cref="ArgumentException">A file cannot be read; the message names flag and file.</exception>
     public static PemTexts Read(TlsFiles files, TlsFlags flags) => new(
         Read(flags.Certificate, files.CertificatePath),
         Read(flags.Key, files.KeyPath),
-        Read(flags.TrustedCa, files.TrustedCaPath));
+        Read(flags.TrustedCa, files.TrustedCaPath),
+        Read(flags.ClientCertificate, files.ClientCertificatePath),
+        Read(flags.ClientKey, files.ClientKeyPath),
+        files.RevocationsPath is { } path ? RevocationList.Read(flags.Revocations, path) : null);
 
     private static PemFile? Read(string flag, string? path) => path is null ? null : PemFile.Read($"--{flag}", path);
 }

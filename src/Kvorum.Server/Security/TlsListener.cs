@@ -124,7 +124,8 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
         return new SslServerAuthenticationOptions
         {
             ServerCertificateContext = now.Own,
-            EnabledSslProtocols = TlsClient.Versions,
+            EnabledSslProtocols = credentials.Files.Versions,
+            CipherSuitesPolicy = credentials.CipherSuites,
             ApplicationProtocols = [.. port.Protocols],
             ClientCertificateRequired = demands,
             CertificateRevocationCheckMode = X509RevocationMode.NoCheck,

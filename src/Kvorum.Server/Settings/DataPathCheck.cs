@@ -49,8 +49,9 @@ internal static class DataPathCheck
             if (!holdsNode)
             {
                 throw new IOException(
-                    $"{shown} is a data directory of etcd; nothing was changed. Stop etcd, import its data into a new "
-                    + "directory (the same file for every node), and start the node there:"
+                    $"{shown} is a data directory of etcd; nothing was changed. Copy the running etcd with 'kvorum "
+                    + "migrate', or restore a snapshot of it with 'kvorum snapshot restore'. Or stop etcd, import its "
+                    + "data into a new directory (the same file for every node), and start the node there:"
                     + $"{Environment.NewLine}  {ImportCommand(options, database)}");
             }
 

@@ -40,6 +40,8 @@ internal static class OptionCheck
         ValidateTls(options.PeerTls, TlsFlags.Peers);
         RequireCertificate("listen-client-urls", options.ListenClientUrls, options.ClientTls, TlsFlags.Clients);
         RequireCertificate("listen-peer-urls", options.ListenPeerUrls, options.PeerTls, TlsFlags.Peers);
+        RequireCertificate("listen-client-http-urls", options.ClientPort.HttpUrls, options.ClientTls, TlsFlags.Clients);
+        RequireCertificate("listen-metrics-urls", options.ClientPort.MetricsUrls, options.ClientTls, TlsFlags.Clients);
         ValidateCluster(options);
         ValidateJoin(options);
         ValidateTimes(options);
@@ -63,6 +65,7 @@ internal static class OptionCheck
         if (!options.AllowInsecure)
         {
             RefuseClearText("listen-client-urls", options.ListenClientUrls);
+            RefuseClearText("listen-client-http-urls", options.ClientPort.HttpUrls);
             RefuseClearText("listen-peer-urls", options.ListenPeerUrls);
         }
     }
@@ -72,8 +75,8 @@ internal static class OptionCheck
         || (Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Scheme is "http" or "https"
             && url.GetLeftPart(UriPartial.Authority) == text);
 
-    public static bool IsLoopback(Uri url) =>
-        string.Equals(url.IdnHost, "localhost", StringComparison.OrdinalIgnoreCase)
+    public static bool IsLoopback(Uri url) => SocketUrl.IsUnix(url)
+        || string.Equals(url.IdnHost, "localhost", StringComparison.OrdinalIgnoreCase)
         || (IPAddress.TryParse(url.IdnHost, out var address) && IPAddress.IsLoopback(address));
 
     /// <exception cref="ArgumentException">One file is named and another that it needs is not.</exception>
@@ -87,8 +90,18 @@ internal static class OptionCheck
             $"--{flags.TrustedCa} as well, to specify the certificate authority", "none");
 
         // Without it nobody is asked for a certificate, and the name would be checked on the dialling end alone.
-        Require(files.TrustedCaPath is not null || files.AllowedCommonName is null, flags.AllowedCommonName,
+        var check = files.AllowedCommonName is not null ? flags.AllowedCommonName
+            : files.AllowedHostnames.Count > 0 ? flags.AllowedHostname
+            : files.RevocationsPath is not null ? flags.Revocations
+            : null;
+        Require(files.TrustedCaPath is not null || check is null, check ?? "",
             $"--{flags.TrustedCa} as well, to specify the certificate authority", "none");
+        Require(files.AllowedHostnames.All(host => Uri.CheckHostName(host) is not UriHostNameType.Unknown),
+            flags.AllowedHostname, "host names or IP addresses", string.Join(',', files.AllowedHostnames));
+        Require(files.ClientCertificatePath is null == files.ClientKeyPath is null, flags.ClientCertificate,
+            $"a certificate and its --{flags.ClientKey}", "only one of them");
+        Require(!flags.IsOfPeers || files is not { IsSelfSigned: true, CertificatePath: null, TrustedCaPath: not null },
+            flags.Auto, $"no --{flags.TrustedCa}, which rejects self-signed peers", "one");
     }
 
     private static TlsFiles Resolve(TlsFiles files, TlsFlags flags)
@@ -106,9 +119,9 @@ internal static class OptionCheck
 
     private static void RequireCertificate(string option, IReadOnlyList<Uri> urls, TlsFiles files, TlsFlags flags)
     {
-        foreach (var url in urls.Where(url => url.Scheme == Uri.UriSchemeHttps))
+        foreach (var url in urls.Where(SocketUrl.IsSecure))
         {
-            Require(files.CertificatePath is not null, option,
+            Require(files.CertificatePath is not null || files.IsSelfSigned, option,
                 $"--{flags.Certificate} and --{flags.Key} for an https:// URL", $"\"{url}\" without them");
         }
     }
@@ -129,7 +142,9 @@ internal static class OptionCheck
 
         RequireUnique(Option, "different names", members.Select(member => member.Name));
         RequireUnique(Option, "different peer URLs",
-            members.Select(member => $"{member.PeerUrl.Host}:{member.PeerUrl.Port}"), isOneMember: members.Count == 1);
+            members.Select(member => member.PeerUrl)
+                .Select(url => SocketUrl.IsUnix(url) ? SocketUrl.PathOf(url) : $"{url.Host}:{url.Port}"),
+            isOneMember: members.Count == 1);
         RequireUnique(Option, "names with different node ids (rename one)",
             members.Select(member =>
                 ServerIdentity.NodeId(options.InitialClusterToken, member.Name).ToString("x16", null)));
@@ -211,7 +226,7 @@ internal static class OptionCheck
         string option, IReadOnlyList<Uri> urls, bool mayBeAnyPort, bool mayBeNone = false, bool mayHavePath = false)
     {
         Require(urls.Count > 0 || mayBeNone, option, "at least one URL", "none");
-        foreach (var url in urls)
+        foreach (var url in urls.Where(url => !url.IsAbsoluteUri || !SocketUrl.IsUnix(url) || option == "join"))
         {
             const string Expected = "a URL like http://127.0.0.1:2379";
             Require(url.IsAbsoluteUri, option, Expected, $"\"{url}\"");

@@ -44,6 +44,7 @@ internal static partial class OptionNames
         ["key-file"] = $"{nameof(KvorumOptions.ClientTls)}.{nameof(TlsFiles.KeyPath)}",
         ["trusted-ca-file"] = $"{nameof(KvorumOptions.ClientTls)}.{nameof(TlsFiles.TrustedCaPath)}",
         ["client-cert-auth"] = $"{nameof(KvorumOptions.ClientTls)}.{nameof(TlsFiles.DemandsCertificate)}",
+        ["client-cert-allowed-cn"] = $"{nameof(KvorumOptions.ClientTls)}.{nameof(TlsFiles.AllowedCommonName)}",
         ["peer-cert-file"] = $"{nameof(KvorumOptions.PeerTls)}.{nameof(TlsFiles.CertificatePath)}",
         ["peer-key-file"] = $"{nameof(KvorumOptions.PeerTls)}.{nameof(TlsFiles.KeyPath)}",
         ["peer-trusted-ca-file"] = $"{nameof(KvorumOptions.PeerTls)}.{nameof(TlsFiles.TrustedCaPath)}",

@@ -78,6 +78,8 @@ internal static class ServerLimits
     public static long BudgetBytesDefault =>
         Math.Max(8 << 20, (GC.GetGCMemoryInfo().TotalAvailableMemoryBytes - (64 << 20)) / 6);
 
+    public static readonly TimeSpan WatchProgressIntervalDefault = TimeSpan.FromMinutes(10);
+
     public static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(10);
 
     public static readonly TimeSpan ElectionTimeoutMax = TimeSpan.FromSeconds(50);

@@ -105,13 +105,24 @@ public sealed record ServerOptions
     /// <summary>
     /// How often a watcher that asks for it hears how far it is while nothing happens. Default 10 min, as etcd's.
     /// </summary>
-    public TimeSpan WatchProgressInterval { get; init; } = TimeSpan.FromMinutes(10);
+    public TimeSpan WatchProgressInterval { get; init; } = ServerLimits.WatchProgressIntervalDefault;
 
     /// <summary>
     /// Bytes of large answers that may wait for their callers to read them; more are refused.
     /// Null, the default: about an eighth of the memory this process may use.
     /// </summary>
     public long? AnswerBytesMax { get; init; }
+
+    /// <summary>The full path of a separate directory for the log.</summary>
+    internal string? WalPath { get; init; }
+
+    /// <summary>Makes this node's data the initial state of a new cluster, of which it is the only member.</summary>
+    internal bool ForcesNewCluster { get; init; }
+
+    /// <summary>Log entries after which a Raft snapshot is taken. Null: only bytes count.</summary>
+    internal long? SnapshotEntries { get; init; }
+
+    internal ClientPortOptions ClientPort { get; init; } = new();
 
     /// <summary>The size of the <see cref="MemoryBudget"/>.</summary>
     internal long BudgetBytes { get; init; } = ServerLimits.BudgetBytesDefault;

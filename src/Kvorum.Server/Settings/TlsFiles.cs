@@ -1,3 +1,6 @@
+using System.Net.Security;
+using System.Security.Authentication;
+
 namespace Kvorum.Server;
 
 /// <summary>The files that make TLS, in PEM form. A running server follows them when they change.</summary>
@@ -19,7 +22,33 @@ public sealed record TlsFiles
     public bool DemandsCertificate { get; init; }
 
     /// <summary>
-    /// The only common name that the other end's certificate may have; needs <see cref="TrustedCaPath"/>. Null: any.
+    /// The common name that the other end's certificate must have, or several separated by commas without spaces; needs
+    /// <see cref="TrustedCaPath"/>. Null: any.
     /// </summary>
     public string? AllowedCommonName { get; init; }
+
+    /// <summary>The other end's certificate must be valid for one of these hosts. Empty: any.</summary>
+    internal IReadOnlyList<string> AllowedHostnames { get; init; } = [];
+
+    /// <summary>A certificate revocation list.</summary>
+    internal string? RevocationsPath { get; init; }
+
+    /// <summary>The certificate that this node presents when it connects. Null: <see cref="CertificatePath"/>.</summary>
+    internal string? ClientCertificatePath { get; init; }
+
+    internal string? ClientKeyPath { get; init; }
+
+    /// <summary>
+    /// Without <see cref="CertificatePath"/>, a certificate is generated, and those of other members are not verified.
+    /// </summary>
+    internal bool IsSelfSigned { get; init; }
+
+    internal int SelfSignedYears { get; init; } = 1;
+
+#pragma warning disable CA5398 // Older versions must stay off, whatever the system allows.
+    internal SslProtocols Versions { get; init; } = SslProtocols.Tls12 | SslProtocols.Tls13;
+#pragma warning restore CA5398
+
+    /// <summary>The suites of TLS 1.2. Empty: the system's.</summary>
+    internal IReadOnlyList<TlsCipherSuite> CipherSuites { get; init; } = [];
 }

@@ -7,7 +7,8 @@ namespace Kvorum.Server;
 internal sealed record TlsFlags(
     string Certificate, string Key, string TrustedCa, string Demand, string AllowedCommonName)
 {
-    public static TlsFlags Clients { get; } = new("cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "");
+    public static TlsFlags Clients { get; } =
+        new("cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "client-cert-allowed-cn");
 
     public static TlsFlags Peers { get; } =
         new(
@@ -15,4 +16,16 @@ internal sealed record TlsFlags(
 
     /// <summary>Those of a client, as etcdctl's.</summary>
     public static TlsFlags CommandLine { get; } = new("cert", "key", "cacert", "", "");
+
+    public bool IsOfPeers => ReferenceEquals(this, Peers);
+
+    public string Auto => IsOfPeers ? "peer-auto-tls" : "auto-tls";
+
+    public string ClientCertificate => IsOfPeers ? "peer-client-cert-file" : "client-cert-file";
+
+    public string ClientKey => IsOfPeers ? "peer-client-key-file" : "client-key-file";
+
+    public string Revocations => IsOfPeers ? "peer-crl-file" : "client-crl-file";
+
+    public string AllowedHostname => IsOfPeers ? "peer-cert-allowed-hostname" : "client-cert-allowed-hostname";
 }

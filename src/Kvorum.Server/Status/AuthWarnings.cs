@@ -17,12 +17,14 @@ internal static class AuthWarnings
         (string Code, bool Applies)[] warnings =
         [
             ("peer-port-open", options.PeerTls.TrustedCaPath is null || options.ListenPeerUrls.Any(IsClearText)),
-            ("peer-ca-shared", options.PeerTls.AllowedCommonName is null && context.SharesCaWithPeers()),
+            ("peer-ca-shared", options.PeerTls is { AllowedCommonName: null, AllowedHostnames: [] }
+                && context.SharesCaWithPeers()),
             ("mirror-open",
                 options.Mirror is { } mirror
                 && MirrorTarget.Parse(mirror) is { Password: null or "", CertificatePath: null }),
             ("credentials-in-clear-text",
-                options.ListenClientUrls.Any(url => IsClearText(url) && !OptionCheck.IsLoopback(url))),
+                options.ListenClientUrls.Concat(options.ClientPort.HttpUrls)
+                    .Any(url => IsClearText(url) && !OptionCheck.IsLoopback(url))),
             ("audit-log-failing", context.Gate.Audit is { IsFailing: true }),
             ("embedded-code-trusted", options.IsEmbedded),
         ];
@@ -35,5 +37,5 @@ internal static class AuthWarnings
         json.WriteEndArray();
     }
 
-    private static bool IsClearText(Uri url) => url.Scheme == Uri.UriSchemeHttp;
+    private static bool IsClearText(Uri url) => !SocketUrl.IsSecure(url);
 }

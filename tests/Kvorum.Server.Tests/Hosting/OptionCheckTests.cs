@@ -62,7 +62,7 @@ public sealed class OptionCheckTests
 
     [Theory]
     [InlineData("https://127.0.0.1:1", "--cert-file and --key-file for an https:// URL")]
-    [InlineData("unix:///tmp/socket", "expected a URL like")]
+    [InlineData("ftp://127.0.0.1:21", "expected a URL like")]
     [InlineData("http://127.0.0.1:1/path", "without path, query or user")]
     [InlineData("http://user@127.0.0.1:1", "without path, query or user")]
     public void A_url_of_another_kind_is_refused(string url, string part)

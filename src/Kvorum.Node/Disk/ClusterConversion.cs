@@ -1,0 +1,164 @@
+using Kvorum.Raft;
+using Kvorum.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Turns the directory of a stopped member into that of a new cluster's first node. The whole log is applied: any
+/// entry may have been committed without this node hearing of it.
+/// </summary>
+/// <remarks>
+/// The state is first written to a staging directory. Only then are the old files deleted, and the identity file is
+/// replaced last. Until it is, the conversion can be resumed after a crash.
+/// </remarks>
+/// <param name="former">The node as it was.</param>
+/// <param name="next">The node in the new cluster, with the same directory.</param>
+public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
+{
+    private const string StagingName = "new-cluster";
+    private const string CompleteName = "complete";
+    private const string IdentityName = "identity";
+    private const int EntriesPerBatch = 256;
+
+    private readonly FileDisk _disk = new();
+    private readonly string _staging = Path.Combine(former.DataPath, StagingName);
+
+    /// <summary>Whose the directory's log is: the former member's until a conversion is finished.</summary>
+    /// <exception cref="IOException">It is no node's.</exception>
+    public static (ulong ClusterId, ulong Node) OwnerOf(string dataPath)
+    {
+        var identity = DataDirectory.ReadIdentity(new FileDisk(), dataPath);
+        return (identity.ClusterId, identity.Node.Value);
+    }
+
+    /// <summary>Stages the state, unless the node is its cluster's only member.</summary>
+    /// <param name="commit">Durably keeps the node from starting as the former member. Called before any change.</param>
+    /// <returns>Whether <see cref="Finish"/> must follow.</returns>
+    /// <exception cref="IOException">The directory is in use, or has lost data.</exception>
+    public bool Begin(Action commit, ILogger logger)
+    {
+        using var recovery = Recover(logger);
+        var members = recovery.State.Membership;
+        foreach (var entry in recovery.State.Entries.Where(entry => entry.Kind is EntryKind.Membership))
+        {
+            members = entry.Index > recovery.State.Applied && MembershipCodec.TryDecode(entry.Payload, out var newer, out _)
+                ? newer
+                : members;
+        }
+
+        var identity = recovery.Directory.Identity;
+        if (members.Find(identity.Node) is not { } self || (!identity.MayVote && self.Incarnation != identity.Incarnation))
+        {
+            throw Incomplete();
+        }
+
+        if (members.Members.Count == 1)
+        {
+            return false;
+        }
+
+        if (recovery.Found.LastIndex == 0)
+        {
+            throw Incomplete();
+        }
+
+        Clear(_staging);
+        commit();
+        Stage(recovery);
+        return true;
+    }
+
+    /// <summary>Continues after a crash that followed the commit; <see cref="Finish"/> must follow.</summary>
+    public void Resume(ILogger logger)
+    {
+        if (!_disk.Exists(Path.Combine(_staging, CompleteName)))
+        {
+            using var recovery = Recover(logger);
+            Stage(recovery);
+        }
+    }
+
+    /// <summary>Replaces the log, the snapshots and the identity with what was staged.</summary>
+    /// <param name="emptyEngine">Deletes the files of an engine on disk.</param>
+    public void Finish(Action emptyEngine)
+    {
+        using var directory = DataDirectory.Open(
+            _disk, former.DataPath, former.ClusterId, new NodeId(former.Node), newIncarnation: 1, former.OwnerNote);
+        var snapshots = Path.Combine(_staging, Path.GetFileName(directory.SnapshotPath));
+        if (_disk.List(snapshots) is [var snapshot])
+        {
+            emptyEngine();
+            Clear(directory.WalPath);
+            Clear(directory.SnapshotPath);
+            _disk.Rename(Path.Combine(snapshots, snapshot), Path.Combine(directory.SnapshotPath, snapshot));
+        }
+
+        _disk.SyncDirectory(directory.SnapshotPath);
+        _disk.SyncDirectory(snapshots);
+        _disk.Rename(Path.Combine(_staging, IdentityName), Path.Combine(former.DataPath, IdentityName));
+        _disk.SyncDirectory(former.DataPath);
+        Directory.Delete(_staging, recursive: true);
+    }
+
+    private NodeRecovery Recover(ILogger logger)
+    {
+        var incarnation = DataDirectory.ReadIdentity(_disk, former.DataPath).Incarnation;
+        var recovery = NodeRecovery.Open(former, _disk, incarnation, logger);
+        if (recovery.Broken is null && recovery.Damage is null)
+        {
+            return recovery;
+        }
+
+        recovery.Dispose();
+        throw Incomplete();
+    }
+
+    private void Stage(NodeRecovery recovery)
+    {
+        var machine = recovery.Machine;
+        foreach (var batch in recovery.State.Entries.Where(entry => entry.Index > machine.Applied).Chunk(EntriesPerBatch))
+        {
+            Array.ForEach(batch, entry => machine.Apply(entry));
+            machine.Publish();
+            _ = machine.Engine.DoMaintenance();
+        }
+
+        if (Directory.Exists(_staging))
+        {
+            Directory.Delete(_staging, recursive: true);
+        }
+
+        using (var staged = InitialDirectory.Open(next with { DataPath = _staging }))
+        using (var state = machine.Capture())
+        {
+            staged.Write(state);
+        }
+
+        // Opening the store verifies the checksums.
+        var snapshots = Path.Combine(_staging, Path.GetFileName(recovery.Directory.SnapshotPath));
+        if (new SnapshotStore(_disk, snapshots, NodeRecovery.Group).Newest is null || _disk.List(snapshots).Count != 1)
+        {
+            throw new IOException($"{snapshots}: the new snapshot cannot be read back. Check the disk and start again.");
+        }
+
+        DirectoryNote.Save(_staging, CompleteName, []);
+    }
+
+    private void Clear(string directory)
+    {
+        if (_disk.List(directory) is { Count: > 0 } names)
+        {
+            foreach (var name in names)
+            {
+                _disk.Delete(Path.Combine(directory, name));
+            }
+
+            _disk.SyncDirectory(directory);
+        }
+    }
+
+    private DataDirectoryException Incomplete() => new(
+        $"{former.DataPath}: this node lacks log entries or is not a member, so a new cluster could lack committed "
+        + "writes. Use another member's data, or restore a backup.");
+}

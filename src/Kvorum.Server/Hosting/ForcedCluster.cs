@@ -1,0 +1,98 @@
+using System.Security.Cryptography;
+using Kvorum.Node;
+using Kvorum.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// --force-new-cluster: makes this node's data the initial state of a new cluster of one. The cluster gets a new id, so
+/// former members, whose logs may differ, can never connect to it.
+/// </summary>
+/// <remarks>
+/// Replacing member.json is the point of no return: after it no build opens the directory as the old member, and every
+/// start resumes the conversion, with or without the flag.
+/// </remarks>
+internal static class ForcedCluster
+{
+    /// <summary>Exists from a conversion until the first start without the flag.</summary>
+    private const string DoneName = "force-new-cluster.done";
+
+    private const string LockName = "force-new-cluster.lock";
+    private const string Origin = "forced-";
+
+    /// <exception cref="IOException">The flag is set for a directory that holds no node.</exception>
+    public static void RequireNode(ServerOptions options)
+    {
+        if (options.ForcesNewCluster && !File.Exists(Path.Combine(options.DataPath, "identity")))
+        {
+            throw new IOException(
+                $"--force-new-cluster: expected a node's data in {TypedText.Quote(options.DataPath)}, found none. Is "
+                + "the volume mounted?");
+        }
+    }
+
+    /// <returns>Who the node is afterwards.</returns>
+    /// <exception cref="IOException">The directory is in use, or has lost data.</exception>
+    public static MemberNote Apply(ServerOptions options, MemberNote note, ILogger logger)
+    {
+        var (disk, done) = (new FileDisk(), Path.Combine(options.DataPath, DoneName));
+        var isInterrupted = note.Snapshot?.StartsWith(Origin, StringComparison.Ordinal) == true
+            && ClusterConversion.OwnerOf(options.DataPath).ClusterId != note.ClusterId;
+        if (isInterrupted || (options.ForcesNewCluster && !disk.Exists(done)))
+        {
+            note = Convert(options, note, isInterrupted, logger);
+        }
+        else if (options.ForcesNewCluster)
+        {
+            logger.NewClusterNotForcedAgain();
+        }
+
+        if (options.ForcesNewCluster)
+        {
+            DirectoryNote.Save(options.DataPath, DoneName, []);
+        }
+        else if (disk.Exists(done))
+        {
+            disk.Delete(done);
+        }
+
+        return note;
+    }
+
+    private static MemberNote Convert(ServerOptions options, MemberNote note, bool isInterrupted, ILogger logger)
+    {
+        var (disk, path) = (new FileDisk(), options.DataPath);
+        using var held = disk.TryLock(Path.Combine(path, LockName))
+            ?? throw new IOException($"--force-new-cluster: {TypedText.Quote(path)} is in use by another process.");
+        var identity = ClusterConversion.OwnerOf(path);
+        var former = note with { ClusterId = identity.ClusterId, Node = identity.Node };
+        var alone = options with { InitialCluster = [new(options.Name, MemberUrl.OwnPeerUrl(options))] };
+        var origin = Origin + RandomNumberGenerator.GetHexString(32, lowercase: true);
+        var next = isInterrupted ? note : MemberNote.Initial(alone, origin) with { Format = note.Format };
+        var conversion = new ClusterConversion(
+            KvorumServer.NodeOptionsOf(options, former), KvorumServer.NodeOptionsOf(options, next));
+        if (isInterrupted)
+        {
+            conversion.Resume(logger);
+        }
+        else if (!conversion.Begin(() => next.Save(path), logger))
+        {
+            return note;
+        }
+
+        conversion.Finish(() => Empty(Path.Combine(path, "engine")));
+        logger.NewClusterForced(next.ClusterId.ToString("x16", null), former.ClusterId.ToString("x16", null));
+        return next;
+    }
+
+    /// <summary>The directory stays: it selects the engine, which then loads the snapshot.</summary>
+    private static void Empty(string engine)
+    {
+        if (Directory.Exists(engine))
+        {
+            Array.ForEach(Directory.GetFiles(engine), File.Delete);
+            new FileDisk().SyncDirectory(engine);
+        }
+    }
+}

@@ -1,0 +1,61 @@
+using Kvorum.Server.Grpc;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server;
+
+/// <summary>A connection feature that restricts what one URL of the client listener serves.</summary>
+internal sealed class PortFilter(bool servesGrpc, IReadOnlyList<string> hosts)
+{
+    /// <summary>Only the fixed routes of <see cref="RouteTable"/> are served.</summary>
+    public bool IsMonitoringOnly { get; private init; }
+
+    /// <summary>Null if the URL serves everything.</summary>
+    public static PortFilter? Of(Uri url, ClientPortOptions options)
+    {
+        // By reference: URLs with port 0 are equal.
+        if (options.MetricsUrls.Contains(url, ReferenceEqualityComparer.Instance))
+        {
+            return new(servesGrpc: false, []) { IsMonitoringOnly = true };
+        }
+
+        var hosts = SocketUrl.IsSecure(url) || options.AllowedHosts.Contains("*") ? [] : options.AllowedHosts;
+        return options.HttpUrls.Contains(url, ReferenceEqualityComparer.Instance)
+            ? new(servesGrpc: false, hosts)
+            : hosts.Count > 0 ? new(servesGrpc: true, hosts) : null;
+    }
+
+    /// <summary>The request middleware.</summary>
+    public static RequestDelegate Apply(RequestDelegate next) =>
+        http => http.Features.Get<PortFilter>()?.Refuse(http) ?? next(http);
+
+    public static Task NotServedAsync(HttpContext http) =>
+        WriteAsync(http, StatusCodes.Status404NotFound, "Not served on this URL; use a client URL.\n");
+
+    /// <summary>The connection middleware.</summary>
+    public ConnectionDelegate Mark(ConnectionDelegate next) => connection =>
+    {
+        connection.Features.Set(this);
+        return next(connection);
+    };
+
+    private Task? Refuse(HttpContext http)
+    {
+        var request = http.Request;
+        if (GrpcHost.IsCall(request))
+        {
+            return servesGrpc ? null : NotServedAsync(http);
+        }
+
+        return hosts.Count == 0 || hosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
+            ? null
+            : WriteAsync(http, StatusCodes.Status421MisdirectedRequest, "The host is not in --host-whitelist.\n");
+    }
+
+    private static Task WriteAsync(HttpContext http, int status, string text)
+    {
+        http.Response.StatusCode = status;
+        http.Response.ContentType = "text/plain; charset=utf-8";
+        return http.Response.WriteAsync(text, http.RequestAborted);
+    }
+}

@@ -1,0 +1,126 @@
+using System.Security.Cryptography;
+using System.Text;
+using Kvorum.Node;
+using Kvorum.Storage;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// Keeps the log in --wal-dir: the data directory's wal becomes a link to wal/ there. Both directories hold the same
+/// random number, so a node never takes another directory, or an empty mount point, for its log.
+/// </summary>
+internal static class WalDirectory
+{
+    /// <summary>The file with the number, in both directories.</summary>
+    public const string NoteName = "wal-dir.id";
+
+    private const string LogName = "wal";
+    private const string LockName = "wal-dir.lock";
+
+    /// <summary>Changes nothing.</summary>
+    /// <exception cref="IOException">The node's log is elsewhere, or the directory holds another one.</exception>
+    public static void Check(ServerOptions options)
+    {
+        var own = Path.Combine(options.DataPath, LogName);
+        var (link, log) = (new FileInfo(own).LinkTarget, LogOf(options));
+        var isLinked = link is not null && log == Path.TrimEndingDirectorySeparator(Path.GetFullPath(link, options.DataPath));
+        var shown = TypedText.Quote(options.WalPath ?? "");
+        if (DirectoryNote.Read(options.DataPath, NoteName) is { } id)
+        {
+            if (log is null || (link is not null && !isLinked) || (link is null && Directory.Exists(own)))
+            {
+                throw Refusal(
+                    $"expected the directory with this node's log ({TypedText.Quote(Path.GetDirectoryName(link) ?? "")}), "
+                    + $"found {(log is null ? "none" : shown)}. If the log was moved, update the link {own}.");
+            }
+
+            if (DirectoryNote.Read(options.WalPath!, NoteName)?.SequenceEqual(id) != true || !Directory.Exists(log))
+            {
+                throw Refusal(
+                    $"{shown} does not hold this node's log. Is the volume mounted? If the log is lost, move "
+                    + $"{TypedText.Quote(options.DataPath)} away so that the node recovers from its peers.");
+            }
+        }
+        else if (log is not null && !isLinked)
+        {
+            if (link is not null || HasEntries(own))
+            {
+                throw Refusal(
+                    $"this node keeps its log in {TypedText.Quote(own)}. To move it, run: mv {TypedText.ShellWord(own)} "
+                    + $"{TypedText.ShellWord(log)} && ln -s {TypedText.ShellWord(log)} {TypedText.ShellWord(own)}");
+            }
+
+            if (HasEntries(log))
+            {
+                throw Refusal($"{shown} holds a log that does not belong to {TypedText.Quote(options.DataPath)}.");
+            }
+
+            if (Directory.Exists(options.WalPath) && Directory.EnumerateFiles(options.WalPath, "*.wal").Any())
+            {
+                throw Refusal($"{shown} holds a log of etcd. Use another directory, and see 'kvorum migrate'.");
+            }
+        }
+    }
+
+    /// <summary>Locks the directory until the result is disposed, and links it at the first start.</summary>
+    /// <exception cref="IOException">As <see cref="Check"/>, or another process uses it.</exception>
+    public static IDisposable? Claim(ServerOptions options)
+    {
+        if (options.WalPath is not { } path || LogOf(options) is not { } log)
+        {
+            return null;
+        }
+
+        var disk = new FileDisk();
+        disk.CreateDirectory(path);
+        var held = disk.TryLock(Path.Combine(path, LockName))
+            ?? throw Refusal($"{TypedText.Quote(path)} is in use by another process.");
+        try
+        {
+            Check(options);
+            var own = Path.Combine(options.DataPath, LogName);
+            var isClaimed = DirectoryNote.Read(options.DataPath, NoteName) is not null;
+            if (new FileInfo(own).LinkTarget is null)
+            {
+                disk.CreateDirectory(log);
+                if (Directory.Exists(own))
+                {
+                    Directory.Delete(own); // A restore leaves an empty one.
+                }
+
+                Directory.CreateSymbolicLink(own, log);
+                disk.SyncDirectory(options.DataPath);
+            }
+
+            if (!isClaimed)
+            {
+                // The data directory's note comes last: a crash before it repeats the claim.
+                var id = Encoding.ASCII.GetBytes($"{RandomNumberGenerator.GetHexString(32, lowercase: true)}\n");
+                DirectoryNote.Save(path, NoteName, id);
+                DirectoryNote.Save(options.DataPath, NoteName, id);
+            }
+
+            return held;
+        }
+        catch
+        {
+            held.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Null if the log is where it is by default.</summary>
+    private static string? LogOf(ServerOptions options)
+    {
+        var own = Path.Combine(options.DataPath, LogName);
+        return options.WalPath is { } path && Path.TrimEndingDirectorySeparator(path) != own
+            && Path.Combine(path, LogName) is var log && log != own
+                ? log
+                : null;
+    }
+
+    private static bool HasEntries(string directory) =>
+        Directory.Exists(directory) && Directory.EnumerateFiles(directory).Any();
+
+    private static IOException Refusal(string reason) => new($"--wal-dir: {reason}");
+}

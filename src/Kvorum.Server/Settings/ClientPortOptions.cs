@@ -1,0 +1,23 @@
+namespace Kvorum.Server;
+
+/// <summary>Further settings of the client listener.</summary>
+internal sealed record ClientPortOptions
+{
+    /// <summary>Client URLs that serve no gRPC.</summary>
+    public IReadOnlyList<Uri> HttpUrls { get; init; } = [];
+
+    /// <summary>URLs that serve metrics and health checks only, and so may be plaintext anywhere.</summary>
+    public IReadOnlyList<Uri> MetricsUrls { get; init; } = [];
+
+    /// <summary>The hosts that plaintext HTTP requests may name; * for any.</summary>
+    public IReadOnlyList<string> AllowedHosts { get; init; } = ["*"];
+
+    /// <summary>HTTP/2 streams per connection, if the memory budget allows that many; 0: what it allows.</summary>
+    public long StreamsMax { get; init; }
+
+    /// <summary>Silence before an HTTP/2 ping. Null: the default; zero: no pings.</summary>
+    public TimeSpan? PingDelay { get; init; }
+
+    /// <summary>How long the response to a ping may take. Null: the default; zero: no pings.</summary>
+    public TimeSpan? PingTimeout { get; init; }
+}
