@@ -48,6 +48,14 @@ internal static class CommandLine
 
     public static async Task<int> RunAsync(string[] args)
     {
+        var isNamedEtcd = Serve.EtcdCommandLine.IsProgramNamedEtcd();
+        if (isNamedEtcd && args is ["--version" or "-version"])
+        {
+            Console.WriteLine(Serve.EtcdCommandLine.Version);
+            return ExitCode.Done;
+        }
+
+        args = Serve.EtcdCommandLine.Translate(args, isNamedEtcd, Environment.GetEnvironmentVariable);
         var root = Root();
         ShowExamplesInHelp(root);
         // Values may start with '@': no response files. Nothing asked for is a question what there is.

@@ -13,14 +13,19 @@ internal sealed class ConsoleLoggerFactory : ILoggerFactory
     public const int QueueMax = 8192;
 
     private readonly BlockingCollection<string> _queue = new(QueueMax);
-    private readonly Stream _output;
+    private readonly IReadOnlyList<Action<byte[]>> _outputs;
     private readonly Thread _writer;
     private long _dropped;
     private bool _disposed;
 
     public ConsoleLoggerFactory(Stream output, LogFormat format, LogLevel level)
+        : this([bytes => output.Write(bytes)], format, level)
     {
-        _output = output;
+    }
+
+    public ConsoleLoggerFactory(IReadOnlyList<Action<byte[]>> outputs, LogFormat format, LogLevel level)
+    {
+        _outputs = outputs;
         Format = format;
         Level = level;
         _writer = new Thread(WriteLoop) { IsBackground = true, Name = "console log" };
@@ -74,13 +79,16 @@ internal sealed class ConsoleLoggerFactory : ILoggerFactory
         {
             var dropped = Interlocked.Exchange(ref _dropped, 0);
             var text = dropped == 0 ? $"{line}\n" : $"({dropped} log lines dropped: the reader is too slow)\n{line}\n";
-            try
+            foreach (var write in _outputs)
             {
-                _output.Write(Encoding.UTF8.GetBytes(text));
-            }
-            catch (IOException)
-            {
-                // Nobody reads stderr any more; the node goes on without a log.
+                try
+                {
+                    write(Encoding.UTF8.GetBytes(text));
+                }
+                catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+                {
+                    // The reader is gone or the file is full; the node goes on without this output.
+                }
             }
         }
     }

@@ -20,8 +20,8 @@ internal static class ServeCommand
         command.SetAction((parsed, _) =>
         {
             var warnings = new List<string>();
-            var settings = options.Read(parsed, warnings);
-            return ServeRun.RunAsync(settings, warnings, parsed.GetValue(exitWhenStdinCloses));
+            var isChild = parsed.GetValue(exitWhenStdinCloses);
+            return ServeRun.RunAsync(options.Read(parsed, warnings, readsEtcdVariables: !isChild), warnings, isChild);
         });
         return command;
     }

@@ -25,7 +25,8 @@ internal static class ServeRun
             ParentWatch.Start(() => stop.TrySetResult("the parent process exited"), StopMax);
         }
 
-        using var loggers = new ConsoleLoggerFactory(Console.OpenStandardError(), settings.LogFormat, settings.LogLevel);
+        using var loggers = new ConsoleLoggerFactory(
+            [.. settings.LogOutputs.Select(LogOutputs.Open)], settings.LogFormat, settings.LogLevel);
         var log = loggers.CreateLogger("Kvorum.Cli");
         foreach (var warning in warnings)
         {
@@ -34,13 +35,18 @@ internal static class ServeRun
 
         // 'up' keeps our stdin open, and reads what we write to stdout: nothing else goes there.
         var options = settings.ToServerOptions(exitWhenStdinCloses ? Console.Out.WriteLine : null);
-        if (await StartAsync(options, loggers, stop.Task).ConfigureAwait(false) is not { } server)
+        var systemd = new SystemdNotifier(
+            exitWhenStdinCloses ? null : Environment.GetEnvironmentVariable(SystemdNotifier.Variable), log);
+        if (await StartAsync(options, loggers, systemd, stop.Task).ConfigureAwait(false) is not { } server)
         {
             return ExitCode.Done; // Asked to stop while it waited to be taken in.
         }
 
         await using var ownsServer = server.ConfigureAwait(false);
-        var first = await Task.WhenAny(stop.Task, server.Removed, server.Stopped).ConfigureAwait(false);
+        var ended = Task.WhenAny(stop.Task, server.Removed, server.Stopped);
+        await systemd.ReportReadyAsync(server, ended).ConfigureAwait(false);
+        var first = await ended.ConfigureAwait(false);
+        systemd.ReportStopping();
         if (first == server.Stopped)
         {
             return await StoppedByItselfAsync(server, settings, loggers).ConfigureAwait(false);
@@ -65,8 +71,9 @@ internal static class ServeRun
 
     /// <summary>The running server; null when asked to stop before it ran.</summary>
     private static async Task<KvorumServer?> StartAsync(
-        ServerOptions options, ConsoleLoggerFactory loggers, Task stop)
+        ServerOptions options, ConsoleLoggerFactory loggers, SystemdNotifier systemd, Task stop)
     {
+        using var extension = systemd.ExtendStart();
         using var cancel = new CancellationTokenSource();
         try
         {

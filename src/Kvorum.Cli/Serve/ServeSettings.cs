@@ -1,3 +1,5 @@
+using System.Net.Security;
+using System.Security.Authentication;
 using Kvorum.RocksDb;
 using Kvorum.Server;
 using Microsoft.Extensions.Logging;
@@ -37,9 +39,20 @@ internal sealed record ServeSettings
 
     public string? DataDir { get; init; }
 
+    public string DefaultDataDir => $"{Name}.kvorum";
+
+    public string? WalDir { get; init; }
+
+    public bool ForcesNewCluster { get; init; }
+
     public IReadOnlyList<Uri> ListenClientUrls { get; init; } = [new("http://127.0.0.1:2379")];
 
     public IReadOnlyList<Uri>? AdvertiseClientUrls { get; init; }
+
+    public ClientPortOptions ClientPort { get; init; } = new();
+
+    /// <summary>Zero: the server's default.</summary>
+    public TimeSpan WatchProgressInterval { get; init; }
 
     public IReadOnlyList<Uri> ListenPeerUrls { get; init; } = [new("http://127.0.0.1:2380")];
 
@@ -60,6 +73,8 @@ internal sealed record ServeSettings
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     public long SnapshotLogBytes { get; init; } = 256L * 1024 * 1024;
+
+    public long SnapshotCount { get; init; }
 
     public ulong TrailingEntries { get; init; } = 10_000;
 
@@ -99,6 +114,14 @@ internal sealed record ServeSettings
 
     public TlsFiles PeerTls { get; init; } = new();
 
+    public SslProtocols TlsMinVersion { get; init; } = SslProtocols.Tls12;
+
+    public SslProtocols TlsMaxVersion { get; init; } = SslProtocols.Tls13;
+
+    public IReadOnlyList<TlsCipherSuite> CipherSuites { get; init; } = [];
+
+    public int SelfSignedYears { get; init; } = 1;
+
     public bool AllowInsecure { get; init; }
 
     /// <summary>People may break this node on purpose.</summary>
@@ -124,11 +147,29 @@ internal sealed record ServeSettings
 
     public LogLevel LogLevel { get; init; } = LogLevel.Information;
 
+    public IReadOnlyList<string> LogOutputs { get; init; } = [Serve.LogOutputs.StandardError];
+
+    public ServeSettings WithClientPort(Func<ClientPortOptions, ClientPortOptions> change) =>
+        this with { ClientPort = change(ClientPort) };
+
     public ServeSettings WithClientTls(Func<TlsFiles, TlsFiles> change) => this with { ClientTls = change(ClientTls) };
 
     public ServeSettings WithAuth(Func<AuthOptions, AuthOptions> change) => this with { Auth = change(Auth) };
 
     public ServeSettings WithPeerTls(Func<TlsFiles, TlsFiles> change) => this with { PeerTls = change(PeerTls) };
+
+    /// <summary>
+    /// etcd serves plaintext on any address, and has other defaults for its peer URL and its data directory. That
+    /// directory is used if it exists, so that etcd's data is noticed.
+    /// </summary>
+    public ServeSettings WithEtcdDefaults(bool isInsecureGiven) => this with
+    {
+        AllowInsecure = AllowInsecure || !isInsecureGiven,
+        DataDir = DataDir
+            ?? (Directory.Exists($"{Name}.etcd") && !DataPathCheck.HoldsNode(DefaultDataDir) ? $"{Name}.etcd" : null),
+        InitialAdvertisePeerUrls = InitialAdvertisePeerUrls
+            ?? (InitialCluster?.FirstOrDefault(member => member.Name == Name) is { } self ? [self.PeerUrl] : null),
+    };
 
     /// <summary>Fills in what follows from other settings, and says what does not fit together.</summary>
     public ServeSettings Complete(ICollection<string> errors)
@@ -175,12 +216,17 @@ internal sealed record ServeSettings
             errors.Add("--lab-remote: requires --lab");
         }
 
+        if (TlsMinVersion > TlsMaxVersion)
+        {
+            errors.Add("--tls-min-version: expected at most --tls-max-version, found TLS1.3");
+        }
+
         var (age, revisions) = Retention(errors);
         return this with
         {
             HistoryAge = age,
             HistoryRevisions = revisions,
-            DataDir = DataDir ?? $"{Name}.kvorum",
+            DataDir = DataDir ?? DefaultDataDir,
             AdvertiseClientUrls = AdvertiseClientUrls ?? ListenClientUrls,
             InitialAdvertisePeerUrls = advertisedPeers,
             InitialCluster = cluster,
@@ -195,7 +241,12 @@ internal sealed record ServeSettings
     {
         Name = Name,
         DataPath = Path.GetFullPath(Required(DataDir)),
+        WalPath = WalDir,
+        ForcesNewCluster = ForcesNewCluster,
         ListenClientUrls = ListenClientUrls,
+        ClientPort = ClientPort,
+        WatchProgressInterval =
+            WatchProgressInterval > TimeSpan.Zero ? WatchProgressInterval : ServerLimits.WatchProgressIntervalDefault,
         AdvertiseClientUrls = Required(AdvertiseClientUrls),
         ListenPeerUrls = ListenPeerUrls,
         InitialCluster = Required(InitialCluster),
@@ -206,6 +257,7 @@ internal sealed record ServeSettings
         ElectionTimeout = ElectionTimeout,
         RequestTimeout = RequestTimeout,
         SnapshotLogBytes = SnapshotLogBytes,
+        SnapshotEntries = SnapshotCount > 0 ? SnapshotCount : null,
         TrailingEntries = TrailingEntries,
         WalSegmentBytes = WalSegmentBytes,
         SnapshotBytesPerSecond = SnapshotBytesPerSecond,
@@ -217,8 +269,8 @@ internal sealed record ServeSettings
         HistoryAge = HistoryAge,
         HistoryRevisions = HistoryRevisions,
         AllowedOrigins = Cors,
-        ClientTls = ClientTls,
-        PeerTls = PeerTls,
+        ClientTls = WithSharedTls(ClientTls),
+        PeerTls = WithSharedTls(PeerTls),
         AllowInsecure = AllowInsecure,
         BackupPath = BackupDir,
         BackupInterval = BackupInterval,
@@ -230,7 +282,15 @@ internal sealed record ServeSettings
     };
 
     /// <summary>A URL as people write it: without the slash at the end.</summary>
-    public static string UrlText(Uri url) => url.GetLeftPart(UriPartial.Authority);
+    public static string UrlText(Uri url) =>
+        SocketUrl.IsUnix(url) ? url.OriginalString : url.GetLeftPart(UriPartial.Authority);
+
+    private TlsFiles WithSharedTls(TlsFiles files) => files with
+    {
+        Versions = TlsMinVersion | TlsMaxVersion,
+        CipherSuites = CipherSuites,
+        SelfSignedYears = SelfSignedYears,
+    };
 
     private (TimeSpan? Age, long? Revisions) Retention(ICollection<string> errors)
     {

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Kvorum.Server;
 
 namespace Kvorum.Cli.Serve;
@@ -9,7 +8,7 @@ namespace Kvorum.Cli.Serve;
 internal sealed record GivenSetting(string Text, string Source);
 
 /// <summary>
-/// Merges defaults &lt; file &lt; environment &lt; flags, and names every wrong value with its source.
+/// Merges defaults &lt; ETCD_* &lt; file &lt; environment &lt; flags, and names every wrong value with its source.
 /// </summary>
 internal static class ServeSettingsReader
 {
@@ -33,17 +32,44 @@ internal static class ServeSettingsReader
         var errors = new List<string>();
         var given = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
 
-        ReadFile(flags, environment, given, errors);
-        ReadEnvironment(environment, given, warnings);
-        foreach (var (name, text) in flags)
+        var file = flags.GetValueOrDefault(ServeSettingsTable.ConfigFile)
+            ?? (environment.TryGetValue("KVORUM_CONFIG_FILE", out var path) && TypedText.Clean(path).Length > 0
+                ? path
+                : null);
+        var isEtcd = flags.ContainsKey(EtcdCommandLine.AsEtcd);
+        var inFile = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
+        if (file is not null && !(isEtcd && file.Length == 0))
         {
-            given[name] = new GivenSetting(text, "from the command line");
+            SettingsFile.Read(PathArgument.Read("--config-file", file), inFile, errors);
         }
 
-        var settings = new ServeSettings();
-        foreach (var setting in ServeSettingsTable.All)
+        ReadEnvironment(environment, given, warnings);
+
+        // For etcd, an empty value is the default.
+        foreach (var (name, text) in flags.Where(flag => !(isEtcd && flag.Value.Length == 0)))
         {
-            settings = given.TryGetValue(setting.Name, out var value) ? Apply(settings, setting, value, errors) : settings;
+            given[EtcdFlagTable.KeyOf(name) ?? name] = new GivenSetting(text, "from the command line");
+        }
+
+        // etcd obeys its file rather than its flags, so the file says where its data is.
+        foreach (var (key, value) in inFile.Where(pair => isEtcd || !given.ContainsKey(pair.Key)))
+        {
+            given[key] = value;
+        }
+
+        EtcdEnvironment.Merge(environment, given, hasOwnFile: file is [_, ..], warnings, errors);
+        foreach (var flag in EtcdFlagTable.All.Where(flag => flag.Row.Treatment is not Treatment.Honored))
+        {
+            if (flag.Name == flag.Key && given.TryGetValue(flag.Key, out var value))
+            {
+                flag.Judge(value, warnings, errors);
+            }
+        }
+
+        var settings = Apply(given, errors);
+        if (isEtcd)
+        {
+            settings = settings.WithEtcdDefaults(isInsecureGiven: given.ContainsKey("allow-insecure"));
         }
 
         if (settings.InitialClusterToken != TypedText.Clean(settings.InitialClusterToken))
@@ -60,6 +86,11 @@ internal static class ServeSettingsReader
 
         return errors.Count == 0 ? settings : throw new UsageException(string.Join(Environment.NewLine, errors));
     }
+
+    /// <summary>The defaults with the given values; not yet completed.</summary>
+    public static ServeSettings Apply(Dictionary<string, GivenSetting> given, List<string> errors) =>
+        ServeSettingsTable.All.Where(setting => given.ContainsKey(setting.Name))
+            .Aggregate(new ServeSettings(), (settings, setting) => Apply(settings, setting, given[setting.Name], errors));
 
     private static ServeSettings Apply(
         ServeSettings settings, Setting setting, GivenSetting value, List<string> errors)
@@ -100,78 +131,4 @@ internal static class ServeSettingsReader
             warnings.Add($"environment {TypedText.Quote(name)} is not a known setting and was ignored");
         }
     }
-
-    private static void ReadFile(
-        IReadOnlyDictionary<string, string> flags,
-        IReadOnlyDictionary<string, string> environment,
-        Dictionary<string, GivenSetting> given,
-        List<string> errors)
-    {
-        if (!flags.TryGetValue(ServeSettingsTable.ConfigFile, out var path)
-            && !(environment.TryGetValue("KVORUM_CONFIG_FILE", out path) && TypedText.Clean(path).Length > 0))
-        {
-            return;
-        }
-
-        path = PathArgument.Read("--config-file", path);
-        try
-        {
-            using var document = SavedText.ParseJson(SavedText.ReadBytes(path, SavedText.JsonBytesMax));
-            ReadObject(path, document.RootElement, given, errors);
-        }
-        catch (Exception e) when (e is FormatException or InvalidOperationException) // Half a surrogate pair.
-        {
-            errors.Add($"--config-file: {e.Message} (file {TypedText.Quote(path)})");
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
-        {
-            errors.Add($"--config-file: cannot read '{path}': {e.Message}");
-        }
-    }
-
-    private static void ReadObject(
-        string path, JsonElement root, Dictionary<string, GivenSetting> given, List<string> errors)
-    {
-        if (root.ValueKind != JsonValueKind.Object)
-        {
-            errors.Add($"--config-file: expected a JSON object, found in '{path}': {root.ValueKind}");
-            return;
-        }
-
-        foreach (var property in root.EnumerateObject())
-        {
-            if (ServeSettingsTable.Find(property.Name) is null)
-            {
-                errors.Add(
-                    $"--config-file: expected setting names without leading dashes, found '{property.Name}' in "
-                    + $"'{path}'; valid names are "
-                    + string.Join(", ", ServeSettingsTable.All.Select(setting => setting.Name)));
-            }
-            else if (given.ContainsKey(property.Name))
-            {
-                errors.Add($"--config-file: expected each key once, found '{property.Name}' twice in '{path}'");
-            }
-            else if (TextOf(property.Value) is { } text)
-            {
-                given[property.Name] = new GivenSetting(text, $"from file '{path}'");
-            }
-            else
-            {
-                errors.Add(
-                    $"--{property.Name}: expected a string, number, boolean or list of strings, "
-                    + $"found {property.Value.GetRawText()} (from file '{path}')");
-            }
-        }
-    }
-
-    private static string? TextOf(JsonElement value) => value.ValueKind switch
-    {
-        JsonValueKind.String => value.GetString(),
-        JsonValueKind.Number => value.GetRawText(),
-        JsonValueKind.True => "true",
-        JsonValueKind.False => "false",
-        JsonValueKind.Array when value.EnumerateArray().All(item => item.ValueKind == JsonValueKind.String) =>
-            string.Join(",", value.EnumerateArray().Select(item => item.GetString())),
-        _ => null,
-    };
 }

@@ -40,14 +40,16 @@ internal static class ServeSettingsTable
         new("data-dir", "DIR", "Data directory; created if missing.", "NAME.kvorum",
             (settings, text) => settings with { DataDir = SettingText.DataDirectory(text) })
         { IsVerbatim = true },
+        new("wal-dir", "DIR", "Separate directory for the log; set at the first start.", "none",
+            (settings, text) => settings with { WalDir = SettingText.File(text) }),
         new("listen-client-urls", "URLS", "URLs to listen on for clients.", "http://127.0.0.1:2379",
-            (settings, text) => settings with { ListenClientUrls = SettingText.Urls(text) }),
+            (settings, text) => settings with { ListenClientUrls = SettingText.OwnUrls(text) }),
         new("advertise-client-urls", "URLS", "Client URLs to advertise.", "the listen URLs",
-            (settings, text) => settings with { AdvertiseClientUrls = SettingText.Urls(text) }),
+            (settings, text) => settings with { AdvertiseClientUrls = SettingText.OwnUrls(text) }),
         new("listen-peer-urls", "URLS", "URLs to listen on for peers.", "http://127.0.0.1:2380",
-            (settings, text) => settings with { ListenPeerUrls = SettingText.Urls(text) }),
+            (settings, text) => settings with { ListenPeerUrls = SettingText.OwnUrls(text) }),
         new("initial-advertise-peer-urls", "URLS", "Peer URLs to advertise.", "the listen URLs",
-            (settings, text) => settings with { InitialAdvertisePeerUrls = SettingText.Urls(text) }),
+            (settings, text) => settings with { InitialAdvertisePeerUrls = SettingText.OwnUrls(text) }),
         new("initial-cluster", "N1=URL,N2=URL", "All nodes of a new cluster and their peer URLs.", "this node alone",
             (settings, text) => settings with { InitialCluster = SettingText.Members(text) }),
         new("join", "URLS", "Client URLs of a cluster to join; needed only at first start.", "none",
@@ -58,6 +60,9 @@ internal static class ServeSettingsTable
         new("initial-cluster-token", "TOKEN", "Distinguishes clusters with the same members.", "kvorum-cluster",
             (settings, text) => settings with { InitialClusterToken = SettingText.NotEmpty(text, "a token") })
         { IsVerbatim = true },
+        Switch("force-new-cluster", "Make this node's data a new cluster of one.",
+            (settings, isOn) => settings with { ForcesNewCluster = isOn }),
+        .. ClientPort(),
         new("heartbeat-interval", "MS", "Time between a leader's heartbeats.", "100",
             (settings, text) => settings with { HeartbeatInterval = SettingText.Duration(text, 10, 10_000) }),
         new("election-timeout", "MS", "Time without a heartbeat before an election starts.", "1000",
@@ -66,6 +71,8 @@ internal static class ServeSettingsTable
             (settings, text) => settings with { RequestTimeout = SettingText.Duration(text, 10, 300_000) }),
         new("snapshot-log-bytes", "BYTES", "Log bytes after which a snapshot is taken.", "256MiB",
             (settings, text) => settings with { SnapshotLogBytes = SettingText.Bytes(text, 4 << 10, 1L << 40) }),
+        new("snapshot-count", "COUNT", "Log entries after which a snapshot is taken; 0: by bytes only.", "0",
+            (settings, text) => settings with { SnapshotCount = SettingText.Count(text, 0, long.MaxValue) }),
         new("trailing-entries", "COUNT", "Applied entries kept in the log before a snapshot.", "10000",
             (settings, text) => settings with { TrailingEntries = (ulong)SettingText.Count(text, 0, 100_000_000) }),
         new("wal-segment-bytes", "BYTES", "Size of one log segment.", "64MiB",
@@ -86,7 +93,7 @@ internal static class ServeSettingsTable
             (settings, text) => settings with { AutoCompactionRetention = text }),
         new("cors", "ORIGINS", "Origins allowed to make browser requests, or *.", "none",
             (settings, text) => settings with { Cors = SettingText.Origins(text) }),
-        .. Tls(),
+        .. TlsSettings.All,
         new("allow-insecure", "true|false", "Allow plaintext on non-loopback addresses.", "false",
             (settings, text) => settings with { AllowInsecure = SettingText.Boolean(text) })
         { IsSwitch = true },
@@ -94,13 +101,44 @@ internal static class ServeSettingsTable
         .. Mirror(),
         .. Auth(),
         .. Lab(),
-        new("log-format", "text|json", "Format of the log on stderr.", "text",
-            (settings, text) => settings with { LogFormat = SettingText.OneOf<LogFormat>(text) }),
+        new("log-outputs", "OUTPUTS", "Where the log goes: stderr, stdout or files.", "stderr",
+            (settings, text) => settings with { LogOutputs = LogOutputs.Parse(text) }),
+        new("log-format", "text|json", "Format of the log.", "text",
+            (settings, text) =>
+                settings with { LogFormat = text == "console" ? LogFormat.Text : SettingText.OneOf<LogFormat>(text) }),
         new("log-level", "LEVEL", "trace, debug, info, warn, error or none.", "info",
             (settings, text) => settings with { LogLevel = SettingText.Level(text) }),
     ];
 
     public static Setting? Find(string name) => All.FirstOrDefault(setting => setting.Name == name);
+
+    public static Setting Switch(string name, string summary, Func<ServeSettings, bool, ServeSettings> read) =>
+        new(name, "true|false", summary, "false", (settings, text) => read(settings, SettingText.Boolean(text)))
+        {
+            IsSwitch = true,
+        };
+
+    private static Setting[] ClientPort() =>
+    [
+        new("listen-client-http-urls", "URLS", "More client URLs, which serve no gRPC.", "none",
+            (settings, text) => settings.WithClientPort(port => port with { HttpUrls = SettingText.OwnUrls(text) })),
+        new("listen-metrics-urls", "URLS", "URLs that serve only metrics and health checks.", "none",
+            (settings, text) => settings.WithClientPort(port => port with { MetricsUrls = SettingText.OwnUrls(text) })),
+        new("host-whitelist", "HOSTS", "Host headers allowed in plaintext HTTP requests.", "*",
+            (settings, text) => settings.WithClientPort(port => port with { AllowedHosts = SettingText.Words(text) })),
+        new("max-concurrent-streams", "COUNT", "HTTP/2 streams per connection; 0: as memory allows.", "0",
+            (settings, text) =>
+                settings.WithClientPort(port => port with { StreamsMax = SettingText.Count(text, 0, uint.MaxValue) })),
+        new("grpc-keepalive-interval", "TIME", "Silence before a client is pinged; 0: never.", "4m",
+            (settings, text) => settings.WithClientPort(
+                port => port with { PingDelay = SettingText.GoDuration(text, TimeSpan.FromSeconds(1)) })),
+        new("grpc-keepalive-timeout", "TIME", "How long the client may take to respond; 0: no pings.", "1m",
+            (settings, text) => settings.WithClientPort(
+                port => port with { PingTimeout = SettingText.GoDuration(text, TimeSpan.FromSeconds(1)) })),
+        new("watch-progress-notify-interval", "TIME", "Time between progress notifications of an idle watch.", "10m",
+            (settings, text) =>
+                settings with { WatchProgressInterval = SettingText.GoDuration(text, TimeSpan.FromMilliseconds(100)) }),
+    ];
 
     private static Setting[] Engine() =>
     [
@@ -166,32 +204,5 @@ internal static class ServeSettingsTable
         new("lab-remote", "true|false", "Allow fault injection from other machines; needs --lab.", "false",
             (settings, text) => settings with { IsLabRemote = SettingText.Boolean(text) })
         { IsSwitch = true },
-    ];
-
-    private static Setting[] Tls() =>
-    [
-        new("cert-file", "FILE", "Server certificate for https:// client URLs (PEM).", "none",
-            (settings, text) => settings.WithClientTls(tls => tls with { CertificatePath = SettingText.File(text) })),
-        new("key-file", "FILE", "The certificate's unencrypted private key (PEM).", "none",
-            (settings, text) => settings.WithClientTls(tls => tls with { KeyPath = SettingText.File(text) })),
-        new("trusted-ca-file", "FILE", "CAs for client certificates; makes them mandatory.", "none",
-            (settings, text) => settings.WithClientTls(tls => tls with { TrustedCaPath = SettingText.File(text) })),
-        new("client-cert-auth", "true|false", "Require client certificates; needs --trusted-ca-file.", "false",
-            (settings, text) =>
-                settings.WithClientTls(tls => tls with { DemandsCertificate = SettingText.Boolean(text) }))
-        { IsSwitch = true },
-        new("peer-cert-file", "FILE", "Certificate for https:// peer URLs (PEM).", "none",
-            (settings, text) => settings.WithPeerTls(tls => tls with { CertificatePath = SettingText.File(text) })),
-        new("peer-key-file", "FILE", "The certificate's unencrypted private key (PEM).", "none",
-            (settings, text) => settings.WithPeerTls(tls => tls with { KeyPath = SettingText.File(text) })),
-        new("peer-trusted-ca-file", "FILE", "CAs for peer certificates; makes them mandatory.", "system CAs",
-            (settings, text) => settings.WithPeerTls(tls => tls with { TrustedCaPath = SettingText.File(text) })),
-        new("peer-client-cert-auth", "true|false", "Require peer certificates; needs --peer-trusted-ca-file.", "false",
-            (settings, text) =>
-                settings.WithPeerTls(tls => tls with { DemandsCertificate = SettingText.Boolean(text) }))
-        { IsSwitch = true },
-        new("peer-cert-allowed-cn", "NAME", "Common name required in peer certificates.", "any",
-            (settings, text) =>
-                settings.WithPeerTls(tls => tls with { AllowedCommonName = SettingText.NotEmpty(text, "a name") })),
     ];
 }

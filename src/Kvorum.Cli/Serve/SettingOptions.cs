@@ -13,10 +13,17 @@ internal sealed class SettingOptions
     {
         var configFile = new Option<string?>($"--{ServeSettingsTable.ConfigFile}")
         {
-            Description = "A JSON object of settings.",
+            Description = "A file of settings, in JSON or YAML.",
             HelpName = "FILE",
         };
-        _options = [.. ServeSettingsTable.All.Select(setting => ToOption(setting, isShown(setting))), configFile];
+        var ofEtcd = EtcdFlagTable.All.Select(flag => flag.Name)
+            .Except([ServeSettingsTable.ConfigFile, .. ServeSettingsTable.All.Select(setting => setting.Name)])
+            .Select(name => Hidden(name, EtcdFlagTable.IsSwitch(name) ? ArgumentArity.ZeroOrOne : ArgumentArity.ExactlyOne));
+        _options =
+        [
+            .. ofEtcd, .. ServeSettingsTable.All.Select(setting => ToOption(setting, isShown(setting))), configFile,
+            Hidden(EtcdCommandLine.AsEtcd, ArgumentArity.Zero),
+        ];
         foreach (var option in _options)
         {
             command.Add(option);
@@ -24,7 +31,7 @@ internal sealed class SettingOptions
     }
 
     /// <exception cref="UsageException">One line per wrong setting.</exception>
-    public ServeSettings Read(ParseResult parsed, ICollection<string> warnings)
+    public ServeSettings Read(ParseResult parsed, ICollection<string> warnings, bool readsEtcdVariables = true)
     {
         var flags = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (var option in _options)
@@ -36,8 +43,11 @@ internal sealed class SettingOptions
             }
         }
 
-        return ServeSettingsReader.Read(flags, EnvironmentVariables(), warnings);
+        return ServeSettingsReader.Read(flags, EnvironmentVariables(readsEtcdVariables), warnings);
     }
+
+    private static Option<string?> Hidden(string name, ArgumentArity arity) =>
+        new($"--{name}") { Arity = arity, Hidden = true };
 
     private static Option<string?> ToOption(Setting setting, bool isShown) => new(setting.Flag)
     {
@@ -47,12 +57,16 @@ internal sealed class SettingOptions
         Hidden = !isShown,
     };
 
-    private static Dictionary<string, string> EnvironmentVariables()
+    private static Dictionary<string, string> EnvironmentVariables(bool includesEtcd)
     {
         var variables = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (DictionaryEntry variable in Environment.GetEnvironmentVariables())
         {
-            variables[(string)variable.Key] = (string?)variable.Value ?? "";
+            var name = (string)variable.Key;
+            if (includesEtcd || !name.StartsWith(EtcdEnvironment.Prefix, StringComparison.Ordinal))
+            {
+                variables[name] = (string?)variable.Value ?? "";
+            }
         }
 
         return variables;

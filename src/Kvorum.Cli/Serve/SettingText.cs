@@ -39,6 +39,12 @@ internal static class SettingText
         return [.. parts.Select(Url)];
     }
 
+    /// <summary>A node's own URLs, which may also be Unix sockets or have port 0.</summary>
+    public static IReadOnlyList<Uri> OwnUrls(string text) =>
+        [.. Split(text, "a comma-separated list of URLs such as http://127.0.0.1:2379").Select(OwnUrl)];
+
+    public static IReadOnlyList<string> Words(string text) => Split(text, "a comma-separated list");
+
     /// <summary>URLs to connect to; HOST:PORT means https if <paramref name="usesTls"/>, else http.</summary>
     public static IReadOnlyList<Uri> Endpoints(string text, bool usesTls)
     {
@@ -74,7 +80,7 @@ internal static class SettingText
             }
 
             var member = new ClusterMember(
-                Name(TypedText.Clean(part[..equals])), Url(TypedText.Clean(part[(equals + 1)..])));
+                Name(TypedText.Clean(part[..equals])), OwnUrl(TypedText.Clean(part[(equals + 1)..])));
             if (members.Any(other => other.Name == member.Name))
             {
                 throw new FormatException($"each name once ('{member.Name}' appears twice)");
@@ -149,6 +155,22 @@ internal static class SettingText
         ? Retention(text)
         : throw new FormatException("a duration in s, m or h, such as 30m or 24h");
 
+    /// <summary>A duration as Go writes it, or 0. A bare number counts nanoseconds, as in etcd's file.</summary>
+    public static TimeSpan GoDuration(string text, TimeSpan min)
+    {
+        var expected = "a duration such as 5s or 1h30m" + (min > TimeSpan.Zero ? $", at least {min.TotalMilliseconds}ms" : "");
+        try
+        {
+            var isBare = long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var nanoseconds);
+            var duration = isBare ? TimeSpan.FromTicks(nanoseconds / TimeSpan.NanosecondsPerTick) : Retention(text);
+            return duration >= min || text is "0" or "0s" ? duration : throw new FormatException();
+        }
+        catch (FormatException)
+        {
+            throw new FormatException(expected);
+        }
+    }
+
     public static long Bytes(string text, long bytesMin, long bytesMax)
     {
         var expected = $"bytes from {bytesMin} to {bytesMax}, or with a unit such as 512KiB or 64MiB";
@@ -173,8 +195,8 @@ internal static class SettingText
 
     public static bool Boolean(string text) => text.ToLowerInvariant() switch
     {
-        "true" or "1" => true,
-        "false" or "0" => false,
+        "true" or "t" or "1" => true,
+        "false" or "f" or "0" => false,
         _ => throw new FormatException("true or false"),
     };
 
@@ -200,6 +222,7 @@ internal static class SettingText
         "info" => LogLevel.Information,
         "warn" or "warning" => LogLevel.Warning,
         "error" => LogLevel.Error,
+        "dpanic" or "panic" or "fatal" => LogLevel.Critical,
         "none" => LogLevel.None,
         _ => throw new FormatException("trace, debug, info, warn, error or none"),
     };
@@ -215,7 +238,14 @@ internal static class SettingText
         return parts.All(part => part.Length > 0) ? parts : throw new FormatException(expected);
     }
 
-    private static Uri Url(string text)
+    private static Uri Url(string text) => TcpUrl(text, portMin: 1);
+
+    private static Uri OwnUrl(string text) =>
+        text.StartsWith("unix://", StringComparison.Ordinal) || text.StartsWith("unixs://", StringComparison.Ordinal)
+            ? SocketUrl.ParseUnix(text)
+            : TcpUrl(text, portMin: 0);
+
+    private static Uri TcpUrl(string text, int portMin)
     {
         const string Expected = "http://HOST:PORT or https://HOST:PORT";
         if (!Uri.TryCreate(text, UriKind.Absolute, out var url))
@@ -235,7 +265,7 @@ internal static class SettingText
 
         // Uri fills in port 80 or 443 silently; a forgotten port is nearly always a mistake.
         var hasPort = text.TrimEnd('/').EndsWith($":{url.Port}", StringComparison.Ordinal);
-        return hasPort && url.Port > 0 ? url : throw new FormatException($"{Expected} ({Shown(text)} has no port)");
+        return hasPort && url.Port >= portMin ? url : throw new FormatException($"{Expected} ({Shown(text)} has no port)");
     }
 
     private static long Scaled(string digits, long factor, long min, long max, string expected) =>

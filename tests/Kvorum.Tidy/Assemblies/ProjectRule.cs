@@ -48,7 +48,7 @@ internal sealed record ProjectRule(
                 "Kvorum.Server", "Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Client", "Kvorum.Retries",
                 "Kvorum.Protocol", "Kvorum.Simulator", "Kvorum.RocksDb",
             ],
-            ["System.CommandLine", "Spectre.Console"]),
+            ["System.CommandLine", "Spectre.Console", "YamlDotNet"]),
     ];
 
     /// <summary>

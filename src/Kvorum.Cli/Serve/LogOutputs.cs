@@ -1,0 +1,49 @@
+using Kvorum.Server;
+
+namespace Kvorum.Cli.Serve;
+
+/// <summary>The destinations that --log-outputs names.</summary>
+internal static class LogOutputs
+{
+    public const string StandardError = "stderr";
+
+    private const string StandardOutput = "stdout";
+
+    /// <summary>Under systemd, stderr goes to the journal.</summary>
+    public static IReadOnlyList<string> Parse(string text) =>
+    [
+        .. SettingText.Words(text).Select(output => output switch
+        {
+            "default" or "systemd/journal" or "/dev/stderr" or StandardError => StandardError,
+            "/dev/stdout" or StandardOutput => StandardOutput,
+            _ => SettingText.File(output),
+        }).Distinct(),
+    ];
+
+    /// <exception cref="UsageException">A file cannot be written.</exception>
+    public static Action<byte[]> Open(string output)
+    {
+        if (output is StandardError or StandardOutput)
+        {
+            var stream = output is StandardError ? Console.OpenStandardError() : Console.OpenStandardOutput();
+            return bytes => stream.Write(bytes);
+        }
+
+        try
+        {
+            Append(output, []);
+            return bytes => Append(output, bytes);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"--log-outputs: cannot write {TypedText.Quote(output)}: {e.Message}");
+        }
+    }
+
+    /// <summary>Opens the file for each line, so that it may be renamed or truncated at any time.</summary>
+    private static void Append(string path, byte[] bytes)
+    {
+        using var file = new FileStream(path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
+        file.Write(bytes);
+    }
+}

@@ -1,0 +1,69 @@
+using System.Net.Sockets;
+using System.Text;
+using Kvorum.Server;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Cli.Serve;
+
+/// <summary>Reports to the service manager as sd_notify(3) describes; does nothing without one.</summary>
+internal sealed class SystemdNotifier(string? socketPath, ILogger log)
+{
+    public const string Variable = "NOTIFY_SOCKET";
+
+    /// <summary>
+    /// A node without a quorum counts as started after this time. Otherwise systemd would kill the first node of a
+    /// cluster, or the last survivor, while it waits for the others.
+    /// </summary>
+    private static readonly TimeSpan QuorumWaitMax = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan ExtendInterval = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>Keeps the start timeout from ending a long recovery. Dispose the result when it is over.</summary>
+    public IDisposable? ExtendStart() => socketPath is null
+        ? null
+        : TimeProvider.System.CreateTimer(
+            _ => Send($"EXTEND_TIMEOUT_USEC={(long)(6 * ExtendInterval).TotalMicroseconds}"), null, ExtendInterval,
+            ExtendInterval);
+
+    /// <summary>Reports readiness once the node serves linearizable reads, unless it ends first.</summary>
+    public async Task ReportReadyAsync(KvorumServer server, Task ended)
+    {
+        var readiness = new Readiness(server.Context);
+        var began = TimeProvider.System.GetTimestamp();
+        while (socketPath is not null && !ended.IsCompleted)
+        {
+            var checks = await readiness.ReadyAsync(CancellationToken.None).ConfigureAwait(false);
+            if (checks.All(check => check.Holds) || TimeProvider.System.GetElapsedTime(began) > QuorumWaitMax)
+            {
+                Send("READY=1");
+                return;
+            }
+
+            await Task.Delay(ProbeInterval).ConfigureAwait(false);
+        }
+    }
+
+    public void ReportStopping() => Send("STOPPING=1");
+
+    private void Send(string state)
+    {
+        if (socketPath is not [var first, .. var rest])
+        {
+            return;
+        }
+
+        try
+        {
+            using var socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
+            socket.SendTimeout = 1000;
+            socket.SendTo(
+                Encoding.ASCII.GetBytes(state), new UnixDomainSocketEndPoint(first == '@' ? $"\0{rest}" : socketPath));
+        }
+        catch (Exception e) when (e is SocketException or ArgumentException)
+        {
+            log.NotifyFailed(TypedText.Quote(socketPath), e.Message);
+        }
+    }
+}

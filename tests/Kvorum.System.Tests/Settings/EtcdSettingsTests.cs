@@ -1,0 +1,241 @@
+using System.CommandLine;
+using System.Net.Security;
+using System.Text.RegularExpressions;
+using Kvorum.Cli;
+using Kvorum.Cli.Serve;
+using Kvorum.Server;
+using Kvorum.SystemTests.Input;
+using Kvorum.SystemTests.Running;
+
+namespace Kvorum.SystemTests.Settings;
+
+/// <summary>etcd's flags, file and variables, without a process.</summary>
+public sealed class EtcdSettingsTests : IDisposable
+{
+    private readonly TemporaryDirectory _directory = new();
+    private readonly List<string> _warnings = [];
+
+    /// <summary>A row that says "honored" must change what the server or the log is given.</summary>
+    [Fact]
+    public void Every_honored_flag_reaches_the_server()
+    {
+        var values = new Dictionary<string, string>
+        {
+            ["URLS"] = "http://127.0.0.1:7",
+            ["true|false"] = "true",
+            ["TIME"] = "7s",
+            ["MS"] = "700",
+            ["heartbeat-interval"] = "70",
+            ["initial-cluster"] = "default=http://127.0.0.1:2380,b=http://127.0.0.1:7",
+            ["initial-cluster-state"] = "existing",
+            ["auto-compaction-mode"] = "revision",
+            ["max-request-bytes"] = "7000000",
+            ["cipher-suites"] = "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305",
+            ["tls-min-version"] = "TLS1.3",
+            ["tls-max-version"] = "TLS1.2",
+            ["log-level"] = "fatal",
+            ["log-format"] = "json",
+        };
+        var plain = Describe(Read(new() { ["auto-compaction-retention"] = "1" }));
+        Assert.Distinct(EtcdFlagTable.All.Select(flag => flag.Name));
+        Assert.All(EtcdFlagTable.All.Where(flag => flag.Key != "config-file"), flag =>
+        {
+            var setting = ServeSettingsTable.Find(flag.Key);
+            Assert.Equal(flag.Row.Treatment is Treatment.Honored, setting is not null);
+            if (setting is not null)
+            {
+                var value = values.GetValueOrDefault(flag.Key) ?? values.GetValueOrDefault(setting.ValueName, "7");
+                Assert.NotEqual(plain, Describe(Read(new() { ["auto-compaction-retention"] = "1", [flag.Name] = value })));
+            }
+        });
+    }
+
+    [Fact]
+    public async Task Every_flag_of_the_installed_etcd_is_in_the_table()
+    {
+        Tool.Require("etcd", "Debian's etcd-server");
+        using var etcd = KvorumProcess.Start("etcd", ["--help"], new Dictionary<string, string>());
+        await etcd.WaitForExitAsync(Wait.Usual);
+        var flags = Regex.Matches($"{etcd.Output}\n{etcd.Errors}", "^  --([a-z0-9-]+)", RegexOptions.Multiline);
+        Assert.True(flags.Count > 60);
+        Assert.All(flags, flag => Assert.NotNull(EtcdFlagTable.Find(flag.Groups[1].Value)));
+    }
+
+    [Theory]
+    [InlineData("max-wals", "5", "warning", "--max-wals has no effect")]
+    [InlineData("feature-gates", "InitialCorruptCheck=true", "warning", "has no effect")]
+    [InlineData("unsafe-no-fsync", "false", "nothing", "")]
+    [InlineData("proxy", "off", "nothing", "")]
+    [InlineData("discovery", "", "nothing", "")]
+    [InlineData("unsafe-no-fsync", "T", "error", "not supported unless it is false")]
+    [InlineData("discovery-srv", "example.com", "error", "Use --initial-cluster")]
+    [InlineData("max-wals", "five", "error", "a whole number")]
+    [InlineData("pre-vote", "ture", "error", "true or false")]
+    [InlineData("feature-gates", "InitialCoruptCheck=true", "error", "NAME=true")]
+    [InlineData("grpc-keepalive-interval", "30", "error", "a duration such as 5s")]
+    [InlineData("cipher-suites", "TLS_RSA_WITH_NULL_SHA", "error", "is unknown")]
+    [InlineData("tls-min-version", "TLS1.1", "error", "TLS1.2 or TLS1.3")]
+    [InlineData("listen-client-urls", "unix://", "error", "unix:///PATH")]
+    public void A_flag_is_accepted_with_one_warning_or_refused(string name, string value, string result, string expected)
+    {
+        var error = Record.Exception(() => Read(new() { [name] = value }));
+        Assert.Equal(result, error is UsageException ? "error" : _warnings is [_] ? "warning" : "nothing");
+        Assert.Contains(expected, error?.Message ?? string.Concat(_warnings), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("-name a -name=b -pre-vote -wal-dir= -quota-backend-bytes -1 --cert-file=", true)]
+    [InlineData("--name b --debug=false --quota-backend-bytes=-1 -log-outputs=default", false)]
+    public void A_command_line_of_etcd_starts_a_node(string line, bool isNamedEtcd)
+    {
+        var (settings, errors) = Parse(EtcdCommandLine.Translate(line.Split(' '), isNamedEtcd, _ => null));
+        Assert.Empty(errors);
+        Assert.Equal(("b", long.MaxValue, true), (settings.Name, settings.QuotaBackendBytes, settings.AllowInsecure));
+    }
+
+    [Fact]
+    public void Other_command_lines_keep_their_meaning()
+    {
+        Assert.All(
+            (string[][])[[], ["--version"], ["put", "-name", "-v"]],
+            args => Assert.Equal(args, EtcdCommandLine.Translate(args, false, name => name == "ETCD_NAME" ? "a" : null)));
+        Assert.Equal("serve", EtcdCommandLine.Translate([], false, _ => "set")[0]);
+        Assert.NotEmpty(Parse(EtcdCommandLine.Translate(["--nmae", "a"], true, _ => null)).Errors);
+        Assert.NotEmpty(Parse(EtcdCommandLine.Translate(["--name", "--data-dir=a"], true, _ => null)).Errors);
+        var (settings, _) = Parse(EtcdCommandLine.Translate(["serve", "-name", "a"], false, _ => null));
+        Assert.Equal(("a", false), (settings.Name, settings.AllowInsecure));
+    }
+
+    [Fact]
+    public void A_yaml_file_is_read_however_it_was_saved()
+    {
+        const string Yaml = """
+            # A comment.
+            name: 'n1'
+            data-dir: größe
+            wal-dir:
+            discovery: ""
+            proxy: 'off'
+            watch-progress-notify-interval: 5000000000
+            cipher-suites: [
+              TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256
+            ]
+            client-transport-security: &tls
+              cert-file: /c
+              client-cert-auth: yes
+              allowed-hostname:
+                - a
+                - b
+            peer-transport-security: *tls
+            socket-options:
+            """;
+        var path = _directory.At("etcd.conf.yml");
+        Assert.All(SavedForms.Of(Yaml), saved =>
+        {
+            File.WriteAllBytes(path, saved);
+            var settings = Read([], new() { ["ETCD_CONFIG_FILE"] = path, ["ETCD_NAME"] = "other" });
+            Assert.Equal(("n1", "größe", null), (settings.Name, settings.DataDir, settings.WalDir));
+            Assert.Equal(TimeSpan.FromSeconds(5), settings.WatchProgressInterval);
+            Assert.Equal([TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256], settings.CipherSuites);
+            Assert.All([settings.ClientTls, settings.PeerTls], tls => Assert.Equal(
+                ("/c", true, "ab"), (tls.CertificatePath, tls.DemandsCertificate, string.Concat(tls.AllowedHostnames))));
+        });
+        Assert.Empty(_warnings);
+    }
+
+    [Theory]
+    [InlineData("nmae: a", "'nmae'")]
+    [InlineData("client-transport-security:\n  name: a", "'client-transport-security.name'")]
+    [InlineData("client-transport-security: true", "'client-transport-security'")]
+    [InlineData("cert-file: a\nclient-transport-security: {cert-file: b}", "twice")]
+    [InlineData("name: a\n\tdata-dir: b", "line ")]
+    [InlineData("name: [[[a]]]", "list of strings")]
+    [InlineData("name: *a", "after its anchor")]
+    [InlineData("name: a\n---\nname: b", "one document")]
+    [InlineData("ETCD_NAME=a", "lines such as")]
+    [InlineData("# only a comment", "found nothing")]
+    [InlineData("""{"peer-transport-security": {"auto-tls": "maybe"}}""", "--peer-auto-tls: expected true or false")]
+    public void A_wrong_file_is_refused_with_the_cause(string content, string expected)
+    {
+        var path = _directory.At("etcd.conf.yml");
+        File.WriteAllText(path, content);
+        var error = Assert.Throws<UsageException>(() => Read(new() { ["config-file"] = path }));
+        Assert.Contains(expected, error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Variables_of_etcd_rank_lowest_and_in_its_place_the_file_ranks_highest()
+    {
+        var path = _directory.At("settings.yml");
+        File.WriteAllText(path, "election-timeout: 2001\nsnapshot-count: 1");
+        var flags = new Dictionary<string, string> { ["config-file"] = path, ["snapshot-count"] = "2" };
+        var settings = Read(flags, new()
+        {
+            ["ETCD_ELECTION_TIMEOUT"] = "2002",
+            ["ETCD_HEARTBEAT_INTERVAL"] = "\"102\"\r",
+            ["ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES"] = "5",
+            ["KVORUM_TRAILING_ENTRIES"] = "6",
+            ["ETCD_NMAE"] = "a",
+        });
+        Assert.Equal((2001, 102), (settings.ElectionTimeout.TotalMilliseconds, settings.HeartbeatInterval.Milliseconds));
+        Assert.Equal((6UL, 2), (settings.TrailingEntries, settings.SnapshotCount));
+        Assert.Contains("ETCD_NMAE", Assert.Single(_warnings), StringComparison.Ordinal);
+        Assert.Equal(1, Read(new(flags) { [EtcdCommandLine.AsEtcd] = "true" }).SnapshotCount);
+        Assert.Throws<UsageException>(() => Read([], new() { ["ETCD_UNSAFE_NO_FSYNC"] = "true" }));
+    }
+
+    [Fact]
+    public void Variables_of_etcd_never_move_a_node_away_from_its_data()
+    {
+        // The default directory is relative, so the test's own name keeps it apart.
+        var name = $"node-{Guid.NewGuid():N}";
+        var (own, other) = ($"{name}.kvorum", _directory.At("other"));
+        var flags = new Dictionary<string, string> { ["name"] = name };
+        var variables = new Dictionary<string, string> { ["ETCD_DATA_DIR"] = other, ["ETCD_CLIENT_CERT_AUTH"] = "1" };
+        var note = MemberNote.Initial(Read(flags).ToServerOptions(), snapshot: null);
+        Assert.Equal(other, Read(flags, variables).DataDir);
+        try
+        {
+            note.Save(Path.GetFullPath(own));
+            var kept = Read(flags, variables);
+            Assert.Equal((own, true), (kept.DataDir, kept.ClientTls.DemandsCertificate));
+            Assert.Contains("ETCD_DATA_DIR", Assert.Single(_warnings), StringComparison.Ordinal);
+            Assert.Equal(note.Token, Read(flags, new() { ["ETCD_INITIAL_CLUSTER_TOKEN"] = "t" }).InitialClusterToken);
+            note.Save(other);
+            Assert.Contains("both", Assert.Throws<UsageException>(() => Read(flags, variables)).Message);
+        }
+        finally
+        {
+            Directory.Delete(own, recursive: true);
+        }
+    }
+
+    public void Dispose() => _directory.Dispose();
+
+    private static string Describe(ServeSettings settings) =>
+        Describe((settings.ToServerOptions(), settings.LogOutputs, settings.LogFormat, settings.LogLevel));
+
+    /// <summary>A record prints neither its internal properties nor the items of its lists.</summary>
+    private static string Describe(object? value) => value switch
+    {
+        System.Runtime.CompilerServices.ITuple tuple => Describe(Enumerable.Range(0, tuple.Length).Select(i => tuple[i])),
+        System.Collections.IEnumerable items and not string => string.Join(';', items.Cast<object>().Select(Describe)),
+        ServerOptions or TlsFiles or ClientPortOptions or AuthOptions => Describe(value.GetType()
+            .GetFields(System.Reflection.BindingFlags.Instance | System.Reflection.BindingFlags.NonPublic)
+            .Select(field => field.GetValue(value))),
+        _ => $"{value}",
+    };
+
+    private (ServeSettings Settings, IEnumerable<string> Errors) Parse(string[] args)
+    {
+        var command = new Command("serve");
+        var options = new SettingOptions(command, _ => true);
+        var parsed = command.Parse(args[1..]);
+        return parsed.Errors.Count > 0
+            ? (new(), parsed.Errors.Select(error => error.Message))
+            : (options.Read(parsed, _warnings, readsEtcdVariables: false), []);
+    }
+
+    private ServeSettings Read(Dictionary<string, string> flags, Dictionary<string, string>? environment = null) =>
+        ServeSettingsReader.Read(flags, environment ?? [], _warnings);
+}
