@@ -101,6 +101,9 @@ public sealed class KvMachine
     /// <summary>Users, roles and tokens as of the last entry applied, never older than a view. Any thread.</summary>
     public AuthState Auth => _kv.Auth.State;
 
+    /// <summary>Keys put and deleted by the entries that this instance applied; not part of the state.</summary>
+    public (long Put, long Deleted) KeysChanged => (_kv.KeysPut, _kv.KeysDeleted);
+
     public int SessionCount => _sessions.Count;
 
     public int LeaseCount => _leases.Count;

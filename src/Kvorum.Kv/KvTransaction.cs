@@ -38,6 +38,10 @@ internal sealed class KvTransaction(
 
     public ulong Hash => _hash.Value;
 
+    public long KeysPut { get; private set; }
+
+    public long KeysDeleted { get; private set; }
+
     public AlarmTable Alarms => alarms;
 
     public required AuthTable Auth { get; init; }
@@ -308,6 +312,7 @@ internal sealed class KvTransaction(
     private RowHeader NextHeader(ReadOnlySpan<byte> key, long lease, bool isUpdate, in RowHeader previous)
     {
         Invariant.Holds(key.Length is > 0 and <= KvLimits.KeyBytesMax, "A key in the log has 1 to 65535 bytes.");
+        KeysPut++;
         var main = _before + 1;
         var create = isUpdate ? previous.CreateRevision : main;
         var version = isUpdate ? previous.Version + 1 : 1;
@@ -335,6 +340,7 @@ internal sealed class KvTransaction(
         DetachFromLease(key);
         var revision = new Revision(_before + 1, _writes);
         engine.Delete(key, revision);
+        KeysDeleted++;
         Written?.Invoke(new Row(key, default, new RowHeader(revision, 0, 0, 0, IsTombstone: true)));
         _writes++;
         _hash.Add(key);

@@ -17,7 +17,7 @@ public sealed class KvorumTestNode
         DataPath = dataPath;
         ClientUrl = clientUrl;
         Door = door;
-        Kvorum = new GatedKvorum(new Caller(FrontEnd.Embedded), () => _gate ?? throw new NodeNotStartedException(name));
+        Kvorum = new GatedKvorum(() => _gate ?? throw new NodeNotStartedException(name));
     }
 
     /// <summary>"n1" for the first one.</summary>

@@ -91,7 +91,8 @@ public sealed class FrozenLink : IDisposable
             while (await from.GetStream().ReadAsync(block, _end.Token) is > 0 and var count)
             {
                 await _open.Task.WaitAsync(_end.Token);
-                await to.GetStream().WriteAsync(block.AsMemory(0, isResponse && _dropsResponses ? 0 : count), _end.Token);
+                count = isResponse && _dropsResponses ? 0 : count;
+                await to.GetStream().WriteAsync(block.AsMemory(0, count), _end.Token);
             }
         }
         catch (Exception e) when (e is OperationCanceledException or IOException or ObjectDisposedException)

@@ -76,18 +76,18 @@ public sealed class EmbeddedClusterTests
     public async Task The_gate_tells_the_application_from_its_http_clients()
     {
         await using var programs = new ProgramSet(1);
-        var program = await programs.StartAsync(1);
+        await programs.StartAsync(1);
         var kvorum = programs.Kvorum(1);
+        foreach (var (call, body) in ((string, string)[])[
+            ("user/add", """{"name":"root","options":{"no_password":true}}"""),
+            ("user/grant", """{"user":"root","role":"root"}"""), ("enable", "{}")])
+        {
+            Assert.Equal(200, (await programs.SendAsync(HttpMethod.Post, 1, $"/kvorum/v3/auth/{call}", body)).Status);
+        }
+
         await kvorum.PutTextAsync("colour", "red", Until.Cancel);
-        var gate = program.Services.GetRequiredKeyedService<EmbeddedNode>("").Context!.Gate;
 
-        gate.Admits = caller => caller.FrontEnd is not FrontEnd.Embedded;
-        await Assert.ThrowsAsync<CallerRefusedException>(() => kvorum.PutTextAsync("colour", "blue", Until.Cancel));
-        await Assert.ThrowsAsync<CallerRefusedException>(() => kvorum.GetTextAsync("colour", cancel: Until.Cancel));
-        Assert.Equal(200, (await programs.GetAsync(1, "/kvorum/v1/kv/colour")).Status);
-
-        gate.Admits = caller => caller.FrontEnd is FrontEnd.Embedded;
-        Assert.Equal(403, (await programs.GetAsync(1, "/kvorum/v1/kv/colour")).Status);
+        Assert.Equal(401, (await programs.GetAsync(1, "/kvorum/v1/kv/colour")).Status);
         Assert.Equal("red", await kvorum.GetTextAsync("colour", cancel: Until.Cancel));
     }
 

@@ -46,7 +46,8 @@ public sealed partial class FolderTests
         [
             .. Repository.SourceFiles().Where(path =>
                 Regex.IsMatch(path, "^src/Kvorum.Server/(Etcd|Grpc|Rest|Status|Dashboard|Metrics)/")
-                && Regex.IsMatch(CodeText.Strip(Repository.Read(path)), @"\b(IKvorum|KvorumNode|NodeFor|ForServer)\b")),
+                && Regex.IsMatch(
+                    CodeText.Strip(Repository.Read(path)), @"\b(IKvorum|KvorumNode|RunningNode|ForServer)\b")),
         ],
         "Call the node through ClientRequest:");
 

@@ -270,6 +270,7 @@ internal sealed class Applier
         }
 
         Report();
+        (_metrics.KeysPut, _metrics.KeysDeleted) = _machine.KeysChanged;
         Observer?.Applied(span, _results.AsSpan(0, span.Length), _machine.StateHash);
         _proposals.Settle(span, _results);
         _reads.Applied(_machine.Applied, _completions);

@@ -139,6 +139,8 @@ public sealed class NodeMetrics
     public long ReadsConfirmed;
     public long ReadsFailed;
     public long EntriesApplied;
+    public long KeysPut;
+    public long KeysDeleted;
     public long LeaderChanges;
     public long SnapshotsTaken;
     public long SnapshotsInstalled;

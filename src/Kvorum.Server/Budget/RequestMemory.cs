@@ -43,6 +43,8 @@ internal sealed class RequestMemory : IDisposable
 
     public Reservation Response => _response ??= new Reservation(Budget, MemoryUse.Responses);
 
+    public bool HoldsResponse => _response is { Bytes: > 0 };
+
     /// <summary>The request had an effect or has paid in advance, so its response is never refused.</summary>
     public bool MustRespond { get; set; }
 
@@ -133,7 +135,7 @@ internal sealed class RequestMemory : IDisposable
         _body is { Bytes: > 0 } ? new TransferDeadline(Budget, _http, ServerLimits.SenderGrace) : null;
 
     /// <summary>The deadline for reading the response; null while nothing is reserved for it.</summary>
-    public TransferDeadline? BeginSending() => _response is { Bytes: > 0 } || _body is { Bytes: > 0 }
+    public TransferDeadline? BeginSending() => HoldsResponse || _body is { Bytes: > 0 }
         ? new TransferDeadline(Budget, _http, ServerLimits.ReaderGrace)
         : null;
 

@@ -39,7 +39,6 @@ internal sealed class EmbeddedNode : IHostedLifecycleService, IAsyncDisposable
         _logger = _loggers.CreateLogger<EmbeddedNode>();
         _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         Kvorum = new GatedKvorum(
-            new Caller(FrontEnd.Embedded),
             () => Context?.Gate ?? throw new NodeNotStartedException(key.Length > 0 ? key : "of this program"));
     }
 

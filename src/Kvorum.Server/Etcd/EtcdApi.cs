@@ -12,9 +12,9 @@ internal static class EtcdApi
     /// <summary>Takes gRPC calls and those of the JSON gateway out of the pipeline; all else goes on.</summary>
     public static void UseEtcd(this IApplicationBuilder app, ServerContext context, ILogger logger)
     {
-        var methods = Methods(context, logger);
-        context.Gate.GrpcCalls.Register(
-            methods.Select(one => new CountedMethod(one.Path, one.Service, one.Name, one.Kind)));
+        var counters = context.Gate.GrpcCalls;
+        var methods = Methods(context, logger).ConvertAll(
+            method => new CountedMethod(method, counters.Of(method.Service, method.Name, method.Kind)));
         var host = new GrpcHost(methods, context, logger);
         var gateway = new JsonGateway(methods, context, logger);
         app.UseWhen(

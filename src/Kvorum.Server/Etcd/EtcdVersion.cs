@@ -5,9 +5,15 @@ namespace Kvorum.Server.Etcd;
 /// <summary>The version of etcd whose interface this is: clients switch features on by it.</summary>
 internal static class EtcdVersion
 {
-    public const string Server = "3.5.21";
+    public const string Minor = "3.5";
 
-    private const string Body = """{"etcdserver":"3.5.21","etcdcluster":"3.5.0"}""";
+    /// <summary>The oldest external etcd that kubeadm accepts.</summary>
+    public const string Server = $"{Minor}.24";
+
+    /// <summary>The cluster version, and that of the database in a snapshot.</summary>
+    public const string Storage = $"{Minor}.0";
+
+    private const string Body = $$"""{"etcdserver":"{{Server}}","etcdcluster":"{{Storage}}","storage":"{{Storage}}"}""";
 
     public static FixedRoute Route { get; } = new("/version", http =>
     {

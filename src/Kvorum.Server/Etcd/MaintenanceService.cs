@@ -29,6 +29,7 @@ internal sealed class MaintenanceService(EtcdNode node)
         {
             Header = node.Header(node.Revision),
             Version = EtcdVersion.Server,
+            StorageVersion = EtcdVersion.Storage,
             DbSize = status.EngineBytes,
             DbSizeInUse = status.EngineBytes,
             DbSizeQuota = status.EngineBytesMax == long.MaxValue ? 0 : status.EngineBytesMax,
@@ -36,7 +37,7 @@ internal sealed class MaintenanceService(EtcdNode node)
             RaftIndex = status.CommitIndex,
             RaftTerm = status.Term,
             RaftAppliedIndex = status.AppliedIndex,
-            IsLearner = !status.Members.Any(member => member.Node == status.Node && member.IsVoter),
+            IsLearner = Readiness.IsLearner(status),
         };
         if (status.Leader is null)
         {

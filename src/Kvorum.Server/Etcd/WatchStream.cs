@@ -50,6 +50,8 @@ internal sealed class WatchStream : IDisposable
     private long _unflushedBytes;
     private bool _isProgressAsked;
     private ITimer? _ticker;
+    private ITimer? _progressRetry;
+    private TimeSpan _progressDelay;
     private volatile bool _isAuthMarkQueued;
     private ulong _checkedAuthRevision;
 
@@ -86,6 +88,7 @@ internal sealed class WatchStream : IDisposable
     public void Dispose()
     {
         _ticker?.Dispose();
+        _progressRetry?.Dispose();
         foreach (var watcher in _watchers.Values)
         {
             watcher.Watcher.Dispose();
@@ -145,7 +148,6 @@ internal sealed class WatchStream : IDisposable
 
             if (_isProgressAsked && _lagging == 0)
             {
-                _isProgressAsked = false;
                 TellProgress();
             }
 
@@ -192,7 +194,7 @@ internal sealed class WatchStream : IDisposable
                 Cancel(request.CancelRequest.WatchId);
                 break;
             case V3.WatchRequest.RequestUnionOneofCase.ProgressRequest:
-                _isProgressAsked = true;
+                (_isProgressAsked, _progressDelay) = (true, WatchStreamLimits.ProgressDelayMin);
                 break;
             default:
                 break; // As etcd: what it does not know it passes over.
@@ -532,10 +534,27 @@ internal sealed class WatchStream : IDisposable
         var revision = _watchers.Count == 0 ? _node.Revision : long.MaxValue;
         foreach (var watcher in _watchers.Values)
         {
-            revision = Math.Min(revision, watcher.Watcher.CurrentRevision);
+            var current = watcher.Watcher.CurrentRevision;
+            if (watcher.StartsAfter(current))
+            {
+                RetryProgress();
+                return;
+            }
+
+            revision = Math.Min(revision, current);
         }
 
+        _isProgressAsked = false;
         _responses.Add(new V3.WatchResponse { Header = _node.Header(revision), WatchId = -1 });
+    }
+
+    /// <summary>Writes to other keys do not wake the stream, so it looks again, less and less often.</summary>
+    private void RetryProgress()
+    {
+        _progressRetry?.Dispose();
+        _progressRetry = _node.Context.Time.CreateTimer(
+            _ => _work.Writer.TryWrite(TickMark), null, _progressDelay, Timeout.InfiniteTimeSpan);
+        _progressDelay *= _progressDelay < WatchStreamLimits.ProgressDelayMax ? 2 : 1;
     }
 
     /// <summary>Watchers that ask for it hear now and then how far they are, even when nothing happens.</summary>
@@ -545,7 +564,8 @@ internal sealed class WatchStream : IDisposable
         foreach (var watcher in _watchers.Values)
         {
             if (watcher.WantsProgress && watcher.IsCurrent
-                && time.GetElapsedTime(watcher.ToldAt) >= _node.Context.Options.WatchProgressInterval)
+                && time.GetElapsedTime(watcher.ToldAt) >= _node.Context.Options.WatchProgressInterval
+                && !watcher.StartsAfter(watcher.Watcher.CurrentRevision))
             {
                 watcher.ToldAt = time.GetTimestamp();
                 _responses.Add(new V3.WatchResponse
@@ -555,27 +575,5 @@ internal sealed class WatchStream : IDisposable
                 });
             }
         }
-    }
-
-    /// <summary>A watcher as the stream's caller knows it.</summary>
-    private sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequest create)
-    {
-        public long Id { get; } = id;
-
-        public Watcher Watcher { get; set; } = watcher;
-
-        public bool WantsPrevious { get; } = create.PrevKv;
-
-        public bool WantsProgress { get; } = create.ProgressNotify;
-
-        public bool IsFragmented { get; } = create.Fragment;
-
-        /// <summary>Nothing waits for it, as far as was seen.</summary>
-        public bool IsCurrent { get; set; }
-
-        /// <summary>Every event up to it was sent.</summary>
-        public long Revision { get; set; }
-
-        public long ToldAt { get; set; }
     }
 }

@@ -23,4 +23,9 @@ internal static class WatchStreamLimits
 
     /// <summary>Requests and watchers served before what was written is sent.</summary>
     public const int WorkPerTurnMax = 1_024;
+
+    /// <summary>Pauses between attempts to answer a progress request that a future watcher holds back.</summary>
+    public static readonly TimeSpan ProgressDelayMin = TimeSpan.FromMilliseconds(10);
+
+    public static readonly TimeSpan ProgressDelayMax = TimeSpan.FromSeconds(10);
 }

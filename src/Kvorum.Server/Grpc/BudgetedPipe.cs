@@ -10,6 +10,8 @@ internal abstract class BudgetedPipe(GrpcCall call, int copies) : MessagePipe
     private List<IMessage>? _messages;
     private long _bytes;
 
+    public MethodCounters? Counters { get; init; }
+
     protected GrpcCall Call { get; } = call;
 
     public override void Add(IMessage message)
@@ -26,6 +28,7 @@ internal abstract class BudgetedPipe(GrpcCall call, int copies) : MessagePipe
         }
 
         Call.Memory.RequireResponse(_bytes * copies);
+        Counters?.CountSent(_bytes);
         (_messages, _bytes) = (null, 0);
         using var deadline = Call.Memory.BeginSending();
         await SendAsync(messages, deadline, cancel).ConfigureAwait(false);

@@ -23,11 +23,13 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
     /// <summary>A small response leaves together with the trailers.</summary>
     public override ValueTask SendOnlyAsync(IMessage message, GrpcCall call)
     {
-        if (message.CalculateSize() > MemoryCosts.IncludedBytes)
+        var bytes = message.CalculateSize();
+        if (bytes > MemoryCosts.IncludedBytes)
         {
             return base.SendOnlyAsync(message, call);
         }
 
+        Counters?.CountSent(bytes);
         GrpcFraming.Write(_output, message);
         return default;
     }
@@ -86,7 +88,11 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
                     var isWhole = GrpcFraming.TryTake(ref rest, GrpcLimits.MessageBytesMax, out var message);
                     var length = isWhole ? message.Length : AnnouncedLength(rest);
                     await Call.Memory.ReserveBodyAsync(length, MemoryCosts.BodyCopies).ConfigureAwait(false);
-                    request = isWhole ? Parse(parser, message) : null;
+                    if (isWhole)
+                    {
+                        Counters?.CountReceived(length);
+                        request = Parse(parser, message);
+                    }
                 }
 
                 if ((request is not null && !isOnly) || (read.IsCompleted && rest.IsEmpty))

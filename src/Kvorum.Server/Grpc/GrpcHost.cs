@@ -11,21 +11,23 @@ using Microsoft.Extensions.Primitives;
 
 namespace Kvorum.Server.Grpc;
 
+internal sealed record CountedMethod(GrpcMethod Method, MethodCounters Counters);
+
 /// <summary>gRPC over Kestrel's HTTP/2: finds the method of a call, runs it, and tells how it ended.</summary>
 internal sealed class GrpcHost
 {
     private const string IdentityEncoding = "identity";
 
     private static readonly StringValues OkStatus = "0";
-    private readonly FrozenDictionary<string, GrpcMethod> _methods;
+    private readonly FrozenDictionary<string, CountedMethod> _methods;
     private readonly FrozenSet<string> _services;
     private readonly ServerContext _context;
     private readonly ILogger _logger;
 
-    public GrpcHost(IEnumerable<GrpcMethod> methods, ServerContext context, ILogger logger)
+    public GrpcHost(IEnumerable<CountedMethod> methods, ServerContext context, ILogger logger)
     {
-        _methods = methods.ToFrozenDictionary(method => method.Path, StringComparer.Ordinal);
-        _services = _methods.Values.Select(method => method.Service).ToFrozenSet(StringComparer.Ordinal);
+        _methods = methods.ToFrozenDictionary(one => one.Method.Path, StringComparer.Ordinal);
+        _services = _methods.Values.Select(one => one.Method.Service).ToFrozenSet(StringComparer.Ordinal);
         _context = context;
         _logger = logger;
     }
@@ -47,12 +49,14 @@ internal sealed class GrpcHost
 
         var response = http.Response;
         response.ContentType = GrpcText.ContentType;
-        if (!_methods.TryGetValue(request.Path.Value ?? "", out var method))
+        if (!_methods.TryGetValue(request.Path.Value ?? "", out var found))
         {
             Fail(http, GrpcStatusCode.Unimplemented, Unknown(request.Path.Value ?? ""));
             return;
         }
 
+        var (method, counters) = found;
+        counters.CountStarted();
         HintAtLeader(http);
         var code = GrpcStatusCode.Ok;
         GrpcCall? call = null;
@@ -68,7 +72,7 @@ internal sealed class GrpcHost
                 http, GrpcCall.TimeoutOf(request), isJson: false,
                 method.MayLast ? _context.NodeStreamsEnd : null, _context, method.Use);
             await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
-            await method.RunAsync(http, call, new FramePipe(http, call)).ConfigureAwait(false);
+            await method.RunAsync(http, call, new FramePipe(http, call) { Counters = counters }).ConfigureAwait(false);
             call.Succeeded = true;
             Trailers(http)[GrpcText.StatusHeader] = OkStatus;
         }
@@ -99,9 +103,8 @@ internal sealed class GrpcHost
         finally
         {
             call?.Dispose();
+            counters.CountHandled(code, call);
         }
-
-        _context.Gate.GrpcCalls.Count(method.Path, code);
     }
 
     /// <summary>A stream's body has no end; only the size of its messages is limited.</summary>

@@ -19,6 +19,9 @@ internal static class HealthRoutes
             .. Checks(
                 "readyz", readiness.ReadyAsync,
                 [Readiness.DataCorruption, Readiness.SerializableRead, Readiness.LinearizableRead]),
+            new FixedRoute(
+                $"/readyz/{Readiness.NonLearner}",
+                request => AnswerAsync(request, Readiness.NonLearner, [readiness.Voting()])),
         ];
     }
 

@@ -21,6 +21,8 @@ internal sealed class Readiness(ServerContext context)
 
     public const string DataCorruption = "data_corruption";
 
+    public const string NonLearner = "non_learner";
+
     /// <summary>How long the confirming read may take; a probe usually gives up after 1 s itself.</summary>
     private static readonly TimeSpan ReadTimeoutMin = TimeSpan.FromMilliseconds(900);
 
@@ -29,6 +31,12 @@ internal sealed class Readiness(ServerContext context)
 
     /// <summary>Grows with the election timeout, which is raised where round trips are long.</summary>
     private TimeSpan ReadTimeout => ReadTimeoutMin * Math.Max(1, context.Options.ElectionTimeout.TotalSeconds);
+
+    public static bool IsLearner(NodeStatus status) =>
+        !status.Members.Any(member => member.Node == status.Node && member.IsVoter);
+
+    /// <summary>Unlike in etcd it is no part of readiness, because a learner serves every request.</summary>
+    public HealthCheck Voting() => new(NonLearner, IsLearner(context.Status) ? "the member is a learner" : null);
 
     /// <summary>Whether the process should be left running: false only when its node has stopped by itself.</summary>
     /// <remarks>Why it stopped is in its log: the reason may name files, and anybody may ask here.</remarks>

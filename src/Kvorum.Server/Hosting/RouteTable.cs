@@ -47,6 +47,7 @@ internal static class RouteTable
     private static void UseFirst(ApplicationBuilder app, ServerContext context, ILogger logger)
     {
         app.Use(next => request => CountAsync(request, next, context.Gate.Requests));
+        context.Gate.SlowRequests ??= new SlowRequestLog(context, logger);
         new Origins(context).Use(app);
         app.UseEtcd(context, logger);
     }

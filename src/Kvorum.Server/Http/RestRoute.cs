@@ -168,7 +168,7 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
             case "/start": return Start;
             case "/health" or "/livez" or "/readyz" or "/metrics": return HostPath;
             case "/livez/serializable_read" or "/readyz/data_corruption" or "/readyz/serializable_read"
-                or "/readyz/linearizable_read":
+                or "/readyz/linearizable_read" or "/readyz/non_learner":
                 return HostPath;
             case "/dashboard": return DashboardFile;
             case "/dashboard/feed": return Feed;

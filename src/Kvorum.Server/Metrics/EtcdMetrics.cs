@@ -1,6 +1,5 @@
 using Kvorum.Node;
-using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Etcd;
 
 namespace Kvorum.Server;
 
@@ -32,13 +31,26 @@ internal static class EtcdMetrics
         page.Gauge(
             "etcd_mvcc_db_total_size_in_use_in_bytes",
             "Bytes in use by the storage engine; equals the total size.", status.EngineBytes);
+
+        // Not 0 for no quota: etcd's alert rules divide by it.
         page.Gauge(
-            "etcd_server_quota_backend_bytes", "Storage quota in bytes; 0 if unlimited.",
-            status.EngineBytesMax == long.MaxValue ? 0 : status.EngineBytesMax);
+            "etcd_server_quota_backend_bytes", "Storage quota in bytes; 2^63 if unlimited.", status.EngineBytesMax);
         page.Gauge("etcd_debugging_mvcc_keys_total", "Number of keys.", status.KeyCount);
         page.Gauge("etcd_debugging_mvcc_watcher_total", "Watchers on this node.",
             Volatile.Read(ref metrics.Watchers));
-        WriteCalls(page, context.Gate.GrpcCalls);
+        page.Counter("etcd_mvcc_put_total", "Keys written by applied entries.", Volatile.Read(ref metrics.KeysPut));
+        page.Counter("etcd_mvcc_delete_total", "Keys deleted by applied entries.",
+            Volatile.Read(ref metrics.KeysDeleted));
+        WriteVersions(page);
+        GrpcMetrics.Write(page, context.Gate.GrpcCalls.All());
+    }
+
+    private static void WriteVersions(PrometheusWriter page)
+    {
+        page.Header("etcd_server_version", "Always 1; the label is the etcd version that is reported.", "gauge");
+        page.Sample("etcd_server_version", 1, ("server_version", EtcdVersion.Server));
+        page.Header("etcd_cluster_version", "Always 1; the label is its major and minor version.", "gauge");
+        page.Sample("etcd_cluster_version", 1, ("cluster_version", EtcdVersion.Minor));
     }
 
     private static void WriteRoundTrips(PrometheusWriter page, NodeMetrics metrics)
@@ -65,18 +77,6 @@ internal static class EtcdMetrics
             {
                 page.Sample(name, valueOf(traffic), (label, node.ToString("x", null)));
             }
-        }
-    }
-
-    private static void WriteCalls(PrometheusWriter page, GrpcCounters calls)
-    {
-        const string Name = "grpc_server_handled_total";
-        page.Header(Name, "Completed gRPC and JSON gateway calls, by method and status.", "counter");
-        foreach (var (method, code, count) in calls.Read())
-        {
-            page.Sample(Name, count,
-                ("grpc_type", method.Kind), ("grpc_service", method.Service), ("grpc_method", method.Name),
-                ("grpc_code", code is GrpcStatusCode.Ok ? "OK" : code.ToString()));
         }
     }
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Globalization;
 
 namespace Kvorum.Server;
 
@@ -16,6 +17,7 @@ internal static class ProcessMetrics
         {
             page.Gauge("process_open_fds", "Open file descriptors.",
                 Directory.EnumerateFileSystemEntries("/proc/self/fd").Count());
+            page.Gauge("process_max_fds", "Limit of open file descriptors.", OpenFilesMax());
         }
 
         page.Counter("dotnet_gc_pause_seconds_total", "Total garbage collection pause time.",
@@ -34,4 +36,10 @@ internal static class ProcessMetrics
         page.Gauge("dotnet_thread_pool_queue_length", "Work items waiting for a thread.",
             ThreadPool.PendingWorkItemCount);
     }
+
+    /// <summary>The soft limit, from the line "Max open files  SOFT  HARD  files" (proc_pid_limits(5)).</summary>
+    private static double OpenFilesMax() => File.ReadLines("/proc/self/limits")
+        .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+        .Select(words => words is ["Max", "open", "files", var soft, ..] ? soft : null)
+        .Max(soft => long.TryParse(soft, CultureInfo.InvariantCulture, out var limit) ? limit : 0);
 }

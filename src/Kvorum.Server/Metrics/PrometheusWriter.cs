@@ -74,10 +74,14 @@ internal sealed class PrometheusWriter(IBufferWriter<byte> output)
 
     /// <summary>The samples of one histogram of several under the same header.</summary>
     public void Buckets(
-        string name, DurationHistogram durations, params ReadOnlySpan<(string Name, string Value)> labels)
+        string name, DurationHistogram durations, params ReadOnlySpan<(string Name, string Value)> labels) =>
+        Buckets(name, DurationHistogram.BoundsMicroseconds, durations.Counts, durations.SumMicroseconds, labels);
+
+    /// <param name="bounds">In microseconds; <paramref name="counts"/> has one more bucket, without a bound.</param>
+    public void Buckets(
+        string name, ReadOnlySpan<long> bounds, ReadOnlySpan<long> counts, long sumMicroseconds,
+        ReadOnlySpan<(string Name, string Value)> labels)
     {
-        var bounds = DurationHistogram.BoundsMicroseconds;
-        var counts = durations.Counts;
         var total = 0L;
         for (var bucket = 0; bucket < counts.Length; bucket++)
         {
@@ -88,7 +92,7 @@ internal sealed class PrometheusWriter(IBufferWriter<byte> output)
             Sample(name + "_bucket", total, [.. labels, ("le", bound)]);
         }
 
-        Sample(name + "_sum", durations.SumMicroseconds / MicrosecondsPerSecond, labels);
+        Sample(name + "_sum", sumMicroseconds / MicrosecondsPerSecond, labels);
         Sample(name + "_count", total, labels); // Of the buckets just read, so that the two agree.
     }
 

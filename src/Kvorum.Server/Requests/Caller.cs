@@ -14,14 +14,7 @@ internal enum FrontEnd
 
     /// <summary>Health, version and metrics.</summary>
     Monitoring,
-
-    /// <summary>The application that embeds the node.</summary>
-    Embedded,
-
-    /// <summary>The server's own work: the mirror, readiness checks, address updates.</summary>
-    Server,
 }
 
 /// <summary>Who sent a request.</summary>
-/// <param name="Address">Null for a caller in this process.</param>
-internal readonly record struct Caller(FrontEnd FrontEnd, IPAddress? Address = null);
+internal readonly record struct Caller(FrontEnd FrontEnd, IPAddress? Address);

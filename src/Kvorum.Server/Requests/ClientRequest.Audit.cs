@@ -13,6 +13,8 @@ internal partial class ClientRequest
     /// <summary>Set by the front end once the request has ended without an error.</summary>
     public bool Succeeded { get; set; }
 
+    private string Action => _caller.FrontEnd is FrontEnd.Http ? $"{_method} {_action}" : _action;
+
     /// <summary>Records a refusal and returns its exception.</summary>
     public CallerRefusedException Refuse(Refusal refusal, in Need need = default)
     {
@@ -40,8 +42,7 @@ internal partial class ClientRequest
     {
         _isAudited = true;
         _gate.Audit?.Add(new AuditEvent(
-            _principal?.AuditName ?? _claimedUser, _caller.Address,
-            _caller.FrontEnd is FrontEnd.Http ? $"{_method} {_action}" : _action, result, _target)
+            _principal?.AuditName ?? _claimedUser, _caller.Address, Action, result, _target)
         {
             Key = need.Range?.Key ?? default,
             RangeEnd = need.Range?.End ?? default,

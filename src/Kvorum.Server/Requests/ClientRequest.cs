@@ -22,18 +22,18 @@ internal partial class ClientRequest : IDisposable
     private readonly RequestGate _gate;
     private readonly Caller _caller;
     private readonly TimeSpan? _callerTimeout;
-    private readonly long _startedAt;
 
     /// <param name="timeout">The caller's own, for the whole request; it can only shorten the gate's.</param>
-    /// <exception cref="KvorumException">The gate does not admit it.</exception>
+    /// <exception cref="KvorumException">The memory budget does not admit it.</exception>
     public ClientRequest(RequestGate gate, HttpContext http, FrontEnd frontEnd, MemoryUse use, TimeSpan? timeout = null)
     {
         (_gate, Http, _callerTimeout) = (gate, http, timeout);
         _caller = new Caller(frontEnd, http.Connection.RemoteIpAddress);
-        _startedAt = timeout is null ? 0 : gate.Budget.Time.GetTimestamp();
+        _startedAt = timeout is null ? Environment.TickCount64 : gate.Budget.Time.GetTimestamp();
+        _isTimed = use is MemoryUse.Requests;
         _credentials = Credentials.Of(http, isGateway: frontEnd is FrontEnd.Json, gate.TrustsCertificates);
         _method = http.Request.Method;
-        Memory = gate.Admit(_caller, http, use);
+        Memory = new RequestMemory(gate.Budget, http, use);
     }
 
     public RequestMemory Memory { get; }
@@ -45,11 +45,7 @@ internal partial class ClientRequest : IDisposable
 
     protected HttpContext Http { get; }
 
-    private IKvorum Node => _gate.NodeFor(_caller);
-
-    private TimeSpan Remaining => _callerTimeout is { } timeout
-        ? new(Math.Clamp((timeout - _gate.Budget.Time.GetElapsedTime(_startedAt)).Ticks, 0, _gate.Timeout.Ticks))
-        : _gate.Timeout;
+    private IKvorum Node => _gate.RunningNode;
 
     public static ClientRequest Of(HttpContext http) => http.Features.GetRequiredFeature<ClientRequest>();
 
@@ -58,6 +54,7 @@ internal partial class ClientRequest : IDisposable
         _subscription?.Dispose();
         Memory.Dispose();
         AuditAdministration();
+        ReportIfSlow();
     }
 
     /// <param name="copies">How many times their size the returned rows occupy until they are sent.</param>
@@ -78,7 +75,7 @@ internal partial class ClientRequest : IDisposable
         try
         {
             result = await Node.ProposeAsync(
-                identity is null ? command : command with { Identity = identity }, Remaining, Cancel)
+                identity is null ? command : command with { Identity = identity }, EnterNode(KeyOf(command)), Cancel)
                 .ConfigureAwait(false);
         }
         catch (Exception e) when (IsAudited(command))
@@ -102,6 +99,7 @@ internal partial class ClientRequest : IDisposable
             Audit(result.Status.ToString(), need);
         }
 
+        LeaveNode();
         Memory.MustRespond = IsApplied = true;
         return result;
     }
@@ -114,7 +112,8 @@ internal partial class ClientRequest : IDisposable
     {
         await RequireAsync(new Need(Access.User, txn)).ConfigureAwait(false);
         await ReserveResponseAsync(txn, copies).ConfigureAwait(false);
-        var result = await Node.ReadAsync(txn, consistency, Remaining, Cancel).ConfigureAwait(false);
+        var result = await Node.ReadAsync(txn, consistency, EnterNode(KeyOf(txn)), Cancel).ConfigureAwait(false);
+        LeaveNode();
         await RequireAsync(new Need(Access.User, txn)).ConfigureAwait(false);
         return result;
     }
@@ -138,9 +137,11 @@ internal partial class ClientRequest : IDisposable
         {
             // A local read does not wait, and the web server allocates a token only when asked for one.
             var cancel = consistency is Consistency.Local ? CancellationToken.None : Cancel;
-            var result = await ReadPermittedAsync(query, consistency, Remaining, cancel).ConfigureAwait(false);
+            var result = await ReadPermittedAsync(query, consistency, EnterNode(query.Key), cancel)
+                .ConfigureAwait(false);
             if (missingBytes == 0)
             {
+                LeaveNode();
                 return result;
             }
 

@@ -5,7 +5,7 @@ namespace Kvorum.Server;
 
 /// <summary>The node for a caller in this process: every operation passes the <see cref="RequestGate"/>.</summary>
 /// <param name="gate">Throws while an embedded node has not started.</param>
-internal sealed class GatedKvorum(Caller caller, Func<RequestGate> gate) : IKvorum
+internal sealed class GatedKvorum(Func<RequestGate> gate) : IKvorum
 {
     public NodeStatus Status => gate().Status;
 
@@ -14,7 +14,7 @@ internal sealed class GatedKvorum(Caller caller, Func<RequestGate> gate) : IKvor
     /// <summary>For calls that take no timeout of their own.</summary>
     public TimeSpan RequestTimeout => gate().Timeout;
 
-    private IKvorum Running => gate().NodeFor(caller);
+    private IKvorum Running => gate().RunningNode;
 
     public AuthState Auth => gate().Auth;
 

@@ -2,50 +2,81 @@ using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Server.Grpc;
 
-/// <summary>The labels of a method in the metrics.</summary>
-internal sealed record CountedMethod(string Path, string Service, string Name, string Kind);
-
-/// <summary>How many calls of each method ended how. Thread-safe once all methods are registered.</summary>
+/// <summary>The counters of every gRPC method. Front ends look theirs up once, not per call. Thread-safe.</summary>
 internal sealed class GrpcCounters
 {
-    private const int Codes = (int)GrpcStatusCode.Unauthenticated + 1;
-
     private readonly Lock _lock = new();
-    private readonly SortedList<string, (CountedMethod Method, long[] Counts)> _methods = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, long[]> _countsOf = [];
+    private readonly SortedList<string, MethodCounters> _methods = new(StringComparer.Ordinal);
 
-    public void Register(IEnumerable<CountedMethod> methods)
+    public MethodCounters Of(string service, string name, string kind)
     {
         lock (_lock)
         {
-            foreach (var method in methods)
-            {
-                var counts = _countsOf[method.Path] = new long[Codes];
-                _methods[method.Path] = (method, counts);
-            }
+            _methods.TryAdd($"{service}/{name}", new MethodCounters(service, name, kind));
+            return _methods[$"{service}/{name}"];
         }
     }
 
-    public void Count(string path, GrpcStatusCode code)
+    /// <summary>Ordered by service and name.</summary>
+    public MethodCounters[] All()
     {
-        if (_countsOf.TryGetValue(path, out var counts))
+        lock (_lock)
         {
-            Interlocked.Increment(ref counts[(int)code]);
+            return [.. _methods.Values];
         }
     }
+}
 
-    /// <summary>Each method with a count above 0, by path and code.</summary>
-    public IEnumerable<(CountedMethod Method, GrpcStatusCode Code, long Count)> Read()
+/// <summary>The calls of one method, over gRPC and the JSON gateway. Thread-safe without a lock.</summary>
+internal sealed class MethodCounters(string service, string name, string kind)
+{
+    private readonly long[] _handled = new long[(int)GrpcStatusCode.Unauthenticated + 1];
+    private readonly long[] _durations = new long[BoundsMicroseconds.Length + 1];
+    private long _started;
+    private long _sumMicroseconds;
+    private long _bytesReceived;
+    private long _bytesSent;
+
+    /// <summary>etcd's buckets, so that histograms of both systems can be added.</summary>
+    public static ReadOnlySpan<long> BoundsMicroseconds =>
+        [5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000, 5_000_000, 10_000_000];
+
+    public (string Name, string Value)[] Labels { get; } =
+        [("grpc_type", kind), ("grpc_service", service), ("grpc_method", name)];
+
+    public long Started => Volatile.Read(ref _started);
+
+    /// <summary>Completed calls, indexed by status code.</summary>
+    public ReadOnlySpan<long> Handled => _handled;
+
+    /// <summary>Completed calls per bucket; the last has no bound.</summary>
+    public ReadOnlySpan<long> Durations => _durations;
+
+    public long SumMicroseconds => Volatile.Read(ref _sumMicroseconds);
+
+    public long BytesReceived => Volatile.Read(ref _bytesReceived);
+
+    public long BytesSent => Volatile.Read(ref _bytesSent);
+
+    public void CountStarted() => Interlocked.Increment(ref _started);
+
+    public void CountReceived(long bytes) => Interlocked.Add(ref _bytesReceived, bytes);
+
+    public void CountSent(long bytes) => Interlocked.Add(ref _bytesSent, bytes);
+
+    /// <param name="call">Null if it was not admitted.</param>
+    public void CountHandled(GrpcStatusCode code, ClientRequest? call)
     {
-        foreach (var (method, counts) in _methods.Values)
+        var microseconds = (call?.Duration.Ticks ?? 0) / TimeSpan.TicksPerMicrosecond;
+        var bounds = BoundsMicroseconds;
+        var bucket = 0;
+        while (bucket < bounds.Length && microseconds > bounds[bucket])
         {
-            for (var code = 0; code < Codes; code++)
-            {
-                if (Interlocked.Read(ref counts[code]) is > 0 and var count)
-                {
-                    yield return (method, (GrpcStatusCode)code, count);
-                }
-            }
+            bucket++;
         }
+
+        Interlocked.Increment(ref _handled[(int)code]);
+        Interlocked.Increment(ref _durations[bucket]);
+        Interlocked.Add(ref _sumMicroseconds, microseconds);
     }
 }

@@ -1,11 +1,10 @@
 using Kvorum.Kv;
 using Kvorum.Node;
-using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
 
 /// <summary>
-/// The single entrance to the node: checks the caller, and owns the memory budget, the timeout and the request metrics.
+/// The single entrance to the node: owns the credential checks, memory budget, timeout and request metrics.
 /// Network callers enter as a <see cref="ClientRequest"/>, callers in this process as a <see cref="GatedKvorum"/>.
 /// </summary>
 internal sealed class RequestGate
@@ -24,12 +23,9 @@ internal sealed class RequestGate
             options.BudgetBytes, options.AnswerBytesMax,
             TimeSpan.FromTicks(Math.Min(Timeout.Ticks, ServerLimits.MemoryWaitMax.Ticks)), time);
         Passwords = new Passwords(options.Auth.BcryptCost, time);
-        Tokens = new Tokens(() => Running, options, time);
+        Tokens = new Tokens(() => RunningNode, options, time);
         Monitor = new AuthMonitor(this, time);
     }
-
-    /// <summary>Asked at admission and again before each operation; null admits everyone.</summary>
-    public Func<Caller, bool>? Admits { get; set; }
 
     /// <summary>How long an operation may wait for a leader or a quorum.</summary>
     public TimeSpan Timeout { get; }
@@ -54,15 +50,17 @@ internal sealed class RequestGate
 
     public bool AuditsWrites { get; }
 
+    public SlowRequestLog? SlowRequests { get; set; }
+
     public RequestCounters Requests { get; } = new();
 
     public Grpc.GrpcCounters GrpcCalls { get; } = new();
 
     public NodeStatus Status => _node.Status;
 
-    public long Revision => Running.Revision;
+    public long Revision => RunningNode.Revision;
 
-    private IKvorum Running => _closedBecause is { } reason ? throw new NodeStoppedException(reason) : _node;
+    public IKvorum RunningNode => _closedBecause is { } reason ? throw new NodeStoppedException(reason) : _node;
 
     /// <summary>Operations fail with this reason until <see cref="Open"/>; the status stays readable.</summary>
     public void Close(string reason) => _closedBecause = reason;
@@ -70,27 +68,5 @@ internal sealed class RequestGate
     public void Open(IKvorum restarted) =>
         (_authBeforeRestart, _node, _closedBecause) = (IsAuthKnown ? Auth : null, restarted, null);
 
-    public IKvorum ForServer() => new GatedKvorum(new Caller(FrontEnd.Server), () => this);
-
-    /// <exception cref="KvorumException">The caller is refused, or the budget is exhausted.</exception>
-    public RequestMemory Admit(Caller caller, HttpContext http, MemoryUse use)
-    {
-        Check(caller);
-        return new RequestMemory(Budget, http, use);
-    }
-
-    /// <summary>The node, for one operation.</summary>
-    public IKvorum NodeFor(Caller caller)
-    {
-        Check(caller);
-        return Running;
-    }
-
-    private void Check(Caller caller)
-    {
-        if (Admits?.Invoke(caller) == false)
-        {
-            throw new CallerRefusedException(Refusal.PermissionDenied);
-        }
-    }
+    public IKvorum ForServer() => new GatedKvorum(() => this);
 }

@@ -71,6 +71,21 @@ public sealed class RevocationTests
     }
 
     [Fact]
+    public async Task An_open_stream_is_checked_again_at_its_next_operation()
+    {
+        await using var cluster = await StartAsync(enables: false);
+        using var client = new EtcdClient(cluster.Nodes.Url(1, "/"));
+        using var renewals = await client.KeepAliveAsync();
+        await renewals.WriteAsync(new Protocol.Etcd.LeaseKeepAliveRequest { ID = 1 });
+        await renewals.NextAsync();
+
+        await cluster.AdminAsync("enable", new { });
+        await renewals.WriteAsync(new Protocol.Etcd.LeaseKeepAliveRequest { ID = 1 });
+
+        Assert.Equal("etcdserver: user name is empty", (await EtcdClient.FailureOfAsync(renewals.NextAsync())).Item2);
+    }
+
+    [Fact]
     public async Task A_lock_waiter_that_loses_its_permission_leaves_the_queue()
     {
         await using var cluster = await StartAsync();

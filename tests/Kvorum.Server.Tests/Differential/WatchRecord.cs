@@ -25,6 +25,11 @@ internal sealed class WatchRecord(GrpcStream<WatchResponse> stream) : IDisposabl
     /// <summary>Sends a request and waits for its answer, if it is one that has one.</summary>
     public async Task<IMessage?> AskAsync(WatchRequest request)
     {
+        if (request.ProgressRequest is not null && Live.Any(watcher => watcher.StartsInFuture))
+        {
+            return null; // etcd 3.4 answers it; 3.5.22 and Kvorum do not.
+        }
+
         await stream.WriteAsync(request);
         switch (request.RequestUnionCase)
         {
@@ -32,7 +37,10 @@ internal sealed class WatchRecord(GrpcStream<WatchResponse> stream) : IDisposabl
                 var created = await ReadUntilAsync(response => response.Created);
                 if (!created.Canceled)
                 {
-                    _watchers[created.WatchId] = new WatcherRecord(request.CreateRequest);
+                    _watchers[created.WatchId] = new WatcherRecord(request.CreateRequest)
+                    {
+                        StartsInFuture = request.CreateRequest.StartRevision > created.Header.Revision + 1,
+                    };
                 }
 
                 return created;
@@ -106,6 +114,8 @@ internal sealed class WatchRecord(GrpcStream<WatchResponse> stream) : IDisposabl
 internal sealed class WatcherRecord(WatchCreateRequest request)
 {
     public List<IMessage> Told { get; } = [];
+
+    public bool StartsInFuture { get; init; }
 
     public bool IsCanceled { get; set; }
 

@@ -209,6 +209,9 @@ public sealed class EtcdClusterTests : IAsyncLifetime
         var status = await learner.Grpc.UnaryAsync(
             "/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser);
         Assert.True(status.IsLearner);
+        Assert.Equal((200, "ok\n"), await _cluster.GetAsync(1, "/readyz/non_learner"));
+        Assert.Equal(503, (await _cluster.GetAsync(4, "/readyz/non_learner")).Status);
+        await _cluster.GetUntilAsync(4, "/readyz", 200);
     }
 
     /// <summary>What those do who keep many objects here: pages of one revision, a watch from there on.</summary>

@@ -185,7 +185,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
         var (exit, health) = await EtcdCtl.RunAsync(all, "", "endpoint", "health");
         Assert.Equal((0, 3), (exit, health.Split("is healthy").Length - 1));
         (exit, var status) = await EtcdCtl.RunAsync(all, "", "endpoint", "status");
-        Assert.Equal((0, 3), (exit, status.Split(", 3.5.21, ").Length - 1));
+        Assert.Equal((0, 3), (exit, status.Split(", 3.5.24, ").Length - 1));
         (exit, var hashes) = await EtcdCtl.RunAsync(all, "", "endpoint", "hashkv");
         Assert.Equal(0, exit);
         Assert.Single(hashes.Trim().Split('\n').Select(line => line.Split(", ")[1]).Distinct());

@@ -148,7 +148,8 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     {
         await _etcd.PutAsync("8.7", "x");
         var status = await CallAsync("Maintenance/Status", new StatusRequest(), StatusResponse.Parser);
-        Assert.Equal(("3.5.21", status.Header.MemberId, false), (status.Version, status.Leader, status.IsLearner));
+        Assert.Equal(("3.5.24", status.Header.MemberId, false), (status.Version, status.Leader, status.IsLearner));
+        Assert.Equal("3.5.0", status.StorageVersion);
         Assert.Empty(status.Errors);
         Assert.True(status.RaftIndex > 0 && status.RaftAppliedIndex > 0 && status.RaftTerm > 0);
         Assert.True(status.DbSize >= status.DbSizeInUse && status.DbSizeInUse > 0);
@@ -218,7 +219,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     public async Task Etcd_8_15_and_8_16_version_and_health_over_http()
     {
         Assert.Equal(
-            """{"etcdserver":"3.5.21","etcdcluster":"3.5.0"}""",
+            """{"etcdserver":"3.5.24","etcdcluster":"3.5.0","storage":"3.5.0"}""",
             await node.Http.GetStringAsync(node.Url("/version"), GrpcClient.Cancel));
         Assert.Equal(
             """{"health":"true","reason":""}""",

@@ -296,6 +296,32 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
+    public async Task Progress_is_withheld_until_resuming_after_it_would_not_precede_the_start()
+    {
+        var start = await _etcd.RevisionAsync() + 3;
+        using var watch = await WatchAsync(
+            new WatchCreateRequest { Key = Bytes("future"), StartRevision = start, ProgressNotify = true });
+        await watch.NextAsync();
+
+        // The second watcher is younger, so its periodic notification would come after the first one's.
+        await watch.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
+        var present = new WatchCreateRequest { Key = Bytes("present"), ProgressNotify = true, WatchId = 9 };
+        await watch.WriteAsync(new WatchRequest { CreateRequest = present });
+        Assert.True((await watch.NextAsync()).Created);
+        Assert.Equal(9, (await watch.NextAsync()).WatchId);
+
+        await _etcd.PutAsync("elsewhere", "1");
+        await _etcd.PutAsync("elsewhere", "2");
+        WatchResponse progress;
+        do
+        {
+            progress = await watch.NextAsync();
+        }
+        while (progress.WatchId != -1);
+        Assert.Equal(start - 1, progress.Header.Revision);
+    }
+
+    [Fact]
     public async Task Etcd_6_16_watchers_outlive_the_callers_half_of_the_stream()
     {
         using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("6.16") });

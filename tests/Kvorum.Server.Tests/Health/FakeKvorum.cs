@@ -55,7 +55,7 @@ internal sealed class FakeKvorum : IKvorum
 
     public Exception? ReadFailure { get; set; }
 
-    public static ServerContext Context(IKvorum kvorum, NodeMetrics? metrics = null) => new(
+    public static ServerContext Context(IKvorum kvorum, NodeMetrics? metrics = null, TimeProvider? time = null) => new(
         kvorum,
         metrics ?? new NodeMetrics(),
         Options,
@@ -64,7 +64,7 @@ internal sealed class FakeKvorum : IKvorum
             new ServerMember("n\"2\\\n", 2, new Uri("http://127.0.0.1:3")), // A name that needs escaping.
         ],
         node => node == 2 ? "http://127.0.0.1:9" : null,
-        TimeProvider.System,
+        time ?? TimeProvider.System,
         () => 4)
     {
         Recording = new Recording("n1", TimeProvider.System),

@@ -51,7 +51,7 @@ public sealed partial class MetricsPageTests
             "kvorum_raft_has_leader 1", "kvorum_raft_commit_index 100", "kvorum_raft_applied_index 99",
             "kvorum_raft_last_log_index 101", "kvorum_store_keys 60", "kvorum_store_size_bytes 4096",
             "kvorum_wal_size_bytes 8192", "kvorum_peers_connected 1", "kvorum_raft_leader_changes_total 9",
-            "kvorum_proposals_total{result=\"accepted\"} 12",
+            "kvorum_proposals_total{result=\"accepted\"} 12", "etcd_server_quota_backend_bytes 9.223372036854776E+18",
             "kvorum_peer_frames_dropped_total{reason=\"outgoing\"} 4");
     }
 

@@ -11,7 +11,7 @@ public sealed class RestOpenApiTests
     private static readonly string[] HostPaths =
     [
         "/health", "/livez", "/livez/serializable_read", "/metrics", "/readyz", "/readyz/data_corruption",
-        "/readyz/linearizable_read", "/readyz/serializable_read",
+        "/readyz/linearizable_read", "/readyz/non_learner", "/readyz/serializable_read",
     ];
 
     /// <summary>Their answers have no end.</summary>

@@ -99,7 +99,7 @@ def members(db):
     all_members = list(db.members)
     assert len(all_members) == 3 and all(member.name and member.client_urls for member in all_members)
     status = db.status()
-    assert status.version == "3.5.21" and status.leader.id in [member.id for member in all_members]
+    assert status.version == "3.5.24" and status.leader.id in [member.id for member in all_members]
     assert status.db_size > 0 and status.raft_index > 0
 
 

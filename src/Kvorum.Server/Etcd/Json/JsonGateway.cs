@@ -71,15 +71,15 @@ internal sealed class JsonGateway
         ("election/resign", "/v3electionpb.Election/Resign"),
     ];
 
-    private readonly FrozenDictionary<string, GrpcMethod> _methods;
+    private readonly FrozenDictionary<string, CountedMethod> _methods;
     private readonly ServerContext _context;
     private readonly ILogger _logger;
 
     /// <param name="methods">By the path of their gRPC calls; what is not among them answers Unimplemented.</param>
     public JsonGateway(
-        IReadOnlyCollection<GrpcMethod> methods, ServerContext context, ILogger logger)
+        IReadOnlyCollection<CountedMethod> methods, ServerContext context, ILogger logger)
     {
-        var byPath = methods.ToDictionary(method => method.Path, StringComparer.Ordinal);
+        var byPath = methods.ToDictionary(one => one.Method.Path, StringComparer.Ordinal);
         _methods = EtcdPaths.GatewayPrefixes
             .SelectMany(prefix => Paths.Select(pair => (Path: prefix + pair.Path, pair.Method)))
             .Where(pair => byPath.ContainsKey(pair.Method))
@@ -91,15 +91,16 @@ internal sealed class JsonGateway
     public async Task HandleAsync(HttpContext http)
     {
         ProblemWriter.ForbidSniffing(http.Response);
-        if (!_methods.TryGetValue(http.Request.Path.Value ?? "", out var method))
+        if (!_methods.TryGetValue(http.Request.Path.Value ?? "", out var found))
         {
             await FailAsync(http, GrpcStatusCode.NotFound, "Not Found", isStream: false).ConfigureAwait(false);
             return;
         }
 
+        var (method, counters) = found;
         if (EtcdPaths.IsUpgrade(http.Request) && http.WebSockets.IsWebSocketRequest)
         {
-            await HandleSocketAsync(http, method).ConfigureAwait(false);
+            await HandleSocketAsync(http, method, counters).ConfigureAwait(false);
             return;
         }
 
@@ -111,6 +112,7 @@ internal sealed class JsonGateway
             return;
         }
 
+        counters.CountStarted();
         var code = GrpcStatusCode.Ok;
         GrpcCall? call = null;
         try
@@ -126,7 +128,8 @@ internal sealed class JsonGateway
                 http, GrpcCall.TimeoutOf(http.Request), isJson: true, method.MayLast ? _context.NodeStreamsEnd : null,
                 _context, method.Use);
             await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
-            await method.RunAsync(http, call, new JsonPipe(http, call, method.IsStreaming)).ConfigureAwait(false);
+            var pipe = new JsonPipe(http, call, method.IsStreaming) { Counters = counters };
+            await method.RunAsync(http, call, pipe).ConfigureAwait(false);
             call.Succeeded = true;
         }
         catch (Exception e) when (ClientAbort.Caused(e, http))
@@ -146,14 +149,14 @@ internal sealed class JsonGateway
         finally
         {
             call?.Dispose();
+            counters.CountHandled(code, call);
         }
-
-        _context.Gate.GrpcCalls.Count(method.Path, code);
     }
 
     /// <summary>A call whose messages are those of a WebSocket.</summary>
-    private async Task HandleSocketAsync(HttpContext http, GrpcMethod method)
+    private async Task HandleSocketAsync(HttpContext http, GrpcMethod method, MethodCounters counters)
     {
+        counters.CountStarted();
         var code = GrpcStatusCode.Ok;
         string? detail = null;
         GrpcCall? call = null;
@@ -165,8 +168,8 @@ internal sealed class JsonGateway
                 http, GrpcCall.TimeoutOf(http.Request), isJson: true, _context.NodeStreamsEnd, _context,
                 method.Use is MemoryUse.Renewals ? MemoryUse.Renewals : MemoryUse.Streams);
             var protocol = http.WebSockets.WebSocketRequestedProtocols.Contains(TokenProtocol) ? TokenProtocol : null;
-            pipe = new SocketPipe(
-                await http.WebSockets.AcceptWebSocketAsync(protocol).ConfigureAwait(false), call, method.IsStreaming);
+            var socket = await http.WebSockets.AcceptWebSocketAsync(protocol).ConfigureAwait(false);
+            pipe = new SocketPipe(socket, call, method.IsStreaming) { Counters = counters };
             await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             await method.RunAsync(http, call, pipe).ConfigureAwait(false);
             call.Succeeded = true;
@@ -190,6 +193,7 @@ internal sealed class JsonGateway
         }
 
         using var ended = call;
+        counters.CountHandled(code, call);
         if (pipe is null)
         {
             await FailAsync(http, code, detail ?? "", isStream: false).ConfigureAwait(false);
@@ -198,8 +202,6 @@ internal sealed class JsonGateway
         {
             await pipe.EndAsync(code, detail).ConfigureAwait(false);
         }
-
-        _context.Gate.GrpcCalls.Count(method.Path, code);
     }
 
     /// <summary>The HTTP status of a failed call.</summary>

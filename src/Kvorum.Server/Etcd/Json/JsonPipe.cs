@@ -56,6 +56,7 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
                     (consumed, examined) = (isWhole ? text.End : text.Start, text.End);
                     if (isWhole)
                     {
+                        Counters?.CountReceived(text.Length);
                         memory.ShrinkBody(text.Length * MemoryCosts.BodyCopies);
 
                         // Given segments, the parser would rent a buffer, and the pool keep one for each thread.

@@ -45,6 +45,7 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
                     .ConfigureAwait(false);
                 if (part.EndOfMessage)
                 {
+                    Counters?.CountReceived(_input.WrittenCount);
                     memory.ShrinkBody(_input.WrittenCount * MemoryCosts.BodyCopies);
                     var request = JsonPipe.Parse(_input.WrittenMemory, parser);
                     _input = Emptied(_input);

@@ -1,0 +1,34 @@
+using Kvorum.Node;
+using V3 = Kvorum.Protocol.Etcd;
+
+namespace Kvorum.Server.Etcd;
+
+/// <summary>A watcher as the stream's caller knows it.</summary>
+internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequest create)
+{
+    private readonly long _startRevision = create.StartRevision;
+
+    public long Id { get; } = id;
+
+    public Watcher Watcher { get; set; } = watcher;
+
+    public bool WantsPrevious { get; } = create.PrevKv;
+
+    public bool WantsProgress { get; } = create.ProgressNotify;
+
+    public bool IsFragmented { get; } = create.Fragment;
+
+    /// <summary>Nothing waits for it, as far as was seen.</summary>
+    public bool IsCurrent { get; set; }
+
+    /// <summary>Every event up to it was sent.</summary>
+    public long Revision { get; set; }
+
+    public long ToldAt { get; set; }
+
+    /// <summary>
+    /// Clients resume after the last reported revision, so reporting this one would replay events before the start.
+    /// etcd also withholds the revision just before the start; that one is harmless, and live collections wait for it.
+    /// </summary>
+    public bool StartsAfter(long revision) => _startRevision > revision + 1;
+}

@@ -1,0 +1,47 @@
+using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Grpc;
+
+namespace Kvorum.Server;
+
+/// <summary>Calls of etcd's API, over gRPC and the JSON gateway, under etcd's metric names.</summary>
+internal static class GrpcMetrics
+{
+    public static void Write(PrometheusWriter page, MethodCounters[] methods)
+    {
+        // Dashboards subtract handled from started calls to count open streams, so both series exist from the start.
+        const string Handled = "grpc_server_handled_total";
+        page.Header(Handled, "Completed gRPC and JSON gateway calls, by method and status.", "counter");
+        foreach (var method in methods)
+        {
+            for (var code = GrpcStatusCode.Ok; (int)code < method.Handled.Length; code++)
+            {
+                var count = Volatile.Read(in method.Handled[(int)code]);
+                if (count > 0 || code is GrpcStatusCode.Ok)
+                {
+                    var name = code is GrpcStatusCode.Ok ? "OK" : code.ToString();
+                    page.Sample(Handled, count, [.. method.Labels, ("grpc_code", name)]);
+                }
+            }
+        }
+
+        const string Started = "grpc_server_started_total";
+        page.Header(Started, "Started calls, by method.", "counter");
+        foreach (var method in methods)
+        {
+            page.Sample(Started, method.Started, method.Labels);
+        }
+
+        const string Handling = "grpc_server_handling_seconds";
+        page.Header(Handling, "Duration of completed calls, by method.", "histogram");
+        foreach (var method in methods.Where(method => method.Started > 0))
+        {
+            page.Buckets(
+                Handling, MethodCounters.BoundsMicroseconds, method.Durations, method.SumMicroseconds, method.Labels);
+        }
+
+        page.Counter("etcd_network_client_grpc_received_bytes_total", "Bytes of the calls' requests.",
+            methods.Sum(method => method.BytesReceived));
+        page.Counter("etcd_network_client_grpc_sent_bytes_total", "Bytes of the calls' responses.",
+            methods.Sum(method => method.BytesSent));
+    }
+}

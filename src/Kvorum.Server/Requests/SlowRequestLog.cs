@@ -1,0 +1,73 @@
+using System.Net;
+using System.Text;
+using System.Text.Json;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+/// <summary>Running totals of the node; the difference between two shows what it did meanwhile.</summary>
+internal readonly record struct NodeWork(long SyncMicroseconds, long ApplyMicroseconds, long LeaderChanges);
+
+/// <param name="Before">Receiving, authorizing and waiting for memory.</param>
+/// <param name="InNode">Waiting for a quorum, applying or reading.</param>
+/// <param name="After">Encoding and sending a large response.</param>
+internal sealed record SlowRequest(
+    string Action, ReadOnlyMemory<byte> Key, IPAddress? Address, bool Succeeded, TimeSpan Before, TimeSpan InNode,
+    TimeSpan After, NodeWork WorkBefore);
+
+/// <summary>Logs one line for each slow read or write, up to a limit per second. Thread-safe.</summary>
+internal sealed class SlowRequestLog(ServerContext context, ILogger logger)
+{
+    /// <summary>One stalled sync delays every request in flight, and their lines would all say the same.</summary>
+    public const int LinesPerSecondMax = 5;
+
+    private const int KeyBytesMax = 128;
+
+    private readonly Lock _lock = new();
+    private long _secondBeganAt;
+    private int _lines;
+    private long _omitted;
+
+    /// <summary>etcd's 300 ms. It grows with the election timeout, which is raised for long round trips.</summary>
+    public TimeSpan Threshold { get; } =
+        TimeSpan.FromMilliseconds(300) * Math.Max(1, context.Options.ElectionTimeout.TotalSeconds);
+
+    public NodeWork Work => new(
+        context.Metrics.Sync.SumMicroseconds, context.Metrics.Apply.SumMicroseconds,
+        Volatile.Read(ref context.Metrics.LeaderChanges));
+
+    public void Add(SlowRequest request)
+    {
+        if (!TryTakeLine(out var omitted))
+        {
+            return;
+        }
+
+        var (now, before) = (Work, request.WorkBefore);
+        var key = Encoding.UTF8.GetString(request.Key.Span[..Math.Min(request.Key.Length, KeyBytesMax)]);
+        logger.SlowRequest(
+            request.Action, JsonEncodedText.Encode(key).Value, request.Address,
+            request.Succeeded ? "succeeded" : "failed",
+            (long)(request.Before + request.InNode + request.After).TotalMilliseconds,
+            (long)request.Before.TotalMilliseconds, (long)request.InNode.TotalMilliseconds,
+            (long)request.After.TotalMilliseconds, (now.SyncMicroseconds - before.SyncMicroseconds) / 1_000,
+            (now.ApplyMicroseconds - before.ApplyMicroseconds) / 1_000, now.LeaderChanges - before.LeaderChanges,
+            omitted);
+    }
+
+    private bool TryTakeLine(out long omitted)
+    {
+        lock (_lock)
+        {
+            if (_lines == 0 || context.Time.GetElapsedTime(_secondBeganAt) >= TimeSpan.FromSeconds(1))
+            {
+                (_secondBeganAt, _lines) = (context.Time.GetTimestamp(), 0);
+            }
+
+            var isTaken = ++_lines <= LinesPerSecondMax;
+            omitted = _omitted;
+            _omitted = isTaken ? 0 : _omitted + 1;
+            return isTaken;
+        }
+    }
+}
