@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Installs the programs that tests use, and extends PATH. Usage: source eng/tools.sh FOLDER
+# Installs the programs that tests use, and extends PATH. Usage: source eng/tools.sh FOLDER [--long]
 tools=$1
 
 # Whether all these programs are there.
@@ -71,7 +71,22 @@ fetch_node() {
   fi
 }
 
+# Only a long campaign runs Kubernetes' API server, which Debian does not package.
+fetch_kubernetes() {
+  if has kube-apiserver kubectl || ! has micromamba; then return 0; fi
+  local folder="$tools/kubernetes"
+  if timeout -k 10 600 micromamba create -y -p "$folder" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 \
+    < /dev/null > "$tools/kubernetes.log" 2>&1; then
+    export PATH="$PATH:$folder/bin"
+  else
+    tail -n 5 "$tools/kubernetes.log" || true
+  fi
+}
+
 install_tools
 fetch_node
+if [[ " $* " == *" --long "* ]]; then fetch_kubernetes; fi
+# Before Debian 13, promtool is part of the package prometheus.
+unpack "$(apt-cache show promtool > /dev/null 2>&1 && echo promtool || echo prometheus)" promtool
 unpack etcd-server etcd
 unpack redis-server redis-server redis-tools

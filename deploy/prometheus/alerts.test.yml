@@ -1,0 +1,74 @@
+# Each test gives a faulty and a healthy series, and lists every alert that may fire.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: availability
+    interval: 1m
+    input_series:
+      - { series: 'up{job="kvorum-a", instance="a1"}', values: 1x20 }
+      - { series: 'kvorum_raft_has_quorum{job="kvorum-a", instance="a1"}', values: 1x20 }
+      - { series: 'kvorum_raft_may_vote{job="kvorum-a", instance="a1"}', values: 1x20 }
+      - { series: 'kvorum_peer_connected{job="kvorum-a", instance="a1", peer="a2"}', values: 1x18 0 0 }
+      - { series: 'kvorum_raft_leader_changes_total{job="kvorum-a", instance="a1"}', values: 1x10 2x9 }
+      - { series: 'up{job="kvorum-b", instance="b1"}', values: 1x20 }
+      - { series: 'kvorum_raft_has_quorum{job="kvorum-b", instance="b1"}', values: 0x20 }
+      - { series: 'kvorum_raft_may_vote{job="kvorum-b", instance="b1"}', values: 0x20 }
+      - { series: 'kvorum_peer_connected{job="kvorum-b", instance="b1", peer="b2"}', values: 0x20 }
+      - { series: 'kvorum_raft_leader_changes_total{job="kvorum-b", instance="b1"}', values: 0+1x20 }
+      - { series: 'up{job="kvorum-c", instance="c1"}', values: 0x20 }
+      - { series: 'up{job="other", instance="x"}', values: 0x20 }
+    promql_expr_test:
+      - expr: &firing count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="KvorumUnavailable", job="kvorum-b"}', value: 1 }
+          - { labels: '{alertname="KvorumNodeCannotVote", job="kvorum-b"}', value: 1 }
+          - { labels: '{alertname="KvorumPeerDisconnected", job="kvorum-b"}', value: 1 }
+          - { labels: '{alertname="KvorumFrequentElections", job="kvorum-b"}', value: 1 }
+          - { labels: '{alertname="KvorumUnavailable", job="kvorum-c"}', value: 1 }
+          - { labels: '{alertname="KvorumNodeDown", job="kvorum-c"}', value: 1 }
+  - name: load
+    interval: 1m
+    input_series:
+      - { series: 'kvorum_proposals_total{job="good", result="accepted"}', values: 0+100x20 }
+      - { series: 'kvorum_proposals_total{job="good", result="failed"}', values: 0+1x20 }
+      - { series: 'kvorum_wal_sync_duration_seconds_bucket{job="good", le="0.2048"}', values: 0+100x20 }
+      - { series: 'kvorum_wal_sync_duration_seconds_bucket{job="good", le="0.4096"}', values: 0+100x20 }
+      - { series: 'kvorum_wal_sync_duration_seconds_bucket{job="good", le="+Inf"}', values: 0+100x20 }
+      - { series: 'kvorum_memory_refusals_total{job="good", use="requests"}', values: 0x15 9x4 }
+      - { series: 'kvorum_proposals_total{job="bad", result="accepted"}', values: 0+100x20 }
+      - { series: 'kvorum_proposals_total{job="bad", result="failed"}', values: 0+10x20 }
+      - { series: 'kvorum_wal_sync_duration_seconds_bucket{job="bad", le="0.2048"}', values: 0+90x20 }
+      - { series: 'kvorum_wal_sync_duration_seconds_bucket{job="bad", le="0.4096"}', values: 0+100x20 }
+      - { series: 'kvorum_wal_sync_duration_seconds_bucket{job="bad", le="+Inf"}', values: 0+100x20 }
+      - { series: 'kvorum_memory_refusals_total{job="bad", use="requests"}', values: 0+9x20 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="KvorumWritesFailing", job="bad"}', value: 1 }
+          - { labels: '{alertname="KvorumSlowDisk", job="bad"}', value: 1 }
+          - { labels: '{alertname="KvorumMemoryBudgetExhausted", job="bad"}', value: 1 }
+  - name: resources
+    interval: 1m
+    input_series:
+      - { series: 'kvorum_store_size_bytes{job="good"}', values: 90x40 }
+      - { series: 'etcd_server_quota_backend_bytes{job="good"}', values: 9223372036854775808x40 }
+      - { series: 'kvorum_backup_age_seconds{job="good"}', values: 3000x40 }
+      - { series: 'kvorum_backup_interval_seconds{job="good"}', values: 3600x40 }
+      - { series: 'process_open_fds{job="other"}', values: 900x40 }
+      - { series: 'process_max_fds{job="other"}', values: 1024x40 }
+      - { series: 'kvorum_store_size_bytes{job="bad"}', values: 90x40 }
+      - { series: 'etcd_server_quota_backend_bytes{job="bad"}', values: 100x40 }
+      - { series: 'kvorum_backup_age_seconds{job="bad"}', values: Inf+0x40 }
+      - { series: 'kvorum_backup_interval_seconds{job="bad"}', values: 3600x40 }
+      - { series: 'kvorum_node_info{job="bad", name="n1"}', values: 1x40 }
+      - { series: 'process_open_fds{job="bad"}', values: 900x40 }
+      - { series: 'process_max_fds{job="bad"}', values: 1024x40 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 40m
+        exp_samples:
+          - { labels: '{alertname="KvorumQuotaNearlyFull", job="bad"}', value: 1 }
+          - { labels: '{alertname="KvorumBackupOverdue", job="bad"}', value: 1 }
+          - { labels: '{alertname="KvorumFileDescriptorsLow", job="bad"}', value: 1 }
