@@ -44,6 +44,8 @@ internal static class CommandLine
         SimCommand.Create(),
         VerifyCommand.Create(),
         CompletionCommand.Create(),
+        HelpCommand(),
+        VersionCommand(),
     };
 
     public static async Task<int> RunAsync(string[] args)
@@ -101,6 +103,27 @@ internal static class CommandLine
         }
     }
 
+    private static Command HelpCommand()
+    {
+        var names = new Argument<string[]>("COMMAND") { Description = "A command, such as 'put' or 'lease grant'." };
+        var command = new Command("help", "Show the commands, or the options and examples of one.") { names };
+        command.SetAction(parsed =>
+        {
+            var (root, words) = (parsed.RootCommandResult.Command, parsed.GetValue(names) ?? []);
+            _ = words.Aggregate(root, (parent, word) => parent.Subcommands.FirstOrDefault(child => child.Name == word)
+                ?? throw new UsageException(UsageErrors.UnknownCommand(parent, word)));
+            return root.Parse([.. words, "--help"]).Invoke();
+        });
+        return command;
+    }
+
+    private static Command VersionCommand()
+    {
+        var command = new Command("version", "Print the version of this program.");
+        command.SetAction(parsed => parsed.RootCommandResult.Command.Parse(["--version"]).Invoke());
+        return command;
+    }
+
     /// <summary>Messages repeat what was typed, where an invisible character is often the cause.</summary>
     private static void Report(string message)
     {
@@ -112,7 +135,7 @@ internal static class CommandLine
 
     private static int ReportUsage(ParseResult parsed)
     {
-        foreach (var message in parsed.Errors.Select(error => error.Message).Distinct())
+        foreach (var message in UsageErrors.Of(parsed))
         {
             Report(message);
         }

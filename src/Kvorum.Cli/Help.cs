@@ -18,7 +18,7 @@ internal static partial class Help
     private const string Examples = """
         kvorum up  # three nodes on this machine, in ./kvorum-data
         kvorum up --nodes 5 --port 3379 --data-dir /tmp/five
-        kvorum up --output json
+        kvorum up --verbose  # also the commands that restart and add nodes
         kvorum up --nodes 5 --lab  # enable fault injection
         kvorum up --secure  # with TLS and a root user
         KVORUM_LOG_LEVEL=debug kvorum up  # nodes inherit the environment
@@ -127,6 +127,8 @@ internal static partial class Help
         kvorum completion zsh > "${fpath[1]}/_kvorum"
         kvorum completion fish > ~/.config/fish/completions/kvorum.fish
         kvorum completion pwsh >> $PROFILE
+        kvorum help lease grant
+        kvorum version
         kvorum lab partition n1,n2 n3,n4,n5
         kvorum lab status
         kvorum lab heal

@@ -13,9 +13,10 @@ public sealed class LockCommandTests(ClusterFixture nodes)
         await WritesAsync(first, "\"key\":\"cli/held/");
         using var impatient = Start("lock", "cli/held", "--wait", "100ms");
         Assert.Equal(1, await impatient.WaitForExitAsync(Wait.Usual));
-        Assert.Equal("Timed out waiting for the lock.", impatient.Errors);
+        Assert.Equal("Timed out waiting for the lock.", impatient.Errors.Split('\n')[^1]);
         using var second = Start("lock", "cli/held", "--output", "simple");
         await QueueIsAsync("cli/held/", 2);
+        await Wait.UntilAsync("the notice", Wait.Usual, () => second.Errors.Contains("Waiting for cli/held/"));
         Assert.Equal("", second.Output);
 
         first.Signal(KvorumProcess.CtrlC);

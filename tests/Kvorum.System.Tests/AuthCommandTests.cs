@@ -13,7 +13,7 @@ public sealed class AuthCommandTests : IDisposable
     {
         ["KVORUM_WAL_SEGMENT_BYTES"] = "4MiB",
         ["KVORUM_BCRYPT_COST"] = "4",
-        ["PATH"] = $"{AppContext.BaseDirectory}:{Environment.GetEnvironmentVariable("PATH")}",
+        ["PATH"] = $"{KvorumProcess.Folder}:{Environment.GetEnvironmentVariable("PATH")}",
     };
 
     private string _connect = "";

@@ -21,7 +21,7 @@ public sealed class BackupPageTests
             ["-exc", $"cd \"$0\"; trap 'tail n?.log >&2; kill -9 $(jobs -p) || :' EXIT\n{drill}", directory.Path],
             new Dictionary<string, string>
             {
-                ["PATH"] = $"{AppContext.BaseDirectory}:{Environment.GetEnvironmentVariable("PATH")}",
+                ["PATH"] = $"{KvorumProcess.Folder}:{Environment.GetEnvironmentVariable("PATH")}",
                 ["KVORUM_WAL_SEGMENT_BYTES"] = "1MiB",
             });
         using var tree = Process.GetProcessById(shell.Pid);

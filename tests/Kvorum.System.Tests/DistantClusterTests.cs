@@ -26,9 +26,10 @@ public sealed class DistantClusterTests
 
         // The program is copied because that user may have no access to the build directory.
         await RunAsync("sh", "-ec", $"""
-            cd "$0"; mkdir bin; cp "$1"/kvorum "$1"/*.dll "$1"/kvorum.*.json bin; chmod -R a+rX .
+            cd "$0"; mkdir bin; cp "$1"/kvorum bin
+            if [ -f "$1"/kvorum.dll ]; then cp "$1"/*.dll "$1"/kvorum.*.json bin; fi; chmod -R a+rX .
             for n in n1 n2 n3; do mkdir $n; mkdir -m 700 $n/lost+found; chown 0:{User} $n; chmod 2775 $n; done
-            """, machine.Path, AppContext.BaseDirectory);
+            """, machine.Path, KvorumProcess.Folder);
         using var cluster = new Cluster(3, machine.At, []);
         using var stop = new CancellationTokenSource();
         Task[] proxies = [.. cluster.Nodes.Select(node => StartBehindProxy(node, machine, stop.Token))];

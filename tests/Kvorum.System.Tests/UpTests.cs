@@ -18,7 +18,7 @@ public sealed class UpTests : IDisposable
     public async Task Up_runs_three_nodes_until_Ctrl_C_and_continues_with_the_data_later()
     {
         var port = FreePorts.Block(30);
-        using (var up = Up(port, "--nodes", "3"))
+        using (var up = Up(port, "--nodes", "3", "--verbose"))
         {
             await Wait.UntilAsync("the table", Wait.Usual, () => IsReady(up));
             Assert.Contains($"http://127.0.0.1:{port + 20}", up.Output, StringComparison.Ordinal);
@@ -69,8 +69,15 @@ public sealed class UpTests : IDisposable
         using var byHand = KvorumProcess.Start("/bin/sh", ["-c", $"exec {line}"], SmallSegments);
         var url = new Uri(leader.GetProperty("client_url").GetString() ?? "");
         await Wait.UntilAsync("the node started by hand", Wait.Usual, async () => await PidAtAsync(url.Port) == byHand.Pid);
+        await Wait.UntilAsync("word of it", Wait.Usual, () => up.Errors.Contains("was started by hand"));
         up.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await up.WaitForExitAsync(Wait.Usual));
+
+        using var again = Up(port);
+        await Wait.UntilAsync("the table", Wait.Usual, () => again.HasExited || IsReady(again));
+        Assert.Matches($"(?s) {byHand.Pid} .* except {leader.GetProperty("name")} ", again.Output + again.Errors);
+        again.Signal(KvorumProcess.SigTerm);
+        Assert.Equal(0, await again.WaitForExitAsync(Wait.Usual));
         Assert.False(byHand.HasExited);
     }
 
@@ -191,7 +198,7 @@ public sealed class UpTests : IDisposable
         await Wait.UntilAsync("the table", Wait.Usual, () => IsReady(up));
         var owner = await PidAtAsync(port + 10);
 
-        using var second = Up(port);
+        using var second = KvorumProcess.Start("up", "--data-dir", _directory.At("second"), "--port", $"{port}");
         Assert.Equal(1, await second.WaitForExitAsync(Wait.Usual));
         var expected = string.Create(CultureInfo.InvariantCulture, $"port {port + 10} is in use by pid {owner} (kvorum)");
         Assert.Contains(expected, second.Errors, StringComparison.Ordinal);

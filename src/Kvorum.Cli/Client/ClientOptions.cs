@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Kvorum.Cli.Serve;
+using Kvorum.Cli.Up;
 using Kvorum.Client;
 using Kvorum.Server;
 
@@ -15,10 +16,15 @@ internal sealed class ClientOptions(bool logsIn = true)
     /// <summary>How long members are looked for before a command begins.</summary>
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
 
+    /// <summary>How long endpoints that are all unusable are retried, unless --timeout is given.</summary>
+    private static readonly TimeSpan UnusableTimeout = TimeSpan.FromSeconds(1);
+
+    private readonly Lazy<RunningCluster?> _nearby = new(RunningCluster.Nearby);
+
     private readonly Option<string?> _endpoints = new("--endpoints")
     {
         Description = $"Comma-separated client URLs or HOST:PORT, tried in order. [environment: {EndpointsVariable}] "
-            + $"[default: {EndpointUsual}]",
+            + $"[default: the cluster of 'kvorum up' in this directory, or {EndpointUsual}]",
         HelpName = "URLS",
     };
 
@@ -31,6 +37,8 @@ internal sealed class ClientOptions(bool logsIn = true)
     private readonly TlsOptions _tls = new();
     private readonly LoginOptions? _login = logsIn ? new() : null;
 
+    private static string Variable => TypedText.Clean(Environment.GetEnvironmentVariable(EndpointsVariable) ?? "");
+
     public void AddTo(Command command)
     {
         command.Add(_endpoints);
@@ -42,12 +50,11 @@ internal sealed class ClientOptions(bool logsIn = true)
     /// <param name="usual">Where nobody says anything else.</param>
     public IReadOnlyList<Uri> Endpoints(ParseResult parsed, string usual = EndpointUsual)
     {
-        var variable = TypedText.Clean(Environment.GetEnvironmentVariable(EndpointsVariable) ?? "");
-        var (text, source) = (parsed.GetValue(_endpoints), variable) switch
+        var (text, source) = (parsed.GetValue(_endpoints), Variable) switch
         {
             ({ } flag, _) => (flag, "from the command line"),
-            (null, { Length: > 0 }) => (variable, $"from environment {EndpointsVariable}"),
-            _ => (usual, "default"),
+            (null, { Length: > 0 } variable) => (variable, $"from environment {EndpointsVariable}"),
+            _ => (Nearby(parsed)?.Endpoints ?? usual, "default"),
         };
         return OptionText.Read(
             "--endpoints", text, list => SettingText.Endpoints(TypedText.Clean(list), _tls.IsGiven(parsed)), source);
@@ -60,7 +67,7 @@ internal sealed class ClientOptions(bool logsIn = true)
 
     /// <summary>The same, for endpoints that were found out.</summary>
     public KvorumClient Open(ParseResult parsed, IReadOnlyList<Uri> endpoints, TimeSpan timeout) =>
-        new(Read(parsed, endpoints, timeout));
+        new(WithDiagnosis(parsed, Read(parsed, endpoints, timeout)));
 
     /// <summary>
     /// For commands that go on for long: also the client URLs that members advertise, so that it does not matter
@@ -73,7 +80,9 @@ internal sealed class ClientOptions(bool logsIn = true)
         var view = await ClusterView.AskAsync(http, given, SurveyTimeout, cancel).ConfigureAwait(false);
         var found = view.Answered.Select(node => node.Endpoint).OfType<Uri>();
         var options = Read(parsed, [.. given.Concat(found).DistinctBy(url => url.Authority)], Timeout(parsed));
-        return new(options with { ConnectTimeout = null }); // Streams must skip an unreachable node quickly.
+
+        // Streams must skip an unreachable node quickly.
+        return new(WithDiagnosis(parsed, options with { ConnectTimeout = null }));
     }
 
     public KvorumClientOptions Read(ParseResult parsed, IReadOnlyList<Uri> endpoints, TimeSpan timeout) => new()
@@ -81,9 +90,19 @@ internal sealed class ClientOptions(bool logsIn = true)
         Endpoints = endpoints,
         Timeout = timeout,
         ConnectTimeout = timeout,
-        Tls = _tls.Read(parsed),
+        Tls = _tls.Read(parsed, Nearby(parsed)?.CaPath),
         CertificateSetting = "--cert and --key",
         User = _login?.Read(parsed)?.UserName,
         Password = _login?.Read(parsed)?.Password,
+    };
+
+    private RunningCluster? Nearby(ParseResult parsed) =>
+        parsed.GetValue(_endpoints) is null && Variable.Length == 0 ? _nearby.Value : null;
+
+    /// <summary>The nodes of a running 'up' may still be starting, so commands wait for them.</summary>
+    private KvorumClientOptions WithDiagnosis(ParseResult parsed, KvorumClientOptions options) => options with
+    {
+        Diagnose = new ConnectionDiagnosis(options.Tls ?? new()).ExplainAsync,
+        DiagnosedTimeout = parsed.GetValue(_timeout) is null && Nearby(parsed) is null ? UnusableTimeout : null,
     };
 }

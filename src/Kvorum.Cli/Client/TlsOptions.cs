@@ -22,13 +22,13 @@ internal sealed class TlsOptions
     }
 
     /// <exception cref="UsageException">A file is missing or wrong.</exception>
-    public SslClientAuthenticationOptions Read(ParseResult parsed)
+    public SslClientAuthenticationOptions Read(ParseResult parsed, string? trustedCaDefault = null)
     {
         try
         {
             return TlsClient.Open(new TlsFiles
             {
-                TrustedCaPath = TextOf(parsed, _trustedCa),
+                TrustedCaPath = TextOf(parsed, _trustedCa) ?? trustedCaDefault,
                 CertificatePath = TextOf(parsed, _certificate),
                 KeyPath = TextOf(parsed, _key),
             });

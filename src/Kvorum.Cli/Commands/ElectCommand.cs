@@ -39,7 +39,10 @@ internal static class ElectCommand
 
             var wanted = KeyCalls.Required(parsed.GetRequiredValue(name), "NAME");
             using var cluster = await client.OpenAllAsync(parsed, cancel).ConfigureAwait(false);
-            var election = new LeaderElection(cluster, wanted, locks.Ttl(parsed));
+            var election = new LeaderElection(cluster, wanted, locks.Ttl(parsed))
+            {
+                OnWaiting = LockOptions.ReportWaiting,
+            };
             var running = proclaimed is null
                 ? EndlessRun.RunAsync(stop => ListenAsync(election, locks.Output(parsed), stop))
                 : Interruption.RunAsync(stop => LeadAsync(election, proclaimed, locks.Output(parsed), stop));

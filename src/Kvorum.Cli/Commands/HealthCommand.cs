@@ -27,6 +27,7 @@ internal static class HealthCommand
             var states = await Task.WhenAll(cluster.Options.Endpoints.Select(
                 endpoint => AskAsync(cluster, endpoint, path, timeout, cancel))).ConfigureAwait(false);
             Print(parsed.Format(), states);
+            ErrorText.SuggestIfAllRefused(states.Select(state => state.Failure));
             return states.All(state => state.Failure is null) ? ExitCode.Done
                 : states.Any(state => state.HasAnswered) ? ExitCode.Failed : ExitCode.Unavailable;
         });

@@ -28,80 +28,69 @@ internal static class LeaseCommand
         KeepAlive(),
     };
 
+    public static async Task<int> GrantAsync(
+        KvorumClient cluster, long ttlSeconds, string format, CancellationToken cancel)
+    {
+        var id = await cluster.GrantFixedLeaseAsync(TimeSpan.FromSeconds(ttlSeconds), cancel: cancel)
+            .ConfigureAwait(false);
+        if (format == OutputFormat.Json)
+        {
+            return await ShowAsync(cluster, id, format, cancel).ConfigureAwait(false);
+        }
+
+        Console.WriteLine(LeaseText.Of(id)); // Before anything else can go wrong: nobody else knows the id.
+        return ExitCode.Done;
+    }
+
+    public static async Task<int> RevokeAsync(KvorumClient cluster, long id, string format, CancellationToken cancel)
+    {
+        if (!await cluster.RevokeLeaseAsync(id, cancel: cancel).ConfigureAwait(false))
+        {
+            throw NotFound(id);
+        }
+
+        OutputFormat.PrintDone(format, "OK", new() { ["lease"] = LeaseText.Of(id) });
+        return ExitCode.Done;
+    }
+
+    public static async Task<int> ListAsync(KvorumClient cluster, string format, CancellationToken cancel)
+    {
+        var ids = (await cluster.ListLeasesAsync(cancel: cancel).ConfigureAwait(false)).Select(LeaseText.Of);
+        foreach (var line in format == OutputFormat.Json ? [OutputFormat.Document(ids.ToJson())] : ids)
+        {
+            Console.WriteLine(line);
+        }
+
+        return ExitCode.Done;
+    }
+
+    public static async Task<int> ShowAsync(KvorumClient cluster, long id, string format, CancellationToken cancel)
+    {
+        Print(format, await cluster.FindLeaseAsync(id, cancel: cancel).ConfigureAwait(false) ?? throw NotFound(id));
+        return ExitCode.Done;
+    }
+
     private static Command Grant()
     {
         var ttl = Numbers.Argument("TTL", 1, Kv.LeaseGrant.TtlSecondsMax);
         ttl.Description = "Time to live in seconds; the cluster may raise it to its minimum.";
-        var command = new Command("grant", "Create a lease and print its id, for 'kvorum put --lease'.")
-        {
-            ttl,
-        };
-        return command.WithClient(async (parsed, cluster, cancel) =>
-        {
-            var id = await cluster.GrantFixedLeaseAsync(
-                TimeSpan.FromSeconds(parsed.GetRequiredValue(ttl)), cancel: cancel).ConfigureAwait(false);
-            if (parsed.Format() != OutputFormat.Json)
-            {
-                Console.WriteLine(LeaseText.Of(id)); // Before anything else can go wrong: nobody else knows the id.
-                return ExitCode.Done;
-            }
-
-            var lease = await FindAsync(cluster, id, cancel).ConfigureAwait(false);
-            Print(OutputFormat.Json, lease);
-            return ExitCode.Done;
-        });
+        return new Command("grant", "Create a lease and print its id, for 'kvorum put --lease'.") { ttl }.WithClient(
+            (parsed, cluster, cancel) => GrantAsync(cluster, parsed.GetRequiredValue(ttl), parsed.Format(), cancel));
     }
 
-    private static Command Revoke()
+    private static Command Revoke() => WithId("revoke", "Revoke a lease and delete its keys.", RevokeAsync);
+
+    private static Command List() => new Command("list", "Print the id of every lease.")
+        .WithClient((parsed, cluster, cancel) => ListAsync(cluster, parsed.Format(), cancel));
+
+    private static Command Show() => WithId("show", "Show a lease's remaining time and keys.", ShowAsync);
+
+    private static Command WithId(
+        string name, string description, Func<KvorumClient, long, string, CancellationToken, Task<int>> run)
     {
         var id = LeaseText.Argument();
-        var command = new Command("revoke", "Revoke a lease and delete its keys.") { id };
-        return command.WithClient(async (parsed, cluster, cancel) =>
-        {
-            var lease = LeaseText.Parse("ID", parsed.GetRequiredValue(id));
-            if (!await cluster.RevokeLeaseAsync(lease, cancel: cancel).ConfigureAwait(false))
-            {
-                throw NotFound(lease);
-            }
-
-            OutputFormat.PrintDone(
-                parsed.Format(), "OK", new() { ["lease"] = LeaseText.Of(lease) });
-            return ExitCode.Done;
-        });
-    }
-
-    private static Command List()
-    {
-        var command = new Command("list", "Print the id of every lease.");
-        return command.WithClient(async (parsed, cluster, cancel) =>
-        {
-            var leases = await cluster.ListLeasesAsync(cancel: cancel).ConfigureAwait(false);
-            if (parsed.Format() == OutputFormat.Json)
-            {
-                Console.WriteLine(OutputFormat.Document(leases.Select(LeaseText.Of).ToJson()));
-                return ExitCode.Done;
-            }
-
-            foreach (var lease in leases)
-            {
-                Console.WriteLine(LeaseText.Of(lease));
-            }
-
-            return ExitCode.Done;
-        });
-    }
-
-    private static Command Show()
-    {
-        var id = LeaseText.Argument();
-        var command = new Command("show", "Show a lease's remaining time and keys.") { id };
-        return command.WithClient(async (parsed, cluster, cancel) =>
-        {
-            var wanted = LeaseText.Parse("ID", parsed.GetRequiredValue(id));
-            var lease = await FindAsync(cluster, wanted, cancel).ConfigureAwait(false);
-            Print(parsed.Format(), lease);
-            return ExitCode.Done;
-        });
+        return new Command(name, description) { id }.WithClient((parsed, cluster, cancel) =>
+            run(cluster, LeaseText.Parse("ID", parsed.GetRequiredValue(id)), parsed.Format(), cancel));
     }
 
     private static Command KeepAlive()
@@ -123,7 +112,7 @@ internal static class LeaseCommand
         return command;
     }
 
-    private static async Task RenewAsync(
+    public static async Task RenewAsync(
         KvorumClient cluster, long lease, string format, bool isOnce, CancellationToken stop)
     {
         var (renewed, left) = (Stopwatch.StartNew(), TimeSpan.Zero);
@@ -156,9 +145,6 @@ internal static class LeaseCommand
             await Task.Delay(pause, stop).ConfigureAwait(false);
         }
     }
-
-    private static async Task<LeaseState> FindAsync(KvorumClient cluster, long id, CancellationToken cancel) =>
-        await cluster.FindLeaseAsync(id, cancel: cancel).ConfigureAwait(false) ?? throw NotFound(id);
 
     private static CommandFailedException NotFound(long id) =>
         new(ExitCode.NotFound, $"Lease {LeaseText.Of(id)} was not found; it may have expired.");

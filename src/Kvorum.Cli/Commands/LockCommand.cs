@@ -37,7 +37,10 @@ internal static class LockCommand
                 : Timeout.InfiniteTimeSpan;
             var wanted = KeyCalls.Required(parsed.GetRequiredValue(name), "NAME");
             using var cluster = await client.OpenAllAsync(parsed, cancel).ConfigureAwait(false);
-            var asked = new DistributedLock(cluster, wanted, locks.Ttl(parsed));
+            var asked = new DistributedLock(cluster, wanted, locks.Ttl(parsed))
+            {
+                OnWaiting = LockOptions.ReportWaiting,
+            };
             var program = parsed.GetValue(run) ?? [];
             HeldLock? held = null;
             try

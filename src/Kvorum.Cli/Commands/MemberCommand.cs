@@ -197,7 +197,8 @@ internal static class MemberCommand
             return;
         }
 
-        var table = Terminal.Table("NAME", "KIND", "LEADER", "BEHIND", "CONNECTED", "PEER URL", "CLIENT URLS", "ID");
+        var table = Terminal.Table("NAME", "KIND", "LEADER", "BEHIND", "CONNECTED", "PEER URL", "CLIENT URLS", "ID")
+            .Optional("ID", "BEHIND", "PEER URL");
         foreach (var member in report.Members)
         {
             var colour = new Style(member.IsConnected ? Color.Default : Color.Yellow);

@@ -29,7 +29,8 @@ internal static class StatusCommand
     public static void PrintTable(ClusterView view)
     {
         var table = Terminal.Table(
-            "ENDPOINT", "NAME", "ROLE", "TERM", "COMMITTED", "APPLIED", "LAG", "KEYS", "DB SIZE", "VERSION", "HEALTH");
+            "ENDPOINT", "NAME", "ROLE", "TERM", "COMMITTED", "APPLIED", "LAG", "KEYS", "DB SIZE", "VERSION", "HEALTH")
+            .Optional("APPLIED", "VERSION", "COMMITTED", "DB SIZE", "TERM", "KEYS");
         foreach (var report in view.Nodes)
         {
             var colour = report.Health == "ok" ? Color.Green : report.Problem is null ? Color.Yellow : Color.Red;
@@ -43,6 +44,7 @@ internal static class StatusCommand
             Console.Error.WriteLine($"{report.Title}: {report.Problem}");
         }
 
+        ErrorText.SuggestIfAllRefused(view.Nodes.Select(report => report.Problem));
         PrintBackups(view);
         PrintMirrors(view);
     }

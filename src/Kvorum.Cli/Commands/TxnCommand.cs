@@ -38,7 +38,7 @@ internal static class TxnCommand
     }
 
     /// <summary>A brace or a comment at the beginning makes it JSON: no condition and no step begins so.</summary>
-    private static TxnPlan Read(byte[] input)
+    public static TxnPlan Read(byte[] input)
     {
         string text;
         try
@@ -59,7 +59,7 @@ internal static class TxnCommand
                 "stdin: expected at least one operation after the conditions and a blank line, found none.");
     }
 
-    private static void Print(string format, TransactionResult result, IReadOnlyList<TxnStep> steps)
+    public static void Print(string format, TransactionResult result, IReadOnlyList<TxnStep> steps)
     {
         var done = steps.Zip(result.Steps).ToArray();
         var verdict = result.Succeeded ? "SUCCESS" : "FAILURE";

@@ -17,7 +17,7 @@ internal static class UpCommand
         {
             Description = "Directory for data and logs; an existing cluster resumes.",
             HelpName = "DIR",
-            DefaultValueFactory = _ => "kvorum-data",
+            DefaultValueFactory = _ => RunningCluster.DataDirDefault,
         };
         var port = Numbers.Option("--port", 1, ClusterFile.PortMax);
         port.Description =
@@ -41,11 +41,15 @@ internal static class UpCommand
             HelpName = "ENGINE",
         };
         engine.AcceptOnlyFromAmong(StorageEngine.Memory, EngineChoice.RocksDbName);
+        var verbose = new Option<bool>("--verbose")
+        {
+            Description = "Also print the logs, more examples, and the commands that restart and add nodes.",
+        };
         var output = OutputFormat.Option();
         var command = new Command(
             "up", "Run a cluster on this machine until Ctrl-C, one 'serve' process per node.")
         {
-            nodes, dataDir, port, lab, secure, engine, mirrors, output,
+            nodes, dataDir, port, lab, secure, engine, mirrors, verbose, output,
         };
         command.SetAction((parsed, _) =>
         {
@@ -59,6 +63,7 @@ internal static class UpCommand
                 parsed.GetRequiredValue(output))
             {
                 Engine = kind,
+                IsVerbose = parsed.GetValue(verbose),
                 IsSecure = parsed.GetValue(secure),
                 HasMirrors = parsed.GetValue(mirrors),
             });

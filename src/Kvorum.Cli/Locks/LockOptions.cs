@@ -46,6 +46,9 @@ internal sealed class LockOptions
             $"{ByteText.Shown(key)} (token {token}){(value is null ? "" : ": ")}{Shown(value)}"),
     };
 
+    public static void ReportWaiting(KeyValue ahead) =>
+        Console.Error.WriteLine($"Waiting for {ByteText.Shown(ahead.Key)} to be released; press Ctrl-C to stop.");
+
     /// <summary>Others have written it: it must stay on its line, and say nothing to the terminal.</summary>
     private static string Shown(string? value) => value is null ? "" : ByteText.Shown(value);
 

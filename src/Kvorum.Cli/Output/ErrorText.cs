@@ -5,6 +5,20 @@ namespace Kvorum.Cli;
 /// <summary>Errors of the client library, with the remedy in terms of the command line.</summary>
 internal static class ErrorText
 {
+    public const string Refused = "Connection refused";
+
+    private const string StartOrName =
+        "Start a cluster with 'kvorum up', or name a running one with --endpoints or KVORUM_ENDPOINTS.";
+
+    /// <summary>For commands that list a problem, or null, for each endpoint.</summary>
+    public static void SuggestIfAllRefused(IEnumerable<string?> problems)
+    {
+        if (problems.All(problem => problem == Refused))
+        {
+            Console.Error.WriteLine(StartOrName);
+        }
+    }
+
     public static string Of(KvorumClientException error) => error.Message + error switch
     {
         KvorumRefusedException { Reason: "Unauthenticated" } => $"{Environment.NewLine}Pass --user NAME (or "
@@ -12,6 +26,9 @@ internal static class ErrorText
         KvorumRefusedException { Reason: "PermissionDenied" } => $"{Environment.NewLine}'kvorum user get NAME' shows "
             + "your permissions; root adds more with 'kvorum role grant-permission'. Administration needs the role "
             + "root.",
+        KvorumUnavailableException when error.Message.Contains(Refused, StringComparison.Ordinal) =>
+            $"{Environment.NewLine}{StartOrName}{Environment.NewLine}To wait for a node that is starting, pass "
+            + "--timeout, such as --timeout 30s.",
         _ => "",
     };
 }

@@ -7,25 +7,14 @@ namespace Kvorum.Cli;
 /// </summary>
 internal static class Terminal
 {
-    /// <summary>Tables are not squeezed below this; a narrower terminal wraps the lines itself.</summary>
-    private const int WidthMin = 160;
+    /// <summary>The width of a pipe, and of a terminal that does not report its size.</summary>
+    public const int WidthUnlimited = 10_000;
 
     public static IAnsiConsole Output() => Create(Console.Out, Console.IsOutputRedirected);
 
     public static IAnsiConsole Error() => Create(Console.Error, Console.IsErrorRedirected);
 
-    /// <summary>A table with a line of headings and no frame, good to read and to cut into columns.</summary>
-    public static Table Table(params string[] headings)
-    {
-        var table = new Table { Border = TableBorder.None, UseSafeBorder = true };
-        foreach (var heading in headings)
-        {
-            var column = new TableColumn(new Text(heading, new Style(decoration: Decoration.Bold))) { NoWrap = true };
-            table.AddColumn(column.PadLeft(0).PadRight(2));
-        }
-
-        return table;
-    }
+    public static FittedTable Table(params string[] headings) => new(headings);
 
     private static IAnsiConsole Create(TextWriter writer, bool isRedirected)
     {
@@ -39,7 +28,7 @@ internal static class Terminal
             ColorSystem = isPlain ? ColorSystemSupport.NoColors : ColorSystemSupport.Detect,
             Interactive = isPlain ? InteractionSupport.No : InteractionSupport.Detect,
         });
-        console.Profile.Width = Math.Max(isRedirected ? 0 : console.Profile.Width, WidthMin);
+        console.Profile.Width = !isRedirected && Console.WindowWidth is > 0 and var width ? width : WidthUnlimited;
         return console;
     }
 }

@@ -98,8 +98,10 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     }
 
     /// <summary>Connections to all nodes; each call finds one that serves it.</summary>
-    public KvorumClient All() =>
-        _all ??= options.Open(parsed, _endpoints.Length > 0 ? _endpoints : _given, options.Timeout(parsed));
+    public KvorumClient All() => _all ??= Open();
+
+    /// <summary>The same, owned by the caller.</summary>
+    public KvorumClient Open() => options.Open(parsed, _endpoints.Length > 0 ? _endpoints : _given, options.Timeout(parsed));
 
     /// <summary>Connections to one node only.</summary>
     public KvorumClient Alone(NodeReport node)

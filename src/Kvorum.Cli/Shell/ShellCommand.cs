@@ -21,7 +21,9 @@ internal static class ShellCommand
         command.SetAction(async (parsed, cancel) =>
         {
             using var cluster = new ShellCluster(client, parsed);
-            var run = new ShellRun(cluster);
+            var locks = new ShellLocks(cluster);
+            await using var releasesLocks = locks.ConfigureAwait(false);
+            var run = new ShellRun(cluster, locks);
             if (!ShellRun.HasTerminal)
             {
                 using var script = new ScriptReader(Console.OpenStandardInput(), Console.InputEncoding);

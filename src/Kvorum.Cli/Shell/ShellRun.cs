@@ -4,13 +4,13 @@ using Kvorum.Client;
 namespace Kvorum.Cli.Shell;
 
 /// <summary>The shell from its first line to its last: at a terminal, or with lines from a pipe or file.</summary>
-internal sealed class ShellRun(ShellCluster cluster)
+internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks)
 {
     private const int CandidatesMax = 100;
 
     private static readonly TimeSpan CompletionMax = TimeSpan.FromSeconds(1);
 
-    private readonly ShellSession _session = new(cluster);
+    private readonly ShellSession _session = new(cluster, locks);
 
     /// <summary>Lines are edited here, so the terminal must move its cursor when told to.</summary>
     public static bool HasTerminal =>
@@ -83,6 +83,7 @@ internal sealed class ShellRun(ShellCluster cluster)
             : $"{answered} of {view.Nodes.Count} nodes reachable; "
                 + $"{(leader is null ? "no leader" : $"{leader} is the leader")}. 'help' lists the commands, Tab "
                 + "completes, 'quit' exits.");
+        ErrorText.SuggestIfAllRefused(view.Nodes.Select(node => node.Problem));
     }
 
     /// <summary>For Tab. Without an answer in time there is nothing to choose from.</summary>

@@ -1,13 +1,14 @@
 using System.Globalization;
 using System.Text;
 using Kvorum.Cli.Commands;
+using Kvorum.Cli.Keys;
 using Kvorum.Client;
 using Spectre.Console;
 
 namespace Kvorum.Cli.Shell;
 
 /// <summary>Carries out the lines of a shell.</summary>
-internal sealed class ShellSession(ShellCluster cluster)
+internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
 {
     private const int DumpKeysUsual = 1_000;
     private const int DumpKeysMax = 100_000;
@@ -36,17 +37,19 @@ internal sealed class ShellSession(ShellCluster cluster)
 
         if (ShellVerb.Find(words[0].Text) is not { } verb)
         {
-            return Refuse($"Unknown command '{Shown(words[0].Text)}'. 'help' lists the commands.");
+            return Unknown(words[0].Text);
         }
 
-        if (verb.Misfit(words.Count - 1) is { } misfit)
+        var arguments = words.Skip(1).ToList();
+        var option = verb.TakeOption(arguments);
+        if (verb.Misfit(arguments.Count) is { } misfit)
         {
             return Refuse(misfit);
         }
 
         try
         {
-            return await RunAsync(verb, [.. words.Skip(1)], cancel).ConfigureAwait(false);
+            return await RunAsync(verb.Name, line, [.. arguments], option, cancel).ConfigureAwait(false);
         }
         catch (UsageException e)
         {
@@ -62,31 +65,39 @@ internal sealed class ShellSession(ShellCluster cluster)
         }
         catch (OperationCanceledException) when (cancel.IsCancellationRequested)
         {
-            return verb.Name is "insert" or "append" or "delete"
+            return verb.Name is "insert" or "append" or "delete" or "txn" or "lease"
                 ? Fail(ExitCode.OutcomeUnknown, "Interrupted: the write may have been applied.")
                 : Fail(ExitCode.Failed, "Interrupted.");
         }
     }
 
-    private Task<int> RunAsync(ShellVerb verb, CommandWord[] arguments, CancellationToken cancel) => verb.Name switch
+    private Task<int> RunAsync(
+        string verb, string line, CommandWord[] arguments, string? option, CancellationToken cancel) => verb switch
     {
-        "insert" => InsertAsync(arguments[0].Text, arguments[1].Text, cancel),
+        "insert" => InsertAsync(arguments[0].Text, arguments[1].Text, option, cancel),
+        "get" when option is not null => ListAsync(arguments[0].Text, cancel),
         "get" => GetAsync(arguments[0].Text, cancel),
         "append" => AppendAsync(arguments[0].Text, arguments[1].Text, cancel),
         "delete" => DeleteAsync(arguments[0].Text, cancel),
+        "txn" => TxnAsync(line, arguments, cancel),
+        "lease" => cluster.CallAsync(
+            link => ShellLeases.RunAsync(link, [.. arguments.Select(word => word.Text)], cancel), cancel),
+        "lock" => locks.LockAsync(arguments[0].Text, cancel),
+        "unlock" => locks.UnlockAsync(arguments[0].Text),
         "dump" => DumpAsync(arguments, cancel),
         "watch" => WatchAsync(arguments.Length > 0 ? arguments[0].Text : "", cancel),
         "nodes" => NodesAsync(cancel),
         "use" => UseAsync(arguments[0].Text, cancel),
         "help" => Task.FromResult(Help(arguments.Length > 0 ? arguments[0].Text : null)),
         "quit" => Task.FromResult(Quit()),
-        _ => throw new System.Diagnostics.UnreachableException($"'{verb.Name}' has no implementation."),
+        _ => throw new System.Diagnostics.UnreachableException($"'{verb}' has no implementation."),
     };
 
-    private async Task<int> InsertAsync(string key, string value, CancellationToken cancel)
+    private async Task<int> InsertAsync(string key, string value, string? lease, CancellationToken cancel)
     {
         KeyCalls.Required(key);
-        await cluster.CallAsync(link => link.PutAsync(key, value, cancel: cancel), cancel).ConfigureAwait(false);
+        var options = new PutOptions { LeaseId = lease is null ? 0 : LeaseText.Parse("--lease", lease) };
+        await cluster.CallAsync(link => link.PutAsync(key, value, options, cancel), cancel).ConfigureAwait(false);
         return Say($"Value {Brief(value)} inserted to {Shown(key)} successfully");
     }
 
@@ -96,6 +107,24 @@ internal sealed class ShellSession(ShellCluster cluster)
         var found = await cluster.CallAsync(link => link.GetAsync(key, cancel: cancel), cancel)
             .ConfigureAwait(false);
         return found is null ? Missing(key) : Say($"Value \"{Shown(found.Value)}\" found in store");
+    }
+
+    private Task<int> ListAsync(string prefix, CancellationToken cancel) => cluster.CallAsync(
+        async link =>
+        {
+            await new KeyList(link, KeyRange.Prefix(prefix), new ListOptions()).PrintAsync(OutputFormat.Table, cancel)
+                .ConfigureAwait(false);
+            return ExitCode.Done;
+        },
+        cancel);
+
+    private async Task<int> TxnAsync(string line, CommandWord[] arguments, CancellationToken cancel)
+    {
+        var plan = ShellTxn.Read(line, arguments);
+        var result = await cluster.CallAsync(link => link.CommitAsync(plan.ToTransaction(), cancel: cancel), cancel)
+            .ConfigureAwait(false);
+        TxnCommand.Print(OutputFormat.Table, result, result.Succeeded ? plan.Then : plan.Else);
+        return ExitCode.Done;
     }
 
     private async Task<int> AppendAsync(string key, string value, CancellationToken cancel)
@@ -257,9 +286,28 @@ internal sealed class ShellSession(ShellCluster cluster)
             $"Node '{Shown(name)}' is not reachable. Reachable nodes: {(names.Length > 0 ? names : "none")}.");
     }
 
-    private static int Help(string? name) => name is null ? Say(ShellVerb.Summary())
-        : ShellVerb.Find(name) is { } verb ? Say(verb.Explanation())
-        : Refuse($"Unknown command '{Shown(name)}'. 'help' lists the commands.");
+    private static int Help(string? name)
+    {
+        if (name is not null)
+        {
+            return ShellVerb.Find(name) is { } wanted ? Say(wanted.Explanation()) : Unknown(name);
+        }
+
+        var table = Terminal.Table("COMMAND", "PURPOSE");
+        foreach (var verb in ShellVerb.All)
+        {
+            var also = verb.Aliases.Count > 0 ? $" (also: {string.Join(", ", verb.Aliases)})" : "";
+            table.AddRow(new Text(verb.Usage), new Text(verb.Does + also));
+        }
+
+        Terminal.Output().Write(table);
+        return Say("'help COMMAND' shows examples. Tab completes commands and keys.");
+    }
+
+    private static int Unknown(string name) => Refuse(
+        $"Unknown command '{Shown(name)}'."
+        + Suggestion.For(name, ShellVerb.All.SelectMany(verb => verb.Aliases.Prepend(verb.Name)))
+        + " 'help' lists the commands.");
 
     private int Quit()
     {

@@ -20,6 +20,7 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
         new("insert", "KEY VALUE", 2, 2, "writes a key and waits until a majority has it on disk")
         {
             Aliases = ["put", "set"],
+            Option = "--lease ID",
             Completes = WordKind.Key,
             Notes =
             [
@@ -29,14 +30,16 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
             Examples =
             [
                 "insert greeting hello",
+                "insert here yes --lease 694d8b1c0a2f3e11",
                 "insert user {\"name\": \"Ada\", \"age\": 36}",
                 "insert greeting \"hello world\"",
             ],
         },
-        new("get", "KEY", 1, 1, "reads a key (linearizable)")
+        new("get", "KEY", 1, 1, "reads a key, or all keys with a prefix (linearizable)")
         {
+            Option = "--prefix",
             Completes = WordKind.Key,
-            Examples = ["get greeting"],
+            Examples = ["get user/ --prefix", "get '' --prefix", "get greeting"],
         },
         new("append", "KEY VALUE", 2, 2, "appends a value to a key's list, creating it if necessary")
         {
@@ -49,6 +52,26 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
             Completes = WordKind.Key,
             Examples = ["delete greeting"],
         },
+        new("txn", "TRANSACTION", 1, int.MaxValue, "runs operations atomically, if conditions hold")
+        {
+            Notes = ["[if CONDITION then] OPERATION [else OPERATION], with 'and' between several; or JSON."],
+            Examples =
+            [
+                "txn put a 1 and put b 2",
+                "txn {\"then\": [{\"get\": {\"prefix\": \"user/\"}}]}",
+                "txn if mod(\"seat\") = \"0\" then put seat Ada else get seat",
+            ],
+        },
+        new("lease", "VERB [TTL|ID]", 1, 2, "manages leases, which make keys expire")
+        {
+            Notes = ["The verbs are grant TTL, list, show ID, revoke ID and keep-alive ID, which renews once."],
+            Examples = ["lease list", "lease show 694d8b1c0a2f3e11", "lease grant 60"],
+        },
+        new("lock", "NAME", 1, 1, "waits for a lock and holds it until 'unlock' or 'quit'")
+        {
+            Examples = ["lock reports"],
+        },
+        new("unlock", "NAME", 1, 1, "releases a lock of this shell") { Examples = ["unlock reports"] },
         new("dump", "[PREFIX] [--limit N]", 0, 3, "shows every node's keys side by side and marks differences")
         {
             Completes = WordKind.Key,
@@ -95,12 +118,31 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
 
     public IReadOnlyList<string> Examples { get; init; } = [];
 
-    public string Usage => Arguments.Length > 0 ? $"{Name} {Arguments}" : Name;
+    /// <summary>An option and the name of its value, if any, such as "--lease ID".</summary>
+    public string? Option { get; init; }
+
+    public string Usage => $"{Name} {Arguments}{(Option is null ? "" : $" [{Option}]")}".TrimEnd();
 
     /// <summary>By name or alias, in any case; null when there is none.</summary>
     public static ShellVerb? Find(string name) => Array.Find(Verbs, verb =>
         verb.Name.Equals(name, StringComparison.OrdinalIgnoreCase)
         || verb.Aliases.Contains(name, StringComparer.OrdinalIgnoreCase));
+
+    /// <summary>Takes <see cref="Option"/> out. Words that are needed as arguments are never an option.</summary>
+    /// <returns>The option's value, its name if it takes none, or null if it is absent.</returns>
+    public string? TakeOption(List<CommandWord> words)
+    {
+        var parts = Option?.Split(' ') ?? [""];
+        var at = words.FindIndex(word => !word.IsQuoted && word.Text == parts[0]);
+        if (at < 0 || at + parts.Length > words.Count || words.Count - parts.Length < ArgumentsMin)
+        {
+            return null;
+        }
+
+        var value = words[at + parts.Length - 1].Text;
+        words.RemoveRange(at, parts.Length);
+        return value;
+    }
 
     /// <summary>What is wrong with so many words after the name; null when nothing is.</summary>
     public string? Misfit(int count)
@@ -110,20 +152,11 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
             return null;
         }
 
-        var expected = ArgumentsMin == ArgumentsMax ? $"{ArgumentsMin}" : $"{ArgumentsMin} to {ArgumentsMax}";
+        var expected = ArgumentsMin == ArgumentsMax ? $"{ArgumentsMin}"
+            : ArgumentsMax == int.MaxValue ? $"{ArgumentsMin} or more" : $"{ArgumentsMin} to {ArgumentsMax}";
         var tip = count > ArgumentsMax && ArgumentsMax > 0 ? " Quote values that contain spaces." : "";
         return $"{Name} expected {expected} {(expected == "1" ? "arg" : "args")}, got {count}."
             + $"{Environment.NewLine}Tip: {Usage}, such as: {Examples[^1]}.{tip}";
-    }
-
-    /// <summary>The table that 'help' prints.</summary>
-    public static string Summary()
-    {
-        var width = Verbs.Max(verb => verb.Usage.Length);
-        var lines = Verbs.Select(verb => $"  {verb.Usage.PadRight(width)}  {verb.Does}"
-            + (verb.Aliases.Count > 0 ? $" (also: {string.Join(", ", verb.Aliases)})" : ""));
-        const string More = "'help COMMAND' shows examples. Tab completes commands and keys.";
-        return string.Join(Environment.NewLine, [.. lines, More]);
     }
 
     /// <summary>What 'help COMMAND' prints.</summary>

@@ -11,8 +11,11 @@ namespace Kvorum.Cli.Transactions;
 /// </summary>
 internal sealed class TxnText
 {
-    private const string Conditions = "a condition such as mod(\"key\") = \"0\"; a blank line ends the conditions";
-    private const string Steps = "put KEY VALUE, get KEY or del KEY; a blank line ends the operations";
+    public const string ConditionsEnd = "; a blank line ends the conditions";
+    public const string StepsEnd = "; a blank line ends the operations";
+
+    private const string Conditions = $"a condition such as mod(\"key\") = \"0\"{ConditionsEnd}";
+    private const string Steps = $"put KEY VALUE, get KEY or del KEY{StepsEnd}";
 
     private readonly string _text;
     private int _at;

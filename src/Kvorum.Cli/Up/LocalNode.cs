@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Net.NetworkInformation;
 using System.Runtime.InteropServices;
 using Kvorum.Cli.Commands;
 using Kvorum.Cli.Serve;
@@ -58,6 +59,9 @@ internal sealed partial class LocalNode : IDisposable
 
     public bool IsRunning => !Exited.IsCompleted;
 
+    /// <summary>It was started by hand, so 'up' neither starts nor stops it.</summary>
+    public bool IsForeign { get; private set; }
+
     /// <summary>Its process runs and gets no time.</summary>
     public bool IsPaused { get; private set; }
 
@@ -70,7 +74,7 @@ internal sealed partial class LocalNode : IDisposable
 
     /// <summary>
     /// All nodes of a cluster, not started yet: those it began with, and those that joined it in this directory, unless
-    /// somebody runs them already. Node i: client port PORT+10·(i−1), peer port one above.
+    /// another program has their port. Node i: client port PORT+10·(i−1), peer port one above.
     /// </summary>
     public static IReadOnlyList<LocalNode> Plan(UpSettings settings, ClusterFile cluster, LocalAccess access)
     {
@@ -79,7 +83,8 @@ internal sealed partial class LocalNode : IDisposable
             .Select(i => (Name: $"n{i + 1}", Port: cluster.Port + (10 * i)))
             .Where((node, i) => i < cluster.Nodes || File.Exists(Path.Combine(dataDir, node.Name, MemberFile)))
             .Select(node => At(dataDir, node.Name, node.Port, access.Scheme))
-            .Where((node, i) => i < cluster.Nodes || PortOwner.DescribeIfBusy(node.ClientUrl) is null)
+            .Where((node, i) =>
+                node.DetectForeign() || i < cluster.Nodes || PortOwner.DescribeIfBusy(node.ClientUrl) is null)
             .ToArray();
 
         // The cluster's id comes of those it began with: a node whose directory is gone must find it again.
@@ -140,11 +145,18 @@ internal sealed partial class LocalNode : IDisposable
     public static string LineOf(IEnumerable<string> command) => string.Join(' ', command.Select(Quoted));
 
     /// <summary>The line that starts a node on the ports after this one's and lets it join.</summary>
-    public string JoinLine(string name, string memberUrl, LocalAccess access, bool isLab)
+    public string JoinLine(string memberUrl, LocalAccess access, bool isLab)
     {
+        var name = $"n{int.Parse(Name.AsSpan(1), CultureInfo.InvariantCulture) + 1}";
         var directory = Path.Combine(Path.GetDirectoryName(Path.GetFullPath(DataDir)) ?? "", name);
         return LineOf(JoinCommand(name, directory, ClientUrl.Port + 10, memberUrl, access, isLab));
     }
+
+    /// <summary>Call while its own process is not running: whether another one serves its data.</summary>
+    /// <remarks>The port is looked up first, because probing the lock could make a starting node fail.</remarks>
+    public bool DetectForeign() => IsForeign = HasData
+        && IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Any(at => at.Port == ClientUrl.Port)
+        && RunningCluster.IsLocked(Path.Combine(DataDir, "lock"));
 
     /// <summary>Lets it keep a mirror in a Redis server; said before it starts.</summary>
     public void MirrorTo(string url)

@@ -93,13 +93,13 @@ internal sealed class LocalRedis : IDisposable
     }
 
     /// <summary>Tells of each that ends before <paramref name="stop"/>; as nodes, none is started again.</summary>
-    public static Task WatchAsync(IEnumerable<LocalRedis> all, UpOutput output, Task stop) =>
+    public static Task WatchAsync(IEnumerable<LocalRedis> all, Task stop) =>
         Task.WhenAll(all.Select(async redis =>
         {
             await Task.WhenAny(stop, redis._process.WaitForExitAsync()).ConfigureAwait(false);
             if (!stop.IsCompleted)
             {
-                output.RedisEnded(redis);
+                UpOutput.RedisEnded(redis);
             }
         }));
 

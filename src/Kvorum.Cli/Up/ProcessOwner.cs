@@ -40,8 +40,10 @@ internal sealed class ProcessOwner
     public IReadOnlyList<LocalNode> Nodes => _nodes;
 
     /// <summary>Comes back when asked to stop.</summary>
-    public async Task WatchAsync(Task stop)
+    /// <param name="reportLeader">Called when nodes have exited.</param>
+    public async Task WatchAsync(Func<Task> reportLeader, Task stop)
     {
+        var report = Task.CompletedTask;
         _ended.UnionWith(_nodes.Where(node => node.WasRemoved)); // Told while the others started.
         var asked = _requests.Reader.WaitToReadAsync().AsTask();
         while (!stop.IsCompleted)
@@ -51,6 +53,7 @@ internal sealed class ProcessOwner
                 : Task.Delay(NobodyLeftMax);
             var running = _nodes.Where(node => !_ended.Contains(node)).Select(node => node.Exited);
             await Task.WhenAny([stop, asked, nobodyLeft, .. running]).ConfigureAwait(false);
+            var endedCount = _ended.Count;
             TellWhoEnded();
             if (asked.IsCompleted)
             {
@@ -65,7 +68,11 @@ internal sealed class ProcessOwner
             {
                 await BringAllBackAsync().ConfigureAwait(false);
             }
+
+            report = _ended.Count > endedCount && report.IsCompleted ? reportLeader() : report;
         }
+
+        await report.ConfigureAwait(false);
     }
 
     private void Hear(LocalNode node) => node.OnOutput = line =>

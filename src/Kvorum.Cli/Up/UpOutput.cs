@@ -7,77 +7,83 @@ using Spectre.Console;
 namespace Kvorum.Cli.Up;
 
 /// <summary>What 'up' says. The result goes to stdout, everything about the way there to stderr.</summary>
-internal sealed class UpOutput(string format, bool isLab, LocalAccess access)
+internal sealed class UpOutput(UpSettings settings, LocalAccess access)
 {
-    private readonly IAnsiConsole _output = Terminal.Output();
-    private readonly IAnsiConsole _progress = Terminal.Error();
+    private readonly UpHints _hints = new(access);
 
-    public void Starting(int count, string dataDir, bool isOld)
+    public void Starting(int count, bool isOld)
     {
         var what = isOld ? "Resuming" : "Starting a new cluster of";
-        _progress.WriteLine($"{what} {count} {(count == 1 ? "node" : "nodes")} in {dataDir} …");
+        Console.Error.WriteLine($"{what} {count} {(count == 1 ? "node" : "nodes")} in {settings.DataDir} …");
     }
 
-    public void LeaderElected(TimeSpan elapsed) =>
-        _progress.WriteLine(string.Create(CultureInfo.InvariantCulture, $"Leader elected after {elapsed.TotalSeconds:0.0} s."));
-
-    public void Running(
-        IReadOnlyList<LocalNode> nodes, NodeReport[] reports, string dataDir, ClusterFile cluster)
+    public void LeaderElected(TimeSpan elapsed)
     {
-        if (format != OutputFormat.Table)
+        if (settings.IsVerbose)
         {
-            OutputFormat.Print(format, Json(nodes, reports, dataDir, cluster));
+            Console.Error.WriteLine(
+                string.Create(CultureInfo.InvariantCulture, $"Leader elected after {elapsed.TotalSeconds:0.0} s."));
+        }
+    }
+
+    public void Running(IReadOnlyList<LocalNode> nodes, NodeReport[] reports, ClusterFile cluster)
+    {
+        if (settings.Format != OutputFormat.Table)
+        {
+            OutputFormat.Print(settings.Format, Json(nodes, reports, cluster));
             return;
         }
 
         PrintTable(nodes, reports);
-        if (access.NeedsLogin)
+        Console.WriteLine($"Dashboard:  {DashboardOf(nodes)}");
+        Console.WriteLine(_hints.Line("Try:       ", nodes[0], "put", "greeting", "hello"));
+        if (nodes.Zip(reports).FirstOrDefault(pair => pair.Second.IsLeader) is ({ } leader, var report))
         {
-            var where = access.PasswordPath is { } path ? $", whose password is in {path}" : "";
-            PrintLines($"Connect as root{where}:", [ConnectLine(nodes)]);
+            var pid = PidOf(leader, report);
+            Console.WriteLine(
+                $"Leader:     {leader.Name}" + (pid is null ? "" : $", pid {pid}")
+                + (pid is null || nodes.Count < 3 ? "" : $". To see a failover: kill -9 {pid}"));
         }
 
-        PrintLines("Dashboard:", [DashboardOf(nodes)]);
-        if (isLab)
+        if (settings.IsVerbose)
         {
-            PrintLines("Inject and clear a fault:", LabExamples(nodes));
+            PrintDetails(nodes);
         }
 
-        if (nodes.Any(node => node.MirrorUrl is not null))
-        {
-            PrintLines("Read from each node's Redis mirror:", MirrorExamples(nodes));
-        }
-
-        PrintLines("Restart a node manually:", nodes.Select(node => node.CommandLine));
-        PrintLines("Try:", Examples(nodes));
-        PrintLines("Add a node ('kvorum member remove NAME' removes one):", [JoinLine(nodes)]);
-        _output.WriteLine();
-        _output.WriteLine($"Logs: {string.Join(' ', nodes.Select(node => node.LogPath))}");
-        _output.WriteLine("Ctrl-C stops all nodes and keeps the data.");
+        var foreign = string.Join(", ", nodes.Where(node => node.IsForeign).Select(node => node.Name));
+        Console.WriteLine(
+            $"Ctrl-C stops all nodes{(foreign.Length > 0 ? $" except {foreign} (started by hand)" : "")} and keeps the "
+            + $"data.{(settings.IsVerbose ? "" : " --verbose prints more.")}");
     }
 
-    public void NodeEnded(LocalNode node)
+    /// <param name="offersKey">A key restarts it, so its command line is a detail.</param>
+    public void NodeEnded(LocalNode node, bool offersKey)
     {
-        _progress.Write(new Text(
-            $"Node {node.Name} (pid {node.Pid}) exited: {node.HowItEnded}. Log: {node.LogPath}",
-            new Style(Color.Yellow)));
-        _progress.WriteLine();
+        Warn($"Node {node.Name} (pid {node.Pid}) exited: {node.HowItEnded}. Log: {node.LogPath}");
         if (node.WasRemoved)
         {
             Console.Error.WriteLine($"It was removed from the cluster; its data in {node.DataDir} can be deleted.");
-            return;
         }
-
-        // Written plainly, so that no console width breaks the line apart.
-        Console.Error.WriteLine($"Start it again with:{Environment.NewLine}  {node.CommandLine}");
+        else if (!offersKey || settings.IsVerbose)
+        {
+            Console.Error.WriteLine($"Start it again with:{Environment.NewLine}  {node.CommandLine}");
+        }
     }
 
-    public void RedisEnded(LocalRedis redis)
+    public static void Leader(LocalNode? leader, int aliveCount, int memberCount) => Console.Error.WriteLine(
+        leader is not null
+            ? $"The leader is {leader.Name}{(leader.IsForeign ? "" : $", pid {leader.Pid}")}; {aliveCount} of "
+                + $"{memberCount} nodes are running."
+            : $"No leader: {aliveCount} of {memberCount} nodes are running, and {(memberCount / 2) + 1} must agree.");
+
+    public static void Restarted(LocalNode node) => Console.Error.WriteLine($"Restarted {node.Name} as pid {node.Pid}.");
+
+    public static void StartedByHand(LocalNode node) =>
+        Console.Error.WriteLine($"{node.Name} was started by hand; Ctrl-C will not stop it.");
+
+    public static void RedisEnded(LocalRedis redis)
     {
-        _progress.Write(new Text(
-            $"The Redis server at {redis.Url} exited: {redis.HowItEnded}. Log: {redis.LogPath}",
-            new Style(Color.Yellow)));
-        _progress.WriteLine();
+        Warn($"The Redis server at {redis.Url} exited: {redis.HowItEnded}. Log: {redis.LogPath}");
         Console.Error.WriteLine($"Start it again with:{Environment.NewLine}  {redis.CommandLine}");
     }
 
@@ -85,11 +91,10 @@ internal sealed class UpOutput(string format, bool isLab, LocalAccess access)
     /// <param name="other">A node that can be asked for it; null when all have ended.</param>
     public void EndedInLab(LocalNode node, LocalNode? other)
     {
-        _progress.WriteLine($"{node.Name} (pid {node.Pid}) exited: {node.HowItEnded}. Log: {node.LogPath}");
+        Console.Error.WriteLine($"{node.Name} (pid {node.Pid}) exited: {node.HowItEnded}. Log: {node.LogPath}");
         if (!node.WasRemoved && other is not null)
         {
-            Console.Error.WriteLine(
-                $"  kvorum lab restart {node.Name} --endpoints {LocalNode.UrlText(other.ClientUrl)}");
+            Console.Error.WriteLine(_hints.Line("Restart it:", other, "lab", "restart", node.Name));
         }
     }
 
@@ -114,19 +119,47 @@ internal sealed class UpOutput(string format, bool isLab, LocalAccess access)
     public static void BringingAllBack() =>
         Console.Error.WriteLine("Lab: no node is left to receive commands; restarting all nodes.");
 
-    public void AllEnded() => _progress.WriteLine("All nodes have exited.");
-
-    public void Stopping(IEnumerable<LocalNode> nodes)
+    public static void Stopping(IEnumerable<LocalNode> nodes)
     {
-        if (nodes.Any(node => !node.Exited.IsCompleted))
+        if (nodes.Any(node => node.IsRunning))
         {
-            _progress.WriteLine("Stopping …");
+            Console.Error.WriteLine("Stopping …");
         }
     }
 
-    public void Killing(IEnumerable<LocalNode> nodes) =>
-        _progress.WriteLine(
-            $"Killing nodes that did not stop in time: {string.Join(", ", nodes.Select(node => node.Name))}");
+    public static void Killing(IEnumerable<LocalNode> nodes) => Console.Error.WriteLine(
+        $"Killing nodes that did not stop in time: {string.Join(", ", nodes.Select(node => node.Name))}");
+
+    private static void Warn(string line)
+    {
+        var console = Terminal.Error();
+        console.Profile.Width = Terminal.WidthUnlimited; // A line break would end up in a copied path.
+        console.Write(new Text($"{line}\n", new Style(Color.Yellow)));
+    }
+
+    private void PrintDetails(IReadOnlyList<LocalNode> nodes)
+    {
+        if (access.NeedsLogin)
+        {
+            PrintLines("Log in as root for all commands:", [ConnectLine(nodes)]);
+        }
+
+        if (settings.IsLab)
+        {
+            PrintLines("Inject and clear a fault:", LabExamples(nodes));
+        }
+
+        if (nodes.Any(node => node.MirrorUrl is not null))
+        {
+            PrintLines("Read from each node's Redis mirror:", MirrorExamples(nodes));
+        }
+
+        PrintLines("More to try:", Examples(nodes).Where(line => line.StartsWith("curl ", StringComparison.Ordinal)));
+        PrintLines("Restart a node manually:", nodes.Select(node => node.CommandLine));
+        PrintLines("Add a node ('kvorum member remove NAME' removes one):", [JoinLine(nodes)]);
+        PrintLines("Logs:", nodes.Select(node => node.LogPath));
+        Console.WriteLine();
+    }
 
     /// <summary>Sets the variables that all client commands read.</summary>
     private string ConnectLine(IReadOnlyList<LocalNode> nodes) =>
@@ -163,27 +196,16 @@ internal sealed class UpOutput(string format, bool isLab, LocalAccess access)
     private string DashboardOf(IReadOnlyList<LocalNode> nodes) =>
         string.Create(CultureInfo.InvariantCulture, $"{access.Scheme}://localhost:{nodes[0].ClientUrl.Port}/");
 
-    private static string[] LabExamples(IReadOnlyList<LocalNode> nodes)
-    {
-        // The commands find a cluster on the usual ports by themselves.
-        var endpoints = nodes[0].ClientUrl.Port == ClusterFile.PortDefault
-            ? ""
-            : $" --endpoints {string.Join(',', nodes.Select(node => LocalNode.UrlText(node.ClientUrl)))}";
-        var few = nodes.Take((nodes.Count - 1) / 2).Select(node => node.Name).ToArray();
-        return few.Length == 0
-            ? [$"kvorum lab status{endpoints}"]
-            :
-            [
-                $"kvorum lab partition {string.Join(',', few)} "
-                    + $"{string.Join(',', nodes.Skip(few.Length).Select(node => node.Name))}{endpoints}",
-                $"kvorum lab heal{endpoints}",
-            ];
-    }
+    private string[] LabExamples(IReadOnlyList<LocalNode> nodes) =>
+    [
+        _hints.Line("", nodes[0], "lab", "isolate", nodes[0].Name).TrimStart(),
+        _hints.Line("", nodes[0], "lab", "heal").TrimStart(),
+    ];
 
     /// <summary>The line that starts one node more, on the next ports and in the same directory.</summary>
     private string JoinLine(IReadOnlyList<LocalNode> nodes)
     {
-        var line = nodes[^1].JoinLine($"n{nodes.Count + 1}", LocalNode.UrlText(nodes[0].ClientUrl), access, isLab);
+        var line = nodes[^1].JoinLine(LocalNode.UrlText(nodes[0].ClientUrl), access, settings.IsLab);
         return access is { NeedsLogin: true, PasswordPath: null }
             ? $"{line} --join-user root --join-password-file FILE"
             : line;
@@ -192,43 +214,49 @@ internal sealed class UpOutput(string format, bool isLab, LocalAccess access)
     private static string RoleOf(NodeReport report) =>
         report.Problem is null ? report.State.ToLowerInvariant() : "starting";
 
-    private void PrintTable(IReadOnlyList<LocalNode> nodes, NodeReport[] reports)
+    /// <summary>Null for a node that was started by hand and reveals its pid only after a login.</summary>
+    private static int? PidOf(LocalNode node, NodeReport report) =>
+        !node.IsForeign ? node.Pid : report.Pid > 0 ? report.Pid : null;
+
+    private static void PrintTable(IReadOnlyList<LocalNode> nodes, NodeReport[] reports)
     {
-        var table = Terminal.Table("NAME", "PID", "ROLE", "CLIENT URL", "PEER URL", "DATA DIR");
-        for (var i = 0; i < nodes.Count; i++)
+        var hasMirrors = nodes.Any(node => node.MirrorUrl is not null);
+        var table = Terminal.Table("NAME", "PID", "ROLE", "CLIENT URL", "PEER URL", hasMirrors ? "MIRROR" : "")
+            .Optional("PEER URL");
+        foreach (var (node, report) in nodes.Zip(reports))
         {
-            var node = nodes[i];
             table.AddRow(
                 new Text(node.Name),
-                new Text(node.Pid.ToString(CultureInfo.InvariantCulture)),
-                new Text(RoleOf(reports[i]), new Style(reports[i].IsLeader ? Color.Green : Color.Default)),
+                new Text(PidOf(node, report)?.ToString(CultureInfo.InvariantCulture) ?? "-"),
+                new Text(RoleOf(report), new Style(report.IsLeader ? Color.Green : Color.Default)),
                 new Text(LocalNode.UrlText(node.ClientUrl)),
                 new Text(LocalNode.UrlText(node.PeerUrl)),
-                new Text(node.DataDir));
+                new Text(node.MirrorUrl ?? ""));
         }
 
-        _output.WriteLine();
-        _output.Write(table);
+        var spacing = nodes.Count <= 5 ? Environment.NewLine : ""; // Nine nodes fit into 16 lines without it.
+        Console.Write(spacing);
+        Terminal.Output().Write(table);
+        Console.Write(spacing);
     }
 
-    private void PrintLines(string title, IEnumerable<string> lines)
+    private static void PrintLines(string title, IEnumerable<string> lines)
     {
-        _output.WriteLine();
-        _output.WriteLine(title);
+        Console.WriteLine();
+        Console.WriteLine(title);
         foreach (var line in lines)
         {
-            // Plain, so that no console width breaks a line meant to be copied.
             Console.WriteLine($"  {line}");
         }
     }
 
-    private string Json(IReadOnlyList<LocalNode> nodes, NodeReport[] reports, string dataDir, ClusterFile cluster) =>
+    private string Json(IReadOnlyList<LocalNode> nodes, NodeReport[] reports, ClusterFile cluster) =>
         OutputFormat.Document(new JsonObject
         {
-            ["data_dir"] = Path.GetFullPath(dataDir),
+            ["data_dir"] = Path.GetFullPath(settings.DataDir),
             ["token"] = cluster.Token,
             ["dashboard"] = DashboardOf(nodes),
-            ["lab"] = isLab,
+            ["lab"] = settings.IsLab,
             ["nodes"] = nodes.Zip(reports, Json).ToJson(),
             ["examples"] = Examples(nodes).ToJson(),
             ["join_line"] = JoinLine(nodes),
@@ -239,7 +267,7 @@ internal sealed class UpOutput(string format, bool isLab, LocalAccess access)
     private static JsonObject Json(LocalNode node, NodeReport report) => new JsonObject
     {
         ["name"] = node.Name,
-        ["pid"] = node.Pid,
+        ["pid"] = PidOf(node, report),
         ["role"] = RoleOf(report),
         ["client_url"] = LocalNode.UrlText(node.ClientUrl),
         ["peer_url"] = LocalNode.UrlText(node.PeerUrl),

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
-using Kvorum.Client;
 using Kvorum.Server;
 using Kvorum.Server.Doctor;
 
@@ -17,8 +16,6 @@ internal static class UpRun
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
-    private static readonly TimeSpan AskMax = TimeSpan.FromSeconds(1);
-
     /// <summary>More than a node takes to give up its own graceful stop.</summary>
     private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(20);
 
@@ -31,49 +28,90 @@ internal static class UpRun
 
         var hasMirrors = settings.HasMirrors ?? LocalRedis.HasDataIn(settings.DataDir);
         var redis = hasMirrors ? LocalRedis.Find() : null; // Before anything is made.
-        var (nodes, cluster, access) = Prepare(settings);
-        var output = new UpOutput(settings.Format, settings.IsLab, access);
-        var running = nodes.ToList();
-        var owner = settings.IsLab
-            ? new ProcessOwner(
-                nodes, output, (name, member) => LocalNode.PlanJoin(settings.DataDir, cluster, access, name, member))
-            : null;
-        var mirrors = redis is not null ? LocalRedis.StartEach(redis, nodes) : [];
-        var mirrorWatch = LocalRedis.WatchAsync(mirrors, output, stop.Task);
         try
         {
-            var isOld = nodes.Any(node => Directory.Exists(node.DataDir));
-            output.Starting(nodes.Count, settings.DataDir, isOld);
-            foreach (var node in nodes)
-            {
-                node.Start();
-            }
+            CreateDirectory(settings.DataDir);
+            var cluster = ClusterFile.OpenOrDraw(settings);
+            using var held = await RunningCluster.TryLockAsync(settings.DataDir).ConfigureAwait(false)
+                ?? throw AlreadyRunning(settings.DataDir);
+            return await RunAsync(settings, cluster, redis, stop).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed, $"kvorum up: cannot use '{settings.DataDir}': {e.Message}");
+        }
+    }
 
-            var reports = await WaitForLeaderAsync(running, access, output, stop.Task).ConfigureAwait(false);
-            if (reports is null || !await SecureAsync(running, access, stop.Task).ConfigureAwait(false))
+    private static async Task<int> RunAsync(
+        UpSettings settings, ClusterFile cluster, string? redis, TaskCompletionSource stop)
+    {
+        var access = new LocalAccess(settings.DataDir, cluster.IsSecure);
+        var nodes = Prepare(settings, cluster, access);
+        var own = nodes.FindAll(node => !node.IsForeign);
+        var output = new UpOutput(settings, access);
+        var owner = settings.IsLab
+            ? new ProcessOwner(
+                own, output, (name, member) => LocalNode.PlanJoin(settings.DataDir, cluster, access, name, member))
+            : null;
+        using var status = new NodeStatus(nodes, access);
+        var watch = new ClusterWatch(status, output, stop.Task);
+        var mirrors = redis is not null ? LocalRedis.StartEach(redis, own) : [];
+        var mirrorWatch = LocalRedis.WatchAsync(mirrors, stop.Task);
+        try
+        {
+            Publish();
+            output.Starting(nodes.Count, isOld: nodes.Exists(node => Directory.Exists(node.DataDir)));
+            own.ForEach(node => node.Start());
+            var reports = await WaitForLeaderAsync(nodes, status, access, output, stop.Task).ConfigureAwait(false);
+            if (reports is null || !await SecureAsync(nodes, access, stop.Task).ConfigureAwait(false))
             {
                 return ExitCode.Done; // Ctrl-C came first.
             }
 
-            output.Running(running, reports, settings.DataDir, cluster);
-            if (owner is not null)
+            Publish();
+            output.Running(nodes, reports, cluster);
+            if (owner is null)
             {
-                await owner.WatchAsync(stop.Task).ConfigureAwait(false);
-                return ExitCode.Done;
+                return await watch.RunAsync(nodes, Publish).ConfigureAwait(false);
             }
 
-            return await WatchAsync(running, output, stop.Task).ConfigureAwait(false);
+            await owner.WatchAsync(
+                () =>
+                {
+                    Publish();
+                    return watch.ReportLeaderAsync([.. nodes.Union(owner.Nodes)]);
+                },
+                stop.Task).ConfigureAwait(false);
+            return ExitCode.Done;
         }
         finally
         {
             stop.TrySetResult();
             await mirrorWatch.ConfigureAwait(false);
-            var all = owner?.Nodes ?? nodes;
-            output.Stopping(all);
-            await StopAllAsync(all, output).ConfigureAwait(false);
+            await StopAllAsync(owner?.Nodes ?? own).ConfigureAwait(false);
             LocalRedis.StopAll(mirrors);
         }
+
+        void Publish() => RunningCluster.Publish(settings.DataDir, nodes, access);
     }
+
+    /// <summary>A new directory is hidden from git: it holds data, and perhaps a password and a private key.</summary>
+    private static void CreateDirectory(string dataDir)
+    {
+        if (!Directory.Exists(dataDir))
+        {
+            Directory.CreateDirectory(dataDir);
+            File.WriteAllText(Path.Combine(dataDir, ".gitignore"), "*\n");
+        }
+    }
+
+    private static CommandFailedException AlreadyRunning(string dataDir) => new(
+        ExitCode.Failed,
+        $"kvorum up: the cluster in '{dataDir}' is already running" + (RunningCluster.In(dataDir) is { } other
+            ? $" at {other.Endpoints.Split(',')[0]}.{Environment.NewLine}To stop it, press Ctrl-C in its terminal, or "
+                + $"run: kill {other.Pid}"
+            : "."));
 
     private static PosixSignalRegistration OnSignal(PosixSignal signal, TaskCompletionSource stop) =>
         PosixSignalRegistration.Create(signal, context =>
@@ -82,48 +120,44 @@ internal static class UpRun
             stop.TrySetResult();
         });
 
-    private static (IReadOnlyList<LocalNode> Nodes, ClusterFile Cluster, LocalAccess Access) Prepare(
-        UpSettings settings)
+    private static List<LocalNode> Prepare(UpSettings settings, ClusterFile cluster, LocalAccess access)
     {
-        try
+        var nodes = LocalNode.Plan(settings, cluster, access).ToList();
+        if (nodes.TrueForAll(node => node.IsForeign))
         {
-            Directory.CreateDirectory(settings.DataDir);
-            var cluster = ClusterFile.OpenOrDraw(settings);
-            var access = new LocalAccess(settings.DataDir, cluster.IsSecure);
-            var nodes = LocalNode.Plan(settings, cluster, access);
-            var busy = nodes.SelectMany(node => new[] { node.ClientUrl, node.PeerUrl })
-                .Select(PortOwner.DescribeIfBusy)
-                .OfType<string>()
-                .ToArray();
-            if (busy.Length > 0)
-            {
-                var isOld = File.Exists(Path.Combine(settings.DataDir, ClusterFile.Name));
-                throw new CommandFailedException(
-                    ExitCode.Failed,
-                    $"kvorum up: {string.Join(Environment.NewLine + "kvorum up: ", busy)}{Environment.NewLine}Stop "
-                    + $"that process, or use another --port{(isOld ? " with another --data-dir" : "")}.");
-            }
-
-            cluster.SaveIfNew(settings.DataDir);
-            if (access.Certificates is { } certificates && certificates.Ensure(DateTimeOffset.UtcNow))
-            {
-                Console.Error.WriteLine($"Created certificates; clients need {certificates.CaPath}");
-            }
-
-            return (nodes, cluster, access);
+            throw new CommandFailedException(
+                ExitCode.Failed,
+                $"kvorum up: the cluster in '{settings.DataDir}' is already running at "
+                + $"{LocalNode.UrlText(nodes[0].ClientUrl)}; its nodes were started by hand.");
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+
+        var busy = nodes.Where(node => !node.IsForeign).SelectMany(node => new[] { node.ClientUrl, node.PeerUrl })
+            .Select(PortOwner.DescribeIfBusy)
+            .OfType<string>()
+            .ToArray();
+        if (busy.Length > 0)
         {
-            throw new CommandFailedException(ExitCode.Failed, $"kvorum up: cannot use '{settings.DataDir}': {e.Message}");
+            var isOld = File.Exists(Path.Combine(settings.DataDir, ClusterFile.Name));
+            throw new CommandFailedException(
+                ExitCode.Failed,
+                $"kvorum up: {string.Join(Environment.NewLine + "kvorum up: ", busy)}{Environment.NewLine}Stop "
+                + $"that process, or use another --port{(isOld ? " with another --data-dir" : "")}.");
         }
+
+        cluster.SaveIfNew(settings.DataDir);
+        if (access.Certificates is { } certificates && certificates.Ensure(DateTimeOffset.UtcNow))
+        {
+            Console.Error.WriteLine($"Created certificates; clients need {certificates.CaPath}");
+        }
+
+        return nodes;
     }
 
     /// <summary>The nodes' pictures once all know the same leader; null when asked to stop before.</summary>
     /// <param name="nodes">Those that turn out to be no members any more are taken out.</param>
     private static async Task<NodeReport[]?> WaitForLeaderAsync(
-        List<LocalNode> nodes, LocalAccess access, UpOutput output, Task stop)
+        List<LocalNode> nodes, NodeStatus status, LocalAccess access, UpOutput output, Task stop)
     {
-        using var client = access.Connect(nodes);
         var clock = Stopwatch.StartNew();
         TimeSpan? leaderSince = null;
         while (!stop.IsCompleted)
@@ -131,12 +165,11 @@ internal static class UpRun
             foreach (var removed in nodes.FindAll(node => node.WasRemoved))
             {
                 nodes.Remove(removed);
-                output.NodeEnded(removed);
+                output.NodeEnded(removed, offersKey: false);
             }
 
             FailIfOneEnded(nodes);
-            var reports = await Task.WhenAll(nodes.Select(node => AskAsync(client, node.ClientUrl, access)))
-                .ConfigureAwait(false);
+            var reports = await status.AskAsync(nodes).ConfigureAwait(false);
             leaderSince = reports.Any(report => report.IsLeader) ? leaderSince ?? clock.Elapsed : null;
             var allFollow = reports.All(report => report is { Problem: null, Leader: not null });
 
@@ -162,36 +195,6 @@ internal static class UpRun
         return null;
     }
 
-    /// <summary>A node's status or, where that needs a login, what its public metrics say about the leader.</summary>
-    private static async Task<NodeReport> AskAsync(KvorumClient client, Uri url, LocalAccess access)
-    {
-        var attempt = await GetAsync("/").ConfigureAwait(false);
-        if (attempt.Answer is { IsSuccess: true } status)
-        {
-            return NodeReport.Parse(url, status.Body, DateTimeOffset.UtcNow, TimeSpan.Zero);
-        }
-
-        if (attempt.Answer?.AccessError is null
-            || (await GetAsync("/metrics").ConfigureAwait(false)).Answer is not { IsSuccess: true } page)
-        {
-            return new NodeReport { Endpoint = url, Problem = attempt.Problem };
-        }
-
-        access.NeedsLogin = true;
-        var metrics = page.Text.Split('\n');
-        var isLeader = metrics.Contains("etcd_server_is_leader 1");
-        return new NodeReport
-        {
-            Endpoint = url,
-            State = isLeader ? "Leader" : "Follower",
-            IsLeader = isLeader,
-            Leader = metrics.Contains("etcd_server_has_leader 1") ? "unnamed" : null,
-        };
-
-        Task<Attempt<RestResponse>> GetAsync(string path) =>
-            client.SendToAsync(url, RestRequest.Get(path), AskMax, CancellationToken.None);
-    }
-
     /// <returns>False if Ctrl-C came first.</returns>
     private static async Task<bool> SecureAsync(List<LocalNode> nodes, LocalAccess access, Task stop)
     {
@@ -206,7 +209,7 @@ internal static class UpRun
 
     private static void FailIfOneEnded(IReadOnlyList<LocalNode> nodes)
     {
-        if (nodes.FirstOrDefault(node => node.Exited.IsCompleted) is { } ended)
+        if (nodes.FirstOrDefault(node => !node.IsRunning && !node.IsForeign) is { } ended)
         {
             throw new CommandFailedException(
                 ExitCode.Failed,
@@ -215,30 +218,9 @@ internal static class UpRun
         }
     }
 
-    /// <summary>Says when a node ends; comes back when asked to stop, or when none is left.</summary>
-    private static async Task<int> WatchAsync(List<LocalNode> running, UpOutput output, Task stop)
+    private static async Task StopAllAsync(IReadOnlyList<LocalNode> nodes)
     {
-        while (running.Count > 0)
-        {
-            await Task.WhenAny([stop, .. running.Select(node => node.Exited)]).ConfigureAwait(false);
-            if (stop.IsCompleted)
-            {
-                return ExitCode.Done;
-            }
-
-            foreach (var ended in running.Where(node => node.Exited.IsCompleted).ToArray())
-            {
-                running.Remove(ended);
-                output.NodeEnded(ended);
-            }
-        }
-
-        output.AllEnded();
-        return ExitCode.Failed;
-    }
-
-    private static async Task StopAllAsync(IReadOnlyList<LocalNode> nodes, UpOutput output)
-    {
+        UpOutput.Stopping(nodes);
         foreach (var node in nodes)
         {
             node.Terminate();
@@ -247,7 +229,7 @@ internal static class UpRun
         var all = Task.WhenAll(nodes.Select(node => node.Exited));
         if (await Task.WhenAny(all, Task.Delay(StopMax)).ConfigureAwait(false) != all)
         {
-            output.Killing(nodes.Where(node => !node.Exited.IsCompleted));
+            UpOutput.Killing(nodes.Where(node => !node.Exited.IsCompleted));
             foreach (var node in nodes)
             {
                 node.Kill();

@@ -6,6 +6,8 @@ namespace Kvorum.Cli.Up;
 /// <param name="IsLab">The nodes can be broken on purpose, and 'up' does to their processes what they ask for.</param>
 internal sealed record UpSettings(string DataDir, int? Nodes, int? Port, bool IsLab, string Format)
 {
+    public bool IsVerbose { get; init; }
+
     /// <summary>A new cluster gets TLS and authentication.</summary>
     public bool IsSecure { get; init; }
 

@@ -258,6 +258,12 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         FailoverStep step;
         while ((step = call.Failover.Next(Time.GetElapsedTime(call.BeganAt))).Action is FailoverAction.Pause)
         {
+            if (Time.GetElapsedTime(call.BeganAt) > options.DiagnosedTimeout
+                && Array.TrueForAll(call.Endpoints, endpoint => endpoint.IsDiagnosed))
+            {
+                throw call.GaveUp();
+            }
+
             await Task.Delay(step.Limit, Time, call.Cancel).ConfigureAwait(false);
         }
 

@@ -27,6 +27,11 @@ internal sealed class Endpoint : IDisposable
     private volatile bool _hasResponded;
     private volatile bool _isEtcd;
 
+    /// <summary>Null once it has responded: later failures are the cluster's, not the user's.</summary>
+    private volatile Func<Uri, Exception, CancellationToken, Task<string?>>? _diagnose;
+
+    private volatile string? _cause;
+
     /// <summary>
     /// In TLS 1.3 a server rejects a client certificate only after the client has finished its handshake, which looks
     /// like a broken connection. Empty once a response has ruled that out.
@@ -40,6 +45,7 @@ internal sealed class Endpoint : IDisposable
         Url = url;
         _address = address;
         _time = options.Time;
+        _diagnose = options.Diagnose;
         _certificateHint = url.Scheme == Uri.UriSchemeHttps
             ? $" The node may require a client certificate ({options.CertificateSetting}); see its log."
             : "";
@@ -54,6 +60,9 @@ internal sealed class Endpoint : IDisposable
     /// front of etcd may add one, so false is no proof that a retry is safe.
     /// </summary>
     public bool IsEtcd => _isEtcd;
+
+    /// <summary>It has never responded, for a known reason.</summary>
+    public bool IsDiagnosed => _diagnose is not null && _cause is not null;
 
     /// <summary>When it last could not serve a call; null while it always could.</summary>
     public long? FailedAt { get; set; }
@@ -196,7 +205,7 @@ internal sealed class Endpoint : IDisposable
         }
 
         var response = await (_isEtcd ? _etcdHttp : _http).SendAsync(request, cancel).ConfigureAwait(false);
-        _certificateHint = "";
+        (_certificateHint, _diagnose) = ("", null);
         return response;
     }
 
@@ -218,7 +227,8 @@ internal sealed class Endpoint : IDisposable
             }
 
             var hint = WasSent(e) ? _certificateHint : "";
-            return Attempt<TResponse>.Failed(hadNoEffect: !WasSent(e), ReasonOf(e) + hint);
+            _cause = _diagnose is { } diagnose ? await diagnose(Url, e, either.Token).ConfigureAwait(false) : null;
+            return Attempt<TResponse>.Failed(hadNoEffect: !WasSent(e), _cause ?? ReasonOf(e) + hint);
         }
         catch (Exception e) when (e is IOException or GrpcException)
         {
@@ -226,6 +236,7 @@ internal sealed class Endpoint : IDisposable
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {
+            _cause = null;
             var what = _wasReached ? "response" : "connection";
             return Attempt<TResponse>.Failed(!_wasReached, $"no {what} within {limit.TotalSeconds:0.0} s");
         }

@@ -46,6 +46,11 @@ public sealed class DistributedLock
     /// </summary>
     public static TimeSpan DefaultTtl { get; } = TimeSpan.FromSeconds(10);
 
+    internal Action<KeyValue> OnWaiting
+    {
+        init => _queue.OnWaiting = value;
+    }
+
     /// <summary>
     /// Waits until it is one's turn, however long that takes. Whoever gives up leaves the queue first. A waiter that
     /// was paused, or cut off from the cluster, for longer than the time to live queues up anew.

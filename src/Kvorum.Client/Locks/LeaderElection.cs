@@ -40,6 +40,11 @@ public sealed class LeaderElection
         _queue = new LockQueue(client, name, lasts, holdersMax: 1);
     }
 
+    internal Action<KeyValue> OnWaiting
+    {
+        init => _queue.OnWaiting = value;
+    }
+
     /// <summary>
     /// Stands for election and waits until elected, however long that takes. Whoever gives up is no candidate any more.
     /// </summary>

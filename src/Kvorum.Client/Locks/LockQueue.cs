@@ -13,6 +13,9 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     /// <summary>Every key of the queue, and whatever else stands below the name.</summary>
     public KeyRange Range { get; } = KeyRange.Prefix($"{name}/");
 
+    /// <summary>Called with the place ahead when a wait begins.</summary>
+    public Action<KeyValue>? OnWaiting { get; set; }
+
     /// <summary>Joins the queue and waits until few enough are before.</summary>
     /// <param name="value">Of the own key.</param>
     /// <param name="wait">How long at most; zero looks once, <see cref="Timeout.InfiniteTimeSpan"/> has no end.</param>
@@ -64,7 +67,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
             CreateRevisionMax = token,
             Limit = holdersMax + 1L,
         };
-        while (true)
+        for (var onWaiting = OnWaiting; ; onWaiting = null)
         {
             var isLastLook = patience.IsCancellationRequested;
             var (places, revision) = await ListAsync(options, cancel).ConfigureAwait(false);
@@ -85,6 +88,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
                 return null;
             }
 
+            onWaiting?.Invoke(places[1]);
             await WaitForDeleteAsync(before, revision + 1, patience, cancel).ConfigureAwait(false);
         }
     }

@@ -154,7 +154,7 @@ public sealed class TypedCommandTests(CommandFixture kvorum) : IDisposable
         ["-c", $"cd \"$0\" || exit; {line}", _directory.Path],
         new Dictionary<string, string>
         {
-            ["PATH"] = $"{AppContext.BaseDirectory}:{Environment.GetEnvironmentVariable("PATH")}",
+            ["PATH"] = $"{KvorumProcess.Folder}:{Environment.GetEnvironmentVariable("PATH")}",
             ["HOME"] = _directory.At("home"),
             ["PORT"] = $"{FreePorts.Block(2)}",
             ["KVORUM_ENDPOINTS"] = kvorum.Endpoint,

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.SystemTests.Running;
 
-/// <summary>A process of the kvorum binary that lies beside this assembly. Disposing kills it.</summary>
+/// <summary>A process of the kvorum binary. Disposing kills it.</summary>
 public sealed partial class KvorumProcess : IDisposable
 {
     public const int SigHup = 1;
@@ -35,8 +35,12 @@ public sealed partial class KvorumProcess : IDisposable
         process.BeginErrorReadLine();
     }
 
-    /// <summary>The built binary.</summary>
-    public static string Binary { get; } = Path.Combine(AppContext.BaseDirectory, "kvorum");
+    /// <summary>The file named by KVORUM_PROGRAM, such as the native one, or the build beside this assembly.</summary>
+    public static string Binary { get; } = Environment.GetEnvironmentVariable("KVORUM_PROGRAM") is [_, ..] named
+        ? Path.GetFullPath(named)
+        : Path.Combine(AppContext.BaseDirectory, "kvorum");
+
+    public static string Folder { get; } = Path.GetDirectoryName(Binary) ?? "/";
 
     public int Pid { get; }
 

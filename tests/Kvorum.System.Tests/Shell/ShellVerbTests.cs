@@ -21,7 +21,7 @@ public sealed class ShellVerbTests
         var insert = ShellVerb.Find("insert");
         Assert.Null(insert?.Misfit(2));
         Assert.StartsWith(
-            $"insert expected 2 args, got 1.{Environment.NewLine}Tip: insert KEY VALUE, such as: insert ",
+            $"insert expected 2 args, got 1.{Environment.NewLine}Tip: insert KEY VALUE [--lease ID], such as: insert ",
             insert?.Misfit(1), StringComparison.Ordinal);
         Assert.Contains("Quote values", insert?.Misfit(3), StringComparison.Ordinal);
         Assert.StartsWith("get expected 1 arg, got 0.", ShellVerb.Find("get")?.Misfit(0), StringComparison.Ordinal);
@@ -38,7 +38,9 @@ public sealed class ShellVerbTests
                 var (words, problem) = CommandWords.Read(example);
                 Assert.Null(problem);
                 Assert.Equal(verb, ShellVerb.Find(words[0].Text));
-                Assert.Null(verb.Misfit(words.Count - 1));
+                var arguments = words.Skip(1).ToList();
+                verb.TakeOption(arguments);
+                Assert.Null(verb.Misfit(arguments.Count));
             }
         }
     }

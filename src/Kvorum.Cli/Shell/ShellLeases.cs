@@ -1,0 +1,33 @@
+using System.Globalization;
+using Kvorum.Cli.Commands;
+using Kvorum.Cli.Keys;
+using Kvorum.Client;
+
+namespace Kvorum.Cli.Shell;
+
+/// <summary>The shell's 'lease', with the verbs and the output of 'kvorum lease'.</summary>
+internal static class ShellLeases
+{
+    public static async Task<int> RunAsync(KvorumClient client, string[] words, CancellationToken cancel)
+    {
+        const string Table = OutputFormat.Table;
+        await (words switch
+        {
+            ["grant", var ttl] => LeaseCommand.GrantAsync(client, Seconds(ttl), Table, cancel),
+            ["list"] => LeaseCommand.ListAsync(client, Table, cancel),
+            ["show", var id] => LeaseCommand.ShowAsync(client, LeaseText.Parse("ID", id), Table, cancel),
+            ["revoke", var id] => LeaseCommand.RevokeAsync(client, LeaseText.Parse("ID", id), Table, cancel),
+            ["keep-alive", var id] =>
+                LeaseCommand.RenewAsync(client, LeaseText.Parse("ID", id), Table, isOnce: true, cancel),
+            _ => throw new UsageException("lease: expected grant TTL, list, show ID, revoke ID or keep-alive ID."),
+        }).ConfigureAwait(false);
+        return ExitCode.Done;
+    }
+
+    private static long Seconds(string text) =>
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var seconds)
+        && seconds is >= 1 and <= Kv.LeaseGrant.TtlSecondsMax
+            ? seconds
+            : throw new UsageException(
+                $"TTL: expected seconds from 1 to {Kv.LeaseGrant.TtlSecondsMax}, found '{ByteText.Shown(text)}'.");
+}

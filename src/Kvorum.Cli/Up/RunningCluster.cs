@@ -1,0 +1,104 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Kvorum.Server;
+
+namespace Kvorum.Cli.Up;
+
+/// <summary>
+/// What a running 'up' publishes in its data directory for other commands. It counts only while 'up' holds the lock,
+/// so a cluster that has stopped, even by SIGKILL, redirects nobody.
+/// </summary>
+/// <param name="Endpoints">Comma-separated client URLs.</param>
+internal sealed record RunningCluster(int Pid, string Endpoints, string? CaPath)
+{
+    public const string DataDirDefault = "kvorum-data";
+
+    private const string LockName = "up.lock";
+    private const string FileName = "up.json";
+
+    /// <summary>The cluster in the current directory or its kvorum-data.</summary>
+    public static RunningCluster? Nearby() => In(DataDirDefault) ?? In(".");
+
+    public static RunningCluster? In(string dataDir)
+    {
+        try
+        {
+            if (!IsLocked(Path.Combine(dataDir, LockName)))
+            {
+                return null;
+            }
+
+            using var document = JsonDocument.Parse(
+                SavedText.ReadBytes(Path.Combine(dataDir, FileName), SavedText.JsonBytesMax));
+            var root = document.RootElement;
+            return new RunningCluster(
+                root.GetProperty("pid").GetInt32(),
+                root.GetProperty("endpoints").ToString(),
+                root.GetProperty("ca_file").GetString());
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException or FormatException
+            or KeyNotFoundException or InvalidOperationException)
+        {
+            return null; // It is just starting, or belongs to another user.
+        }
+    }
+
+    /// <summary>Whether a process holds an exclusive lock on the file.</summary>
+    public static bool IsLocked(string path)
+    {
+        try
+        {
+            // Asking for write access excludes the clusters of other users.
+            File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite).Dispose();
+            return false;
+        }
+        catch (IOException e)
+        {
+            return IsLockConflict(e);
+        }
+    }
+
+    /// <returns>The lock, or null if another 'up' holds it.</returns>
+    public static async Task<IDisposable?> TryLockAsync(string dataDir)
+    {
+        const int AttemptsMax = 10; // A command that looks for the cluster holds a shared lock for a moment.
+        for (var attempt = 0; attempt < AttemptsMax; attempt++)
+        {
+            try
+            {
+                var held = File.OpenHandle(
+                    Path.Combine(dataDir, LockName), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+                File.Delete(Path.Combine(dataDir, FileName));
+                return held;
+            }
+            catch (IOException e) when (IsLockConflict(e))
+            {
+                await Task.Delay(TimeSpan.FromMilliseconds(20)).ConfigureAwait(false);
+            }
+        }
+
+        return null;
+    }
+
+    public static void Publish(string dataDir, IEnumerable<LocalNode> nodes, LocalAccess access)
+    {
+        var members = nodes.Where(node => !node.WasRemoved).Select(node => LocalNode.UrlText(node.ClientUrl));
+        var json = new JsonObject
+        {
+            ["pid"] = Environment.ProcessId,
+            ["endpoints"] = string.Join(',', members),
+            ["ca_file"] = access.Certificates?.CaPath,
+        };
+        try
+        {
+            NewFile.Write(Path.Combine(dataDir, FileName), OutputFormat.Document(json), NewFile.Private);
+        }
+        catch (IOException e)
+        {
+            Console.Error.WriteLine($"kvorum up: warning: commands will need --endpoints: {e.Message}");
+        }
+    }
+
+    /// <summary>.NET passes on the errno of flock: EWOULDBLOCK is 11 on Linux and 35 on macOS.</summary>
+    private static bool IsLockConflict(IOException error) => error.HResult == (OperatingSystem.IsLinux() ? 11 : 35);
+}
