@@ -1,5 +1,6 @@
 // Every check of a change: dotnet run eng/check.cs -- [--long] [STEP...]
 // Without --long each long campaign contributes a sample. Named steps run alone, on what is built.
+// The steps after 'release' test its native program; without it, KVORUM_PROGRAM or else the Debug build.
 #:property PublishAot=false
 #:property GenerateDocumentationFile=true
 #:property RestorePackagesWithLockFile=false
@@ -9,13 +10,14 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Xml.Linq;
 
-const string Release = "dotnet src/Kvorum.Cli/bin/Release/net10.0/kvorum.dll";
+const string Kvorum = "\"$KVORUM_PROGRAM\"";
 const string Mutated = "dotnet src/Kvorum.Cli/bin/mutants/Release/net10.0/kvorum.dll";
 const string Build = "dotnet build --no-restore -v quiet";
 const string Test = "dotnet test --no-build --logger trx --results-directory \"$RESULTS\"";
 const string Vitest = "npx vitest run --reporter=default --reporter=junit";
 const string HasNode =
     "node -e 'const [a, b] = process.versions.node.split(`.`); process.exit(+(a * 100 + +b < 2019))'";
+const string HasToolchain = "(type gcc || type clang) && type git objdump dpkg-deb";
 const string HasContainers = "((EUID == 0)) && type podman runc nft";
 
 var isLong = args.Contains("--long");
@@ -28,6 +30,13 @@ Step[] steps =
     new("format", "dotnet format whitespace --folder --verify-no-changes --exclude '**/obj/' web"),
     new("test", Test), // The README's command.
     new(
+        "release",
+        """
+        cd "$RESULTS" && "$OLDPWD"/tests/Kvorum.Package.Tests/clone.sh clone && clone/eng/release.sh release &&
+        mkdir native && tar -xzf release/*.tar.gz --strip-components 1 -C native
+        """,
+        (HasToolchain, "gcc or clang, binutils, dpkg and git"), Before: "image"),
+    new(
         "web",
         $"""
         cd web && npm ci && npm run check && npm run lint && {Vitest} --outputFile="$RESULTS/web.xml" &&
@@ -37,14 +46,15 @@ Step[] steps =
         """,
         (HasNode, "Node.js 20.19 or later")),
     new(
-        "image", "mkdir \"$RESULTS/images\" && tests/Kvorum.Deploy.Tests/image.sh \"$RESULTS/images\"",
+        "image", // Only --long compiles the program again, in the Dockerfile.
+        (isLong ? "unset KVORUM_TEST_NATIVE; " : "")
+        + "mkdir \"$RESULTS/images\" && tests/Kvorum.Deploy.Tests/image.sh \"$RESULTS/images\"",
         (HasContainers, "root, podman, runc and nftables"), Before: "campaigns"),
     new(
         "cluster",
         $"""
-        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false &&
         for engine in memory {(isLong ? "rocksdb" : "")}; do
-          {Release} verify cluster --minutes 1 --engine $engine --seed $((SEED % 1000000000)) \
+          {Kvorum} verify cluster --minutes 1 --engine $engine --seed $((SEED % 1000000000)) \
             --out "$RESULTS/$engine" || (tail -n 60 "$RESULTS/$engine"/nodes/*.log; false) || exit 1
         done
         """),
@@ -60,10 +70,9 @@ Step[] steps =
     new(
         "simulation",
         $"""
-        {Build} src/Kvorum.Cli -c Release -p:RunAnalyzers=false &&
-        ({Release} verify simulation --seed $SEED --seeds {(isLong ? 1000 : 200)} --out "$RESULTS" ||
+        ({Kvorum} verify simulation --seed $SEED --seeds {(isLong ? 1000 : 200)} --out "$RESULTS" ||
          (cat "$RESULTS"/*.txt; false)) &&
-        {Release} verify determinism --seed $SEED --seeds {(isLong ? 20 : 4)} \
+        {Kvorum} verify determinism --seed $SEED --seeds {(isLong ? 20 : 4)} \
           --other src/Kvorum.Cli/bin/Debug/net10.0/kvorum.dll
         """,
         Before: "cluster-mutants"),
@@ -106,7 +115,8 @@ var failedSteps = new ConcurrentBag<string>();
 var background = new List<(Step Step, Task Done)>();
 foreach (var step in steps.Where(step => asked.Length == 0 || asked.Contains(step.Name)))
 {
-    await Task.WhenAll(background.Where(other => other.Step.Before == step.Name).Select(other => other.Done));
+    await Task.WhenAll(background.Where(other => Place(other.Step.Before) <= Place(step.Name))
+        .Select(other => other.Done));
     if (step.Needs is var (probe, what) && !Run($"({probe}) &> /dev/null"))
     {
         Console.WriteLine($"== {step.Name}: skipped, it needs {what}");
@@ -135,6 +145,8 @@ Console.WriteLine($"Took {total.Elapsed.TotalSeconds:F0} s. Failed steps: [{stri
 Console.WriteLine($"{passed} passed, {Math.Max(failed.Count, failedSteps.Count)} failed");
 return failed.Count + failedSteps.Count == 0 && (passed > 0 || asked.Length > 0) ? 0 : 1;
 
+int Place(string? name) => Array.FindIndex(steps, step => step.Name == name);
+
 void RunStep(Step step)
 {
     var watch = Stopwatch.StartNew();
@@ -154,6 +166,11 @@ bool Run(string script)
 {
     var prelude = $"""
         SEED=$((16#$(git rev-parse --short=10 HEAD 2> /dev/null || echo 0)))
+        if [[ -x $RESULTS/native/kvorum ]]; then
+          export KVORUM_PROGRAM=$RESULTS/native/kvorum KVORUM_TEST_NATIVE=$RESULTS/native
+          export KVORUM_TEST_CLONE=$RESULTS/clone KVORUM_TEST_RELEASE=$RESULTS/release
+        fi
+        [[ -n $KVORUM_PROGRAM ]] || export KVORUM_PROGRAM=$PWD/src/Kvorum.Cli/bin/Debug/net10.0/kvorum
         export KVORUM_ETCD_SEED=$((SEED % 1000000000)) KVORUM_FUZZ_SEED=$SEED
         export {(isLong ? "KVORUM_LONG=1 KVORUM_KILLS=220 KVORUM_FUZZ_INPUTS=125000" : "KVORUM_ETCD_REQUESTS=3000")}
         """;

@@ -22,6 +22,8 @@ install_tools() {
   for tool in strace curl zsh fish chromium; do
     command -v "$tool" > /dev/null || missing+=("$tool")
   done
+  has git || missing+=(git)
+  { has gcc objdump && [[ -f /usr/include/stdlib.h ]]; } || missing+=(gcc libc6-dev binutils) # For the native program.
   command -v etcdctl > /dev/null || missing+=(etcd-client)
   command -v redis-cli > /dev/null || missing+=(redis-tools) # The libraries of redis-server come with it, too.
   command -v ip > /dev/null || missing+=(iproute2)

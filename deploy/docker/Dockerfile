@@ -5,20 +5,26 @@ ARG BASE_IMAGE=mcr.microsoft.com/dotnet/runtime-deps:10.0
 
 FROM ${SDK_IMAGE} AS build
 ENV DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
+RUN command -v gcc > /dev/null \
+    || { apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev && rm -rf /var/lib/apt/lists/*; }
 WORKDIR /source
 COPY . .
-RUN case "$(uname -m)" in aarch64) runtime=linux-arm64 ;; *) runtime=linux-x64 ;; esac \
-    && dotnet publish src/Kvorum.Cli -p:PublishProfile=SingleFile -p:RuntimeIdentifier="$runtime" -p:RunAnalyzers=false -o /program \
-    && mkdir /data
+RUN dotnet publish src/Kvorum.Cli -c Release -p:PublishAot=true -o /program
+
+# To use a program that is already published, replace this stage: --build-context program=out
+FROM scratch AS program
+COPY --from=build /program/ /
+
+FROM ${BASE_IMAGE} AS empty
+WORKDIR /data
 
 FROM ${BASE_IMAGE} AS node
-COPY --from=build /program/ /usr/local/bin/
+COPY --from=program /kvorum /librocksdb.so /usr/local/bin/
 # 1654 is the user that the official images of .NET bring along.
-COPY --from=build --chown=1654:1654 /data /var/lib/kvorum
+COPY --from=empty --chown=1654:1654 /data /var/lib/kvorum
 USER 1654:1654
 VOLUME /var/lib/kvorum
-ENV KVORUM_DATA_DIR=/var/lib/kvorum \
-    DOTNET_EnableDiagnostics=0
+ENV KVORUM_DATA_DIR=/var/lib/kvorum
 EXPOSE 2379 2380
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["kvorum", "health"]
 ENTRYPOINT ["kvorum"]

@@ -21,7 +21,7 @@ find_program() {
     realpath "$built"
   else
     command -v kvorum || fail "no program 'kvorum' found. Make one in the repository:" \
-      "dotnet publish src/Kvorum.Cli -p:PublishProfile=SingleFile -o out"
+      "dotnet publish src/Kvorum.Cli -c Release -o out"
   fi
 }
 

@@ -29,7 +29,10 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
     {
         Assert.SkipUnless(File.Exists("/lib/systemd/systemd"), "There is no systemd on this machine.");
         using var sandbox = await image.StartAsync();
-        var (code, output) = await sandbox.RunAsync($"tests/Kvorum.Deploy.Tests/service.sh '{image.Program}'");
+        var program = Environment.GetEnvironmentVariable("KVORUM_TEST_RELEASE") is { } release
+            ? Directory.GetFiles(release, "*.deb").Single()
+            : image.Program;
+        var (code, output) = await sandbox.RunAsync($"tests/Kvorum.Deploy.Tests/service.sh '{program}'");
         Assert.Equal((0, "http://127.0.0.1:2379: ok\nactive\nsuccess"), (code, output));
     }
 

@@ -80,7 +80,8 @@ public sealed class NamespaceTests
     internal static Dictionary<string, string> Settings(TemporaryFolder folder) => new()
     {
         ["KVORUM_LAB_DIR"] = folder.Path,
-        ["KVORUM_PROGRAM"] = Path.Combine(AppContext.BaseDirectory, "kvorum"),
+        ["KVORUM_PROGRAM"] = Environment.GetEnvironmentVariable("KVORUM_PROGRAM")
+            ?? Path.Combine(AppContext.BaseDirectory, "kvorum"),
         ["KVORUM_WAL_SEGMENT_BYTES"] = "4MiB", // Segments are filled with zeros when made; small ones start at once.
     };
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Makes the images of deploy/docker/Dockerfile without a registry, in a store of their own, and takes the program out.
 # Usage: image.sh FOLDER    leaves there: kvorum, its library, containers.conf, storage.conf, and what podman keeps
+# With KVORUM_TEST_NATIVE, the directory of a published program, the image gets that one and nothing is compiled.
 #
 # The images to start from are made here. That for building is empty: programs, libraries and packages are this machine's,
 # mounted while it builds. That for running has what the program and the packet filter load, copied from this machine.
@@ -67,7 +68,7 @@ make_base_image() {
 
 # build TARGET IMAGE
 build() {
-  podman build --quiet --network host \
+  podman build --quiet --network host ${KVORUM_TEST_NATIVE:+--build-context "program=$KVORUM_TEST_NATIVE"} \
     --volume /usr:/usr:ro --volume /etc/ssl:/etc/ssl:ro --volume "$HOME/.nuget:/root/.nuget" \
     --build-arg SDK_IMAGE=kvorum-test-sdk --build-arg BASE_IMAGE=kvorum-test-base \
     --target "$1" --tag "$2" --file deploy/docker/Dockerfile .

@@ -1,59 +1,45 @@
 namespace Kvorum.Package.Tests;
 
-/// <summary>All packages in a folder, as a user's feed has them.</summary>
+/// <summary>All packages, made with the README's command in a fresh clone.</summary>
 public sealed class PackageFeed : IAsyncLifetime
 {
-    /// <summary>The folder and package id of each.</summary>
-    private static readonly (string Project, string Package)[] Packages =
-    [
-        ("Kvorum.Client", "Kvorum.Client"),
-        ("Kvorum.Client.AspNetCore", "Kvorum.Client.AspNetCore"),
-        ("Kvorum.Server", "Kvorum"),
-        ("Kvorum.Testing", "Kvorum.Testing"),
-        ("Kvorum.Cli", ToolPackage),
-    ];
-
-    private const string ToolPackage = "Kvorum.Tool";
-
-#if CONFIGURATION_RELEASE
-    private const string Configuration = "Release";
-#else
-    private const string Configuration = "Debug";
-#endif
-
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("kvorum-packages-");
 
-    /// <summary>One that was never installed before, so that no cache answers in its place.</summary>
-    public string Version { get; } = $"0.1.0-test.{DateTime.UtcNow:yyyyMMddHHmmssfff}";
-
     /// <summary>Those that a program can refer to.</summary>
-    public static IEnumerable<string> Ids =>
-        Packages.Select(package => package.Package).Where(package => package != ToolPackage);
+    public static string[] Ids { get; } = ["Kvorum.Client", "Kvorum.Client.AspNetCore", "Kvorum", "Kvorum.Testing"];
+
+    public static string UsersCache { get; } = Environment.GetEnvironmentVariable("NUGET_PACKAGES")
+        ?? $"{Environment.GetFolderPath(Environment.SpecialFolder.UserProfile)}/.nuget/packages";
+
+    /// <summary>eng/check.cs passes the one that it has already built.</summary>
+    public string Clone => Environment.GetEnvironmentVariable("KVORUM_TEST_CLONE") ?? Path("clone");
+
+    public string Version { get; private set; } = "";
+
+    private string Feed => $"{Clone}/out/nuget/kvorum-packages";
 
     public async ValueTask InitializeAsync()
     {
-        foreach (var (project, _) in Packages)
+        if (!Directory.Exists(Clone))
         {
-            await Tool.DotnetAsync(
-                Repository.Root, "pack", $"src/{project}", "--no-build", "-c", Configuration, "-o", Path("feed"),
-                $"-p:PackageVersion={Version}");
+            await Tool.RunAsync($"{Repository.Root}/tests/Kvorum.Package.Tests/clone.sh", Repository.Root, Clone);
         }
+
+        await Tool.DotnetAsync(Clone, "pack");
+        Version = (await Tool.RunAsync("sh", Clone, "eng/version.sh")).Trim();
     }
 
-    public string FileOf(string id) => Path($"feed/{id}.{Version}.nupkg");
+    public string FileOf(string id) => $"{Feed}/{id}.{Version}.nupkg";
 
     /// <summary>An empty folder outside of the repository that knows the feed.</summary>
     public string NewFolder(string name)
     {
         var folder = Directory.CreateDirectory(Path(name)).FullName;
-        var known = Environment.GetEnvironmentVariable("NUGET_PACKAGES")
-            ?? System.IO.Path.Combine(
-                Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
         File.WriteAllText(System.IO.Path.Combine(folder, "nuget.config"), $"""
             <configuration>
-              <packageSources><add key="here" value="{Path("feed")}" /></packageSources>
+              <packageSources><add key="here" value="{Feed}" /></packageSources>
               <config><add key="globalPackagesFolder" value="{Path("installed")}" /></config>
-              <fallbackPackageFolders><add key="known" value="{known}" /></fallbackPackageFolders>
+              <fallbackPackageFolders><add key="known" value="{UsersCache}" /></fallbackPackageFolders>
             </configuration>
             """);
         return folder;

@@ -3,12 +3,12 @@ using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Package.Tests;
 
-/// <summary>The program as users get it: as a .NET tool, and as one file without a runtime.</summary>
+/// <summary>The program in each form that users get.</summary>
 [Collection(PackageCollection.Name)]
-[Trait("Campaign", "sample")]
 public sealed class ProgramTests(PackageFeed feed)
 {
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_tool_is_installed_and_works()
     {
         var folder = feed.NewFolder("tool");
@@ -18,28 +18,58 @@ public sealed class ProgramTests(PackageFeed feed)
         await WorksAsync(Path.Combine(folder, "bin", "kvorum"), folder);
     }
 
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task A_release_has_checksums_all_packages_and_the_same_native_program_in_archive_and_deb()
+    {
+        var release = Environment.GetEnvironmentVariable("KVORUM_TEST_RELEASE");
+        Assert.SkipWhen(release is null, "KVORUM_TEST_RELEASE does not name the output of eng/release.sh.");
+        var folder = feed.NewFolder("release");
+
+        var verified = await Tool.RunAsync("sha256sum", release, "--check", "SHA256SUMS");
+        await Tool.RunAsync("bash", folder, "-ec", """
+            mkdir archive && tar -xzf "$0"/*.tar.gz --strip-components 1 -C archive && dpkg-deb -x "$0"/*.deb deb
+            cmp archive/kvorum deb/usr/bin/kvorum
+            grep -q '^ExecStart=/usr/bin/kvorum ' deb/lib/systemd/system/kvorum.service
+            """, release);
+
+        Assert.All(PackageFeed.Ids.Append("Kvorum.Tool"), id => Assert.Contains($"{id}.{feed.Version}.nupkg", verified));
+        Assert.InRange(new FileInfo($"{folder}/archive/kvorum").Length, 10_000_000, 40_000_000);
+        Assert.Equal(feed.Version, (await Tool.RunAsync($"{folder}/archive/kvorum", folder, "version")).Trim());
+        await WorksAsync($"{folder}/deb/usr/bin/kvorum", folder, "--config-file", $"{folder}/deb/etc/kvorum/kvorum.json");
+    }
+
+    [Fact]
+    [Trait("Campaign", "long")]
+    public async Task Without_a_C_toolchain_publish_says_so_and_makes_the_ordinary_build()
+    {
+        var folder = feed.NewFolder("ordinary");
+        var output = await Tool.RunAsync("bash", feed.Clone, "-ec", """
+            mkdir "$0"/path && ln -s /usr/bin/* "$0"/path && rm -f "$0"/path/{gcc,clang} && dotnet=$(type -P dotnet)
+            PATH="$0"/path "$dotnet" publish src/Kvorum.Cli -c Release -o "$0"/out
+            """, folder);
+
+        Assert.Contains("No C toolchain was found", output);
+        Assert.True(File.Exists($"{folder}/out/kvorum.dll"));
+        await WorksAsync($"{folder}/out/kvorum", folder);
+    }
+
     /// <summary>Trimming takes away what nobody seems to use; here is whether somebody did.</summary>
     [Fact]
+    [Trait("Campaign", "long")]
     public async Task The_single_file_works_although_it_is_trimmed()
     {
         var folder = feed.NewFolder("single");
-        if (Environment.GetEnvironmentVariable("KVORUM_TEST_IMAGES") is { Length: > 0 } images)
-        {
-            // It takes minutes: where the container image has been made before, the same file was published for it.
-            await WorksAsync(Path.Combine(images, "kvorum"), folder);
-            return;
-        }
-
         var output = Path.Combine(folder, "out");
         await Tool.DotnetAsync(
-            Repository.Root, "publish", "src/Kvorum.Cli", "-p:PublishProfile=SingleFile", "-o", output, "-v", "quiet");
+            feed.Clone, "publish", "src/Kvorum.Cli", "-p:PublishProfile=SingleFile", "-o", output, "-v", "quiet");
 
         Assert.Equal(["kvorum", "librocksdb.so"], Directory.GetFiles(output).Select(Path.GetFileName).Order());
         await WorksAsync(Path.Combine(output, "kvorum"), folder);
     }
 
     /// <summary>A bit of everything: a node, the client, JSON, tables, a snapshot, the simulator.</summary>
-    private static async Task WorksAsync(string program, string folder)
+    private static async Task WorksAsync(string program, string folder, params string[] flags)
     {
         var port = FreePorts.Block(2);
         var (client, peer) = ($"http://127.0.0.1:{port}", $"http://127.0.0.1:{port + 1}");
@@ -47,13 +77,13 @@ public sealed class ProgramTests(PackageFeed feed)
         [
             "serve", "--exit-when-stdin-closes", "--data-dir", Path.Combine(folder, "data"),
             "--listen-client-urls", client, "--listen-peer-urls", peer, "--wal-segment-bytes", "4MiB",
-            "--engine", "rocksdb",
+            "--engine", "rocksdb", .. flags,
         ];
         using var node = KvorumProcess.Start(program, serve, new Dictionary<string, string>());
 
-        await RunAsync("put", "greeting", "hello");
+        await RunAsync("put", "greeting", "hello", "--timeout", "60s");
         Assert.Matches( // The library that comes with the program, not the system's.
-            $"{Regex.Escape(Path.GetDirectoryName(program)!)}/.*librocksdb",
+            $"{Regex.Escape(folder)}/.*librocksdb",
             File.ReadAllText($"/proc/{node.Pid}/maps"));
         Assert.Equal("hello", await RunAsync("get", "greeting"));
         Assert.Contains("\"role\": \"leader\"", await RunAsync("status", "--output", "json"), StringComparison.Ordinal);

@@ -5,7 +5,7 @@ namespace Kvorum.Package.Tests;
 /// <summary>Runs 'dotnet' as a user does, and leaves no build server behind.</summary>
 internal static class Tool
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(10); // A restore may download on a slow line.
+    public static readonly TimeSpan Limit = TimeSpan.FromMinutes(10); // A restore may download on a slow line.
 
     /// <summary>The output; a failure shows all of it.</summary>
     public static Task<string> DotnetAsync(string folder, params string[] arguments) =>

@@ -1,0 +1,56 @@
+#!/usr/bin/env bash
+# Makes a release for this machine's architecture: an archive, a Debian package, all NuGet packages and SHA256SUMS.
+# Usage: eng/release.sh [DIRECTORY]    default: out/release/VERSION
+# Needs the .NET SDK, gcc or clang, binutils and dpkg-deb.
+set -euo pipefail
+umask 022
+root=$(cd "$(dirname "$0")/.." && pwd)
+version=$("$root/eng/version.sh")
+target=$(realpath -m "${1:-$root/out/release/$version}")
+cd "$root"
+
+fail() {
+  echo "release.sh: $*" >&2
+  exit 1
+}
+
+for tool in dotnet objdump dpkg dpkg-deb; do command -v $tool > /dev/null || fail "$tool is not installed."; done
+[[ -z $(ls -A "$target" 2> /dev/null) ]] || fail "'$target' is not empty. Delete it, or name another directory."
+architecture=$(dpkg --print-architecture)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/release"
+
+make_archive() {
+  local name=kvorum-$version-linux-$architecture
+  cp -r "$work/program" "$work/$name"
+  cp LICENSE README.md CHANGELOG.md deploy/systemd/kvorum.service "$work/$name"
+  tar --directory "$work" --sort=name --owner=0 --group=0 --numeric-owner -czf "$work/release/$name.tar.gz" "$name"
+}
+
+make_deb() {
+  local tree=$work/deb deb_version=${version/-/\~} glibc # A tilde sorts before the release.
+  install -D -m 755 -t "$tree/usr/lib/kvorum" "$work/program/kvorum"
+  install -m 644 "$work/program/librocksdb.so" "$tree/usr/lib/kvorum"
+  mkdir -p "$tree/usr/bin" "$tree/lib/systemd/system"
+  ln -s ../lib/kvorum/kvorum "$tree/usr/bin/kvorum"
+  sed s,/usr/local/bin/,/usr/bin/, deploy/systemd/kvorum.service > "$tree/lib/systemd/system/kvorum.service"
+  install -D -m 644 deploy/debian/kvorum.json "$tree/etc/kvorum/kvorum.json"
+  install -D -m 644 LICENSE "$tree/usr/share/doc/kvorum/copyright"
+  install -D -m 755 -t "$tree/DEBIAN" deploy/debian/{postinst,prerm,postrm}
+  echo /etc/kvorum/kvorum.json > "$tree/DEBIAN/conffiles"
+  glibc=$(objdump -T "$work"/program/* | grep -oP 'GLIBC_\K[0-9.]+' | sort -V | tail -n 1)
+  sed "s/@VERSION@/$deb_version/; s/@ARCHITECTURE@/$architecture/; s/@GLIBC@/$glibc/
+    s/@SIZE@/$(du -sk "$tree" | cut -f 1)/" deploy/debian/control > "$tree/DEBIAN/control"
+  dpkg-deb --root-owner-group -Zgzip --build "$tree" "$work/release/kvorum_${deb_version}_$architecture.deb" > /dev/null
+}
+
+dotnet pack -v quiet -p:PackageOutputPath="$work/release"
+dotnet publish src/Kvorum.Cli -c Release -v quiet -p:PublishAot=true -o "$work/program"
+chmod 644 "$work/program/librocksdb.so"
+make_archive
+make_deb
+(cd "$work/release" && sha256sum -- * > ../SHA256SUMS)
+mkdir -p "$target"
+mv "$work"/release/* "$work/SHA256SUMS" "$target"
+ls -d "$target"/*
