@@ -6,7 +6,7 @@ namespace Kvorum.Cli.Serve;
 /// <summary>Translates a command line that was written for etcd into one of 'kvorum serve'.</summary>
 internal static class EtcdCommandLine
 {
-    /// <summary>Hidden flag: the program stands in for etcd, and takes its defaults where an operator relies on them.</summary>
+    /// <summary>Hidden flag: the program stands in for etcd, and takes some of its defaults.</summary>
     public const string AsEtcd = "as-etcd";
 
     /// <summary>The first line is what deployment tools parse.</summary>
@@ -39,9 +39,8 @@ internal static class EtcdCommandLine
                 && EtcdFlagTable.All.Any(flag => variable(flag.Variable) is not null));
 
         // As in Go, the last of a repeated flag counts.
-        return isEtcd
-            ? ["serve", $"--{AsEtcd}", .. Normalize(args).GroupBy(flag => flag.Name).SelectMany(same => same.Last().Words)]
-            : args;
+        var words = Normalize(args).GroupBy(flag => flag.Name).SelectMany(same => same.Last().Words);
+        return isEtcd ? ["serve", $"--{AsEtcd}", .. words] : args;
     }
 
     /// <summary>Go's flags have one dash or two, and "--flag=" has an empty value.</summary>

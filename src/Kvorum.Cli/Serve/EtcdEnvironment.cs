@@ -2,7 +2,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Cli.Serve;
 
-/// <summary>The ETCD_* variables and the file that ETCD_CONFIG_FILE names. They rank below Kvorum's own sources.</summary>
+/// <summary>The ETCD_* variables and ETCD_CONFIG_FILE, which rank below Kvorum's own sources.</summary>
 internal static class EtcdEnvironment
 {
     public const string Prefix = "ETCD_";
@@ -59,7 +59,8 @@ internal static class EtcdEnvironment
         List<string> errors)
     {
         string[] added = [.. Identity.Where(key => given.ContainsKey(key) && !own.ContainsKey(key))];
-        if (added.Length == 0 || SettingsOf(own) is not { } alone || NoteOf(alone) is not { } note || !Opens(alone, note))
+        if (added.Length == 0 || SettingsOf(own) is not { } alone || NoteOf(alone) is not { } note
+            || !Opens(alone, note))
         {
             return;
         }

@@ -27,7 +27,8 @@ internal static class EtcdFlagTable
         new(Honored, "log-outputs log-output", "default and systemd/journal mean stderr.") { Setting = "log-outputs" },
 
         new(Ignored, "max-snapshots=N max-wals=N", "Log segments and snapshots are deleted once they are not needed."),
-        new(Ignored, "backend-batch-interval=TIME backend-batch-limit=N [experimental-]backend-bbolt-freelist-type=TEXT "
+        new(Ignored, "backend-batch-interval=TIME backend-batch-limit=N "
+            + "[experimental-]backend-bbolt-freelist-type=TEXT "
             + "[experimental-]bootstrap-defrag-threshold-megabytes=N experimental-stop-grpc-service-on-defrag "
             + "experimental-txn-mode-write-with-shared-buffer [experimental-]memory-mlock",
             "Kvorum does not store its data in bbolt."),

@@ -89,8 +89,8 @@ internal static class ServeSettingsReader
 
     /// <summary>The defaults with the given values; not yet completed.</summary>
     public static ServeSettings Apply(Dictionary<string, GivenSetting> given, List<string> errors) =>
-        ServeSettingsTable.All.Where(setting => given.ContainsKey(setting.Name))
-            .Aggregate(new ServeSettings(), (settings, setting) => Apply(settings, setting, given[setting.Name], errors));
+        ServeSettingsTable.All.Where(setting => given.ContainsKey(setting.Name)).Aggregate(
+            new ServeSettings(), (settings, setting) => Apply(settings, setting, given[setting.Name], errors));
 
     private static ServeSettings Apply(
         ServeSettings settings, Setting setting, GivenSetting value, List<string> errors)

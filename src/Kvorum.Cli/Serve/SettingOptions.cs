@@ -18,7 +18,8 @@ internal sealed class SettingOptions
         };
         var ofEtcd = EtcdFlagTable.All.Select(flag => flag.Name)
             .Except([ServeSettingsTable.ConfigFile, .. ServeSettingsTable.All.Select(setting => setting.Name)])
-            .Select(name => Hidden(name, EtcdFlagTable.IsSwitch(name) ? ArgumentArity.ZeroOrOne : ArgumentArity.ExactlyOne));
+            .Select(name => Hidden(
+                name, EtcdFlagTable.IsSwitch(name) ? ArgumentArity.ZeroOrOne : ArgumentArity.ExactlyOne));
         _options =
         [
             .. ofEtcd, .. ServeSettingsTable.All.Select(setting => ToOption(setting, isShown(setting))), configFile,

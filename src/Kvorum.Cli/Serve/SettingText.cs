@@ -158,7 +158,8 @@ internal static class SettingText
     /// <summary>A duration as Go writes it, or 0. A bare number counts nanoseconds, as in etcd's file.</summary>
     public static TimeSpan GoDuration(string text, TimeSpan min)
     {
-        var expected = "a duration such as 5s or 1h30m" + (min > TimeSpan.Zero ? $", at least {min.TotalMilliseconds}ms" : "");
+        var expected = "a duration such as 5s or 1h30m"
+            + (min > TimeSpan.Zero ? $", at least {min.TotalMilliseconds}ms" : "");
         try
         {
             var isBare = long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var nanoseconds);
@@ -265,7 +266,9 @@ internal static class SettingText
 
         // Uri fills in port 80 or 443 silently; a forgotten port is nearly always a mistake.
         var hasPort = text.TrimEnd('/').EndsWith($":{url.Port}", StringComparison.Ordinal);
-        return hasPort && url.Port >= portMin ? url : throw new FormatException($"{Expected} ({Shown(text)} has no port)");
+        return hasPort && url.Port >= portMin
+            ? url
+            : throw new FormatException($"{Expected} ({Shown(text)} has no port)");
     }
 
     private static long Scaled(string digits, long factor, long min, long max, string expected) =>

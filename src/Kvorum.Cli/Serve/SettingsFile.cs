@@ -89,7 +89,8 @@ internal static class SettingsFile
             [
                 .. root.EnumerateObject().SelectMany(property =>
                     IsSection(property.Name) && property.Value.ValueKind == JsonValueKind.Object
-                        ? property.Value.EnumerateObject().Select(one => EntryOf($"{property.Name}.{one.Name}", one.Value))
+                        ? property.Value.EnumerateObject()
+                            .Select(one => EntryOf($"{property.Name}.{one.Name}", one.Value))
                         : [EntryOf(property.Name, property.Value)]),
             ]
             : throw new FormatException($"expected a JSON object, found {root.ValueKind}");

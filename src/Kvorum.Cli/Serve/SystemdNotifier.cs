@@ -30,22 +30,31 @@ internal sealed class SystemdNotifier(string? socketPath, ILogger log)
     /// <summary>Reports readiness once the node serves linearizable reads, unless it ends first.</summary>
     public async Task ReportReadyAsync(KvorumServer server, Task ended)
     {
-        var readiness = new Readiness(server.Context);
-        var began = TimeProvider.System.GetTimestamp();
-        while (socketPath is not null && !ended.IsCompleted)
+        if (socketPath is null)
         {
-            var checks = await readiness.ReadyAsync(CancellationToken.None).ConfigureAwait(false);
-            if (checks.All(check => check.Holds) || TimeProvider.System.GetElapsedTime(began) > QuorumWaitMax)
-            {
-                Send("READY=1");
-                return;
-            }
+            return;
+        }
 
-            await Task.Delay(ProbeInterval).ConfigureAwait(false);
+        using var patience = new CancellationTokenSource(QuorumWaitMax);
+        var waiting = WaitForQuorumAsync(new Readiness(server.Context), patience.Token);
+        await Task.WhenAny(waiting, ended).ConfigureAwait(false);
+        await patience.CancelAsync().ConfigureAwait(false);
+        await waiting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!ended.IsCompleted)
+        {
+            Send("READY=1");
         }
     }
 
     public void ReportStopping() => Send("STOPPING=1");
+
+    private static async Task WaitForQuorumAsync(Readiness readiness, CancellationToken cancel)
+    {
+        while (!(await readiness.ReadyAsync(cancel).ConfigureAwait(false)).All(check => check.Holds))
+        {
+            await Task.Delay(ProbeInterval, cancel).ConfigureAwait(false);
+        }
+    }
 
     private void Send(string state)
     {

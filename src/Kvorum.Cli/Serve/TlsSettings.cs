@@ -35,10 +35,10 @@ internal static partial class TlsSettings
             ServeSettingsTable.Switch(flags.Auto, $"Generate a self-signed certificate for {who} URLs.",
                 (settings, isOn) => change(settings, tls => tls with { IsSelfSigned = isOn })),
             File(flags.ClientCertificate, $"Certificate for connecting to other members' {who} URLs.",
-                (tls, path) => tls with { ClientCertificatePath = path }) with { DefaultText = $"--{flags.Certificate}" },
+                (tls, path) => tls with { ClientCertificatePath = path }, $"--{flags.Certificate}"),
             File(flags.ClientKey, "That certificate's key.", (tls, path) => tls with { ClientKeyPath = path }),
             File(flags.TrustedCa, $"CAs for {who} certificates; makes them mandatory.",
-                (tls, path) => tls with { TrustedCaPath = path }) with { DefaultText = defaultCa },
+                (tls, path) => tls with { TrustedCaPath = path }, defaultCa),
             ServeSettingsTable.Switch(flags.Demand, $"Require {who} certificates; needs --{flags.TrustedCa}.",
                 (settings, isOn) => change(settings, tls => tls with { DemandsCertificate = isOn })),
             File(flags.Revocations, $"Revoked {who} certificates (CRL, PEM or DER).",
@@ -50,8 +50,9 @@ internal static partial class TlsSettings
                 (settings, text) => change(settings, tls => tls with { AllowedHostnames = SettingText.Words(text) })),
         ];
 
-        Setting File(string name, string summary, Func<TlsFiles, string, TlsFiles> set) => new(
-            name, "FILE", summary, "none", (settings, text) => change(settings, tls => set(tls, SettingText.File(text))));
+        Setting File(string name, string summary, Func<TlsFiles, string, TlsFiles> set, string byDefault = "none") =>
+            new(name, "FILE", summary, byDefault,
+                (settings, text) => change(settings, tls => set(tls, SettingText.File(text))));
     }
 
     private static SslProtocols Version(string text) => text.ToUpperInvariant() switch

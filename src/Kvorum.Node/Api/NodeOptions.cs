@@ -76,7 +76,7 @@ public sealed record NodeOptions
     /// </summary>
     public long SnapshotLogBytes { get; init; } = 256L * 1024 * 1024;
 
-    /// <summary>So many entries count like <see cref="SnapshotLogBytes"/>. Null, the default: only bytes count.</summary>
+    /// <summary>So many entries count like <see cref="SnapshotLogBytes"/>. Null: only bytes count.</summary>
     public long? SnapshotEntries { get; init; }
 
     /// <summary>

@@ -33,7 +33,7 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
     }
 
     /// <summary>Stages the state, unless the node is its cluster's only member.</summary>
-    /// <param name="commit">Durably keeps the node from starting as the former member. Called before any change.</param>
+    /// <param name="commit">Durably keeps the node from starting as the former member; comes first.</param>
     /// <returns>Whether <see cref="Finish"/> must follow.</returns>
     /// <exception cref="IOException">The directory is in use, or has lost data.</exception>
     public bool Begin(Action commit, ILogger logger)
@@ -42,13 +42,15 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         var members = recovery.State.Membership;
         foreach (var entry in recovery.State.Entries.Where(entry => entry.Kind is EntryKind.Membership))
         {
-            members = entry.Index > recovery.State.Applied && MembershipCodec.TryDecode(entry.Payload, out var newer, out _)
-                ? newer
-                : members;
+            if (entry.Index > recovery.State.Applied && MembershipCodec.TryDecode(entry.Payload, out var newer, out _))
+            {
+                members = newer;
+            }
         }
 
         var identity = recovery.Directory.Identity;
-        if (members.Find(identity.Node) is not { } self || (!identity.MayVote && self.Incarnation != identity.Incarnation))
+        if (members.Find(identity.Node) is not { } self
+            || (!identity.MayVote && self.Incarnation != identity.Incarnation))
         {
             throw Incomplete();
         }
@@ -117,7 +119,8 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
     private void Stage(NodeRecovery recovery)
     {
         var machine = recovery.Machine;
-        foreach (var batch in recovery.State.Entries.Where(entry => entry.Index > machine.Applied).Chunk(EntriesPerBatch))
+        var unapplied = recovery.State.Entries.Where(entry => entry.Index > machine.Applied);
+        foreach (var batch in unapplied.Chunk(EntriesPerBatch))
         {
             Array.ForEach(batch, entry => machine.Apply(entry));
             machine.Publish();
@@ -139,7 +142,7 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         var snapshots = Path.Combine(_staging, Path.GetFileName(recovery.Directory.SnapshotPath));
         if (new SnapshotStore(_disk, snapshots, NodeRecovery.Group).Newest is null || _disk.List(snapshots).Count != 1)
         {
-            throw new IOException($"{snapshots}: the new snapshot cannot be read back. Check the disk and start again.");
+            throw new IOException($"{snapshots}: the new snapshot cannot be read back. Check the disk.");
         }
 
         DirectoryNote.Save(_staging, CompleteName, []);

@@ -1,5 +1,4 @@
 using System.IO.Pipelines;
-using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 
@@ -66,8 +65,9 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         limit.CancelAfter(PeerLimits.HandshakeTimeout);
-        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        await socket.ConnectAsync(new DnsEndPoint(peer.IdnHost, peer.Port), limit.Token).ConfigureAwait(false);
+        var (socket, address) = SocketUrl.ForDialing(peer);
+        using var ownsSocket = socket;
+        await socket.ConnectAsync(address, limit.Token).ConfigureAwait(false);
         var transport = new NetworkStream(socket, ownsSocket: false);
         await using var _ = transport.ConfigureAwait(false);
         var question = PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, "");

@@ -241,7 +241,8 @@ internal static class Listeners
         public IReadOnlyList<Uri> UrlsOf(IReadOnlyList<Uri>? among) =>
         [
             .. _all.Where(place => among?.Contains(place.Url, ReferenceEqualityComparer.Instance) != false)
-                .Select(place => place.Listen.IPEndPoint is { } bound ? new($"{place.Url.Scheme}://{bound}") : place.Url),
+                .Select(place =>
+                    place.Listen.IPEndPoint is { } bound ? new($"{place.Url.Scheme}://{bound}") : place.Url),
         ];
 
         public void Listen(KestrelServerOptions kestrel, IReadOnlyList<Uri> urls, Action<ListenOptions, Uri> serve)

@@ -23,36 +23,43 @@ internal static class WalDirectory
     {
         var own = Path.Combine(options.DataPath, LogName);
         var (link, log) = (new FileInfo(own).LinkTarget, LogOf(options));
-        var isLinked = link is not null && log == Path.TrimEndingDirectorySeparator(Path.GetFullPath(link, options.DataPath));
+        var isLinked = link is not null
+            && log == Path.TrimEndingDirectorySeparator(Path.GetFullPath(link, options.DataPath));
         var shown = TypedText.Quote(options.WalPath ?? "");
         if (DirectoryNote.Read(options.DataPath, NoteName) is { } id)
         {
             if (log is null || (link is not null && !isLinked) || (link is null && Directory.Exists(own)))
             {
                 throw Refusal(
-                    $"expected the directory with this node's log ({TypedText.Quote(Path.GetDirectoryName(link) ?? "")}), "
+                    $"expected {TypedText.Quote(Path.GetDirectoryName(link) ?? "")}, which holds this node's log, "
                     + $"found {(log is null ? "none" : shown)}. If the log was moved, update the link {own}.");
             }
 
-            if (DirectoryNote.Read(options.WalPath!, NoteName)?.SequenceEqual(id) != true || !Directory.Exists(log))
+            if (!Directory.Exists(log)
+                || DirectoryNote.Read(options.WalPath ?? "", NoteName)?.SequenceEqual(id) != true)
             {
-                throw Refusal(
-                    $"{shown} does not hold this node's log. Is the volume mounted? If the log is lost, move "
-                    + $"{TypedText.Quote(options.DataPath)} away so that the node recovers from its peers.");
+                throw Missing(options);
             }
+        }
+        else if (isLinked && !Directory.Exists(log))
+        {
+            throw Missing(options);
         }
         else if (log is not null && !isLinked)
         {
             if (link is not null || HasEntries(own))
             {
+                var (from, to) = (TypedText.ShellWord(own), TypedText.ShellWord(log));
                 throw Refusal(
-                    $"this node keeps its log in {TypedText.Quote(own)}. To move it, run: mv {TypedText.ShellWord(own)} "
-                    + $"{TypedText.ShellWord(log)} && ln -s {TypedText.ShellWord(log)} {TypedText.ShellWord(own)}");
+                    $"this node keeps its log in {TypedText.Quote(own)}. To move it, create {shown} and run: "
+                    + $"mv {from} {to} && ln -s {to} {from}");
             }
 
             if (HasEntries(log))
             {
-                throw Refusal($"{shown} holds a log that does not belong to {TypedText.Quote(options.DataPath)}.");
+                throw Refusal(
+                    $"{shown} holds a log that does not belong to {TypedText.Quote(options.DataPath)}. Is that volume "
+                    + "mounted? If the data directory is meant to be new, move the old log away.");
             }
 
             if (Directory.Exists(options.WalPath) && Directory.EnumerateFiles(options.WalPath, "*.wal").Any())
@@ -121,6 +128,10 @@ internal static class WalDirectory
 
     private static bool HasEntries(string directory) =>
         Directory.Exists(directory) && Directory.EnumerateFiles(directory).Any();
+
+    private static IOException Missing(ServerOptions options) => Refusal(
+        $"{TypedText.Quote(options.WalPath ?? "")} does not hold this node's log. Is the volume mounted? If the log is "
+        + $"lost, move {TypedText.Quote(options.DataPath)} away so that the node recovers from its peers.");
 
     private static IOException Refusal(string reason) => new($"--wal-dir: {reason}");
 }

@@ -40,9 +40,10 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     private string? WhyRevoked(X509Certificate2 shown, X509Chain? chain)
     {
         var revoked = own.Now.Revoked;
-        var issuers = chain?.ChainElements.Select(element => element.Certificate).Where(one => one.Subject != one.Issuer);
+        var path = (chain?.ChainElements.Select(element => element.Certificate) ?? [])
+            .Where(one => one.Subject != one.Issuer).Prepend(shown);
         return revoked.Count > 0
-            && (issuers ?? []).Prepend(shown).FirstOrDefault(one => revoked.Contains(RevocationList.SerialOf(one))) is { } found
+            && path.FirstOrDefault(one => revoked.Contains(RevocationList.SerialOf(one))) is { } found
             ? $"its certificate ({CertificateTrust.NameOf(found)}) is revoked by --{own.Flags.Revocations}"
             : null;
     }
@@ -64,7 +65,8 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
 
     /// <summary>A comma before a space is part of one name, as in "Example, Inc.".</summary>
     private static bool IsAmong(string? name, string allowed) => name is [_, ..]
-        && (name == allowed || (!allowed.Contains(", ", StringComparison.Ordinal) && allowed.Split(',').Contains(name)));
+        && (name == allowed
+            || (!allowed.Contains(", ", StringComparison.Ordinal) && allowed.Split(',').Contains(name)));
 
     /// <summary>
     /// The common name; null when there is none, or more than one. What the framework calls a simple name may be

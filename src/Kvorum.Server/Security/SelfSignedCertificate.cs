@@ -11,7 +11,8 @@ internal static class SelfSignedCertificate
 {
     /// <summary>Generates the files unless they exist, fit the URLs and have over a month left.</summary>
     /// <param name="port">"client" or "peer".</param>
-    public static TlsFiles Provide(TlsFiles files, string dataPath, string port, IEnumerable<Uri> urls, TimeProvider time)
+    public static TlsFiles Provide(
+        TlsFiles files, string dataPath, string port, IEnumerable<Uri> urls, TimeProvider time)
     {
         if (!files.IsSelfSigned || files.CertificatePath is not null)
         {
@@ -20,12 +21,14 @@ internal static class SelfSignedCertificate
 
         var directory = Path.Combine(dataPath, "fixtures", port);
         var (certificatePath, keyPath) = (Path.Combine(directory, "cert.pem"), Path.Combine(directory, "key.pem"));
-        string[] hosts = [.. urls.Select(url => url.IdnHost).Where(host => host.Length > 0).Append("localhost").Distinct()];
+        string[] hosts =
+            [.. urls.Select(url => url.IdnHost).Where(host => host.Length > 0).Append("localhost").Distinct()];
         var now = time.GetUtcNow();
         if (!IsUsable(certificatePath, keyPath, hosts, now))
         {
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-            using var certificate = RequestFor(key, hosts).CreateSelfSigned(now.AddHours(-1), now.AddYears(files.SelfSignedYears));
+            using var certificate = RequestFor(key, hosts)
+                .CreateSelfSigned(now.AddHours(-1), now.AddYears(files.SelfSignedYears));
             DirectoryNote.Save(directory, "key.pem", Encoding.ASCII.GetBytes(key.ExportECPrivateKeyPem()));
             DirectoryNote.Save(directory, "cert.pem", Encoding.ASCII.GetBytes(certificate.ExportCertificatePem()));
         }
@@ -64,7 +67,8 @@ internal static class SelfSignedCertificate
         // No common name, which would be taken for a user's.
         var request = new CertificateRequest("O=Kvorum", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(names.Build());
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
         request.CertificateExtensions.Add(
             new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")], false));
         return request;

@@ -40,7 +40,8 @@ public sealed class ListenerSettingsTests
             request.Headers.Host = one.Host;
             if (one.Path == Grpc)
             {
-                (request.Version, request.VersionPolicy) = (HttpVersion.Version20, HttpVersionPolicy.RequestVersionExact);
+                (request.Version, request.VersionPolicy) =
+                    (HttpVersion.Version20, HttpVersionPolicy.RequestVersionExact);
                 request.Content = new ByteArrayContent(new byte[5]);
                 request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
             }
@@ -53,13 +54,14 @@ public sealed class ListenerSettingsTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_stream_limit_is_announced_and_a_client_that_ignores_pings_is_disconnected()
     {
         const byte Settings = 4, Ping = 6;
         await using var cluster = new TestCluster(1);
         var second = TimeSpan.FromSeconds(1);
-        await cluster.StartAsync(
-            cluster.Options(1) with { ClientPort = new() { StreamsMax = 7, PingDelay = second, PingTimeout = second } });
+        var port = new ClientPortOptions { StreamsMax = 7, PingDelay = second, PingTimeout = second };
+        await cluster.StartAsync(cluster.Options(1) with { ClientPort = port });
         using var client = new TcpClient();
         await client.ConnectAsync(IPAddress.Loopback, cluster.ClientPort(1), Cancel);
         byte[] preface = [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 0, Settings, 0, 0, 0, 0, 0];

@@ -66,10 +66,12 @@ public sealed class StorageSettingsTests
             await PutAsync(cluster, 1, $"k{i}");
         }
 
-        await cluster.GetUntilAsync(1, "/readyz", _ => Directory.GetFiles($"{options.DataPath}/snap", "*.snap") is [_, ..]);
+        await cluster.GetUntilAsync(
+            1, "/readyz", _ => Directory.GetFiles($"{options.DataPath}/snap", "*.snap") is [_, ..]);
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_forced_cluster_keeps_every_write_and_takes_new_members_but_no_former_ones()
     {
         await using var cluster = new TestCluster(3);
@@ -81,7 +83,8 @@ public sealed class StorageSettingsTests
         Assert.NotEqual(former, id);
 
         // The former majority goes on with a history of its own.
-        KvorumServer[] others = [await cluster.StartAsync(Small(cluster, 2)), await cluster.StartAsync(Small(cluster, 3))];
+        KvorumServer[] others =
+            [await cluster.StartAsync(Small(cluster, 2)), await cluster.StartAsync(Small(cluster, 3))];
         await PutAsync(cluster, 2, "diverged");
         await PutAsync(cluster, 1, "new");
         Assert.Equal(404, (await cluster.GetAsync(1, "/v1/kv/diverged")).Status);
@@ -90,7 +93,8 @@ public sealed class StorageSettingsTests
 
         var second = Small(cluster, 2);
         Directory.Delete(second.DataPath, recursive: true);
-        await cluster.StartAsync(second with { InitialCluster = [second.InitialCluster[1]], JoinUrls = [cluster.Url(1, "")] });
+        await cluster.StartAsync(
+            second with { InitialCluster = [second.InitialCluster[1]], JoinUrls = [cluster.Url(1, "")] });
         Assert.Equal("new", await cluster.GetUntilAsync(2, "/v1/kv/new", 200));
 
         // A flag that was left in a unit file must not split the cluster.

@@ -53,7 +53,8 @@ public sealed class TlsSettingsTests : IDisposable
     [InlineData(null, "a", "a", false)]
     public async Task Only_allowed_names_enter(string? names, string? hosts, string name, bool enters)
     {
-        var server = _certificates.Issue("node") with { AllowedCommonName = names, AllowedHostnames = hosts?.Split(',') ?? [] };
+        var server =
+            _certificates.Issue("node") with { AllowedCommonName = names, AllowedHostnames = hosts?.Split(',') ?? [] };
         Assert.Equal(enters, await EntersAsync(server, _certificates.Issue(name)));
     }
 
@@ -92,7 +93,8 @@ public sealed class TlsSettingsTests : IDisposable
         await cluster.StartAsync(cluster.Options(2) with { PeerTls = auto });
         await cluster.GetUntilAsync(2, "/readyz", 200);
         using var http = new HttpClient(new SocketsHttpHandler { SslOptions = pinned, UseProxy = false });
-        Assert.Equal("ok\n", await http.GetStringAsync(cluster.Url(1, "/livez"), TestContext.Current.CancellationToken));
+        Assert.Equal(
+            "ok\n", await http.GetStringAsync(cluster.Url(1, "/livez"), TestContext.Current.CancellationToken));
     }
 
     public void Dispose()
@@ -107,7 +109,8 @@ public sealed class TlsSettingsTests : IDisposable
         using var dialing = new LiveCredentials(client, TlsFlags.Peers, _logs, TimeProvider.System);
         try
         {
-            await using var tls = await new TlsPair(TlsPort.Peers, listening, _logs).EnterAsync(TlsClient.OptionsFor(dialing));
+            await using var tls = await new TlsPair(TlsPort.Peers, listening, _logs)
+                .EnterAsync(TlsClient.OptionsFor(dialing));
             return true;
         }
         catch (Exception error) when (error is IOException or AuthenticationException)

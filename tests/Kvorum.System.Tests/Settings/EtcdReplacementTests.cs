@@ -34,15 +34,15 @@ public sealed class EtcdReplacementTests : IDisposable
             ["ETCD_LOG_OUTPUTS"] = $"stdout,{_directory.At("log")}",
         });
         await ReceiveAsync(systemd, "READY=1");
-        var url = await Wait.ForAsync("the client URL", Wait.Usual, () => Task.FromResult(
-            Regex.Match(node.Output, @"clients.*?(http://127.0.0.1:[1-9]\d*)") is { Success: true } found ? found : null));
+        var url = await FindAsync(() => node.Output, @"clients.*?(http://127.0.0.1:[1-9]\d*)");
         using var http = new HttpClient();
-        Assert.Equal("ok\n", await http.GetStringAsync(new Uri($"{url.Groups[1]}/readyz"), Cancel));
+        Assert.Equal("ok\n", await http.GetStringAsync(new Uri($"{url}/readyz"), Cancel));
 
         node.Signal(KvorumProcess.SigTerm);
         await ReceiveAsync(systemd, "STOPPING=1");
         Assert.Equal(0, await node.WaitForExitAsync(Wait.Usual));
-        Assert.Equal((node.Output + "\n", ""), (await File.ReadAllTextAsync(_directory.At("log"), Cancel), node.Errors));
+        Assert.Equal(
+            (node.Output + "\n", ""), (await File.ReadAllTextAsync(_directory.At("log"), Cancel), node.Errors));
         Assert.Contains("host.example", await File.ReadAllTextAsync(_directory.At("default/member.json"), Cancel));
     }
 
@@ -67,14 +67,13 @@ public sealed class EtcdReplacementTests : IDisposable
                 "--watch-progress-notify-interval=5s", "--experimental-watch-progress-notify-interval=5s",
             ],
             new Dictionary<string, string>());
-        var url = await Wait.ForAsync("the metrics URL", Wait.Usual, () => Task.FromResult(
-            Regex.Match(node.Errors, @"metrics-urls: serving (\S+)\.") is { Success: true } found ? found : null));
+        var url = await FindAsync(() => node.Errors, @"metrics-urls: serving (\S+)\.");
         using var http = new HttpClient();
         foreach (var probe in (string[])["/readyz", "/livez", "/health?exclude=NOSPACE&serializable=true"])
         {
             await Wait.UntilAsync(probe, Wait.Usual, async () =>
             {
-                using var response = await http.GetAsync(new Uri($"{url.Groups[1]}{probe}"), Cancel);
+                using var response = await http.GetAsync(new Uri($"{url}{probe}"), Cancel);
                 return response.IsSuccessStatusCode;
             });
         }
@@ -93,6 +92,10 @@ public sealed class EtcdReplacementTests : IDisposable
     }
 
     public void Dispose() => _directory.Dispose();
+
+    private static Task<string> FindAsync(Func<string> log, string pattern) => Wait.ForAsync(
+        pattern, Wait.Usual,
+        () => Task.FromResult(Regex.Match(log(), pattern) is { Success: true } found ? found.Groups[1].Value : null));
 
     private static async Task ReceiveAsync(Socket systemd, string state)
     {

@@ -45,7 +45,8 @@ public sealed class EtcdSettingsTests : IDisposable
             if (setting is not null)
             {
                 var value = values.GetValueOrDefault(flag.Key) ?? values.GetValueOrDefault(setting.ValueName, "7");
-                Assert.NotEqual(plain, Describe(Read(new() { ["auto-compaction-retention"] = "1", [flag.Name] = value })));
+                Assert.NotEqual(
+                    plain, Describe(Read(new() { ["auto-compaction-retention"] = "1", [flag.Name] = value })));
             }
         });
     }
@@ -76,7 +77,8 @@ public sealed class EtcdSettingsTests : IDisposable
     [InlineData("cipher-suites", "TLS_RSA_WITH_NULL_SHA", "error", "is unknown")]
     [InlineData("tls-min-version", "TLS1.1", "error", "TLS1.2 or TLS1.3")]
     [InlineData("listen-client-urls", "unix://", "error", "unix:///PATH")]
-    public void A_flag_is_accepted_with_one_warning_or_refused(string name, string value, string result, string expected)
+    public void A_flag_is_accepted_with_one_warning_or_refused(
+        string name, string value, string result, string expected)
     {
         var error = Record.Exception(() => Read(new() { [name] = value }));
         Assert.Equal(result, error is UsageException ? "error" : _warnings is [_] ? "warning" : "nothing");
@@ -98,7 +100,8 @@ public sealed class EtcdSettingsTests : IDisposable
     {
         Assert.All(
             (string[][])[[], ["--version"], ["put", "-name", "-v"]],
-            args => Assert.Equal(args, EtcdCommandLine.Translate(args, false, name => name == "ETCD_NAME" ? "a" : null)));
+            args => Assert.Equal(
+                args, EtcdCommandLine.Translate(args, false, name => name == "ETCD_NAME" ? "a" : null)));
         Assert.Equal("serve", EtcdCommandLine.Translate([], false, _ => "set")[0]);
         Assert.NotEmpty(Parse(EtcdCommandLine.Translate(["--nmae", "a"], true, _ => null)).Errors);
         Assert.NotEmpty(Parse(EtcdCommandLine.Translate(["--name", "--data-dir=a"], true, _ => null)).Errors);
@@ -138,7 +141,8 @@ public sealed class EtcdSettingsTests : IDisposable
             Assert.Equal(TimeSpan.FromSeconds(5), settings.WatchProgressInterval);
             Assert.Equal([TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256], settings.CipherSuites);
             Assert.All([settings.ClientTls, settings.PeerTls], tls => Assert.Equal(
-                ("/c", true, "ab"), (tls.CertificatePath, tls.DemandsCertificate, string.Concat(tls.AllowedHostnames))));
+                ("/c", true, "ab"),
+                (tls.CertificatePath, tls.DemandsCertificate, string.Concat(tls.AllowedHostnames))));
         });
         Assert.Empty(_warnings);
     }
@@ -177,7 +181,8 @@ public sealed class EtcdSettingsTests : IDisposable
             ["KVORUM_TRAILING_ENTRIES"] = "6",
             ["ETCD_NMAE"] = "a",
         });
-        Assert.Equal((2001, 102), (settings.ElectionTimeout.TotalMilliseconds, settings.HeartbeatInterval.Milliseconds));
+        Assert.Equal(
+            (2001, 102), (settings.ElectionTimeout.TotalMilliseconds, settings.HeartbeatInterval.Milliseconds));
         Assert.Equal((6UL, 2), (settings.TrailingEntries, settings.SnapshotCount));
         Assert.Contains("ETCD_NMAE", Assert.Single(_warnings), StringComparison.Ordinal);
         Assert.Equal(1, Read(new(flags) { [EtcdCommandLine.AsEtcd] = "true" }).SnapshotCount);
@@ -218,7 +223,8 @@ public sealed class EtcdSettingsTests : IDisposable
     /// <summary>A record prints neither its internal properties nor the items of its lists.</summary>
     private static string Describe(object? value) => value switch
     {
-        System.Runtime.CompilerServices.ITuple tuple => Describe(Enumerable.Range(0, tuple.Length).Select(i => tuple[i])),
+        System.Runtime.CompilerServices.ITuple tuple =>
+            Describe(Enumerable.Range(0, tuple.Length).Select(i => tuple[i])),
         System.Collections.IEnumerable items and not string => string.Join(';', items.Cast<object>().Select(Describe)),
         ServerOptions or TlsFiles or ClientPortOptions or AuthOptions => Describe(value.GetType()
             .GetFields(System.Reflection.BindingFlags.Instance | System.Reflection.BindingFlags.NonPublic)
