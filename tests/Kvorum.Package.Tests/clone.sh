@@ -3,7 +3,7 @@
 # Usage: clone.sh DIRECTORY
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
-if [[ -e $root/.git ]]; then git clone --quiet --depth 1 "file://$root" "$1"; else git init --quiet "$1"; fi
+if [[ -e $root/.git ]]; then git -c advice.detachedHead=false clone --quiet --depth 1 "file://$root" "$1"; else git init --quiet "$1"; fi
 git -C "$1" --work-tree="$root" add --all
 git -C "$1" checkout-index --all --force
 git -C "$1" clean --force -d --quiet

@@ -47,9 +47,9 @@ public sealed class FirstMinuteTests : IDisposable
         using var process = Process.GetProcessById(int.Parse(leader[2].Value, CultureInfo.InvariantCulture));
 
         process.Kill();
-        await up.ShowsAsync($"Press r to restart {leader[1]}.");
-        Assert.Matches($@"The leader is (?!{leader[1]})n\d, pid \d+; 2 of 3", up.Screen.Text);
-        await up.TypeAsync("r");
+        await up.ShowsAsync($"Press Enter to restart {leader[1]}.");
+        Assert.Matches($@"2 of 3 nodes are running. The leader is (?!{leader[1]})n\d, pid", up.Screen.Text);
+        await up.TypeAsync("\r");
         await up.ShowsAsync($"Restarted {leader[1]} as pid");
         await Wait.UntilAsync("all nodes", Wait.Usual, async () => await RunAsync("\"$KVORUM\" health") is (0, _));
 

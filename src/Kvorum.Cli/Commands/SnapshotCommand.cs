@@ -68,7 +68,7 @@ internal static class SnapshotCommand
         }
 
         await SaveAsync(cluster, Console.OpenStandardOutput(), stop).ConfigureAwait(false);
-        if (EndlessRun.IsOutputClosed())
+        if (StandardStreams.IsOutputClosed)
         {
             throw BackupOutput.Failed("the reader of stdout closed the pipe before the end.");
         }

@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using Kvorum.Cli.Sim;
 
 namespace Kvorum.Cli;
@@ -7,13 +6,8 @@ namespace Kvorum.Cli;
 /// Work that goes on until somebody ends it: Ctrl-C, SIGTERM, or the reader of its output goes, as that of
 /// <c>| head -1</c> does. Each is a good end.
 /// </summary>
-internal static partial class EndlessRun
+internal static class EndlessRun
 {
-    private const int StandardOutput = 1;
-
-    /// <summary>POLLERR, POLLHUP and POLLNVAL: nobody can read any more.</summary>
-    private const short Broken = 0x08 | 0x10 | 0x20;
-
     private static readonly TimeSpan LookPeriod = TimeSpan.FromMilliseconds(200);
 
     public static Task<int> RunAsync(Func<CancellationToken, Task> work) => Interruption.RunAsync(async stop =>
@@ -34,17 +28,9 @@ internal static partial class EndlessRun
         return ExitCode.Done;
     });
 
-    /// <summary>Whether stdout is a pipe that its reader has closed.</summary>
-    public static bool IsOutputClosed()
-    {
-        var output = new PollState { File = StandardOutput };
-        return !OperatingSystem.IsWindows()
-            && Poll(ref output, 1, timeoutMilliseconds: 0) > 0 && (output.Found & Broken) != 0;
-    }
-
     private static void EndWhenNobodyReads(CancellationTokenSource end)
     {
-        if (IsOutputClosed())
+        if (StandardStreams.IsOutputClosed)
         {
             try
             {
@@ -55,18 +41,5 @@ internal static partial class EndlessRun
                 // It ends in this moment anyway.
             }
         }
-    }
-
-    [LibraryImport("libc", EntryPoint = "poll")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Poll(ref PollState files, nuint count, int timeoutMilliseconds);
-
-    /// <summary>struct pollfd.</summary>
-    [StructLayout(LayoutKind.Sequential)]
-    private struct PollState
-    {
-        public int File;
-        public short Wanted;
-        public short Found;
     }
 }

@@ -45,7 +45,7 @@ internal sealed class ClusterWatch(NodeStatus status, UpOutput output, Task stop
                 UpOutput.StartedByHand(node);
             }
 
-            if (down.Count > 0 && RestartKey.WasPressed())
+            if (down.Count > 0 && StandardStreams.WasEnterPressed())
             {
                 down.ForEach(node => node.Start());
                 down.ForEach(UpOutput.Restarted);
@@ -79,8 +79,8 @@ internal sealed class ClusterWatch(NodeStatus status, UpOutput output, Task stop
     private async Task<bool> ReportAsync(
         IReadOnlyList<LocalNode> nodes, List<LocalNode> ended, List<LocalNode> down, int runningCount)
     {
-        var offersKey = runningCount > 0 && RestartKey.IsAvailable;
-        _ = RestartKey.WasPressed(); // Discards what was typed earlier.
+        var offersKey = runningCount > 0 && StandardStreams.OwnsTerminal;
+        _ = StandardStreams.WasEnterPressed(); // Discards what was typed earlier.
         ended.ForEach(node => output.NodeEnded(node, offersKey));
         if (runningCount == 0)
         {
@@ -91,7 +91,7 @@ internal sealed class ClusterWatch(NodeStatus status, UpOutput output, Task stop
         await ReportLeaderAsync(nodes).ConfigureAwait(false);
         if (offersKey && down.Count > 0)
         {
-            Console.Error.WriteLine($"Press r to restart {string.Join(" and ", down.Select(node => node.Name))}.");
+            Console.Error.WriteLine($"Press Enter to restart {string.Join(", ", down.Select(node => node.Name))}.");
         }
 
         return true;

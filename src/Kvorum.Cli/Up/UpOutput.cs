@@ -71,12 +71,13 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
     }
 
     public static void Leader(LocalNode? leader, int aliveCount, int memberCount) => Console.Error.WriteLine(
-        leader is not null
-            ? $"The leader is {leader.Name}{(leader.IsForeign ? "" : $", pid {leader.Pid}")}; {aliveCount} of "
-                + $"{memberCount} nodes are running."
-            : $"No leader: {aliveCount} of {memberCount} nodes are running, and {(memberCount / 2) + 1} must agree.");
+        $"{aliveCount} of {memberCount} nodes are running. " + (
+            leader is not null ? $"The leader is {leader.Name}{(leader.IsForeign ? "" : $", pid {leader.Pid}")}."
+            : 2 * aliveCount > memberCount ? "They have not elected a leader yet; see their logs."
+            : $"There is no leader until {(memberCount / 2) + 1} are."));
 
-    public static void Restarted(LocalNode node) => Console.Error.WriteLine($"Restarted {node.Name} as pid {node.Pid}.");
+    public static void Restarted(LocalNode node) =>
+        Console.Error.WriteLine($"Restarted {node.Name} as pid {node.Pid}.");
 
     public static void StartedByHand(LocalNode node) =>
         Console.Error.WriteLine($"{node.Name} was started by hand; Ctrl-C will not stop it.");

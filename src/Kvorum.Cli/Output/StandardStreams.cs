@@ -1,0 +1,71 @@
+using System.Runtime.InteropServices;
+
+namespace Kvorum.Cli;
+
+/// <summary>The state of stdin and stdout, without blocking and without changing the terminal's mode.</summary>
+internal static partial class StandardStreams
+{
+    private const int Input = 0;
+    private const int Output = 1;
+
+    /// <summary>POLLIN.</summary>
+    private const short Readable = 0x01;
+
+    /// <summary>POLLERR, POLLHUP and POLLNVAL.</summary>
+    private const short Broken = 0x08 | 0x10 | 0x20;
+
+    /// <summary>Whether stdout is a pipe that its reader has closed.</summary>
+    public static bool IsOutputClosed => (Poll(Output, 0) & Broken) != 0;
+
+    /// <summary>Whether stdin is a terminal that this job may read. A background job that tries is stopped.</summary>
+    public static bool OwnsTerminal => !OperatingSystem.IsWindows() && ForegroundGroup(Input) == OwnGroup();
+
+    /// <summary>Consumes the lines typed at the terminal since the last call.</summary>
+    /// <remarks>
+    /// Console.ReadKey would change the terminal's mode, which the runtime restores after Ctrl-Z and 'bg'. The kernel
+    /// then stops the whole job with SIGTTOU, child processes included.
+    /// </remarks>
+    public static bool WasEnterPressed()
+    {
+        const int LinesMax = 100;
+        Span<byte> line = stackalloc byte[4096];
+        var wasPressed = false;
+        for (var count = 0; count < LinesMax && OwnsTerminal && Poll(Input, Readable) == Readable; count++)
+        {
+            wasPressed |= Read(Input, line, (nuint)line.Length) > 0;
+        }
+
+        return wasPressed;
+    }
+
+    private static short Poll(int file, short wanted)
+    {
+        var state = new PollState { File = file, Wanted = wanted };
+        return !OperatingSystem.IsWindows() && Poll(ref state, 1, timeoutMilliseconds: 0) > 0 ? state.Found : default;
+    }
+
+    [LibraryImport("libc", EntryPoint = "poll")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int Poll(ref PollState files, nuint count, int timeoutMilliseconds);
+
+    [LibraryImport("libc", EntryPoint = "read")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial nint Read(int file, Span<byte> buffer, nuint count);
+
+    [LibraryImport("libc", EntryPoint = "tcgetpgrp")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int ForegroundGroup(int file);
+
+    [LibraryImport("libc", EntryPoint = "getpgrp")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int OwnGroup();
+
+    /// <summary>struct pollfd.</summary>
+    [StructLayout(LayoutKind.Sequential)]
+    private struct PollState
+    {
+        public int File;
+        public short Wanted;
+        public short Found;
+    }
+}
