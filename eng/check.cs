@@ -10,7 +10,8 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Xml.Linq;
 
-const string Kvorum = "\"$KVORUM_PROGRAM\"";
+const string DebugBuild = "src/Kvorum.Cli/bin/Debug/net10.0/kvorum";
+const string Kvorum = $"\"${{KVORUM_PROGRAM:-$PWD/{DebugBuild}}}\"";
 const string Mutated = "dotnet src/Kvorum.Cli/bin/mutants/Release/net10.0/kvorum.dll";
 const string Build = "dotnet build --no-restore -v quiet";
 const string Test = "dotnet test --no-build --logger trx --results-directory \"$RESULTS\"";
@@ -72,8 +73,8 @@ Step[] steps =
         $"""
         ({Kvorum} verify simulation --seed $SEED --seeds {(isLong ? 1000 : 200)} --out "$RESULTS" ||
          (cat "$RESULTS"/*.txt; false)) &&
-        {Kvorum} verify determinism --seed $SEED --seeds {(isLong ? 20 : 4)} \
-          --other src/Kvorum.Cli/bin/Debug/net10.0/kvorum.dll
+        {Kvorum} verify determinism --seed $SEED --seeds {(isLong ? 20 : 4)} --other {DebugBuild}.dll &&
+        {DebugBuild} verify determinism --seed $SEED --seeds {(isLong ? 20 : 2)} # Varies the JIT's settings.
         """,
         Before: "cluster-mutants"),
     new(
@@ -88,7 +89,8 @@ Step[] steps =
         + $"'{string.Join('|', onRocksDb.Select(name => $"FullyQualifiedName~.{name}Tests"))}'"),
     new(
         "browser",
-        $"cd web && {Vitest} --config vitest.browser.config.ts --outputFile=\"$RESULTS/browser.xml\" "
+        $"export KVORUM_PROGRAM={Kvorum}; "
+        + $"cd web && {Vitest} --config vitest.browser.config.ts --outputFile=\"$RESULTS/browser.xml\" "
         + (isLong ? "" : "browser/plain browser/data browser/auth"),
         ($"{HasNode} && type chromium", "chromium and Node.js 20.19 or later")),
     new(
@@ -153,7 +155,7 @@ void RunStep(Step step)
     var log = $"\"$RESULTS/{step.Name}.log\"";
     var isGood = Run(step.Before is null
         ? step.Script
-        : $"renice -n 10 $$ > /dev/null; trap 'cat {log}' EXIT; ({step.Script}) &> {log}");
+        : $"renice -n 10 $$ > /dev/null; trap 'cat {log}' EXIT; ({step.Script}\n) &> {log}");
     Console.WriteLine($"== {step.Name}: {(isGood ? "ok" : "FAILED")}, {watch.Elapsed.TotalSeconds:F0} s");
     if (!isGood)
     {
@@ -170,7 +172,6 @@ bool Run(string script)
           export KVORUM_PROGRAM=$RESULTS/native/kvorum KVORUM_TEST_NATIVE=$RESULTS/native
           export KVORUM_TEST_CLONE=$RESULTS/clone KVORUM_TEST_RELEASE=$RESULTS/release
         fi
-        [[ -n $KVORUM_PROGRAM ]] || export KVORUM_PROGRAM=$PWD/src/Kvorum.Cli/bin/Debug/net10.0/kvorum
         export KVORUM_ETCD_SEED=$((SEED % 1000000000)) KVORUM_FUZZ_SEED=$SEED
         export {(isLong ? "KVORUM_LONG=1 KVORUM_KILLS=220 KVORUM_FUZZ_INPUTS=125000" : "KVORUM_ETCD_REQUESTS=3000")}
         """;

@@ -25,7 +25,8 @@ public sealed class FirstMinuteTests : IDisposable
         var lines = $"{up.Errors}\n{up.Output}".Split('\n');
         Assert.InRange(lines.Length, 8, 16);
         Assert.All(lines, line => Assert.InRange(line.Replace(KvorumProcess.Binary, "kvorum").Length, 0, 100));
-        Assert.Equal((0, "OK"), await RunAsync($"cd / && {Regex.Match(up.Output, @"Try: +((?:.*\\\n)*.*)").Groups[1]}"));
+        var hint = Regex.Match(up.Output, @"Try: +((?:.*\\\n)*.*)").Groups[1];
+        Assert.Equal((0, "OK"), await RunAsync($"cd / && {hint}"));
         var login = flags.Contains("--secure") ? "--user root --password-file kvorum-data/root-password" : "";
         Assert.Equal((0, "hello"), await RunAsync($"\"$KVORUM\" get greeting {login}"));
         Assert.Equal("*\n", await File.ReadAllTextAsync(_directory.At("kvorum-data/.gitignore")));
@@ -110,7 +111,8 @@ public sealed class FirstMinuteTests : IDisposable
         using var shell = await KvorumProcess.RunAsync(["shell", .. at], Encoding.UTF8.GetBytes(script));
 
         Assert.Equal((0, ""), (shell.ExitCode, shell.Errors));
-        Assert.Matches(@"(?s)\nSUCCESS\n.*\nLocked two .*\nUnlocked one\nOK\nKEY[^\n]*\nuser/b +2 [^\n]*$", shell.Output);
+        Assert.Matches(
+            @"(?s)\nSUCCESS\n.*\nLocked two .*\nUnlocked one\nOK\nKEY[^\n]*\nuser/b +2 [^\n]*$", shell.Output);
         using var leases = await KvorumProcess.RunAsync(["lease", "list", .. at]);
         Assert.Equal((0, ""), (leases.ExitCode, leases.Output)); // The end of the shell released the other lock.
     });

@@ -12,7 +12,8 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
     private static readonly TimeSpan ProbeMax = TimeSpan.FromSeconds(2);
 
     /// <summary>A peer port answers with its magic number. The blank line makes an HTTP server answer, too.</summary>
-    private static readonly byte[] Question = [.. PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, ""), .. "\r\n\r\n"u8];
+    private static readonly byte[] Question =
+        [.. PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, ""), .. "\r\n\r\n"u8];
 
     private enum Reply
     {

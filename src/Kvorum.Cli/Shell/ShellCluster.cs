@@ -101,7 +101,8 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     public KvorumClient All() => _all ??= Open();
 
     /// <summary>The same, owned by the caller.</summary>
-    public KvorumClient Open() => options.Open(parsed, _endpoints.Length > 0 ? _endpoints : _given, options.Timeout(parsed));
+    public KvorumClient Open() =>
+        options.Open(parsed, _endpoints.Length > 0 ? _endpoints : _given, options.Timeout(parsed));
 
     /// <summary>Connections to one node only.</summary>
     public KvorumClient Alone(NodeReport node)

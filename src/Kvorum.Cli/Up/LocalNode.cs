@@ -62,6 +62,12 @@ internal sealed partial class LocalNode : IDisposable
     /// <summary>It was started by hand, so 'up' neither starts nor stops it.</summary>
     public bool IsForeign { get; private set; }
 
+    /// <summary>Some process listens on its port and holds its data directory.</summary>
+    /// <remarks>The port is looked up first, because probing the lock could make a starting node fail.</remarks>
+    public bool IsServed => HasData
+        && IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Any(at => at.Port == ClientUrl.Port)
+        && RunningCluster.IsLocked(Path.Combine(DataDir, "lock"));
+
     /// <summary>Its process runs and gets no time.</summary>
     public bool IsPaused { get; private set; }
 
@@ -152,11 +158,8 @@ internal sealed partial class LocalNode : IDisposable
         return LineOf(JoinCommand(name, directory, ClientUrl.Port + 10, memberUrl, access, isLab));
     }
 
-    /// <summary>Call while its own process is not running: whether another one serves its data.</summary>
-    /// <remarks>The port is looked up first, because probing the lock could make a starting node fail.</remarks>
-    public bool DetectForeign() => IsForeign = HasData
-        && IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Any(at => at.Port == ClientUrl.Port)
-        && RunningCluster.IsLocked(Path.Combine(DataDir, "lock"));
+    /// <summary>Call while its own process is not running.</summary>
+    public bool DetectForeign() => IsForeign = IsServed;
 
     /// <summary>Lets it keep a mirror in a Redis server; said before it starts.</summary>
     public void MirrorTo(string url)

@@ -197,11 +197,9 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
     private string DashboardOf(IReadOnlyList<LocalNode> nodes) =>
         string.Create(CultureInfo.InvariantCulture, $"{access.Scheme}://localhost:{nodes[0].ClientUrl.Port}/");
 
-    private string[] LabExamples(IReadOnlyList<LocalNode> nodes) =>
-    [
-        _hints.Line("", nodes[0], "lab", "isolate", nodes[0].Name).TrimStart(),
-        _hints.Line("", nodes[0], "lab", "heal").TrimStart(),
-    ];
+    private IEnumerable<string> LabExamples(IReadOnlyList<LocalNode> nodes) =>
+        ((string[][])[nodes.Count > 1 ? ["lab", "isolate", nodes[0].Name] : ["lab", "status"], ["lab", "heal"]])
+            .Select(words => _hints.Line("", nodes[0], words).TrimStart());
 
     /// <summary>The line that starts one node more, on the next ports and in the same directory.</summary>
     private string JoinLine(IReadOnlyList<LocalNode> nodes)
@@ -219,7 +217,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
     private static int? PidOf(LocalNode node, NodeReport report) =>
         !node.IsForeign ? node.Pid : report.Pid > 0 ? report.Pid : null;
 
-    private static void PrintTable(IReadOnlyList<LocalNode> nodes, NodeReport[] reports)
+    private void PrintTable(IReadOnlyList<LocalNode> nodes, NodeReport[] reports)
     {
         var hasMirrors = nodes.Any(node => node.MirrorUrl is not null);
         var table = Terminal.Table("NAME", "PID", "ROLE", "CLIENT URL", "PEER URL", hasMirrors ? "MIRROR" : "")
@@ -235,7 +233,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
                 new Text(node.MirrorUrl ?? ""));
         }
 
-        var spacing = nodes.Count <= 5 ? Environment.NewLine : ""; // Nine nodes fit into 16 lines without it.
+        var spacing = nodes.Count <= (access.NeedsLogin ? 3 : 7) ? Environment.NewLine : ""; // 16 lines in all.
         Console.Write(spacing);
         Terminal.Output().Write(table);
         Console.Write(spacing);

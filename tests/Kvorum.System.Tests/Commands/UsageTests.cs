@@ -22,7 +22,8 @@ public sealed class UsageTests
     [InlineData("get a --endpoints", "--endpoints needs a value: --endpoints URLS")]
     [InlineData("status --output xml", "--output: expected json, simple or table, found 'xml'.")]
     [InlineData(
-        "role grant-permission r raed k", "TYPE: expected read, readwrite or write, found 'raed'. Did you mean 'read'?")]
+        "role grant-permission r raed k",
+        "TYPE: expected read, readwrite or write, found 'raed'. Did you mean 'read'?")]
     [InlineData(
         "put a hello big world",
         "Unexpected argument 'big'. Usage: kvorum put KEY VALUE|"
