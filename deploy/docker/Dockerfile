@@ -15,8 +15,8 @@ RUN dotnet publish src/Kvorum.Cli -c Release -p:PublishAot=true -o /program
 FROM scratch AS program
 COPY --from=build /program/ /
 
-FROM ${BASE_IMAGE} AS empty
-WORKDIR /data
+FROM ${SDK_IMAGE} AS empty
+RUN mkdir /data
 
 FROM ${BASE_IMAGE} AS node
 COPY --from=program /kvorum /librocksdb.so /usr/local/bin/
