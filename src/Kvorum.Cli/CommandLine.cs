@@ -16,6 +16,7 @@ internal static class CommandLine
         UpCommand.Create(),
         ServeCommand.Create(),
         RestoreRun.Import(),
+        Migrate.MigrateCommand.Create(),
         PutCommand.Create(),
         GetCommand.Create(),
         AppendCommand.Create(),

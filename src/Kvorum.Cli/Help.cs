@@ -91,6 +91,9 @@ internal static partial class Help
         kvorum role list
         kvorum role grant-permission shop readwrite shop/ --prefix
         kvorum role revoke-permission shop shop/ --prefix
+        kvorum migrate --from http://etcd1:2379,http://etcd2:2379 --endpoints http://n1:2379
+        kvorum migrate cut-over --from http://etcd1:2379 --endpoints http://n1:2379
+        kvorum migrate status
         kvorum upgrade status
         kvorum upgrade finalize
         kvorum lock reports  # held until Ctrl-C
@@ -164,8 +167,11 @@ internal static partial class Help
     public static string PathOf(Command command) =>
         command.Parents.OfType<Command>().FirstOrDefault() is { } up ? $"{PathOf(up)} {command.Name}" : "kvorum";
 
+    /// <summary>False for a group, which only has subcommands.</summary>
+    public static bool IsRunnable(Command command) => command.Subcommands.Count == 0 || command.Action is not null;
+
     /// <summary>The examples that use a command; for a group, one for each subcommand.</summary>
-    public static string[] ExamplesOf(Command command) => command.Subcommands.Count == 0
+    public static string[] ExamplesOf(Command command) => IsRunnable(command)
         ? [.. Separator().Split(Examples)
             .Where(example => $"{example} ".Contains($"{PathOf(command)} ", StringComparison.Ordinal))
             .OrderBy(example => !example.StartsWith(PathOf(command), StringComparison.Ordinal))]

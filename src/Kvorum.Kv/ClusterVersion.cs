@@ -15,6 +15,9 @@ public static class ClusterVersion
     /// <summary>Users, roles and tokens, and commands that name their sender.</summary>
     public const int Authentication = 3;
 
+    /// <summary>Migrations, and commands above <see cref="CommandLimits.Default"/>.</summary>
+    public const int Migration = 4;
+
     /// <summary>The highest version that this build supports.</summary>
-    public static int Latest => Authentication;
+    public static int Latest => Migration;
 }

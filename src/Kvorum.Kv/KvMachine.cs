@@ -69,6 +69,7 @@ public sealed class KvMachine
             _kv.Reset(engine.Applied, engine.Revision, engine.CompactedRevision, _records!.Load());
             _kv.ClusterVersion = _records.ClusterVersion;
             _kv.Auth.Load(_records.LoadAuth());
+            _kv.Migration = _records.LoadMigration();
             Applied = engine.Applied;
         }
 
@@ -103,6 +104,9 @@ public sealed class KvMachine
 
     /// <summary>Keys put and deleted by the entries that this instance applied; not part of the state.</summary>
     public (long Put, long Deleted) KeysChanged => (_kv.KeysPut, _kv.KeysDeleted);
+
+    /// <summary>The migration into this store, finished or not, as of the last entry applied. Any thread.</summary>
+    public Migration? Migration => _kv.Migration;
 
     public int SessionCount => _sessions.Count;
 
@@ -226,6 +230,7 @@ public sealed class KvMachine
         {
             ClusterVersion = ClusterVersion,
             Auth = Auth,
+            Migration = Migration,
         };
     }
 
@@ -249,12 +254,14 @@ public sealed class KvMachine
         Applied = header.Applied;
         _records?.SetMembers(members);
         _records?.Stage(ClusterVersion >= Kv.ClusterVersion.Authentication ? AuthRecord.All(reader.Auth) : []);
+        _records?.Stage(reader.Migration);
         _records?.Stage(new EntryId(term, Applied), header.StateHash, ClusterVersion);
         _records?.StageState();
 
         // Last, so that no view ever shows a body that turns out to be damaged.
         _engine.LoadCompacted(header.CompactedRevision);
         _kv.Auth.Load(reader.Auth);
+        _kv.Migration = reader.Migration;
         _engine.Publish(header.Applied, header.Revision);
         TellLeases();
     }
@@ -307,7 +314,7 @@ public sealed class KvMachine
 
         result = Run(envelope, ref input);
         if (result.Status is CommandStatus.SpaceExceeded or CommandStatus.ClusterCorrupt
-            or CommandStatus.PermissionDenied)
+            or CommandStatus.PermissionDenied or CommandStatus.Migrating)
         {
             _kv.OpenSession(stamp, index); // For the next command; this one may still come again, and run.
             return result;
@@ -319,7 +326,8 @@ public sealed class KvMachine
 
     private CommandResult Run(in CommandEnvelope envelope, ref ByteReader input)
     {
-        if (envelope.Kind == CommandKind.Put && _alarms.IsQuiet)
+        var isMigrating = _kv.Migration is { RefusesWrites: true };
+        if (envelope.Kind == CommandKind.Put && _alarms.IsQuiet && !isMigrating)
         {
             return Put.ApplyEncoded(_kv, ref input, envelope.BodyFlags);
         }
@@ -331,13 +339,16 @@ public sealed class KvMachine
             _kv.Budget = ResponseBudget.Fixed; // A cut result may be small enough to record: all must cut alike.
         }
 
-        if (command is AuthChange)
+        if (command is AuthChange or ImportAuth)
         {
             Publish(); // A grant must not expose rows that earlier entries have deleted.
         }
 
         var isDenied = _kv.User is { } user && !user.Permits(command, _leases);
-        var refusal = isDenied ? CommandStatus.PermissionDenied : _alarms.Check(command);
+        var refusal = isDenied ? CommandStatus.PermissionDenied
+            : isMigrating && command is Put or Append or DeleteRange or Txn { IsReadOnly: false } or Compact
+                or LeaseGrant or LeaseRenew or LeaseRevoke or AuthChange ? CommandStatus.Migrating
+            : _alarms.Check(command);
         return refusal == CommandStatus.Ok ? command.Apply(_kv) : new CommandResult(refusal, _kv.Revision);
     }
 

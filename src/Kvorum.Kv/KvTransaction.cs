@@ -56,6 +56,16 @@ internal sealed class KvTransaction(
         set => Volatile.Write(ref field, value);
     } = Kv.ClusterVersion.Initial;
 
+    /// <summary>Null if the store never was the target of one. Any thread may read it.</summary>
+    public Migration? Migration
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>Whether the store has never had a key, user or role, and has no lease.</summary>
+    public bool IsUnused => Revision == 1 && leases.Count == 0 && Auth.State.Revision == AuthState.Empty.Revision;
+
     /// <summary>The term of the entry that is being applied.</summary>
     public ulong Term => _entry.Term.Value;
 
@@ -190,7 +200,72 @@ internal sealed class KvTransaction(
         _hash.Add(alarm.Node, ((ulong)CommandKind.SetAlarm << 8) | ((ulong)alarm.Kind << 1) | (isRaised ? 1u : 0u));
     }
 
+    public void Set(Migration migration)
+    {
+        Migration = migration;
+        _hash.Add(migration.Encode());
+        records?.Stage(migration);
+    }
+
+    /// <summary>Makes a revision the newest without writing; the next write gets the one after it.</summary>
+    public void SkipTo(long revision)
+    {
+        (_before, _writes) = (revision, 0);
+        AddToHash(revision, CommandKind.ImportRows);
+    }
+
+    /// <summary>Writes a row of another store, whose revision is the running one or a later one.</summary>
+    /// <returns>False, with nothing changed, when there is no room for its lease.</returns>
+    public bool TryImport(in Row row)
+    {
+        var header = row.Header;
+        if (header.Lease != 0 && FindLease(header.Lease) is null && !Grant(header.Lease, LeaseGrant.TtlSecondsMax))
+        {
+            return false;
+        }
+
+        var exists = engine.TryGetNewest(row.Key, out var previous);
+        var leaseBefore = exists ? previous.Header.Lease : 0;
+        if (header.Mod.Main > Revision)
+        {
+            SkipTo(header.Mod.Main - 1);
+        }
+
+        if (!header.IsTombstone)
+        {
+            var before = header with { Version = header.Version - 1, Lease = leaseBefore };
+            Put(row.Key, row.Value, header.Lease, isUpdate: true, before);
+        }
+        else if (exists) // Compaction may have removed what a tombstone deleted.
+        {
+            DeleteExisting(row.Key);
+        }
+
+        if (FindLease(leaseBefore) is { Keys.Count: 0 } unused)
+        {
+            End(unused);
+        }
+
+        return true;
+    }
+
     public Lease? FindLease(long id) => leases.Find(id);
+
+    public bool HasRoomForLeases(int count) => count <= leases.Room;
+
+    /// <summary>Starts a lease anew with another time to live, or grants it.</summary>
+    public void Regrant(long id, long ttlSeconds)
+    {
+        if (FindLease(id) is not { } lease)
+        {
+            Grant(id, ttlSeconds);
+            return;
+        }
+
+        lease.TtlSeconds = ttlSeconds;
+        Renew(lease);
+        _hash.Add((ulong)ttlSeconds, _entry.Index.Value);
+    }
 
     /// <returns>False when there is no room for one more.</returns>
     public bool Grant(long id, long ttlSeconds)
@@ -288,7 +363,7 @@ internal sealed class KvTransaction(
     private void Put(
         ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, bool isUpdate, in RowHeader previous)
     {
-        Invariant.Holds(value.Length <= KvLimits.ValueBytesMax, "A value in the log has at most 1.5 MiB.");
+        Invariant.Holds(value.Length <= CommandLimits.Ceiling.ValueBytes, "A value in the log has at most 32 MiB.");
         var header = NextHeader(key, lease, isUpdate, previous);
         engine.Put(key, value, header);
         Written?.Invoke(new Row(key, value, header));

@@ -17,16 +17,16 @@ public sealed partial class KvorumNode
         AskApplierAsync(machine => machine.AreLeasedKeysReadable(user), cancel);
 
     /// <summary>This node may lag, and a new cluster raises its version just after its first election.</summary>
-    private async Task<CommandResult> ProposeOnceAuthIsSupportedAsync(
-        Command command, TimeSpan timeout, CancellationToken cancel)
+    private async Task<CommandResult> ProposeOnceSupportedAsync(
+        Command command, int version, string feature, TimeSpan timeout, CancellationToken cancel)
     {
-        const int Version = ClusterVersion.Authentication;
         var start = _time.GetTimestamp();
         await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
-        await WaitForAsync(status => SupportsAuth || Versions.Required < Version || status.Role is NodeRole.Stopped
-            || _time.GetElapsedTime(start) > timeout / 2).WaitAsync(cancel).ConfigureAwait(false);
+        await WaitForAsync(status => _recovery.Machine.ClusterVersion >= version || Versions.Required < version
+            || status.Role is NodeRole.Stopped || _time.GetElapsedTime(start) > timeout / 2)
+            .WaitAsync(cancel).ConfigureAwait(false);
         var current = Status with { ClusterVersion = _recovery.Machine.ClusterVersion };
-        current.RequireClusterVersion(Version, "Authentication");
+        current.RequireClusterVersion(version, feature);
         return await ProposeAsync(command, timeout - _time.GetElapsedTime(start), cancel).ConfigureAwait(false);
     }
 

@@ -7,10 +7,12 @@ public sealed partial class KvorumNode
 {
     public long Revision => _recovery.Machine.Engine.Revision;
 
+    public Migration? Migration => _recovery.Machine.Migration;
+
     public async Task<CommandResult> ReadAsync(
         Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
     {
-        var problem = CommandValidation.Check(txn);
+        var problem = CommandValidation.Check(txn, _options.Limits);
         if (problem is not null || !txn.IsReadOnly)
         {
             throw new ArgumentException(
@@ -67,7 +69,14 @@ public sealed partial class KvorumNode
         _applierWorker.Wake();
         try
         {
-            return await pending.Task.WaitAsync(cancel).ConfigureAwait(false);
+            var capture = await pending.Task.WaitAsync(cancel).ConfigureAwait(false);
+            if (capture.State.Migration is { RefusesWrites: true })
+            {
+                capture.Dispose();
+                throw new MigratingException(); // A restore would open a partial copy.
+            }
+
+            return capture;
         }
         catch (OperationCanceledException)
         {

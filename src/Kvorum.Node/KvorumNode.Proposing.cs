@@ -10,7 +10,8 @@ public sealed partial class KvorumNode
 
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel)
     {
-        if (CommandValidation.Check(command) is { } problem)
+        var isLarge = CommandValidation.Check(command) is not null;
+        if (isLarge && CommandValidation.Check(command, _options.Limits) is { } problem)
         {
             throw new ArgumentException(problem, nameof(command));
         }
@@ -20,11 +21,18 @@ public sealed partial class KvorumNode
             throw new ArgumentException("Use FinalizeUpgradeAsync to raise the cluster version.", nameof(command));
         }
 
+        if ((isLarge || command is MigrationCommand) && _recovery.Machine.ClusterVersion < ClusterVersion.Migration)
+        {
+            var feature = isLarge ? "A request above 1.5 MiB or 128 operations" : "A migration";
+            return ProposeOnceSupportedAsync(command, ClusterVersion.Migration, feature, timeout, cancel);
+        }
+
         if (!SupportsAuth)
         {
             if (command is AuthChange or TokenChange)
             {
-                return ProposeOnceAuthIsSupportedAsync(command, timeout, cancel);
+                return ProposeOnceSupportedAsync(
+                    command, ClusterVersion.Authentication, "Authentication", timeout, cancel);
             }
 
             // Older builds cannot decode a sender. If this node lags and authentication is on, applying refuses it.

@@ -91,10 +91,13 @@ public sealed class KeyTests(ClusterFixture nodes)
     [Fact]
     public async Task What_the_cluster_refuses_is_told_with_its_reason()
     {
-        var big = new byte[2_000_000];
-        var refused = await Assert.ThrowsAsync<KvorumRefusedException>(() => _client.PutAsync("big", big));
-        Assert.Contains("too large", refused.Message, StringComparison.Ordinal);
-        Assert.True(refused.IsSafeToRetry);
+        foreach (var bytes in (int[])[2_000_000, 3_000_000, 10_000_000])
+        {
+            var big = new byte[bytes];
+            var refused = await Assert.ThrowsAsync<KvorumRefusedException>(() => _client.PutAsync("big", big));
+            Assert.Contains("too large", refused.Message, StringComparison.Ordinal);
+            Assert.Equal(("InvalidArgument", true), (refused.Reason, refused.IsSafeToRetry));
+        }
 
         var revision = await _client.PutAsync("old", "1");
         await _client.PutAsync("old", "2");

@@ -65,6 +65,12 @@ public class CommandCodecTests
         new AuthChange(AuthAction.AddUser) { User = "é😀", PasswordHash = "", Identity = AuthIdentity.Trusted },
         AuthCommands.Grant("role", KeyAccess.ReadWrite, "a", "b") with { Session = Stamp, Identity = new("root", 7) },
         new TokenChange(TokenAction.Issue, new UInt128(1, 2), 3, 4) { Identity = new(new string('u', 255), 0) },
+        new SetMigration(new(ulong.MaxValue, MigrationPhase.Copying, 0)),
+        new SetMigration(new(1, MigrationPhase.Finished, 9)) { Leases = [(-1, 1), (2, 60)], Identity = new("root", 7) },
+        new ImportRows(0, default) { CompactRevision = 5 },
+        MigrationCommands.Rows(1, new("a", 2, 2, 1, Lease: -7), new("b", 3, 0, 0)),
+        new ImportAuth(AuthState.Empty),
+        new ImportAuth(MigrationCommands.Users("hash")),
         new ExpireSessions(ulong.MaxValue),
         new ExpireSessions(0) { Session = new SessionStamp(UInt128.MaxValue, ulong.MaxValue) },
     ];
@@ -74,7 +80,8 @@ public class CommandCodecTests
     [Fact]
     public void Every_type_of_command_is_covered_here()
     {
-        var types = typeof(Command).Assembly.GetTypes().Where(type => type.IsSubclassOf(typeof(Command)));
+        var types = typeof(Command).Assembly.GetTypes().Where(type => type.IsSubclassOf(typeof(Command)))
+            .Where(type => !type.IsAbstract);
         Assert.Equal(
             types.OrderBy(type => type.Name, StringComparer.Ordinal),
             Commands.Select(command => command.GetType()).Distinct().OrderBy(type => type.Name, StringComparer.Ordinal));
@@ -228,8 +235,11 @@ public class CommandCodecTests
         var delete = new TxnOperation { DeleteRange = new DeleteRange(Bytes("k"), default) };
         Txn Many(int count) => new([], [.. Enumerable.Repeat(delete, count)], []);
 
-        Assert.True(CommandCodec.TryDecode(Encode(Many(Txn.OperationsMax)), out _));
-        Assert.False(CommandCodec.TryDecode(Encode(Many(Txn.OperationsMax + 1)), out _));
+        var most = CommandLimits.Ceiling.TxnOperations;
+        Assert.True(CommandCodec.TryDecode(Encode(Many(most)), out _));
+        Assert.Null(CommandValidation.Check(Many(most), CommandLimits.Ceiling));
+        Assert.Contains("65535", CommandValidation.Check(Many(most + 1), CommandLimits.Ceiling));
+        Assert.Throws<ArgumentOutOfRangeException>(() => Encode(Many(most + 1)));
     }
 
     [Fact]
@@ -253,7 +263,7 @@ public class CommandCodecTests
             case ReadOnlyMemory<byte> bytes:
                 Assert.True(bytes.Span.SequenceEqual(((ReadOnlyMemory<byte>)actual!).Span));
                 break;
-            case System.Collections.IList list:
+            case System.Collections.IList list when actual is System.Collections.IList:
                 var others = (System.Collections.IList)actual!;
                 Assert.Equal(list.Count, others.Count);
                 for (var i = 0; i < list.Count; i++)
@@ -262,6 +272,10 @@ public class CommandCodecTests
                 }
 
                 break;
+            case IEnumerable<object> items:
+                AssertSame(items.ToList(), ((IEnumerable<object>)actual!).ToList());
+                break;
+            case AuthState or AuthUser or AuthRole:
             case Command or Compare or TxnOperation or RangeQuery or KeyPermission:
                 Assert.Equal(expected.GetType(), actual?.GetType());
                 foreach (var property in expected.GetType().GetProperties(BindingFlags.Public | BindingFlags.Instance))

@@ -46,6 +46,23 @@ public class TxnKeysTests
     }
 
     [Fact]
+    public void Merged_deletes_cover_exactly_the_keys_of_each_delete()
+    {
+        var random = new Random(1);
+        byte[][] keys = [[0], [0, 0], [1], [1, 0], [1, 0, 0], [1, 1], [2], [3], [4], [255]];
+        for (var round = 0; round < 2_000; round++)
+        {
+            DeleteRange[] deletes = [.. Enumerable.Range(0, random.Next(6)).Select(_ => new DeleteRange(
+                keys[random.Next(keys.Length)], random.Next(3) == 0 ? [] : keys[random.Next(keys.Length)]))];
+            var merged = new DeletedRanges();
+            Array.ForEach(deletes, merged.Add);
+            Assert.Equal(
+                keys.Select(key => deletes.Any(delete => Ranges.Contains(delete.Key.Span, delete.RangeEnd.Span, key))),
+                keys.Select(key => merged.Contains(key)));
+        }
+    }
+
+    [Fact]
     public void A_put_beside_a_deleted_range_is_legal()
     {
         Assert.False(IsRefused(Delete("a", "b"), PutB));

@@ -52,6 +52,44 @@ public sealed class UpgradeTests
     }
 
     [Fact]
+    public async Task What_an_old_build_cannot_read_is_not_proposed_until_the_upgrade_is_finalized()
+    {
+        _old.Add(2);
+        await using var cluster = await TestCluster.StartAsync(2, options => options with
+        {
+            SupportedVersion = _old.Contains(options.Node) ? ClusterVersion.Authentication : ClusterVersion.Latest,
+            Limits = CommandLimits.Ceiling,
+        });
+        var delete = new TxnOperation { DeleteRange = new("k"u8.ToArray(), default) };
+        Command[] commands =
+        [
+            new SetMigration(new(1, MigrationPhase.Compared, 1)),
+            new Put("k"u8.ToArray(), new byte[KvLimits.ValueBytesMax + 1]),
+            new Txn([], [.. Enumerable.Repeat(delete, Txn.OperationsMax + 1)], []),
+        ];
+        await TestCluster.PutAsync(cluster[1], "k", "v");
+        foreach (var command in commands)
+        {
+            await Assert.ThrowsAsync<ClusterVersionException>(
+                () => cluster[1].ProposeAsync(command, TestCluster.Patience, Cancel));
+        }
+
+        _old.Clear();
+        await cluster.StopAsync(2);
+        cluster.Start(2);
+        await TestCluster.UntilAsync("the new build", () => cluster[1].Status.Members
+            .All(member => member is { IsConnected: true, SupportedVersion: ClusterVersion.Migration }));
+        await cluster[1].FinalizeUpgradeAsync(TestCluster.Patience, Cancel);
+        foreach (var command in commands[1..])
+        {
+            var result = await cluster[1].ProposeAsync(command, TestCluster.Patience, Cancel);
+            Assert.Equal(CommandStatus.Ok, result.Status);
+        }
+
+        await cluster.ConvergedAsync();
+    }
+
+    [Fact]
     public async Task A_learner_that_never_connected_prevents_finalizing()
     {
         await using var cluster = await StartAsync(1, 1);

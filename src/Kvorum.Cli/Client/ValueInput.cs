@@ -3,8 +3,8 @@ namespace Kvorum.Cli.Client;
 /// <summary>A value from the command line, or from stdin when it is written as '-'.</summary>
 internal static class ValueInput
 {
-    /// <summary>What a node accepts at most.</summary>
-    private const int BytesMax = 1536 * 1024;
+    /// <summary>What a node accepts at most, whatever its max-request-bytes.</summary>
+    private static readonly int BytesMax = Kv.CommandLimits.Ceiling.ValueBytes;
 
     public static async Task<byte[]> ReadAsync(string value, CancellationToken cancel)
     {

@@ -20,6 +20,7 @@ internal static class EtcdFlagTable
         new(Honored, "auth-token auth-token-ttl bcrypt-cost auto-compaction-mode auto-compaction-retention "
             + "log-level log-format"),
         new(Honored, "quota-backend-bytes cors", "The default differs."),
+        new(Honored, "max-request-bytes max-txn-ops", "Reduced to 32 MiB, 1/24 of the memory and 65,535 operations."),
         new(Honored, "listen-client-http-urls", "The client URLs keep serving HTTP, which members need."),
         new(Honored, "snapshot-count", "The memory engine also waits until the log outgrows the last snapshot."),
         new(Honored, "[experimental-]snapshot-catchup-entries [experimental-]snapshot-catch-up-entries",
@@ -62,8 +63,6 @@ internal static class EtcdFlagTable
             + "discovery-keepalive-time=TIME discovery-keepalive-timeout=TIME discovery-insecure-transport "
             + "discovery-insecure-skip-tls-verify", "There is no discovery."),
 
-        new(Refused, "max-request-bytes=N", "Omit it.") { Unless = "1572864" },
-        new(Refused, "max-txn-ops=N", "Omit it.") { Unless = "128" },
         new(Refused, "discovery=TEXT discovery-proxy=TEXT discovery-srv=TEXT discovery-srv-name=TEXT "
             + "discovery-token=TEXT discovery-endpoints=TEXT discovery-cert=TEXT discovery-key=TEXT "
             + "discovery-cacert=TEXT discovery-user=TEXT discovery-password=TEXT", "Use --initial-cluster or --join."),

@@ -76,6 +76,10 @@ internal sealed record ServeSettings
 
     public long SnapshotCount { get; init; }
 
+    public long RequestBytesMax { get; init; } = Kv.KvLimits.ValueBytesMax;
+
+    public long TxnOperationsMax { get; init; } = Kv.Txn.OperationsMax;
+
     public ulong TrailingEntries { get; init; } = 10_000;
 
     public long WalSegmentBytes { get; init; } = 64L * 1024 * 1024;
@@ -257,6 +261,8 @@ internal sealed record ServeSettings
         ElectionTimeout = ElectionTimeout,
         RequestTimeout = RequestTimeout,
         SnapshotLogBytes = SnapshotLogBytes,
+        RequestBytesMax = RequestBytesMax,
+        TxnOperationsMax = TxnOperationsMax,
         SnapshotEntries = SnapshotCount > 0 ? SnapshotCount : null,
         TrailingEntries = TrailingEntries,
         WalSegmentBytes = WalSegmentBytes,

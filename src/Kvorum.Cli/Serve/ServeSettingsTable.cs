@@ -126,6 +126,10 @@ internal static class ServeSettingsTable
             (settings, text) => settings.WithClientPort(port => port with { MetricsUrls = SettingText.OwnUrls(text) })),
         new("host-whitelist", "HOSTS", "Host headers allowed in plaintext HTTP requests.", "*",
             (settings, text) => settings.WithClientPort(port => port with { AllowedHosts = SettingText.Words(text) })),
+        new("max-request-bytes", "BYTES", "The largest request, up to 32MiB.", "1536KiB",
+            (settings, text) => settings with { RequestBytesMax = SettingText.Bytes(text, 1, long.MaxValue) }),
+        new("max-txn-ops", "COUNT", "Operations in a transaction's branch, up to 65535.", "128",
+            (settings, text) => settings with { TxnOperationsMax = SettingText.Count(text, 1, long.MaxValue) }),
         new("max-concurrent-streams", "COUNT", "HTTP/2 streams per connection; 0: as memory allows.", "0",
             (settings, text) =>
                 settings.WithClientPort(port => port with { StreamsMax = SettingText.Count(text, 0, uint.MaxValue) })),

@@ -11,8 +11,8 @@ namespace Kvorum.Client;
 /// </summary>
 internal sealed class Caller(KvorumClientOptions options) : IDisposable
 {
-    /// <summary>What nodes take: 1.5 MiB. More is refused here, before it is sent to one after the other.</summary>
-    private const int RequestBytesMax = 1536 * 1024;
+    /// <summary>The most that any node accepts, whatever its max-request-bytes. More is not sent.</summary>
+    private const int RequestBytesMax = 32 * 1024 * 1024;
 
     private static readonly byte[] OpeningBody = MessageBody.Frame(new Protocol.Etcd.TxnRequest());
 
@@ -89,6 +89,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     public static KvorumClientException Refusal(GrpcStatusCode code, string detail) =>
         code is GrpcStatusCode.OutOfRange && detail.Contains("compacted", StringComparison.Ordinal)
             ? new KvorumCompactedException(compactedRevision: null)
+            : code is GrpcStatusCode.ResourceExhausted && detail.StartsWith("Message: ", StringComparison.Ordinal)
+            ? Refusal(GrpcStatusCode.InvalidArgument, $"it is too large. {detail.TrimEnd('.')}")
             : AuthErrors.RefusalOf(detail)
                 ?? new KvorumRefusedException(code.ToString(), $"The cluster rejected the request: {detail}.");
 

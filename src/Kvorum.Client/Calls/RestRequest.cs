@@ -9,6 +9,9 @@ internal sealed record RestRequest(HttpMethod Method, string PathAndQuery, JsonN
     /// <summary>Marks a write, and keeps a retry from applying it twice.</summary>
     public string? IdempotencyKey { get; init; }
 
+    /// <summary>A binary body, in place of <see cref="Body"/>.</summary>
+    public byte[]? Content { get; init; }
+
     public static RestRequest Get(string pathAndQuery) => new(HttpMethod.Get, pathAndQuery);
 
     public static RestRequest Write(HttpMethod method, string path, JsonNode? body) =>
@@ -21,7 +24,8 @@ internal sealed record RestRequest(HttpMethod Method, string PathAndQuery, JsonN
         var url = new Uri(endpoint.GetLeftPart(UriPartial.Authority) + PathAndQuery, verbatim);
         var message = new HttpRequestMessage(Method, url)
         {
-            Content = Body is null ? null : new StringContent(Body.ToJsonString(), Encoding.UTF8, "application/json"),
+            Content = Content is not null ? new ByteArrayContent(Content)
+                : Body is null ? null : new StringContent(Body.ToJsonString(), Encoding.UTF8, "application/json"),
         };
         if (IdempotencyKey is not null)
         {

@@ -42,9 +42,10 @@ internal sealed class AlarmTable
     /// </summary>
     public CommandStatus Check(Command command) => command switch
     {
-        Put or Append or DeleteRange or Txn or Compact or LeaseGrant or LeaseRevoke when _isCorrupt =>
-            CommandStatus.ClusterCorrupt,
-        Put or Append or LeaseGrant or Txn { HasPuts: true } when _isSpaceExceeded => CommandStatus.SpaceExceeded,
+        Put or Append or DeleteRange or Txn or Compact or LeaseGrant or LeaseRevoke or MigrationCommand
+            when _isCorrupt => CommandStatus.ClusterCorrupt,
+        Put or Append or LeaseGrant or Txn { HasPuts: true } or ImportRows { Rows.IsEmpty: false }
+            when _isSpaceExceeded => CommandStatus.SpaceExceeded,
         _ => CommandStatus.Ok,
     };
 

@@ -26,6 +26,19 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
         _state = state;
     }
 
+    /// <summary>Takes the users, roles and settings of a state without tokens, and keeps the member secret.</summary>
+    public void Replace(AuthState state)
+    {
+        state = state.With(memberSecret: _state.MemberSecret);
+        var deletions = AuthRecord.All(_state).Select(record => record with { Content = [] });
+        foreach (var record in deletions.Concat(AuthRecord.All(state)))
+        {
+            changed(record);
+        }
+
+        Load(state);
+    }
+
     public CommandStatus Enable() => Publish(_state.With(isEnabled: true));
 
     public CommandStatus Disable() =>

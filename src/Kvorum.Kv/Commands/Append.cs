@@ -30,7 +30,7 @@ public sealed record Append(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Item)
     internal static Append Read(ref ByteReader input)
     {
         var keyLength = input.U16();
-        var itemLength = input.Length(KvLimits.ValueBytesMax);
+        var itemLength = input.Length(CommandLimits.Ceiling.ValueBytes);
         return new Append(input.Memory(keyLength), input.Memory(itemLength));
     }
 

@@ -117,6 +117,9 @@ public static class CommandCodec
                 SetClusterVersion.Read(ref input),
             CommandKind.AuthChange when flags is CommandFlags.None => AuthChange.Read(ref input),
             CommandKind.TokenChange when flags is CommandFlags.None => TokenChange.Read(ref input),
+            CommandKind.SetMigration when flags is CommandFlags.None => SetMigration.Read(ref input),
+            CommandKind.ImportRows when flags is CommandFlags.None => ImportRows.Read(ref input),
+            CommandKind.ImportAuth when flags is CommandFlags.None => ImportAuth.Read(ref input),
             _ => null,
         };
 

@@ -70,6 +70,9 @@ public struct CommandCost
             case LeaseGrant:
                 Grow(0, LeaseTable.BytesPerLease);
                 break;
+            case ImportRows { Rows.IsEmpty: false } import:
+                Grow(import.Rows.Length, 0);
+                break;
             case DeleteRange delete when view is not null:
                 AddDelete(delete, view);
                 break;

@@ -18,6 +18,9 @@ public enum CommandKind : byte
     SetClusterVersion = 13,
     AuthChange = 14,
     TokenChange = 15,
+    SetMigration = 16,
+    ImportRows = 17,
+    ImportAuth = 18,
 }
 
 /// <summary>Bits of a command's flags byte; which bits a kind may carry is in docs/formats.md.</summary>

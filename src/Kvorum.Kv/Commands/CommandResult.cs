@@ -103,6 +103,12 @@ public enum CommandStatus : byte
 
     /// <summary>The change would exceed <see cref="AuthLimits"/>.</summary>
     AuthLimitExceeded = 33,
+
+    /// <summary>A <see cref="Migration"/> is not finished. Not recorded in a session, so a later retry runs.</summary>
+    Migrating = 34,
+
+    /// <summary>A <see cref="MigrationCommand"/> does not fit the store or the phase of its migration.</summary>
+    MigrationRefused = 35,
 }
 
 /// <summary>What a command did.</summary>
@@ -148,12 +154,12 @@ public static class KvLimits
     /// <summary>The longest key: 64 KiB − 1.</summary>
     public const int KeyBytesMax = 65_535;
 
-    /// <summary>The largest value: 1.5 MiB.</summary>
+    /// <summary>The largest list, and by default (<see cref="CommandLimits"/>) the largest value: 1.5 MiB.</summary>
     public const int ValueBytesMax = 1_572_864;
 
     /// <summary>The largest detail of an answer kept for a retry, encoded: 64 KiB. A larger one is not kept.</summary>
     public const int RecordedDetailBytesMax = 65_536;
 
-    /// <summary>The largest encoded command: value, key and room for the envelope.</summary>
+    /// <summary>By default the largest encoded command: value, key and room for the envelope.</summary>
     public const int CommandBytesMax = ValueBytesMax + KeyBytesMax + 1024;
 }

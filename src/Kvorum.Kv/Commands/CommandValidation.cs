@@ -7,9 +7,13 @@ public static class CommandValidation
 {
     /// <summary>Checks a command against <see cref="KvLimits"/> and the rules of its kind.</summary>
     /// <returns>Null when it is in order, else what was expected and what was found.</returns>
-    public static string? Check(Command command)
+    public static string? Check(Command command) => Check(command, CommandLimits.Default);
+
+    /// <summary>The same with other limits. A migration's commands are bound only by the ceiling.</summary>
+    public static string? Check(Command command, CommandLimits limits)
     {
         ArgumentNullException.ThrowIfNull(command);
+        limits = command is MigrationCommand ? CommandLimits.Ceiling : limits;
         if (command.Session is { Sequence: 0 })
         {
             return "session sequence: expected 1 or more, found 0";
@@ -20,18 +24,18 @@ public static class CommandValidation
             return invalid;
         }
 
-        if (CheckBody(command) is { } broken)
+        if (CheckBody(command, limits) is { } broken)
         {
             return broken;
         }
 
         var size = CommandCodec.Size(command);
-        return size <= KvLimits.CommandBytesMax
+        return size <= limits.CommandBytes
             ? null
-            : $"command: expected at most {KvLimits.CommandBytesMax} bytes, found {size}";
+            : $"command: expected at most {limits.CommandBytes} bytes, found {size}";
     }
 
-    /// <summary>Checks a query as <see cref="Check"/> does a command.</summary>
+    /// <summary>Checks a query as <see cref="Check(Command)"/> does a command.</summary>
     public static string? CheckQuery(RangeQuery query)
     {
         ArgumentNullException.ThrowIfNull(query);
@@ -58,16 +62,17 @@ public static class CommandValidation
     /// </summary>
     public static bool HasDuplicateKey(Txn txn) => TxnKeys.HasDuplicate(txn);
 
-    private static string? CheckBody(Command command) => command switch
+    private static string? CheckBody(Command command, CommandLimits limits) => command switch
     {
         Put { KeepsValue: true, Value.Length: > 0 } put =>
             $"value: expected none for a put that keeps the value, found {put.Value.Length} bytes",
         Put { KeepsLease: true, Lease: not 0 } put =>
             $"lease: expected none for a put that keeps the lease, found {put.Lease}",
-        Put put => CheckKey(put.Key) ?? CheckSize("value", put.Value.Length),
-        Append append => CheckKey(append.Key) ?? CheckItem(append.Item),
+        Put put => CheckKey(put.Key) ?? CheckSize("value", put.Value.Length, limits),
+        Append append => CheckKey(append.Key) ?? CheckItem(append.Item, limits),
         DeleteRange deleteRange => CheckKey(deleteRange.Key) ?? CheckRangeEnd(deleteRange.RangeEnd),
-        Txn txn => CheckTxn(txn),
+        Txn txn => CheckTxn(txn, limits),
+        MigrationCommand { IsWellFormed: false } => "migration: expected valid revisions, rows and leases",
         LeaseGrant { Id: 0 } => "lease: expected an id other than 0, found 0",
         LeaseGrant { TtlSeconds: < 1 or > LeaseGrant.TtlSecondsMax } grant =>
             $"time to live: expected 1 to {LeaseGrant.TtlSecondsMax} seconds, found {grant.TtlSeconds}",
@@ -97,19 +102,17 @@ public static class CommandValidation
             ? null
             : $"range end: expected at most {KvLimits.KeyBytesMax} bytes, found {rangeEnd.Length}";
 
-    private static string? CheckSize(string what, int length) =>
-        length <= KvLimits.ValueBytesMax
-            ? null
-            : $"{what}: expected at most {KvLimits.ValueBytesMax} bytes, found {length}";
+    private static string? CheckSize(string what, int length, CommandLimits limits) =>
+        length <= limits.ValueBytes ? null : $"{what}: expected at most {limits.ValueBytes} bytes, found {length}";
 
-    private static string? CheckItem(ReadOnlyMemory<byte> item) =>
-        CheckSize("item", item.Length)
+    private static string? CheckItem(ReadOnlyMemory<byte> item, CommandLimits limits) =>
+        CheckSize("item", item.Length, limits)
         ?? (Utf8.IsValid(item.Span) ? null : "item: expected UTF-8 text, found invalid bytes");
 
-    private static string? CheckTxn(Txn txn)
+    private static string? CheckTxn(Txn txn, CommandLimits limits)
     {
-        var left = Txn.OperationsTotalMax;
-        if (CheckTxn(txn, Txn.OperationsMax, depth: 1, ref left) is { } broken)
+        var left = limits.TxnOperationsTotal;
+        if (CheckTxn(txn, limits.TxnOperations, depth: 1, ref left, limits) is { } broken)
         {
             return broken;
         }
@@ -119,7 +122,7 @@ public static class CommandValidation
             : null;
     }
 
-    private static string? CheckTxn(Txn txn, int operationsMax, int depth, ref int left)
+    private static string? CheckTxn(Txn txn, int operationsMax, int depth, ref int left, CommandLimits limits)
     {
         if (depth > Txn.DepthMax)
         {
@@ -135,27 +138,27 @@ public static class CommandValidation
         left -= txn.Compares.Count + txn.Then.Count + txn.Else.Count;
         if (left < 0)
         {
-            return $"transaction: expected at most {Txn.OperationsTotalMax} operations in total, found more";
+            return $"transaction: expected at most {limits.TxnOperationsTotal} operations in total, found more";
         }
 
         foreach (var compare in txn.Compares)
         {
-            if (CheckCompare(compare) is { } broken)
+            if (CheckCompare(compare, limits) is { } broken)
             {
                 return broken;
             }
         }
 
-        return CheckBranch(txn.Then, operationsMax - operations, depth, ref left)
-            ?? CheckBranch(txn.Else, operationsMax - operations, depth, ref left);
+        return CheckBranch(txn.Then, operationsMax - operations, depth, ref left, limits)
+            ?? CheckBranch(txn.Else, operationsMax - operations, depth, ref left, limits);
     }
 
     private static string? CheckBranch(
-        IReadOnlyList<TxnOperation> branch, int nestedOperationsMax, int depth, ref int left)
+        IReadOnlyList<TxnOperation> branch, int nestedOperationsMax, int depth, ref int left, CommandLimits limits)
     {
         foreach (var operation in branch)
         {
-            if (CheckOperation(operation, nestedOperationsMax, depth, ref left) is { } broken)
+            if (CheckOperation(operation, nestedOperationsMax, depth, ref left, limits) is { } broken)
             {
                 return broken;
             }
@@ -164,7 +167,8 @@ public static class CommandValidation
         return null;
     }
 
-    private static string? CheckOperation(TxnOperation operation, int nestedOperationsMax, int depth, ref int left)
+    private static string? CheckOperation(
+        TxnOperation operation, int nestedOperationsMax, int depth, ref int left, CommandLimits limits)
     {
         if (operation.OperationCount != 1)
         {
@@ -183,13 +187,13 @@ public static class CommandValidation
 
         return operation switch
         {
-            { Txn: { } nested } => CheckTxn(nested, nestedOperationsMax, depth + 1, ref left),
+            { Txn: { } nested } => CheckTxn(nested, nestedOperationsMax, depth + 1, ref left, limits),
             { Range: { } range } => CheckQuery(range),
-            _ => CheckBody(operation.Command!), // One part is set, and it is not a range.
+            _ => CheckBody(operation.Command!, limits), // One part is set, and it is not a range.
         };
     }
 
-    private static string? CheckCompare(Compare compare)
+    private static string? CheckCompare(Compare compare, CommandLimits limits)
     {
         if (compare.Target > CompareTarget.Lease)
         {
@@ -203,6 +207,6 @@ public static class CommandValidation
 
         return CheckKey(compare.Key)
             ?? CheckRangeEnd(compare.RangeEnd)
-            ?? CheckSize("compared value", compare.Value.Length);
+            ?? CheckSize("compared value", compare.Value.Length, limits);
     }
 }

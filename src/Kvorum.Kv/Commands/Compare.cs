@@ -66,7 +66,7 @@ public sealed record Compare(ReadOnlyMemory<byte> Key, CompareTarget Target, Com
         var endLength = input.U16();
         var compare = new Compare(input.Memory(keyLength), target, @operator) { RangeEnd = input.Memory(endLength) };
         return target == CompareTarget.Value
-            ? compare with { Value = input.Memory(input.Length(KvLimits.ValueBytesMax)) }
+            ? compare with { Value = input.Memory(input.Length(CommandLimits.Ceiling.ValueBytes)) }
             : compare with { Number = input.I64() };
     }
 

@@ -47,7 +47,7 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     {
         var lease = ReadLease(ref input, flags);
         var keyLength = input.U16();
-        var valueLength = input.Length(KvLimits.ValueBytesMax);
+        var valueLength = input.Length(CommandLimits.Ceiling.ValueBytes);
         return new Put(input.Memory(keyLength), input.Memory(valueLength))
         {
             Lease = lease,
@@ -72,7 +72,7 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     {
         var lease = ReadLease(ref input, flags);
         var keyLength = input.U16();
-        var valueLength = input.Length(KvLimits.ValueBytesMax);
+        var valueLength = input.Length(CommandLimits.Ceiling.ValueBytes);
         var key = input.Span(keyLength);
         var value = input.Span(valueLength);
         Invariant.Holds(input.IsComplete && (flags & ~FlagsAllowed) == 0, "A put in the log is well formed.");

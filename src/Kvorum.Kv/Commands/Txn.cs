@@ -11,13 +11,13 @@ namespace Kvorum.Kv;
 public sealed record Txn(
     IReadOnlyList<Compare> Compares, IReadOnlyList<TxnOperation> Then, IReadOnlyList<TxnOperation> Else) : Command
 {
-    /// <summary>The most operations per branch and the most compares; nested ones count too.</summary>
+    /// <summary>By default the most operations per branch and the most compares; nested ones count too.</summary>
     /// <remarks>
     /// As in etcd a nested transaction may have this number less what each transaction around it has.
     /// </remarks>
     public const int OperationsMax = 128;
 
-    /// <summary>The most operations and compares over all levels.</summary>
+    /// <summary>By default the most operations and compares over all levels.</summary>
     /// <remarks>Not etcd's: without it nesting multiplies, up to what fits into one command.</remarks>
     public const int OperationsTotalMax = 4_096;
 
@@ -95,7 +95,7 @@ public sealed record Txn(
             return null;
         }
 
-        var compares = new Compare[input.Count(OperationsMax, Compare.EncodedBytesMin)];
+        var compares = new Compare[input.Count(CommandLimits.Ceiling.TxnOperations, Compare.EncodedBytesMin)];
         for (var i = 0; i < compares.Length; i++)
         {
             compares[i] = Compare.Read(ref input);
@@ -148,7 +148,7 @@ public sealed record Txn(
 
     private static TxnOperation[] ReadBranch(ref ByteReader input, int depth)
     {
-        var branch = new TxnOperation[input.Count(OperationsMax, TxnOperation.EncodedBytesMin)];
+        var branch = new TxnOperation[input.Count(CommandLimits.Ceiling.TxnOperations, TxnOperation.EncodedBytesMin)];
         for (var i = 0; i < branch.Length; i++)
         {
             if (TxnOperation.Read(ref input, depth) is not { } operation)

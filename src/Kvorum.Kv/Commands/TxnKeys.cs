@@ -23,10 +23,10 @@ internal static class TxnKeys
     }
 
     private static bool TryCollect(
-        IReadOnlyList<TxnOperation> branch, out SortedSet<ReadOnlyMemory<byte>> puts, out List<DeleteRange> deletes)
+        IReadOnlyList<TxnOperation> branch, out SortedSet<ReadOnlyMemory<byte>> puts, out DeletedRanges deletes)
     {
         puts = new SortedSet<ReadOnlyMemory<byte>>(ByteOrder.Instance);
-        deletes = [];
+        deletes = new DeletedRanges();
         foreach (var operation in branch)
         {
             if (operation.DeleteRange is { } deleteRange)
@@ -45,7 +45,7 @@ internal static class TxnKeys
 
         foreach (var operation in branch)
         {
-            if (operation.TryGetPutKey(out var key) && (IsDeleted(key, deletes) || !puts.Add(key)))
+            if (operation.TryGetPutKey(out var key) && (deletes.Contains(key) || !puts.Add(key)))
             {
                 return false;
             }
@@ -54,7 +54,7 @@ internal static class TxnKeys
         return true;
     }
 
-    private static bool TryAddNested(Txn nested, SortedSet<ReadOnlyMemory<byte>> puts, List<DeleteRange> deletes)
+    private static bool TryAddNested(Txn nested, SortedSet<ReadOnlyMemory<byte>> puts, DeletedRanges deletes)
     {
         if (!TryCollect(nested.Then, out var putsThen, out var deletesThen)
             || !TryCollect(nested.Else, out var putsElse, out var deletesElse))
@@ -65,28 +65,15 @@ internal static class TxnKeys
         putsThen.UnionWith(putsElse);
         foreach (var key in putsThen)
         {
-            if (IsDeleted(key, deletes) || !puts.Add(key))
+            if (deletes.Contains(key) || !puts.Add(key))
             {
                 return false;
             }
         }
 
-        deletes.AddRange(deletesThen);
-        deletes.AddRange(deletesElse);
+        deletes.Add(deletesThen);
+        deletes.Add(deletesElse);
         return true;
-    }
-
-    private static bool IsDeleted(ReadOnlyMemory<byte> key, List<DeleteRange> deletes)
-    {
-        foreach (var deleteRange in deletes)
-        {
-            if (Ranges.Contains(deleteRange.Key.Span, deleteRange.RangeEnd.Span, key.Span))
-            {
-                return true;
-            }
-        }
-
-        return false;
     }
 
     private sealed class ByteOrder : IComparer<ReadOnlyMemory<byte>>

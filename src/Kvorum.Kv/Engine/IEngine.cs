@@ -156,6 +156,9 @@ public enum RecordTable : byte
 
     /// <summary>Authentication settings, roles, users and tokens.</summary>
     Auth = 7,
+
+    /// <summary>At most one record: the <see cref="Kv.Migration"/>.</summary>
+    Migration = 8,
 }
 
 /// <summary>Receives a record; its spans are valid during the call.</summary>

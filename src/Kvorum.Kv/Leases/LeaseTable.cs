@@ -25,7 +25,10 @@ internal sealed class LeaseTable(int leasesMax)
     /// <summary>By rising id.</summary>
     public IEnumerable<Lease> All => _leases.Values;
 
-    public bool IsFull => _leases.Count >= leasesMax;
+    public bool IsFull => Room <= 0;
+
+    /// <summary>How many more leases fit.</summary>
+    public int Room => leasesMax - _leases.Count;
 
     /// <summary>The memory that attaching a key takes.</summary>
     public static long BytesOf(ReadOnlySpan<byte> key) => key.Length + KeyOverheadBytes;
@@ -86,7 +89,7 @@ internal sealed class Lease(long id, long ttlSeconds, ulong renewedAt)
 {
     public long Id { get; } = id;
 
-    public long TtlSeconds { get; } = ttlSeconds;
+    public long TtlSeconds { get; set; } = ttlSeconds;
 
     public ulong RenewedAt { get; set; } = renewedAt;
 

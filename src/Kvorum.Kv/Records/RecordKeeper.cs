@@ -65,6 +65,23 @@ internal sealed class RecordKeeper
         return loader.Build();
     }
 
+    /// <exception cref="EngineCorruptException">The record is malformed.</exception>
+    public Migration? LoadMigration()
+    {
+        Migration? migration = null;
+        _engine.ScanRecords(RecordTable.Migration, (_, content) =>
+            Check((migration = Migration.Decode(content.ToArray())) is not null, "the migration is malformed"));
+        return migration;
+    }
+
+    public void Stage(Migration? migration)
+    {
+        if (migration is not null)
+        {
+            _engine.PutRecord(RecordTable.Migration, default, migration.Encode());
+        }
+    }
+
     public void Stage(params IEnumerable<AuthRecord> records)
     {
         foreach (var (id, content) in records)

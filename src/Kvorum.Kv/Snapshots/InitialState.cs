@@ -13,13 +13,17 @@ public sealed class InitialState : IDisposable
 
     private readonly IEngine _engine = MemoryEngine.Create();
     private readonly SortedDictionary<long, LeaseView> _leases = [];
+    private bool _hasLargeValue;
 
     /// <summary>If set, the cluster starts at <see cref="ClusterVersion.Authentication"/>.</summary>
     public AuthState? Auth { get; set; }
 
     /// <summary>Adds a version of a key. Its revision is above all earlier ones.</summary>
-    public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header) =>
+    public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header)
+    {
+        _hasLargeValue |= value.Length > KvLimits.ValueBytesMax;
         _engine.Put(key, value, header);
+    }
 
     /// <summary>Adds a tombstone; nothing happens when what it deleted is not there (any more).</summary>
     public void Delete(ReadOnlySpan<byte> key, Revision revision)
@@ -67,7 +71,8 @@ public sealed class InitialState : IDisposable
         return new KvCapture(view, new SessionTable(new KvOptions()).Capture(), [.. _leases.Values], [], hash.Value)
         {
             Auth = Auth ?? AuthState.Empty,
-            ClusterVersion = Auth is null ? ClusterVersion.Initial : ClusterVersion.Authentication,
+            ClusterVersion = _hasLargeValue ? ClusterVersion.Migration
+                : Auth is null ? ClusterVersion.Initial : ClusterVersion.Authentication,
         };
     }
 

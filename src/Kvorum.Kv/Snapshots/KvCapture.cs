@@ -41,6 +41,9 @@ public sealed class KvCapture : IDisposable
     /// <summary>Stays when the capture is disposed.</summary>
     public AuthState Auth { get; internal init; } = AuthState.Empty;
 
+    /// <summary>Null if the store never was the target of one.</summary>
+    public Migration? Migration { get; internal init; }
+
     /// <summary>The <see cref="Kv.ClusterVersion"/> that a reader of this state must support.</summary>
     public int ClusterVersion { get; internal init; } = Kv.ClusterVersion.Initial;
 
@@ -127,6 +130,11 @@ public sealed class KvCapture : IDisposable
         if (version >= SnapshotFormat.VersionWithAuth)
         {
             WriteAuth(output);
+        }
+
+        if (version >= SnapshotFormat.VersionWithMigration)
+        {
+            output.Bytes(Migration is null ? [0] : [1, .. Migration.Encode()]);
         }
 
         output.Flush();

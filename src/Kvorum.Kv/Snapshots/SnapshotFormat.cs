@@ -6,7 +6,7 @@ namespace Kvorum.Kv;
 internal static class SnapshotFormat
 {
     public const uint Magic = 0x5342_564B; // "KVBS" in the file's order of bytes.
-    public const ushort Version = 6;
+    public const ushort Version = 7;
 
     /// <summary>Still read: it has no alarms, and does not say what is left of leases.</summary>
     public const ushort VersionOldest = 2;
@@ -22,6 +22,9 @@ internal static class SnapshotFormat
 
     /// <summary>The first version with users and roles.</summary>
     public const ushort VersionWithAuth = 6;
+
+    /// <summary>The first version with a migration, and with values above 1.5 MiB.</summary>
+    public const ushort VersionWithMigration = 7;
 
     public const int HeaderBytes = 4 + 2 + 8 + 8 + 8 + 8;
 
@@ -55,7 +58,8 @@ internal static class SnapshotFormat
     {
         ClusterVersion.Initial => VersionWithSecondsLeft,
         ClusterVersion.IncrementalAppend => VersionWithClusterVersion,
-        _ => VersionWithAuth,
+        ClusterVersion.Authentication => VersionWithAuth,
+        _ => VersionWithMigration,
     };
 }
 

@@ -24,6 +24,9 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
     /// <summary>Set by <see cref="ReadTo"/>.</summary>
     public AuthState Auth { get; private set; } = AuthState.Empty;
 
+    /// <summary>Set by <see cref="ReadTo"/>.</summary>
+    public Migration? Migration { get; private set; }
+
     /// <summary>Loads everything; the engine is left to be published.</summary>
     public SnapshotHeader ReadTo(IEngine engine, SessionTable sessions, LeaseTable leases, AlarmTable alarms)
     {
@@ -44,6 +47,12 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
             Auth = ReadAuth();
         }
 
+        if (header.Version >= SnapshotFormat.VersionWithMigration && Take(1)[0] is not 0 and var tag)
+        {
+            Migration = Migration.Decode(Take(Migration.Bytes).ToArray());
+            Check(tag == 1 && Migration is not null, "its migration is malformed");
+        }
+
         Check(_start == _end && source(_buffer) == 0, "there are bytes after the end mark");
         return header;
     }
@@ -56,7 +65,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         var bytes = Take(SnapshotFormat.HeaderBytes);
         Check(BinaryPrimitives.ReadUInt32LittleEndian(bytes) == SnapshotFormat.Magic, "its magic number is wrong");
         var version = BinaryPrimitives.ReadUInt16LittleEndian(bytes[4..]);
-        Check(version is >= SnapshotFormat.VersionOldest and <= SnapshotFormat.Version, "its version is not 2 to 6");
+        Check(version is >= SnapshotFormat.VersionOldest and <= SnapshotFormat.Version, "its version is not 2 to 7");
         var applied = BinaryPrimitives.ReadUInt64LittleEndian(bytes[6..]);
         var revision = BinaryPrimitives.ReadInt64LittleEndian(bytes[14..]);
         var compactedRevision = BinaryPrimitives.ReadInt64LittleEndian(bytes[22..]);
@@ -111,7 +120,8 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
             && header.ClusterVersion >= ClusterVersion.IncrementalAppend;
         Check(isDelta || flags <= (SnapshotFormat.TombstoneFlag | SnapshotFormat.LeaseFlag), "a row has unknown flags");
         Check(keyLength > 0, "a row has no key");
-        Check(valueLength <= KvLimits.ValueBytesMax, "a value is too long");
+        var limits = header.ClusterVersion >= ClusterVersion.Migration ? CommandLimits.Ceiling : CommandLimits.Default;
+        Check(valueLength <= limits.ValueBytes, "a value is too long");
         Check(main >= 2 && main <= header.Revision && sub >= 0, "a row's revision is outside the snapshot");
         Check(isTombstone ? valueLength == 0 : create >= 2 && create <= main && version >= 1,
             "a row has inconsistent metadata");
@@ -311,23 +321,18 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
 
     private void Fill(int length)
     {
-        var left = _buffer.AsSpan(_start, _end - _start);
-        if (_buffer.Length < length)
-        {
-            var larger = LargeArray.Rent(Math.Max(length, 2 * _buffer.Length));
-            left.CopyTo(larger);
-            ArrayPool<byte>.Shared.Return(_buffer);
-            _buffer = larger;
-        }
-        else
-        {
-            left.CopyTo(_buffer);
-        }
-
-        _end = left.Length;
-        _start = 0;
+        _buffer.AsSpan(_start.._end).CopyTo(_buffer);
+        (_start, _end) = (0, _end - _start);
         while (_end < length)
         {
+            if (_end == _buffer.Length) // It grows with the bytes that arrive, whatever length they announce.
+            {
+                var larger = LargeArray.Rent(Math.Min(length, 8 * _buffer.Length));
+                _buffer.CopyTo(larger, 0);
+                ArrayPool<byte>.Shared.Return(_buffer);
+                _buffer = larger;
+            }
+
             var read = source(_buffer.AsSpan(_end));
             Check(read > 0, "it is truncated");
             _end += read;

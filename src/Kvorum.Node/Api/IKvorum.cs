@@ -32,6 +32,9 @@ public interface IKvorum
     /// </summary>
     bool IsAuthKnown => true;
 
+    /// <summary>The migration into this store, finished or not, as far as this node has applied it.</summary>
+    Migration? Migration => null;
+
     /// <summary>Whether a user may read every key of every lease that this node has applied.</summary>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) => Task.FromResult(user.IsRoot);
@@ -80,6 +83,7 @@ public interface IKvorum
     /// soon: until then the engine keeps all memory that was released since.
     /// </summary>
     /// <exception cref="NoLeaderException">The log is being repaired, or not <see cref="IsAuthKnown"/>.</exception>
+    /// <exception cref="MigratingException">A migration is not finished.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task<NodeCapture> CaptureAsync(CancellationToken cancel);
 

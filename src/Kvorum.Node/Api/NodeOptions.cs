@@ -167,6 +167,9 @@ public sealed record NodeOptions
     /// </summary>
     public Recording? Recording { get; init; }
 
+    /// <summary>The largest commands that this node proposes, from the default to the ceiling.</summary>
+    public CommandLimits Limits { get; init; } = CommandLimits.Default;
+
     /// <summary>Null, the default: nobody breaks this node on purpose.</summary>
     public NodeLab? Lab { get; init; }
 
@@ -232,6 +235,10 @@ public sealed record NodeOptions
         Require(MemoryBytesMax >= 1024, nameof(MemoryBytesMax), "at least 1 KiB", MemoryBytesMax);
         Require(InboxMax >= 1, nameof(InboxMax), "at least 1", InboxMax);
         Require(InboxBytesMax >= KvLimits.CommandBytesMax, nameof(InboxBytesMax), "room for one command", InboxBytesMax);
+        Require(
+            Limits.ValueBytes >= KvLimits.ValueBytesMax && Limits.ValueBytes <= CommandLimits.Ceiling.ValueBytes
+                && Limits.TxnOperations is >= Txn.OperationsMax and <= ushort.MaxValue,
+            nameof(Limits), "1.5 to 32 MiB and 128 to 65,535 operations", Limits);
         Require(SnapshotLogBytes >= 1, nameof(SnapshotLogBytes), "at least 1", SnapshotLogBytes);
         Require(SnapshotEntries is null or > 0, nameof(SnapshotEntries), "at least 1", SnapshotEntries);
         Require(SnapshotBytesPerSecond >= 1, nameof(SnapshotBytesPerSecond), "at least 1", SnapshotBytesPerSecond);

@@ -23,10 +23,13 @@ internal sealed class AuthProgress(KvMachine machine)
         {
             var entry = log.Entries[i];
             if (entry.Kind is EntryKind.Command
-                && entry.Payload.Span is [_, (byte)CommandKind.AuthChange or (byte)CommandKind.TokenChange, ..]
-                && Decode(entry) is (AuthChange or TokenChange { Action: TokenAction.Revoke }) and var command)
+                && entry.Payload.Span is [_, var kind, ..]
+                && (CommandKind)kind is CommandKind.AuthChange or CommandKind.TokenChange or CommandKind.ImportAuth
+                && Decode(entry) is (AuthChange or ImportAuth or TokenChange { Action: TokenAction.Revoke })
+                    and var command)
             {
-                isProtected |= command is AuthChange { Action: AuthAction.Enable };
+                isProtected |= command is AuthChange { Action: AuthAction.Enable }
+                    or ImportAuth { Auth.IsEnabled: true };
                 _awaited = isProtected && !(_awaited?.Index > entry.Index) ? entry.Id : _awaited;
             }
         }
@@ -39,7 +42,7 @@ internal sealed class AuthProgress(KvMachine machine)
     {
         _awaited = log.Runs.SelectMany(run => run.Entries)
             .Where(entry => entry.Index > machine.Applied
-                && Decode(entry) is AuthChange or { Identity.IsTrusted: false })
+                && Decode(entry) is AuthChange or ImportAuth or { Identity.IsTrusted: false })
             .Select(entry => (EntryId?)entry.Id).LastOrDefault();
         _isKnown = _awaited is null && !machine.Auth.IsEnabled;
     }

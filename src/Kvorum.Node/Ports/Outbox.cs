@@ -9,7 +9,7 @@ namespace Kvorum.Node;
 /// <param name="withholds">Selects messages to drop, as a network might.</param>
 internal sealed class Outbox(ITransport transport, Func<Message, bool>? withholds = null)
 {
-    private readonly ArrayBufferWriter<byte> _frame = new(4 * 1024);
+    private ArrayBufferWriter<byte> _frame = new(4 * 1024);
 
     public void Send(Message message)
     {
@@ -20,8 +20,9 @@ internal sealed class Outbox(ITransport transport, Func<Message, bool>? withhold
 
         _frame.ResetWrittenCount();
         MessageCodec.Encode(message, _frame);
-        Invariant.Holds(_frame.WrittenCount <= PeerGate.FrameBytesMax, "A message fits a frame.");
+        Invariant.Holds(_frame.WrittenCount <= PeerGate.LargeFrameBytesMax, "A message fits a frame.");
         transport.Send(message.To.Value, _frame.WrittenSpan);
+        _frame = _frame.Capacity > PeerGate.FrameBytesMax ? new(4 * 1024) : _frame;
     }
 
     public void Send(IReadOnlyList<Message> messages)

@@ -4,9 +4,12 @@ namespace Kvorum.Node;
 public sealed class PeerGate
 {
     /// <summary>
-    /// The largest frame accepted or sent, in bytes: 4 MiB (one entry of the largest command, plus room).
+    /// The largest frame, in bytes, while commands keep the default limits: 4 MiB (one entry, plus room).
     /// </summary>
     public const int FrameBytesMax = 4 * 1024 * 1024;
+
+    /// <summary>The largest frame accepted or sent, in bytes: 48 MiB, for a command at the ceiling.</summary>
+    public const int LargeFrameBytesMax = 48 * 1024 * 1024;
 
     private readonly Func<ulong, PeerHello> _helloTo;
     private readonly Func<PeerHello, string?> _judge;

@@ -81,6 +81,9 @@ internal static class EntryWords
         SetAlarm => "alarm cleared",
         AuthChange => "users or roles changed",
         TokenChange => "token changed",
+        SetMigration => "migration phase",
+        ImportRows => "keys imported",
+        ImportAuth => "users and roles imported",
         SetClusterVersion set => Text($"cluster version {set.Version}"),
         _ => Unknown,
     };

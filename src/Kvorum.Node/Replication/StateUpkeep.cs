@@ -27,7 +27,8 @@ internal sealed class StateUpkeep(ReplicaParts parts)
 
     public void OnTick(long now, RaftNode raft)
     {
-        if (_history.Tick(now, raft.Role is Role.Leader, _engine.Revision, _engine.CompactedRevision) is { } revision)
+        var mayCompact = raft.Role is Role.Leader && parts.Machine.Migration is not { RefusesWrites: true };
+        if (_history.Tick(now, mayCompact, _engine.Revision, _engine.CompactedRevision) is { } revision)
         {
             Log.CompactsHistory(parts.Logger, revision);
             parts.Proposals.Add(new Compact(revision) { Identity = Sender });

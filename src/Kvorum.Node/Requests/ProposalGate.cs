@@ -74,7 +74,7 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
         }
 
         // The last command may pass the quota, which raises the alarm, but not by rewriting many stored values.
-        if (cost.GrowthBytes - room > 2 * KvLimits.CommandBytesMax)
+        if (cost.GrowthBytes - room > 2L * options.Limits.CommandBytes)
         {
             return CommandStatus.SpaceExceeded;
         }

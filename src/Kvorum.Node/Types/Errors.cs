@@ -71,6 +71,15 @@ public sealed class MemberChangeRefusedException(string why)
     public override bool IsSafeToRetry => true;
 }
 
+/// <summary>The store is the target of a migration that is not finished; nothing was changed.</summary>
+public sealed class MigratingException()
+    : KvorumException(
+        "This cluster is the target of a migration, and refuses writes and backups until 'kvorum migrate cut-over'. "
+        + "Nothing was changed.")
+{
+    public override bool IsSafeToRetry => true;
+}
+
 /// <summary>The cluster version, or a member's build, is too old for the request; nothing was changed.</summary>
 public sealed class ClusterVersionException(string message) : KvorumException(message)
 {

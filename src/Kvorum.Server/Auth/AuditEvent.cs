@@ -61,7 +61,7 @@ internal sealed record AuditEvent(string? User, IPAddress? Address, string Actio
             case Txn txn:
                 // A refused client must not choose the size of the line.
                 json.WriteStartArray("operations");
-                foreach (var operation in Flatten(txn).Take(IsRefusal ? 4 : Txn.OperationsTotalMax))
+                foreach (var operation in Flatten(txn).Take(IsRefusal ? 4 : int.MaxValue))
                 {
                     json.WriteStartObject();
                     WriteRange(json, operation.Range?.Key ?? default, operation.Range?.RangeEnd ?? default);

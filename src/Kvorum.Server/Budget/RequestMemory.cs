@@ -74,10 +74,15 @@ internal sealed class RequestMemory : IDisposable
 
     /// <summary>
     /// The same while the length is unknown: a body that outgrows a small reservation takes the largest one in a single
-    /// step, so that no request waits with half of a large body in memory.
+    /// step, so that no request waits with half of a large body in memory. A raised request limit is a second step.
     /// </summary>
-    public ValueTask ReserveOpenBodyAsync(long received, long lengthMax, int copies) =>
-        ReserveBodyAsync(received * copies <= MemoryCosts.SmallPayloadBytes ? received : lengthMax, copies);
+    public ValueTask ReserveOpenBodyAsync(long received, long lengthMax, int copies)
+    {
+        var usual = RequestLimits.Default.JsonBytes;
+        var step = received <= usual ? usual : Math.Max(received, Budget.ReservationBytesMax / copies);
+        var isSmall = received * copies <= MemoryCosts.SmallPayloadBytes;
+        return ReserveBodyAsync(isSmall ? received : Math.Min(lengthMax, step), copies);
+    }
 
     public void ShrinkBody(long bytes) => _body?.Shrink(bytes);
 

@@ -9,6 +9,7 @@ public sealed class CommandRefusedException(CommandStatus status) : KvorumExcept
     CommandStatus.SpaceExceeded =>
         "Alarm NOSPACE: writes fail until keys are deleted, history is compacted and the alarm is cleared.",
     CommandStatus.ClusterCorrupt => "Alarm CORRUPT: requests fail until the alarm is cleared.",
+    CommandStatus.Migrating => new MigratingException().Message,
     _ => $"The command was refused: {status}. Nothing was changed.",
 })
 {

@@ -63,6 +63,8 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
             SnapshotLogBytes = options.SnapshotLogBytes,
             WalSegmentBytes = options.WalSegmentBytes,
             EngineBytesMax = options.EngineBytesMax,
+            RequestBytesMax = options.RequestBytesMax,
+            TxnOperationsMax = options.TxnOperationsMax,
             HistoryAge = options.HistoryAge,
             HistoryRevisions = options.HistoryRevisions,
             BackupPath = options.BackupPath is { } backups ? BackupSettings.ResolvePath(backups, root) : null,

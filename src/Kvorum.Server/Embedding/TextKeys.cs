@@ -8,7 +8,7 @@ namespace Kvorum.Server;
 /// Each call waits at most <see cref="KvorumOptions.RequestTimeout"/> for a leader or a quorum and fails then;
 /// cancelling stops the waiting, not a change that is under way.
 /// Every failure is a <see cref="KvorumException"/>, whose <see cref="KvorumException.IsSafeToRetry"/>
-/// says whether nothing has happened for sure. Keys have 1 to 65,535 bytes, values at most 1.5 MiB; others are an
+/// says whether nothing has happened for sure. Keys have 1 to 65,535 bytes, values 1.5 MiB by default; others are an
 /// <see cref="ArgumentException"/>.
 /// </remarks>
 public static class TextKeys

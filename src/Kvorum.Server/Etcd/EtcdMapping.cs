@@ -7,9 +7,6 @@ namespace Kvorum.Server.Etcd;
 /// <summary>Requests of etcd's interface to commands and queries, and results back; checked on the way in.</summary>
 internal static class EtcdMapping
 {
-    /// <summary>How many operations the branches of a transaction may have (etcd: max-txn-ops).</summary>
-    private const int OperationsMax = Txn.OperationsMax;
-
     public static RangeQuery ToQuery(V3.RangeRequest request)
     {
         CheckKey(request.Key);
@@ -61,9 +58,9 @@ internal static class EtcdMapping
         return new DeleteRange(request.Key.Memory, request.RangeEnd.Memory) { ReturnPrevious = request.PrevKv };
     }
 
-    public static Txn ToTxn(V3.TxnRequest request)
+    public static Txn ToTxn(V3.TxnRequest request, int operationsMax = Txn.OperationsMax)
     {
-        var txn = ToTxn(request, OperationsMax, depth: 1);
+        var txn = ToTxn(request, operationsMax, depth: 1);
         return CommandValidation.HasDuplicateKey(txn) ? throw EtcdErrors.DuplicateKey() : txn;
     }
 

@@ -12,9 +12,6 @@ internal sealed class KvService(EtcdNode node)
 {
     private const string Name = "etcdserverpb.KV";
 
-    /// <summary>What a request may have, as etcd counts it: 1.5 MiB.</summary>
-    private const int RequestBytesMax = KvLimits.ValueBytesMax;
-
     public IEnumerable<GrpcMethod> Methods()
     {
         yield return GrpcMethod.Unary(Name, "Range", V3.RangeRequest.Parser, RangeAsync);
@@ -61,7 +58,7 @@ internal sealed class KvService(EtcdNode node)
 
     private async ValueTask<V3.TxnResponse> TxnAsync(V3.TxnRequest request, GrpcCall call)
     {
-        var txn = EtcdMapping.ToTxn(request);
+        var txn = EtcdMapping.ToTxn(request, call.Limits.TxnOperations);
 
         // A session remembers what was answered, also to a transaction that only reads.
         var result = txn.IsReadOnly && SessionOf(call) is null
@@ -79,7 +76,7 @@ internal sealed class KvService(EtcdNode node)
     private async Task<CommandResult> ReadAsync(Txn txn, V3.TxnRequest request, GrpcCall call)
     {
         node.RequireLeaderIfAsked(call);
-        RequireSize(request.CalculateSize());
+        RequireSize(request.CalculateSize(), call);
         var consistency = EtcdMapping.IsSerializable(request) ? Consistency.Local : Consistency.Linearizable;
         var result = await call.ReadAsync(txn, consistency).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
@@ -89,7 +86,7 @@ internal sealed class KvService(EtcdNode node)
     private async Task<CommandResult> ProposeAsync(Command command, int requestBytes, GrpcCall call)
     {
         node.RequireLeaderIfAsked(call);
-        RequireSize(requestBytes);
+        RequireSize(requestBytes, call);
         var stamped = SessionOf(call) is { } session ? command with { Session = session } : command;
         var result = await call.ProposeAsync(stamped).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
@@ -98,9 +95,9 @@ internal sealed class KvService(EtcdNode node)
             : result;
     }
 
-    private static void RequireSize(int requestBytes)
+    private static void RequireSize(int requestBytes, GrpcCall call)
     {
-        if (requestBytes > RequestBytesMax)
+        if (requestBytes > call.Limits.RequestBytes)
         {
             throw EtcdErrors.RequestTooLarge();
         }

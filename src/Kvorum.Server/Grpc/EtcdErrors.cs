@@ -77,7 +77,8 @@ internal static class EtcdErrors
         NoLeaderException or AuthUnknownException => (GrpcStatusCode.Unavailable, NoLeaderText),
         OverloadedException => (GrpcStatusCode.ResourceExhausted, "etcdserver: too many requests"),
         ExceedsBudgetException => (GrpcStatusCode.ResourceExhausted, $"kvorum: {failure.Message}"),
-        ClusterVersionException => (GrpcStatusCode.FailedPrecondition, $"kvorum: {failure.Message}"),
+        ClusterVersionException or MigratingException =>
+            (GrpcStatusCode.FailedPrecondition, $"kvorum: {failure.Message}"),
         DiskFullException => (GrpcStatusCode.ResourceExhausted, SpaceExceededText),
         ClusterCorruptException => (GrpcStatusCode.DataLoss, ClusterCorruptText),
         ProposalDroppedException => (GrpcStatusCode.Unavailable, "etcdserver: leader changed"),
@@ -127,6 +128,7 @@ internal static class EtcdErrors
         CommandStatus.AuthLimitExceeded => new GrpcException(
             GrpcStatusCode.ResourceExhausted,
             "kvorum: too many users, roles or permissions, so nothing was changed; delete some first"),
+        CommandStatus.Migrating => Failed($"kvorum: {new MigratingException().Message}"),
         CommandStatus.Compacted => Compacted(),
         CommandStatus.FutureRevision => FutureRevision(),
         CommandStatus.DuplicateKey => DuplicateKey(),

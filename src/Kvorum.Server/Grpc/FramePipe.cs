@@ -85,7 +85,7 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
                 deadline?.Extend(rest.Length - received);
                 if (request is null)
                 {
-                    var isWhole = GrpcFraming.TryTake(ref rest, GrpcLimits.MessageBytesMax, out var message);
+                    var isWhole = GrpcFraming.TryTake(ref rest, Call.Limits.MessageBytes, out var message);
                     var length = isWhole ? message.Length : AnnouncedLength(rest);
                     await Call.Memory.ReserveBodyAsync(length, MemoryCosts.BodyCopies).ConfigureAwait(false);
                     if (isWhole)
@@ -124,12 +124,12 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
         return reader.TryRead(out _) && reader.TryReadBigEndian(out int length) ? length : 0;
     }
 
-    private static TRequest Parse<TRequest>(MessageParser<TRequest> parser, in ReadOnlySequence<byte> message)
+    private TRequest Parse<TRequest>(MessageParser<TRequest> parser, in ReadOnlySequence<byte> message)
         where TRequest : class, IMessage<TRequest>
     {
-        if (message.Length > GrpcLimits.FieldsMax
+        if (message.Length > Call.Limits.Fields
             && parser.ParseFrom(ByteString.Empty) is var empty
-            && FieldCount.Of(message, empty.Descriptor) > GrpcLimits.FieldsMax)
+            && FieldCount.Of(message, empty.Descriptor) > Call.Limits.Fields)
         {
             throw empty is Protocol.Etcd.TxnRequest ? EtcdErrors.TooManyOperations() : EtcdErrors.RequestTooLarge();
         }

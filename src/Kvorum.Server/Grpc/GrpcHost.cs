@@ -63,11 +63,7 @@ internal sealed class GrpcHost
         try
         {
             RefuseCompression(request);
-            if (method.IsStreaming)
-            {
-                LiftBodyLimits(http);
-            }
-
+            LiftBodyLimits(http, method.IsStreaming, _context.Gate.Limits);
             call = new GrpcCall(
                 http, GrpcCall.TimeoutOf(request), isJson: false,
                 method.MayLast ? _context.NodeStreamsEnd : null, _context, method.Use);
@@ -92,7 +88,8 @@ internal sealed class GrpcHost
 
             // A final failure carries no effect header, which would invite a retry.
             if (failure is KvorumException expected
-                and not (ExceedsBudgetException or CallerRefusedException or ClusterVersionException))
+                and not (ExceedsBudgetException or CallerRefusedException or ClusterVersionException
+                    or MigratingException))
             {
                 var headers = response.HasStarted ? Trailers(http) : response.Headers;
                 headers[KvorumMetadata.Effect] = expected.IsSafeToRetry && call is not { IsApplied: true }
@@ -118,6 +115,18 @@ internal sealed class GrpcHost
         if (http.Features.Get<IHttpMinRequestBodyDataRateFeature>() is { } rate)
         {
             rate.MinDataRate = null;
+        }
+    }
+
+    private static void LiftBodyLimits(HttpContext http, bool isStreaming, RequestLimits limits)
+    {
+        if (isStreaming)
+        {
+            LiftBodyLimits(http);
+        }
+        else if (limits.MessageBytes > RequestLimits.Default.MessageBytes)
+        {
+            Rest.RequestBody.LiftHostLimit(http);
         }
     }
 

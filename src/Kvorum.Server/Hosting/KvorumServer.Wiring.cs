@@ -36,6 +36,12 @@ public sealed partial class KvorumServer
         RestoreTarget.RefuseIncomplete(options.DataPath);
         DataPathCheck.BeforeStart(options, loggers.CreateLogger<KvorumServer>());
         WalDirectory.Check(options);
+        if (RequestLimits.Of(options) is var (bytes, operations)
+            && (bytes < options.RequestBytesMax || operations < options.TxnOperationsMax))
+        {
+            loggers.CreateLogger<KvorumServer>().RequestLimitsReduced(bytes, operations);
+        }
+
         _ = JwtTokens.Parse(options.Auth.Token, time);
         Listeners.RequireFree("listen-client-urls", options.ListenClientUrls);
         Listeners.RequireFree("listen-client-http-urls", options.ClientPort.HttpUrls);
@@ -192,6 +198,7 @@ public sealed partial class KvorumServer
             EngineBytesMax = options.EngineBytesMax
                 ?? (options.Engine is null ? ServerLimits.EngineBytesDefault : long.MaxValue),
             RoundTripInterval = ServerLimits.RoundTripInterval,
+            Limits = RequestLimits.Of(options).Commands,
             HistoryAge = options.HistoryAge,
             HistoryRevisions = options.HistoryRevisions,
         };

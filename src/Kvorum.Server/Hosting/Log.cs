@@ -12,6 +12,11 @@ internal static partial class Log
         + "because it exists. To correct it, stop the node, move the directory and change --data-dir.")]
     public static partial void DataPathLooksMistyped(this ILogger logger, string path, string mistake);
 
+    [LoggerMessage(2159, LogLevel.Warning,
+        "Using --max-request-bytes {Bytes} and --max-txn-ops {Operations}. A request is limited to 32 MiB, 1/24 of "
+        + "the memory limit and 65,535 operations.")]
+    public static partial void RequestLimitsReduced(this ILogger logger, int bytes, int operations);
+
     [LoggerMessage(2152, LogLevel.Warning,
         "The data directory {Path} also holds data of etcd, which this node does not serve; see 'kvorum import'.")]
     public static partial void DataDirectoryHoldsEtcd(this ILogger logger, string path);

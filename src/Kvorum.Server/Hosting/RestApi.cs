@@ -25,6 +25,7 @@ internal sealed class RestApi
     private readonly MembersRoutes _membersRoutes;
     private readonly LeaderRoutes _leaderRoutes;
     private readonly UpgradeRoutes _upgradeRoutes;
+    private readonly MigrationRoutes _migrationRoutes;
     private readonly MirrorRoutes _mirrorRoutes;
     private readonly StatusRoutes _statusRoutes;
     private readonly ShortFormRoutes _shortFormRoutes;
@@ -40,6 +41,7 @@ internal sealed class RestApi
         _membersRoutes = new MembersRoutes(context);
         _leaderRoutes = new LeaderRoutes(context);
         _upgradeRoutes = new UpgradeRoutes(context);
+        _migrationRoutes = new MigrationRoutes(context);
         _mirrorRoutes = new MirrorRoutes(context);
         _statusRoutes = new StatusRoutes(context);
         _shortFormRoutes = new ShortFormRoutes(context);
@@ -168,6 +170,8 @@ internal sealed class RestApi
             _ when route == RestRoute.Leader && isPost => _leaderRoutes.PostAsync(http, target),
             _ when route == RestRoute.Upgrade && isGet => _upgradeRoutes.GetAsync(http, target),
             _ when route == RestRoute.FinalizeUpgrade && isPost => _upgradeRoutes.FinalizeAsync(http, target),
+            _ when route == RestRoute.Migration && isGet => _migrationRoutes.GetAsync(http, target),
+            _ when route == RestRoute.Migration && isPost => _migrationRoutes.PostAsync(http, target),
             _ when route == RestRoute.Auth && isGet => AuthRoutes.GetAsync(http, target),
             _ when route == RestRoute.Login && isPost => AuthRoutes.LogInAsync(http, target),
             _ when route == RestRoute.Logout && isPost => AuthRoutes.LogOutAsync(http, target),

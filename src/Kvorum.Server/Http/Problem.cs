@@ -82,6 +82,12 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
     public static readonly Problem ClusterVersion =
         new("cluster-version", 409, "The cluster is not fully upgraded", Outcome.NotProposed);
 
+    public static readonly Problem Migrating =
+        new("migrating", 409, "A migration is not finished", Outcome.NoEffect);
+
+    public static readonly Problem MigrationRefused =
+        new("migration-refused", 409, "The step does not fit the migration", Outcome.NoEffect);
+
     public static readonly Problem ChangeRefused =
         new("change-refused", 409, "The change is not allowed now", Outcome.NotProposed);
 

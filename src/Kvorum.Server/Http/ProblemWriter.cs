@@ -32,6 +32,7 @@ internal static class ProblemWriter
         NodeStoppedException => Problem.NodeStopped,
         MemberChangeRefusedException => Problem.ChangeRefused,
         ClusterVersionException => Problem.ClusterVersion,
+        MigratingException => Problem.Migrating,
         _ => Problem.Internal,
     };
 
@@ -77,6 +78,11 @@ internal static class ProblemWriter
             case CommandStatus.ClusterCorrupt:
                 throw new ProblemException(
                     Problem.ClusterCorrupt, "Alarm CORRUPT: requests fail until the alarm is cleared.");
+            case CommandStatus.Migrating:
+                throw new MigratingException();
+            case CommandStatus.MigrationRefused:
+                throw new ProblemException(
+                    Problem.MigrationRefused, "The step does not fit the phase of the migration or the store's state.");
             case CommandStatus.DuplicateKey:
                 throw new ProblemException(
                     Problem.BadBody,

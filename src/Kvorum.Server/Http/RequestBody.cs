@@ -8,11 +8,13 @@ namespace Kvorum.Server.Rest;
 internal static class RequestBody
 {
     /// <param name="copies">How many times its size the body occupies; the default suits JSON and forms.</param>
+    /// <param name="limit">In bytes; by default that of a request.</param>
     /// <exception cref="Kvorum.Node.OverloadedException">The memory budget has no room for it.</exception>
-    /// <exception cref="ProblemException">The body passes <see cref="RestLimits.BodyBytesMax"/>.</exception>
+    /// <exception cref="ProblemException">The body passes the limit.</exception>
     public static async ValueTask<ReadOnlyMemory<byte>> ReadAsync(
-        HttpContext http, int copies = MemoryCosts.EscapedCopies)
+        HttpContext http, int copies = MemoryCosts.EscapedCopies, int? limit = null)
     {
+        var bytesMax = limit ?? ClientRequest.Of(http).Limits.RequestBytes;
         var request = http.Request;
         var announced = request.ContentLength;
         if (announced == 0)
@@ -20,14 +22,14 @@ internal static class RequestBody
             return default;
         }
 
-        if (announced is null or > RestLimits.BodyBytesMax)
+        if (announced is null or > Kv.KvLimits.ValueBytesMax)
         {
             LiftHostLimit(http);
         }
 
-        if (announced > RestLimits.BodyBytesMax)
+        if (announced > bytesMax)
         {
-            throw TooLarge();
+            throw TooLarge(bytesMax);
         }
 
         var memory = RequestMemory.Of(http);
@@ -44,7 +46,8 @@ internal static class RequestBody
                 try
                 {
                     deadline?.Extend(read.Buffer.Length);
-                    body = await FitAsync(body, length + read.Buffer.Length, memory, copies).ConfigureAwait(false);
+                    body = await FitAsync(body, length + read.Buffer.Length, bytesMax, memory, copies)
+                        .ConfigureAwait(false);
                     read.Buffer.CopyTo(body.AsSpan(length));
                     length += (int)read.Buffer.Length;
                 }
@@ -101,8 +104,8 @@ internal static class RequestBody
         }
     }
 
-    public static ProblemException TooLarge() =>
-        new(Problem.TooLarge, $"Body: expected at most {RestLimits.BodyBytesMax} bytes, found more.");
+    public static ProblemException TooLarge(int bytesMax) =>
+        new(Problem.TooLarge, $"Body: expected at most {bytesMax} bytes, found more.");
 
     /// <summary>
     /// Our own limit is checked while reading and answers in our own words; the host's would cut in first.
@@ -115,17 +118,18 @@ internal static class RequestBody
         }
     }
 
-    private static async ValueTask<byte[]> FitAsync(byte[] body, long length, RequestMemory memory, int copies)
+    private static async ValueTask<byte[]> FitAsync(
+        byte[] body, long length, int bytesMax, RequestMemory memory, int copies)
     {
-        if (length > RestLimits.BodyBytesMax)
+        if (length > bytesMax)
         {
-            throw TooLarge();
+            throw TooLarge(bytesMax);
         }
 
         if (length > body.Length)
         {
-            await memory.ReserveOpenBodyAsync(length, RestLimits.BodyBytesMax, copies).ConfigureAwait(false);
-            Array.Resize(ref body, (int)Math.Clamp(2L * body.Length, length, RestLimits.BodyBytesMax));
+            await memory.ReserveOpenBodyAsync(length, bytesMax, copies).ConfigureAwait(false);
+            Array.Resize(ref body, (int)Math.Clamp(2L * body.Length, length, bytesMax));
         }
 
         return body;

@@ -36,6 +36,8 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
 
     public static readonly RestRoute FinalizeUpgrade = new("/v1/upgrade/finalize", "POST, OPTIONS", Access.Root);
 
+    public static readonly RestRoute Migration = new("/v1/migration", "GET, HEAD, POST, OPTIONS", Access.Root);
+
     public static readonly RestRoute MirrorCompare = new("/v1/mirror/compare", "POST, OPTIONS", Access.Root);
 
     public static readonly RestRoute Keys = new("/keys/{key}", "GET, HEAD, POST, OPTIONS", Access.User);
@@ -112,7 +114,7 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
     [
         Status, OpenApi, List, Key, Txn, Compact, Members, Member, Promote, Replace, Leader, MirrorCompare, Keys,
         AdminStatus, ShortForm, DashboardFile, Feed, Stream, Recording, About, Upgrade, FinalizeUpgrade, Auth, Login,
-        Logout, .. OfLab,
+        Logout, Migration, .. OfLab,
     ];
 
     /// <summary>
@@ -161,6 +163,7 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
             case "/v1/leader": return Leader;
             case "/v1/upgrade": return Upgrade;
             case "/v1/upgrade/finalize": return FinalizeUpgrade;
+            case "/v1/migration": return Migration;
             case "/v1/mirror/compare": return MirrorCompare;
             case "/admin/status": return AdminStatus;
             case "/openapi.json": return OpenApi;

@@ -13,7 +13,8 @@ internal sealed class FrameBuffer
     public bool TryAppend(ReadOnlySpan<byte> header, ReadOnlySpan<byte> payload)
     {
         var needed = (long)_count + header.Length + payload.Length;
-        if (needed > PeerLimits.OutgoingBytesMax)
+        var isOversized = payload.Length > Node.PeerGate.FrameBytesMax; // It may be larger than the limit itself.
+        if ((isOversized ? _count : needed) > PeerLimits.OutgoingBytesMax)
         {
             return false;
         }

@@ -38,6 +38,10 @@ internal partial class ClientRequest : IDisposable
 
     public RequestMemory Memory { get; }
 
+    public RequestLimits Limits => _gate.Limits;
+
+    public Migration? Migration => Node.Migration;
+
     public virtual CancellationToken Cancel => Http.RequestAborted;
 
     /// <summary>A command was applied, so the request had an effect whatever fails afterwards.</summary>

@@ -20,6 +20,8 @@ internal sealed class GatedKvorum(Func<RequestGate> gate) : IKvorum
 
     public bool IsAuthKnown => gate().IsAuthKnown;
 
+    public Migration? Migration => Running.Migration;
+
     /// <summary>Code in this process is trusted, unless its command names a user.</summary>
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel)
     {

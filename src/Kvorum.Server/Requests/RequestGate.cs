@@ -22,6 +22,7 @@ internal sealed class RequestGate
         Budget = new MemoryBudget(
             options.BudgetBytes, options.AnswerBytesMax,
             TimeSpan.FromTicks(Math.Min(Timeout.Ticks, ServerLimits.MemoryWaitMax.Ticks)), time);
+        Limits = RequestLimits.Of(options);
         Passwords = new Passwords(options.Auth.BcryptCost, time);
         Tokens = new Tokens(() => RunningNode, options, time);
         Monitor = new AuthMonitor(this, time);
@@ -31,6 +32,8 @@ internal sealed class RequestGate
     public TimeSpan Timeout { get; }
 
     public MemoryBudget Budget { get; }
+
+    public RequestLimits Limits { get; }
 
     public AuthState Auth => _authBeforeRestart is { } before && !_node.IsAuthKnown ? before : _node.Auth;
 

@@ -124,7 +124,9 @@ internal static class KeysRoutes
         }
 
         var list = StringList.Encode(items);
-        return list.Length <= KvLimits.ValueBytesMax ? new Put(key, list) : throw RequestBody.TooLarge();
+        return list.Length <= KvLimits.ValueBytesMax
+            ? new Put(key, list)
+            : throw RequestBody.TooLarge(KvLimits.ValueBytesMax);
     }
 
     private static Append? AppendOf(byte[] key, JsonElement value) =>

@@ -8,16 +8,16 @@ namespace Kvorum.Server.Rest;
 /// </summary>
 internal static class TxnJson
 {
-    public static Txn Read(JsonElement root)
+    public static Txn Read(JsonElement root, int operationsMax = Txn.OperationsMax)
     {
         JsonInput.CheckObject(root, "Transaction", "compare", "then", "else");
         var compares = new List<Compare>();
-        foreach (var (element, where) in ItemsOf(root, "compare"))
+        foreach (var (element, where) in ItemsOf(root, "compare", operationsMax))
         {
             compares.Add(ReadCompare(element, where));
         }
 
-        return new Txn(compares, ReadBranch(root, "then"), ReadBranch(root, "else"));
+        return new Txn(compares, ReadBranch(root, "then", operationsMax), ReadBranch(root, "else", operationsMax));
     }
 
     /// <summary>Writes one result of a transaction, named like the operation it answers.</summary>
@@ -53,10 +53,10 @@ internal static class TxnJson
         json.WriteEndObject();
     }
 
-    private static List<TxnOperation> ReadBranch(JsonElement root, string name)
+    private static List<TxnOperation> ReadBranch(JsonElement root, string name, int max)
     {
         var operations = new List<TxnOperation>();
-        foreach (var (element, where) in ItemsOf(root, name))
+        foreach (var (element, where) in ItemsOf(root, name, max))
         {
             operations.Add(ReadOperation(element, where));
         }
@@ -64,16 +64,16 @@ internal static class TxnJson
         return operations;
     }
 
-    private static IEnumerable<(JsonElement Element, string Where)> ItemsOf(JsonElement root, string name)
+    private static IEnumerable<(JsonElement Element, string Where)> ItemsOf(JsonElement root, string name, int max)
     {
         if (!root.TryGetProperty(name, out var array))
         {
             yield break;
         }
 
-        if (array.ValueKind is not JsonValueKind.Array || array.GetArrayLength() > Txn.OperationsMax)
+        if (array.ValueKind is not JsonValueKind.Array || array.GetArrayLength() > max)
         {
-            throw JsonInput.Wrong(name, $"an array of at most {Txn.OperationsMax} items");
+            throw JsonInput.Wrong(name, $"an array of at most {max} items");
         }
 
         var index = 0;

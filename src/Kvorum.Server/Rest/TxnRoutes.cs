@@ -13,7 +13,8 @@ internal static class TxnRoutes
         QueryOptions.Parse(target.Query, QueryFields.None);
         var session = RequestHeaders.Session(http);
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
-        var txn = TxnJson.Read(document.RootElement) with { Session = session };
+        var operationsMax = ClientRequest.Of(http).Limits.TxnOperations;
+        var txn = TxnJson.Read(document.RootElement, operationsMax) with { Session = session };
         var result = await ProposeAsync(http, txn).ConfigureAwait(false);
         if (result.Detail is not TxnResult done)
         {
@@ -70,13 +71,13 @@ internal static class TxnRoutes
 
     private static async Task<CommandResult> ProposeAsync(HttpContext http, Command command)
     {
-        if (CommandValidation.Check(command) is { } broken)
+        var request = ClientRequest.Of(http);
+        if (CommandValidation.Check(command, request.Limits.Commands) is { } broken)
         {
             throw new ProblemException(Problem.BadBody, $"Body: {broken}.");
         }
 
         // The response to a write cannot be refused, so it reserves for the longest text that its rows can have.
-        var request = ClientRequest.Of(http);
         var isWrite = command is not Txn { IsReadOnly: true };
         var copies = isWrite ? MemoryCosts.EscapedCopies : 2;
 

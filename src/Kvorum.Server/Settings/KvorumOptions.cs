@@ -77,6 +77,12 @@ public sealed class KvorumOptions
     /// </summary>
     public long? EngineBytesMax { get; set; }
 
+    /// <inheritdoc cref="ServerOptions.RequestBytesMax"/>
+    public long RequestBytesMax { get; set; } = Kv.KvLimits.ValueBytesMax;
+
+    /// <inheritdoc cref="ServerOptions.TxnOperationsMax"/>
+    public long TxnOperationsMax { get; set; } = Kv.Txn.OperationsMax;
+
     /// <summary>Old revisions are forgotten after this long. Default: never.</summary>
     public TimeSpan? HistoryAge { get; set; }
 

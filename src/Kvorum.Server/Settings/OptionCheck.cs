@@ -46,6 +46,8 @@ internal static class OptionCheck
         ValidateJoin(options);
         ValidateTimes(options);
         Require(options.SnapshotLogBytes > 0, "snapshot-log-bytes", "more than 0", $"{options.SnapshotLogBytes}");
+        Require(options.RequestBytesMax > 0, "max-request-bytes", "more than 0", $"{options.RequestBytesMax}");
+        Require(options.TxnOperationsMax > 0, "max-txn-ops", "more than 0", $"{options.TxnOperationsMax}");
         Require(options.WalSegmentBytes > 0, "wal-segment-bytes", "more than 0", $"{options.WalSegmentBytes}");
         Require(
             options.SnapshotBytesPerSecond > 0, "snapshot-bytes-per-second", "more than 0",

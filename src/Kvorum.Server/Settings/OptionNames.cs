@@ -23,6 +23,8 @@ internal static partial class OptionNames
         ["heartbeat-interval"] = nameof(KvorumOptions.HeartbeatInterval),
         ["election-timeout"] = nameof(KvorumOptions.ElectionTimeout),
         ["request-timeout"] = nameof(KvorumOptions.RequestTimeout),
+        ["max-request-bytes"] = nameof(KvorumOptions.RequestBytesMax),
+        ["max-txn-ops"] = nameof(KvorumOptions.TxnOperationsMax),
         ["quota-backend-bytes"] = nameof(KvorumOptions.EngineBytesMax),
         ["auto-compaction-retention"] =
             $"{nameof(KvorumOptions.HistoryAge)} or {nameof(KvorumOptions.HistoryRevisions)}",

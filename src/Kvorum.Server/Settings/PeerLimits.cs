@@ -9,7 +9,8 @@ internal static class PeerLimits
     /// Frames waiting for one peer; more are dropped and counted, because the protocol repeats itself.
     /// </summary>
     public static readonly int OutgoingBytesMax = (int)Math.Clamp(
-        GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48, FrameBytesMax + InitialBufferBytes, 32 * 1024 * 1024);
+        GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48, PeerGate.FrameBytesMax + InitialBufferBytes,
+        32 * 1024 * 1024);
 
     /// <summary>A buffer that grew past this in a burst is given back when it runs half empty.</summary>
     public const int IdleBufferBytesMax = 1024 * 1024;
@@ -19,7 +20,7 @@ internal static class PeerLimits
     /// <summary>Text blocks: advertised client URLs and reasons.</summary>
     public const int TextBytesMax = 2048;
 
-    public const int FrameBytesMax = PeerGate.FrameBytesMax;
+    public const int FrameBytesMax = PeerGate.LargeFrameBytesMax;
 
     /// <summary>Connections to the peer port that have not finished their handshake.</summary>
     public const int PendingHandshakesMax = 32;

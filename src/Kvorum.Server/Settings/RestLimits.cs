@@ -2,12 +2,9 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Limits of the HTTP interface; those of keys and values are in <see cref="KvLimits"/>.</summary>
+/// <summary>Limits of the HTTP interface; those of bodies are <see cref="RequestLimits"/>.</summary>
 internal static class RestLimits
 {
-    /// <summary>The largest request body, in bytes, whatever it holds.</summary>
-    public const int BodyBytesMax = KvLimits.ValueBytesMax;
-
     /// <summary>
     /// The longest request line a key may need, in bytes: every byte of the longest key percent-encoded, in the path
     /// or as a cursor, and room for the method and other parameters. Belongs into the host's limits.

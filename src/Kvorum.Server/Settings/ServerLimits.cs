@@ -6,7 +6,7 @@ internal static class ServerLimits
     public const int MembersMax = 16;
 
     /// <summary>
-    /// What Kestrel reads at most; routes refuse values over 1.5 MiB themselves, with a clear answer.
+    /// What Kestrel reads at most, unless a route lifts it to apply <see cref="RequestLimits"/> with a clear error.
     /// </summary>
     public const long RequestBodyBytesMax = 4 * 1024 * 1024;
 

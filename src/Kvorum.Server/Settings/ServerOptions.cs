@@ -124,6 +124,15 @@ public sealed record ServerOptions
 
     internal ClientPortOptions ClientPort { get; init; } = new();
 
+    /// <summary>
+    /// The largest request that this node accepts. Default 1.5 MiB. It is reduced, with a warning, to 32 MiB and to
+    /// 1/24 of the memory that this process may use. Members may differ in it.
+    /// </summary>
+    public long RequestBytesMax { get; init; } = Kv.KvLimits.ValueBytesMax;
+
+    /// <summary>The most compares, and operations in a branch. Default 128; reduced to 65,535.</summary>
+    public long TxnOperationsMax { get; init; } = Kv.Txn.OperationsMax;
+
     /// <summary>The size of the <see cref="MemoryBudget"/>.</summary>
     internal long BudgetBytes { get; init; } = ServerLimits.BudgetBytesDefault;
 

@@ -73,7 +73,8 @@ internal sealed class EntryTarget : FuzzTarget
 internal sealed class CommandTarget : FuzzTarget
 {
     public override IEnumerable<byte[]> Seeds() =>
-        Samples.Of<Command>().Concat(StateSnapshotTarget.Commands()).Select(Encode);
+        Samples.Of<Command>().Concat(StateSnapshotTarget.Commands()).Concat(StateSnapshotTarget.MigrationCommands())
+            .Select(Encode);
 
     public override string Read(byte[] input)
     {
@@ -105,12 +106,14 @@ internal sealed class StateSnapshotTarget : FuzzTarget
     /// </summary>
     public override int MemoryMin => base.MemoryMin + (2 * KvLimits.ValueBytesMax);
 
-    public override IEnumerable<byte[]> Seeds()
+    public override IEnumerable<byte[]> Seeds() => States(Commands()).Concat(States(MigrationCommands()).TakeLast(1));
+
+    private static IEnumerable<byte[]> States(IEnumerable<Command> commands)
     {
         var machine = new KvMachine(MemoryEngine.Create(), new KvOptions());
         yield return Capture(machine);
         var index = 0UL;
-        foreach (var command in Commands())
+        foreach (var command in commands)
         {
             if (command is SetClusterVersion)
             {
@@ -178,6 +181,21 @@ internal sealed class StateSnapshotTarget : FuzzTarget
         yield return change with { Action = AuthAction.GrantPermission, Permission = permission };
         yield return new AuthChange(AuthAction.Enable) { Identity = AuthIdentity.Trusted };
         yield return new TokenChange(TokenAction.Issue, 1, 2, 3) { Identity = new("root", 9) };
+    }
+
+    /// <summary>They need an unused store.</summary>
+    internal static IEnumerable<Command> MigrationCommands()
+    {
+        var rows = new ArrayBufferWriter<byte>();
+        ImportRows.Write(rows, new Row("a"u8, "1"u8, new RowHeader(new(3, 0), 2, 2, 7, IsTombstone: false)));
+        ImportRows.Write(rows, new Row("b"u8, default, new RowHeader(new(4, 0), 0, 0, 0, IsTombstone: true)));
+        yield return new SetClusterVersion(ClusterVersion.Migration);
+        yield return new SetMigration(new(5, MigrationPhase.Copying, 3));
+        yield return new ImportAuth(AuthState.Create(false, 4, [new("u", "hash", ["r"], 4)], [new("r", [])]));
+        yield return new ImportRows(1, rows.WrittenMemory) { CompactRevision = 3 };
+        yield return new SetMigration(new(5, MigrationPhase.Following, 4));
+        yield return new SetMigration(new(5, MigrationPhase.Compared, 4));
+        yield return new SetMigration(new(5, MigrationPhase.Finished, 4)) { Leases = [(7, 60)] };
     }
 
     private static byte[] Capture(KvMachine machine)

@@ -58,7 +58,7 @@ public sealed class SlicedEncodingTests
         var text = """ {"a":"}\"\\","b":[{},"]"]}{"next":1}"""u8;
         for (var split = 0; split <= text.Length; split++)
         {
-            var scanner = new JsonScanner();
+            var scanner = new JsonScanner(RequestLimits.Default);
             scanner.Scan(text[..split]);
             scanner.Scan(text[split..]);
             Assert.Equal((true, text.IndexOf("{\"next"u8)), (scanner.IsComplete, scanner.Length));

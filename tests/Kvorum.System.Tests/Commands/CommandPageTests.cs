@@ -47,7 +47,8 @@ public sealed partial class CommandPageTests
     }
 
     private static IEnumerable<Command> Leaves(Command command) =>
-        command.Subcommands.Count == 0 ? [command] : command.Subcommands.Where(one => !one.Hidden).SelectMany(Leaves);
+        (Help.IsRunnable(command) ? [command] : Enumerable.Empty<Command>())
+        .Concat(command.Subcommands.Where(one => !one.Hidden).SelectMany(Leaves));
 
     /// <summary>The settings of a node have their own page.</summary>
     private static bool IsListed(Option option) => !option.Hidden

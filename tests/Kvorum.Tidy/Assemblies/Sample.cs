@@ -70,6 +70,13 @@ internal sealed class Sample
     {
         var inner = Nullable.GetUnderlyingType(type) ?? type;
         var number = _next++;
+        if (name == nameof(ImportRows.Rows))
+        {
+            var rows = new System.Buffers.ArrayBufferWriter<byte>();
+            ImportRows.Write(rows, new Row("k"u8, "v"u8, new RowHeader(new((long)number, 0), 2, 3, 4, false)));
+            return rows.WrittenMemory;
+        }
+
         if (inner == typeof(ReadOnlyMemory<byte>))
         {
             return new ReadOnlyMemory<byte>([(byte)'k', (byte)number, 0, 0xFF]);
@@ -78,6 +85,11 @@ internal sealed class Sample
         if (inner == typeof(Membership))
         {
             return new Membership([new NodeId(1), new NodeId(number)], [new NodeId(number + 1000)]);
+        }
+
+        if (inner == typeof(AuthState))
+        {
+            return AuthState.Create(true, number, [new("root", "hash", ["root"], 1)], [new AuthRole("role", [])]);
         }
 
         if (inner.IsEnum)

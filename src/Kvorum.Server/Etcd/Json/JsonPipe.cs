@@ -30,8 +30,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
         where TRequest : class
     {
         var memory = Call.Memory;
-        var lengthMax = Math.Min(http.Request.ContentLength ?? long.MaxValue, GrpcLimits.JsonBytesMax);
-        var scanner = new JsonScanner();
+        var lengthMax = Math.Min(http.Request.ContentLength ?? long.MaxValue, Call.Limits.JsonBytes);
+        var scanner = new JsonScanner(Call.Limits);
         TransferDeadline? deadline = null;
         memory.ShrinkBody(0);
         try

@@ -1,12 +1,10 @@
-using Kvorum.Server.Grpc;
-
 namespace Kvorum.Server.Etcd.Json;
 
 /// <summary>
 /// Finds the end of a JSON object that arrives in pieces, looking at each byte once, and bounds its length and its
 /// number of values before it is parsed. The parser checks the syntax.
 /// </summary>
-internal struct JsonScanner
+internal struct JsonScanner(RequestLimits limits)
 {
     private int _depth;
     private int _values;
@@ -38,7 +36,7 @@ internal struct JsonScanner
             piece = piece[scanned..];
         }
 
-        if (Length > GrpcLimits.JsonBytesMax || _values > GrpcLimits.FieldsMax)
+        if (Length > limits.JsonBytes || _values > limits.Fields)
         {
             throw EtcdErrors.RequestTooLarge();
         }

@@ -26,7 +26,7 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
         where TRequest : class
     {
         var memory = Call.Memory;
-        var scanner = new JsonScanner();
+        var scanner = new JsonScanner(Call.Limits);
         TransferDeadline? deadline = null;
         memory.ShrinkBody(0);
         try
@@ -36,12 +36,12 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
                 _input.Advance(part.Count);
                 deadline?.Extend(part.Count);
                 scanner.Scan(_input.WrittenSpan[^part.Count..]);
-                if (_input.WrittenCount > GrpcLimits.JsonBytesMax)
+                if (_input.WrittenCount > Call.Limits.JsonBytes)
                 {
                     throw EtcdErrors.RequestTooLarge();
                 }
 
-                await memory.ReserveOpenBodyAsync(_input.WrittenCount, GrpcLimits.JsonBytesMax, MemoryCosts.BodyCopies)
+                await memory.ReserveOpenBodyAsync(_input.WrittenCount, Call.Limits.JsonBytes, MemoryCosts.BodyCopies)
                     .ConfigureAwait(false);
                 if (part.EndOfMessage)
                 {

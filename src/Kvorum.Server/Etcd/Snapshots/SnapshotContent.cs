@@ -77,12 +77,40 @@ internal sealed class SnapshotContent : IDisposable
         }
     }
 
-    /// <summary>Checks the hash, pages, rows and leases of an open file without loading them into memory.</summary>
-    /// <exception cref="InvalidDataException">A restore would reject the file.</exception>
-    public static void Verify(FileStream file, string name, Action onProgress)
+    /// <summary>Null for a store that never had a user or role.</summary>
+    public AuthState? Auth => AuthBuckets.Read(_file, _path);
+
+    /// <summary>Includes a compaction that etcd has only begun.</summary>
+    public long CompactedRevision => _file.Read("meta")
+        .Where(row => row.Key.Span.SequenceEqual("scheduledCompactRev"u8)
+            || row.Key.Span.SequenceEqual("finishedCompactRev"u8))
+        .Select(row => RevisionOf(row.Value.Span).Main).DefaultIfEmpty().Max();
+
+    /// <summary>Takes over an open file, and checks its hash.</summary>
+    public static SnapshotContent Open(FileStream file, string name, Action<EtcdSnapshotProgress> onProgress)
     {
         file.Position = 0;
-        new SnapshotContent(file, name, mayLackHash: false, _ => onProgress()).Fill(null, []);
+        return new SnapshotContent(file, name, mayLackHash: false, onProgress);
+    }
+
+    /// <summary>Checks the hash, pages, rows and leases of an open file without loading them into memory.</summary>
+    /// <exception cref="InvalidDataException">A restore would reject the file.</exception>
+    public static void Verify(FileStream file, string name, Action onProgress) =>
+        Open(file, name, _ => onProgress()).Fill(null, []);
+
+    /// <summary>Every version of every key, by rising revision. That of a delete is 0.</summary>
+    /// <exception cref="InvalidDataException">A row cannot be stored.</exception>
+    public IEnumerable<(Revision At, V3.KeyValue Row)> Rows()
+    {
+        var last = default(Revision);
+        foreach (var row in _file.Read("key"))
+        {
+            // The first write of an empty store makes revision 2.
+            var at = RevisionOf(row.Key.Span);
+            Require(at.Main >= 2 && at.CompareTo(last) > 0, $"a revision above {last.Main}", $"{at.Main}");
+            yield return (last = at, Read(row, at));
+            Report(Math.Min(FileBytes + _file.BytesRead, _bytesTotal));
+        }
     }
 
     /// <summary>Reads all rows, leases, users and roles.</summary>
@@ -121,7 +149,7 @@ internal sealed class SnapshotContent : IDisposable
     /// <param name="detached">Rows that are put on no lease, whatever they say.</param>
     private (long Revision, long Compacted) Fill(InitialState? state, HashSet<Revision> detached)
     {
-        var auth = AuthBuckets.Read(_file, _path);
+        var auth = Auth;
         state?.Auth = auth;
         foreach (var row in _file.Read("lease"))
         {
@@ -131,29 +159,27 @@ internal sealed class SnapshotContent : IDisposable
             Require(isGranted, "at most 1,000,000 leases, each once", $"{lease.Id:x} beyond");
         }
 
-        // The first write of an empty store makes revision 2.
         var revision = 1L;
-        var last = default(Revision);
-        foreach (var row in _file.Read("key"))
+        foreach (var (at, row) in Rows())
         {
-            var at = RevisionOf(row.Key.Span);
-            Require(at.Main >= 2 && at.CompareTo(last) > 0, $"a revision above {last.Main}", $"{at.Main}");
-            Add(state, row, at, detached.Contains(at));
-            (last, revision) = (at, at.Main);
-            Report(Math.Min(FileBytes + _file.BytesRead, _bytesTotal));
+            revision = at.Main;
+            if (row.Version == 0)
+            {
+                state?.Delete(row.Key.Span, at);
+                continue;
+            }
+
+            var lease = detached.Contains(at) ? 0 : row.Lease;
+            state?.Put(row.Key.Span, row.Value.Span, new RowHeader(at, row.CreateRevision, row.Version, lease, false));
         }
 
-        // A compaction that etcd had begun is done here.
-        var compacted = _file.Read("meta")
-            .Where(row => row.Key.Span.SequenceEqual("scheduledCompactRev"u8)
-                || row.Key.Span.SequenceEqual("finishedCompactRev"u8))
-            .Select(row => RevisionOf(row.Value.Span).Main).DefaultIfEmpty().Max();
+        var compacted = CompactedRevision;
         return (Math.Max(revision, compacted), compacted);
     }
 
     private void Report(long bytesDone) => _onProgress(new(bytesDone, _bytesTotal));
 
-    private void Add(InitialState? state, in BucketRow row, Revision at, bool isDetached)
+    private V3.KeyValue Read(in BucketRow row, Revision at)
     {
         var stored = Parse(row.Value);
         var (key, value) = (stored.Key, stored.Value);
@@ -161,18 +187,17 @@ internal sealed class SnapshotContent : IDisposable
             $"one of {key.Length} at revision {at.Main}");
         if (row.Key.Length > EtcdRow.RevisionBytes)
         {
-            state?.Delete(key.Span, at);
-            return;
+            return new V3.KeyValue { Key = key };
         }
 
-        Require(value.Length <= KvLimits.ValueBytesMax, $"values of at most {KvLimits.ValueBytesMax} bytes",
+        var bytesMax = CommandLimits.Ceiling.ValueBytes;
+        Require(value.Length <= bytesMax, $"values of at most {bytesMax} bytes",
             $"one of {value.Length} at revision {at.Main}");
         Require(
             stored.ModRevision == at.Main && stored.CreateRevision >= 2 && stored.CreateRevision <= at.Main
                 && stored.Version >= 1,
             "consistent key revisions", $"a mismatch at revision {at.Main}");
-        var lease = isDetached ? 0 : stored.Lease;
-        state?.Put(key.Span, value.Span, new RowHeader(at, stored.CreateRevision, stored.Version, lease, false));
+        return stored;
     }
 
     private V3.KeyValue Parse(ReadOnlyMemory<byte> value)

@@ -1,0 +1,21 @@
+using V3 = Kvorum.Protocol.Etcd;
+
+namespace Kvorum.Client;
+
+/// <content>Reads that a migration needs of its source.</content>
+public sealed partial class KvorumClient
+{
+    /// <summary>The cluster's id and its newest revision, confirmed by a quorum.</summary>
+    internal async Task<(ulong Cluster, long Revision)> ReadPositionAsync(CancellationToken cancel)
+    {
+        var request = new V3.RangeRequest { Key = Messages.ToPb(KeyRange.All.From), CountOnly = true };
+        var answer = await _caller.ReadAsync(EtcdMethods.Range, request, timeout: null, cancel).ConfigureAwait(false);
+        return (answer.Header.ClusterId, answer.Header.Revision);
+    }
+
+    /// <summary>The seconds that a lease was granted for, also if it is overdue; 0 when there is none.</summary>
+    internal async Task<long> ReadGrantedSecondsAsync(long id, CancellationToken cancel) =>
+        (await _caller.ReadAsync(
+            EtcdMethods.LeaseTimeToLive, new V3.LeaseTimeToLiveRequest { ID = id }, timeout: null, cancel)
+            .ConfigureAwait(false)).GrantedTTL;
+}

@@ -1,0 +1,136 @@
+using System.Buffers;
+
+namespace Kvorum.Kv;
+
+/// <summary>
+/// Writes whole revisions of a migration's source under their own numbers, and skips those that are here already.
+/// </summary>
+/// <remarks>
+/// A lease exists, without expiring, while an imported key is attached to it. A row that does not continue the history
+/// makes the migration <see cref="MigrationPhase.Failed"/>.
+/// </remarks>
+/// <param name="After">The rows are all that the source has above this revision, which the store must have.</param>
+/// <param name="Rows">From <see cref="Write"/>, by rising revision.</param>
+public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : MigrationCommand
+{
+    internal const long RevisionMax = long.MaxValue / 2;
+
+    /// <summary>Then compacts to this revision, if the store has it and has not done so.</summary>
+    public long CompactRevision { get; init; }
+
+    public override CommandKind Kind => CommandKind.ImportRows;
+
+    internal override int BodySize => 8 + 8 + 4 + Rows.Length;
+
+    internal override bool IsWellFormed
+    {
+        get
+        {
+            var input = new ByteReader(Rows);
+            for (var lowest = Math.Clamp(After, 1, RevisionMax) + 1; input is { Remaining: > 0, IsFailed: false };)
+            {
+                var row = ReadRow(ref input);
+                var (revision, header) = (row.Header.Mod.Main, row.Header);
+                if (row.Key.IsEmpty || revision < lowest || revision > RevisionMax || (!header.IsTombstone
+                    && (header.Version is < 1 or > RevisionMax || header.CreateRevision < 2
+                        || header.CreateRevision > revision)))
+                {
+                    return false;
+                }
+
+                lowest = revision;
+            }
+
+            return input.IsComplete;
+        }
+    }
+
+    /// <summary>Appends a row of <see cref="Rows"/>. Its position in the revision follows from the order.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The key is too long.</exception>
+    public static void Write(IBufferWriter<byte> rows, in Row row)
+    {
+        var output = new ByteWriter(rows.GetSpan((4 * 8) + 2 + 4 + row.Key.Length + row.Value.Length));
+        output.I64(row.Header.Mod.Main);
+        output.I64(row.Header.IsTombstone ? 0 : row.Header.Version);
+        output.U16(row.Key.Length);
+        output.Bytes(row.Key);
+        if (!row.Header.IsTombstone)
+        {
+            output.I64(row.Header.CreateRevision);
+            output.I64(row.Header.Lease);
+            output.Length(row.Value.Length);
+            output.Bytes(row.Value);
+        }
+
+        rows.Advance(output.Position);
+    }
+
+    internal static ImportRows? Read(ref ByteReader input)
+    {
+        var (after, compact, rows) = (input.I64(), input.I64(), input.Memory(input.Length(int.MaxValue)));
+        return new ImportRows(after, rows) { CompactRevision = compact } is { IsWellFormed: true } read ? read : null;
+    }
+
+    internal override void WriteBody(ref ByteWriter output)
+    {
+        output.I64(After);
+        output.I64(CompactRevision);
+        output.Length(Rows.Length);
+        output.Bytes(Rows.Span);
+    }
+
+    private protected override bool TryApply(KvTransaction kv)
+    {
+        if (kv.Migration is not { IsActive: true } migration || After > kv.Revision)
+        {
+            return false;
+        }
+
+        var (known, revision) = (kv.Revision, 0L);
+        var isChecked = migration.Phase is not MigrationPhase.Copying;
+        for (var input = new ByteReader(Rows); input.Remaining > 0;)
+        {
+            var row = ReadRow(ref input);
+            revision = row.Header.Mod.Main;
+            if (revision > known && ((isChecked && !ContinuesHistory(kv, row)) || !kv.TryImport(row)))
+            {
+                kv.Set(migration with { Phase = MigrationPhase.Failed, Revision = revision });
+                return true;
+            }
+        }
+
+        if (revision > kv.Revision)
+        {
+            kv.SkipTo(revision); // Its tombstones deleted nothing.
+        }
+
+        if (CompactRevision > kv.CompactedRevision && CompactRevision <= kv.Revision)
+        {
+            kv.Compact(CompactRevision);
+        }
+
+        return true;
+    }
+
+    /// <summary>Every revision changes a key, and every change follows the key's previous version.</summary>
+    private static bool ContinuesHistory(KvTransaction kv, in Row row)
+    {
+        var (next, exists) = (row.Header, kv.TryGet(row.Key, out var previous));
+        var expected = exists ? (previous.Header.CreateRevision, previous.Header.Version + 1) : (next.Mod.Main, 1);
+        return next.Mod.Main <= kv.Revision + 1
+            && (next.IsTombstone ? exists : (next.CreateRevision, next.Version) == expected);
+    }
+
+    private static Row ReadRow(scoped ref ByteReader input)
+    {
+        var (revision, version) = (new Revision(input.I64(), 0), input.I64());
+        var key = input.Span(input.U16());
+        if (version == 0)
+        {
+            return new Row(key, default, new RowHeader(revision, 0, 0, 0, IsTombstone: true));
+        }
+
+        var header = new RowHeader(revision, input.I64(), version, input.I64(), IsTombstone: false);
+        return new Row(key, input.Span(input.Length(CommandLimits.Ceiling.ValueBytes)), header);
+    }
+}

@@ -1,0 +1,77 @@
+namespace Kvorum.Kv;
+
+/// <summary>The phases of a <see cref="Migration"/>, which only advance. The numbers are stored.</summary>
+public enum MigrationPhase : byte
+{
+    /// <summary>Rows come from a snapshot. The revision is the one that the source had compacted.</summary>
+    Copying = 1,
+
+    /// <summary>Rows come from a watch, and each must continue its key's history. The revision is the copy's.</summary>
+    Following = 2,
+
+    /// <summary>Still following; all keys were equal on both sides at the revision.</summary>
+    Compared = 3,
+
+    /// <summary>The store was opened at the revision. Final.</summary>
+    Finished = 4,
+
+    /// <summary>The store differs from the source since the revision or earlier, and never opens. Final.</summary>
+    Failed = 5,
+}
+
+/// <summary>A copy of another store into this one, which refuses other writes until it is finished.</summary>
+/// <param name="Source">The cluster id of the other store.</param>
+/// <param name="Revision">Its meaning depends on the phase.</param>
+public sealed record Migration(ulong Source, MigrationPhase Phase, long Revision)
+{
+    internal const int Bytes = 1 + 8 + 8;
+
+    public bool RefusesWrites => Phase is not MigrationPhase.Finished;
+
+    internal bool IsActive => Phase < MigrationPhase.Finished;
+
+    /// <summary>Null unless the bytes are exactly one valid record.</summary>
+    internal static Migration? Decode(ReadOnlyMemory<byte> bytes)
+    {
+        var input = new ByteReader(bytes);
+        var (phase, source, revision) = ((MigrationPhase)input.U8(), input.U64(), input.I64());
+        return input.IsComplete && Enum.IsDefined(phase) && revision is >= 0 and <= ImportRows.RevisionMax
+            ? new Migration(source, phase, revision)
+            : null;
+    }
+
+    internal byte[] Encode()
+    {
+        var bytes = new byte[Bytes];
+        var output = new ByteWriter(bytes);
+        output.U8((byte)Phase);
+        output.U64(Source);
+        output.I64(Revision);
+        return bytes;
+    }
+}
+
+/// <summary>
+/// A step of a <see cref="Migration"/>. It is safe to repeat, and needs <see cref="ClusterVersion.Migration"/>. A step
+/// that does not fit the state ends with <see cref="CommandStatus.MigrationRefused"/>.
+/// </summary>
+public abstract record MigrationCommand : Command
+{
+    private protected MigrationCommand()
+    {
+    }
+
+    /// <summary>Whether it decodes to itself.</summary>
+    internal abstract bool IsWellFormed { get; }
+
+    internal sealed override CommandFlags BodyFlags => CommandFlags.None;
+
+    internal sealed override CommandResult Apply(KvTransaction kv) => new(
+        kv.ClusterVersion >= ClusterVersion.Migration && TryApply(kv)
+            ? CommandStatus.Ok
+            : CommandStatus.MigrationRefused,
+        kv.Revision);
+
+    /// <returns>False if it was refused and changed nothing.</returns>
+    private protected abstract bool TryApply(KvTransaction kv);
+}

@@ -1,0 +1,58 @@
+using System.Text.Json;
+using Kvorum.Kv;
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server.Rest;
+
+/// <summary>Shows a migration into this cluster and takes its steps: <c>/v1/migration</c>.</summary>
+internal sealed class MigrationRoutes(ServerContext context)
+{
+    public async Task GetAsync(HttpContext http, RequestTarget target)
+    {
+        QueryOptions.Parse(target.Query, QueryFields.None);
+        await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
+        await RespondAsync(http).ConfigureAwait(false);
+    }
+
+    public async Task PostAsync(HttpContext http, RequestTarget target)
+    {
+        QueryOptions.Parse(target.Query, QueryFields.None);
+        var limits = CommandLimits.Ceiling;
+        var body = await RequestBody.ReadAsync(http, MemoryCosts.BodyCopies, limits.CommandBytes).ConfigureAwait(false);
+
+        // The sender is whoever authenticated, never one that the body names.
+        if (!CommandCodec.TryDecode(body, out var command)
+            || command is not MigrationCommand { Identity: null, Session: null })
+        {
+            throw new ProblemException(Problem.BadBody, "Body: expected a command of 'kvorum migrate', found none.");
+        }
+
+        var result = await ClientRequest.Of(http).ProposeAsync(command).ConfigureAwait(false);
+        ProblemWriter.Check(result.Status, result.Revision);
+        await RespondAsync(http).ConfigureAwait(false);
+    }
+
+    private async Task RespondAsync(HttpContext http)
+    {
+        var (migration, status) = (ClientRequest.Of(http).Migration, context.Status);
+        using var body = new ResponseBuffer();
+        using (var json = body.OpenJson())
+        {
+            json.WriteStartObject();
+            json.WriteString("cluster"u8, MembersJson.IdText(status.ClusterId));
+            json.WriteNumber("revision"u8, context.Gate.Revision);
+            json.WriteNumber("compactedRevision"u8, status.CompactedRevision);
+            json.WriteString("phase"u8, JsonNamingPolicy.CamelCase.ConvertName(migration?.Phase.ToString() ?? "none"));
+            if (migration is not null)
+            {
+                json.WriteNumber("phaseRevision"u8, migration.Revision);
+                json.WriteString("source"u8, MembersJson.IdText(migration.Source));
+            }
+
+            json.WriteEndObject();
+        }
+
+        http.Response.Headers.CacheControl = "no-store";
+        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+    }
+}
