@@ -75,7 +75,7 @@ internal static class ServeSettingsTable
             (settings, text) => settings with { SnapshotCount = SettingText.Count(text, 0, long.MaxValue) }),
         new("trailing-entries", "COUNT", "Applied entries kept in the log before a snapshot.", "10000",
             (settings, text) => settings with { TrailingEntries = (ulong)SettingText.Count(text, 0, 100_000_000) }),
-        new("wal-segment-bytes", "BYTES", "Size of one log segment.", "64MiB",
+        new("wal-segment-bytes", "BYTES", "Largest size of a log segment; the first has 1 MiB.", "64MiB",
             (settings, text) => settings with { WalSegmentBytes = SettingText.Bytes(text, 64 << 10, 1L << 30) }),
         new("snapshot-bytes-per-second", "BYTES", "Total rate limit for sending snapshots to peers.", "64MiB",
             (settings, text) => settings with

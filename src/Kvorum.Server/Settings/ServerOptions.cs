@@ -53,7 +53,7 @@ public sealed record ServerOptions
     /// <summary>Applied entries kept in the log before a snapshot. Default 10,000.</summary>
     public ulong TrailingEntries { get; init; } = 10_000;
 
-    /// <summary>Size of one log segment. Default 64 MiB.</summary>
+    /// <summary>Largest size of a log segment. Default 64 MiB.</summary>
     public long WalSegmentBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>Bytes of snapshots sent to peers per second, over all of them. Default 64 MiB.</summary>

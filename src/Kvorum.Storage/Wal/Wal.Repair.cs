@@ -8,7 +8,7 @@ public sealed partial class Wal
     /// <summary>Reads what is left of a log that does not open. Changes nothing on disk.</summary>
     /// <exception cref="DataDirectoryException">A segment of another cluster, node or version.</exception>
     public static SalvagedLog Salvage(IDisk disk, string directory, WalOptions options, GroupId group) =>
-        new WalSalvage(disk, new WalFiles(disk, directory, options.SegmentBytes), options, group).Read();
+        new WalSalvage(disk, new WalFiles(disk, directory, options), options, group).Read();
 
     /// <summary>
     /// Makes a new log out of what was salvaged, durably. The damaged segments are moved to <paramref name="aside"/>,
@@ -21,7 +21,7 @@ public sealed partial class Wal
         IDisk disk, string directory, string aside, WalOptions options, GroupId group, SalvagedLog kept)
     {
         kept = kept with { Entries = [.. kept.Entries] }; // They are read from the files that move.
-        new WalFiles(disk, directory, options.SegmentBytes).SetAside(aside);
+        new WalFiles(disk, directory, options).SetAside(aside);
         return Fill(disk, directory, options, group, new MendedLog(kept.HardState, kept.LogStart, kept.Entries));
     }
 
@@ -52,7 +52,7 @@ public sealed partial class Wal
     /// <returns>Null when something may be missing behind the damage.</returns>
     /// <exception cref="DataDirectoryException">A segment of another cluster, node or version.</exception>
     public static BrokenLog? ReadBroken(IDisk disk, string directory, WalOptions options, GroupId group) =>
-        new WalRuns(disk, new WalFiles(disk, directory, options.SegmentBytes), options, group).Read();
+        new WalRuns(disk, new WalFiles(disk, directory, options), options, group).Read();
 
     private static void DeleteAll(IDisk disk, string directory)
     {

@@ -13,8 +13,11 @@ public sealed record WalOptions
     /// <summary>The largest segment, in bytes.</summary>
     public const long SegmentBytesMax = 1024L * 1024 * 1024;
 
-    /// <summary>Size of one segment file in bytes, zero-filled before use. Default 64 MiB.</summary>
+    /// <summary>Size of a full-grown segment file in bytes, zero-filled before use. Default 64 MiB.</summary>
     public long SegmentBytes { get; init; } = 64L * 1024 * 1024;
+
+    /// <summary>Segments double from this size, so that a new node starts quickly and takes little disk.</summary>
+    internal long FirstSegmentBytes { get; init; } = 1024 * 1024;
 
     /// <summary>
     /// Takes a torn tail for damage too: something of this log was found damaged before, so the end may be rot.
@@ -26,6 +29,9 @@ public sealed record WalOptions
 
     /// <summary>Name of the node, in every segment header.</summary>
     public required NodeId Node { get; init; }
+
+    internal long SegmentBytesOf(ulong sequence) =>
+        Math.Min(SegmentBytes, FirstSegmentBytes << (int)Math.Min(sequence - 1, 30));
 }
 
 /// <summary>What the log held for one group when it was opened.</summary>
@@ -76,7 +82,7 @@ public sealed partial class Wal : IDisposable
 
         if (wasCreated)
         {
-            var header = new WalSegmentHeader(options.ClusterId, options.Node, 1, options.SegmentBytes, 0, 0);
+            var header = new WalSegmentHeader(options.ClusterId, options.Node, 1, options.SegmentBytesOf(1), 0, 0);
             var first = Add(header);
             _batch = new WalBatch(
                 options, new WalPart(first.Sequence, first.Size, WalSegmentHeader.Bytes, first.Salt, first.Salt));
@@ -114,7 +120,7 @@ public sealed partial class Wal : IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(options.SegmentBytes, WalOptions.SegmentBytesMin);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(options.SegmentBytes, WalOptions.SegmentBytesMax);
-        var files = new WalFiles(disk, directory, options.SegmentBytes);
+        var files = new WalFiles(disk, directory, options);
         var recovery = new WalRecovery(disk, files, options);
         recovery.Read();
         try

@@ -126,7 +126,8 @@ internal sealed class WalBatch
     {
         var full = _parts[^1];
         var size = Math.Max(
-            _options.SegmentBytes, WalSegmentHeader.Bytes + (long)paddedBytes + WalRecordHeader.Bytes);
+            _options.SegmentBytesOf(full.Sequence + 1),
+            WalSegmentHeader.Bytes + (long)paddedBytes + WalRecordHeader.Bytes);
         var header = new WalSegmentHeader(
             _options.ClusterId, _options.Node, full.Sequence + 1, size, (uint)full.End, full.Chain);
         Span<byte> bytes = stackalloc byte[WalSegmentHeader.Bytes];

@@ -7,10 +7,13 @@ namespace Kvorum.Storage;
 /// The writer calls <see cref="Create"/>, one other thread may call <see cref="PrepareSpare"/>; the lock covers only
 /// the hand-over of the finished spare.
 /// </remarks>
-internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
+internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
 {
-    /// <summary>Zeros are written in pieces of this size, so that no large buffer is held.</summary>
-    private const int ZeroBytesPerWrite = 1024 * 1024;
+    /// <summary>
+    /// Zeros are written in pieces of this size. Linux sizes page cache folios by the write that creates them, and each
+    /// later sync walks a whole folio.
+    /// </summary>
+    private const int ZeroBytesPerWrite = 64 * 1024;
 
     private static readonly byte[] Zeros = new byte[ZeroBytesPerWrite]; // Nobody writes into it.
 
@@ -24,6 +27,8 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
 
     private readonly Lock _gate = new();
     private readonly List<(string Name, ulong Sequence, long Size)> _ready = [];
+    private ulong _nextSequence;
+    private long _spareBytes;
     private bool _hasSpare;
     private bool _isPreparing;
 
@@ -46,7 +51,7 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
         {
             lock (_gate)
             {
-                return _hasSpare ? segmentBytes : 0;
+                return _hasSpare ? _spareBytes : 0;
             }
         }
     }
@@ -54,8 +59,11 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
     public string PathOf(string name) => Path.Combine(directory, name);
 
     /// <summary>Removes what an interrupted start or roll left; a spare that is whole stays.</summary>
-    public void CleanUp()
+    /// <param name="newest">The log's newest segment; 0 for a new log.</param>
+    public void CleanUp(ulong newest)
     {
+        _nextSequence = newest + 1;
+        _spareBytes = options.SegmentBytesOf(_nextSequence);
         foreach (var name in disk.List(directory))
         {
             if (name.EndsWith(".tmp", StringComparison.Ordinal))
@@ -84,12 +92,13 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
             }
 
             _isPreparing = true;
+            _spareBytes = options.SegmentBytesOf(_nextSequence);
         }
 
         var isMade = false;
         try
         {
-            Fill(SpareTemporaryName, segmentBytes);
+            Fill(SpareTemporaryName, _spareBytes);
             disk.Rename(PathOf(SpareTemporaryName), PathOf(SpareName));
             disk.SyncDirectory(directory);
             isMade = true;
@@ -117,7 +126,7 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
         }
 
         var name = "next-" + WalSegment.NameOf(sequence) + ".tmp";
-        if (!TryTakeSpare(size, name))
+        if (!TryTakeSpare(sequence, size, name))
         {
             Fill(name, size);
         }
@@ -185,11 +194,13 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
         disk.SyncDirectory(directory);
     }
 
-    private bool TryTakeSpare(long size, string name)
+    /// <returns>Whether the file is ready. An outgrown spare is taken, too, and must be filled again.</returns>
+    private bool TryTakeSpare(ulong sequence, long size, string name)
     {
         lock (_gate)
         {
-            if (!_hasSpare || size != segmentBytes)
+            _nextSequence = Math.Max(_nextSequence, sequence + 1);
+            if (!_hasSpare || (size != _spareBytes && _spareBytes == options.SegmentBytes))
             {
                 return false;
             }
@@ -197,7 +208,7 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
             // Out of the way of the next spare, which may be ready before this one has a header.
             disk.Rename(PathOf(SpareName), PathOf(name));
             _hasSpare = false;
-            return true;
+            return size == _spareBytes;
         }
     }
 
@@ -247,16 +258,16 @@ internal sealed class WalFiles(IDisk disk, string directory, long segmentBytes)
     private bool IsZeroFilled(string path)
     {
         using var file = disk.Open(path, create: false);
-        if (file.Length != segmentBytes)
+        if (file.Length != _spareBytes)
         {
             return false;
         }
 
-        var size = (int)Math.Min(segmentBytes, ZeroBytesPerWrite);
+        var size = (int)Math.Min(_spareBytes, ZeroBytesPerWrite);
         var buffer = LargeArray.Rent(size);
         try
         {
-            for (long offset = 0; offset < segmentBytes;)
+            for (long offset = 0; offset < _spareBytes;)
             {
                 var count = file.Read(buffer.AsSpan(0, size), offset);
                 if (count == 0 || buffer.AsSpan(0, count).ContainsAnyExcept((byte)0))

@@ -66,7 +66,7 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
     /// </remarks>
     public void Repair()
     {
-        files.CleanUp();
+        files.CleanUp(newest: _scans.Count > 0 ? _scans[^1].Header.Sequence : 0);
         if (_scans.Count == 0)
         {
             return;

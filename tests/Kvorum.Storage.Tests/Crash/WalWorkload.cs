@@ -14,7 +14,7 @@ internal sealed class WalWorkload(CrashDisk disk, int seed, LogModel model)
 
     public static GroupId[] Groups { get; } = [new(1), new(2)];
 
-    public static WalOptions Options { get; } = Logs.Options(segmentBytes: 1024);
+    public static WalOptions Options { get; } = Logs.Options(segmentBytes: 1024) with { FirstSegmentBytes = 256 };
 
     /// <summary>Runs it and returns how many disk operations it took.</summary>
     public int Run(int steps = 60)

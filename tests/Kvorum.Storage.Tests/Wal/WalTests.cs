@@ -30,6 +30,28 @@ public sealed class WalTests : IDisposable
         Assert.Equal(entries, found, (a, b) => a.Id == b.Id && a.Payload.Span.SequenceEqual(b.Payload.Span));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Segments_double_up_to_their_size_whenever_the_spare_is_made(bool keepsUp)
+    {
+        var options = Logs.Options(segmentBytes: 16 * 1024) with { FirstSegmentBytes = 1024 };
+        var entries = Logs.Entries(term: 1, first: 1, count: 100, payloadBytes: 300);
+        foreach (var part in entries.Chunk(keepsUp ? 1 : 30))
+        {
+            using var wal = Wal.Open(_disk, _directory.Path, options);
+            wal.PrepareNextSegment();
+            Array.ForEach(part, entry => wal.Append(Logs.Group, [entry]));
+            wal.Sync();
+        }
+
+        var sizes = Directory.GetFiles(_directory.Path, "*.wal").Order()
+            .Select(file => new FileInfo(file).Length / 1024);
+        Assert.Equal([1, 2, 4, 8, 16, 16], sizes.Take(6));
+        using var again = Wal.Open(_disk, _directory.Path, options);
+        Logs.AssertSame(entries, again.TakeRecovered(Logs.Group).Entries);
+    }
+
     [Fact]
     public void What_was_synced_is_found_again()
     {
