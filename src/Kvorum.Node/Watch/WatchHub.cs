@@ -20,7 +20,7 @@ internal sealed class WatchHub
     private const int QueueSlotBytes = 16;
 
     private readonly Lock _lock = new();
-    private readonly Lock _largeRead = new();
+    private readonly HistoryReader _history;
     private readonly long _bytesMax;
     private readonly EventRing _recent;
     private readonly WatcherIndex _index = new();
@@ -51,6 +51,7 @@ internal sealed class WatchHub
         _recent = new EventRing(recentEventsMax, bytesMax);
         _engine = engine;
         _readable = readable;
+        _history = new HistoryReader(readable, bytesMax);
     }
 
     /// <summary>Events that wait for one watcher before it has to look for them itself.</summary>
@@ -213,6 +214,7 @@ internal sealed class WatchHub
             }
 
             watcher.IsClosed = true;
+            _history.Release(watcher);
             DropQueue(watcher);
             if (watcher.IsSynced)
             {
@@ -333,6 +335,7 @@ internal sealed class WatchHub
     /// </summary>
     private WatchProgress TakeRecent(Watcher watcher, List<KeyEvent> events)
     {
+        _history.Release(watcher);
         var (key, end) = (watcher.Options.Key, watcher.Options.RangeEnd);
         var bytes = 0;
         foreach (var happened in _recent.From(watcher.Next))
@@ -368,7 +371,7 @@ internal sealed class WatchHub
             return default; // The node is stopping.
         }
 
-        var found = ReadHistory(watcher, view);
+        var found = _history.Read(watcher, view);
         if (found is null || found.IsNextTooLarge)
         {
             return new WatchProgress(0, IsCurrent: false, found?.CompleteTo + 2 ?? view.CompactedRevision);
@@ -390,29 +393,6 @@ internal sealed class WatchHub
         }
 
         return new WatchProgress(found.CompleteTo, IsCurrent: false, 0) { IsFromStore = true };
-    }
-
-    /// <summary>Many watchers may need the same large revision at once: they read it one at a time.</summary>
-    private HistoryResult? ReadHistory(Watcher watcher, IEngineView view)
-    {
-        var options = watcher.Options;
-        var bytesMax = (int)Math.Min(options.HistoryBytesMax, _readable.ResponseBytesMax / 4);
-        var query = new HistoryQuery(options.Key, options.RangeEnd, watcher.Next)
-        {
-            SkipsPuts = options.SkipsPuts,
-            SkipsDeletes = options.SkipsDeletes,
-            RevisionBytesMax = Math.Max(bytesMax, KvLimits.CommandBytesMax),
-        };
-        var found = query.Execute(view, bytesMax);
-        if (found is not { IsNextTooLarge: true })
-        {
-            return found;
-        }
-
-        lock (_largeRead)
-        {
-            return (query with { RevisionBytesMax = _readable.ResponseBytesMax }).Execute(view, bytesMax);
-        }
     }
 
     private void DropQueue(Watcher watcher)

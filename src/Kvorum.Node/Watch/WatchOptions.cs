@@ -14,8 +14,7 @@ public sealed record WatchOptions(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
     public bool SkipsDeletes { get; init; }
 
     /// <summary>
-    /// Bytes of events read from the store at once, up to <see cref="HistoryQuery.BytesMax"/>. Each time all keys of
-    /// the range are looked at: whoever watches many of them, and has room, is sooner done with more.
+    /// Bytes of events read from the store at once, up to <see cref="HistoryQuery.BytesMax"/>.
     /// </summary>
     public int HistoryBytesMax { get; init; } = WatchLimits.BatchBytesMax;
 }

@@ -50,6 +50,8 @@ public sealed class Watcher : IDisposable
 
     internal Queue<KeyEvent>? Queued { get; set; }
 
+    internal HistoryPlan? Plan { get; set; }
+
     internal bool IsReady { get; private set; }
 
     /// <summary>

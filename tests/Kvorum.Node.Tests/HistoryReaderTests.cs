@@ -1,0 +1,148 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+
+namespace Kvorum.Node.Tests;
+
+/// <summary>Catching up with a plan gives what queries give, and scans the range only a few times.</summary>
+public sealed class HistoryReaderTests : IDisposable
+{
+    private const int BatchBytes = 32 * 1024;
+
+    private readonly IEngine _engine = MemoryEngine.Create();
+    private readonly KvMachine _machine;
+
+    public HistoryReaderTests()
+    {
+        _machine = new KvMachine(_engine, new KvOptions());
+        var chance = new Random(1);
+        for (var i = 0; i < 20_000; i++)
+        {
+            var key = chance.Next(4_000);
+            Apply(chance.Next(50) switch
+            {
+                0 => new DeleteRange(Key(key), Key(key + 20)),
+                < 5 => new DeleteRange(Key(key), default),
+                _ => new Put(Key(key), Key(i)),
+            });
+        }
+    }
+
+    public void Dispose() => _engine.Dispose();
+
+    [Theory]
+    [InlineData(32 << 20, false, false, 2)]
+    [InlineData(512 << 10, false, false, 12)]
+    [InlineData(32 << 20, true, false, 2)]
+    [InlineData(32 << 20, false, true, 2)]
+    public void The_events_are_those_of_one_query(int planBytes, bool skipsPuts, bool skipsDeletes, int scansMax)
+    {
+        using var view = new CountingView(_engine.OpenView());
+        var watcher = Watch(skipsPuts, skipsDeletes);
+        var reader = new HistoryReader(new ReadableEngine(_engine), planBytes);
+        List<KeyEvent> events = [];
+        while (watcher.Next <= view.Revision)
+        {
+            var batch = Read(reader, watcher, view);
+            Assert.InRange(batch.Events.Sum(found => found.Bytes), 0, BatchBytes);
+            events.AddRange(batch.Events);
+        }
+
+        Assert.InRange(view.Scans, 1, scansMax);
+        Assert.Null(watcher.Plan);
+        var query = new HistoryQuery(Key(100), new byte[1], 1) { SkipsPuts = skipsPuts, SkipsDeletes = skipsDeletes };
+        Assert.Equal(query.Execute(view)!.Events.Select(Show), events.Select(Show));
+    }
+
+    [Fact]
+    public void Plans_share_their_memory_and_give_it_back()
+    {
+        using var view = _engine.OpenView();
+        var reader = new HistoryReader(new ReadableEngine(_engine), 2 * HistoryPlan.BytesMin);
+        var (first, second) = (Watch(), Watch());
+        Read(reader, first, view);
+        Read(reader, second, view);
+        Assert.InRange(first.Plan!.Bytes, 1, HistoryPlan.BytesMin);
+        Assert.Null(second.Plan);
+
+        reader.Release(first);
+        Read(reader, second, view);
+
+        Assert.NotNull(second.Plan);
+    }
+
+    [Fact]
+    public void A_plan_does_not_hide_a_compaction()
+    {
+        var (reader, watcher) = (new HistoryReader(new ReadableEngine(_engine), 32 << 20), Watch());
+        using (var before = _engine.OpenView())
+        {
+            Read(reader, watcher, before);
+        }
+
+        Apply(new Compact(watcher.Next + 1));
+
+        using var view = _engine.OpenView();
+        Assert.Null(reader.Read(watcher, view));
+        Assert.Null(watcher.Plan);
+    }
+
+    private static byte[] Key(int number) => System.Text.Encoding.ASCII.GetBytes($"k{number:d5}");
+
+    private static string Show(KeyEvent found) =>
+        $"{Convert.ToHexString([.. found.Row.Key, .. found.Row.Value])} {found.IsDelete} {found.Revision} "
+        + $"{found.Row.CreateRevision} {found.Row.Version}";
+
+    private static HistoryResult Read(HistoryReader reader, Watcher watcher, IEngineView view)
+    {
+        var batch = reader.Read(watcher, view)!;
+        watcher.Next = batch.CompleteTo + 1;
+        return batch;
+    }
+
+    private Watcher Watch(bool skipsPuts = false, bool skipsDeletes = false) =>
+        new WatchHub(_engine, new ReadableEngine(_engine)).Add(
+            new WatchOptions(Key(100), new byte[1], 1)
+            {
+                SkipsPuts = skipsPuts,
+                SkipsDeletes = skipsDeletes,
+                HistoryBytesMax = BatchBytes,
+            },
+            static _ => { });
+
+    private void Apply(Command command)
+    {
+        var payload = new byte[CommandCodec.Size(command)];
+        CommandCodec.Encode(command, payload);
+        _machine.Apply(new LogEntry(new EntryId(new Term(1), _machine.Applied.Next), EntryKind.Command, payload));
+        _machine.Publish();
+    }
+
+    private sealed class CountingView(IEngineView view) : IEngineView
+    {
+        public int Scans { get; private set; }
+
+        public LogIndex Applied => view.Applied;
+
+        public long Revision => view.Revision;
+
+        public long CompactedRevision => view.CompactedRevision;
+
+        public bool TryGet(ReadOnlySpan<byte> key, long atRevision, out Row row) =>
+            view.TryGet(key, atRevision, out row);
+
+        public void Scan<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
+            where TVisitor : IRowVisitor, allows ref struct => throw new NotSupportedException();
+
+        public void ScanAll<TVisitor>(ref TVisitor visitor)
+            where TVisitor : IRowVisitor, allows ref struct => throw new NotSupportedException();
+
+        public void ScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref TVisitor visitor)
+            where TVisitor : IRowVisitor, allows ref struct
+        {
+            Scans++;
+            view.ScanHistory(range, fromRevision, ref visitor);
+        }
+
+        public void Dispose() => view.Dispose();
+    }
+}
