@@ -52,6 +52,12 @@ public sealed record Persisted(WriteId Id) : Input;
 /// <summary>The state machine has applied every entry up to <paramref name="Index"/>.</summary>
 public sealed record Applied(LogIndex Index) : Input;
 
+/// <summary>
+/// Whether somebody on this node, such as a watcher, waits for other nodes' writes. If not, the leader may send the
+/// commit index with the next entries or tick instead of in a message of its own. Initially true.
+/// </summary>
+public sealed record CommitInterest(bool AwaitsCommits) : Input;
+
 /// <summary>A snapshot of this replica's own state is durable; the log before it is no longer needed.</summary>
 public sealed record SnapshotTaken(SnapshotDescriptor Snapshot) : Input;
 

@@ -63,7 +63,8 @@ public sealed record AppendEntries(
 /// </param>
 /// <param name="Hint">
 /// Refused: where the leader should look next: the follower's last entry with an index at most Previous and a term at
-/// most Previous's term (fast conflict back-up, paper §5.3 end).
+/// most Previous's term (fast conflict back-up, paper §5.3 end). Accepted: the follower's last entry if it has no
+/// <see cref="CommitInterest"/>, else zero. Older builds send zero and ignore the field.
 /// </param>
 /// <param name="HasLostTail">
 /// Refused: the follower acknowledged up to <paramref name="Match"/> in this term, and its log, which ends at

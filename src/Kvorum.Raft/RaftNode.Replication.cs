@@ -40,7 +40,7 @@ public sealed partial class RaftNode
         foreach (var peer in lead.Peers)
         {
             SendEntries(peer);
-            if (isLast || peer.CommitSent < peer.CommitWanted)
+            if ((isLast && peer.AwaitsCommits) || peer.CommitSent < peer.CommitWanted)
             {
                 TellCommit(peer);
             }
@@ -238,7 +238,7 @@ public sealed partial class RaftNode
     }
 
     private AppendReply Accept(NodeId leader, LogIndex match) =>
-        new(_options.Group, _options.Node, leader, _term, true, match, EntryId.Start);
+        new(_options.Group, _options.Node, leader, _term, true, match, AwaitsCommits ? EntryId.Start : _log.Last);
 
     /// <summary>
     /// Skips what the log has, cuts a tail that differs, appends the rest (paper Fig. 2, steps 3 and 4).
@@ -300,6 +300,7 @@ public sealed partial class RaftNode
         }
 
         Invariant.Holds(reply.Match <= _log.Last.Index, "A follower acknowledges only what the leader has.");
+        peer.AwaitsCommits = reply.Hint == EntryId.Start;
         lead.MayCommit |= peer.Acknowledge(reply.Match, _now);
         if (peer.State == ProgressState.Probe)
         {

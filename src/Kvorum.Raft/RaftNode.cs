@@ -82,6 +82,9 @@ public sealed partial class RaftNode
     /// <summary>How far the state machine is known to have come.</summary>
     public LogIndex AppliedIndex => _applied;
 
+    /// <summary>The last <see cref="CommitInterest"/>.</summary>
+    public bool AwaitsCommits { get; private set; } = true;
+
     /// <summary>Whom this replica gave its vote in <see cref="Term"/>.</summary>
     public NodeId? VotedFor => _votedFor;
 
@@ -154,6 +157,7 @@ public sealed partial class RaftNode
             case Propose propose: OnPropose(propose); break;
             case Persisted persisted: OnPersisted(persisted); break;
             case Applied applied: OnApplied(applied.Index); break;
+            case CommitInterest interest: AwaitsCommits = interest.AwaitsCommits; break;
             case ReadBarrier barrier: OnReadBarrier(barrier); break;
             case Fetched { Before.Index.Value: > 0 } fetched: OnFetchedForMending(fetched); break;
             case Fetched fetched when fetched.Peer == Node: OnFetchedToApply(fetched); break;

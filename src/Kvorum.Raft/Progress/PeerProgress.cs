@@ -68,6 +68,9 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     /// <summary>The peer's own clients wait for this index: it is told at once when that is committed.</summary>
     public LogIndex CommitWanted { get; set; }
 
+    /// <summary>The peer's <see cref="CommitInterest"/>, as of its last acknowledgement.</summary>
+    public bool AwaitsCommits { get; set; } = true;
+
     /// <summary>What is being sent in state <see cref="ProgressState.Snapshot"/>.</summary>
     public SnapshotDescriptor? Snapshot { get; private set; }
 
