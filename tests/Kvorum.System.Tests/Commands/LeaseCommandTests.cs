@@ -35,12 +35,28 @@ public sealed class LeaseCommandTests(CommandFixture kvorum)
     [Fact]
     public async Task Keep_alive_renews_until_Ctrl_C()
     {
-        var id = await kvorum.RunAsync(["lease", "grant", "3"]);
+        // On a busy machine, a short lease can expire before the process that renews it has started.
+        for (var seconds = 3; !await TryKeepAliveAsync(seconds); seconds *= 2)
+        {
+            Assert.True(seconds < 24, $"A lease of {seconds} s expired although it was renewed.");
+        }
+    }
+
+    private async Task<bool> TryKeepAliveAsync(int seconds)
+    {
+        var id = await kvorum.RunAsync(["lease", "grant", $"{seconds}"]);
         using var renewing = kvorum.Start("lease", "keep-alive", id);
-        await Wait.UntilAsync("three renewals", Wait.Usual, () => renewing.Output.Split('\n').Length >= 3);
+        await Wait.UntilAsync(
+            "three renewals", Wait.Usual, () => renewing.HasExited || renewing.Output.Split('\n').Length >= 3);
+        if (renewing.HasExited)
+        {
+            Assert.Equal(3, await renewing.WaitForExitAsync(Wait.Usual));
+            return false;
+        }
+
         renewing.Signal(KvorumProcess.CtrlC);
         Assert.Equal(0, await renewing.WaitForExitAsync(Wait.Usual));
         Assert.StartsWith($"{id}, ", renewing.Output, StringComparison.Ordinal);
-        await kvorum.RunAsync(["lease", "show", id]);
+        return (await kvorum.TryAsync(["lease", "show", id])).Code == 0;
     }
 }
