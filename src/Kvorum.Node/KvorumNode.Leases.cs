@@ -145,8 +145,7 @@ public sealed partial class KvorumNode
 
     private Task<RangeResult> ReadAsync(PendingRead pending, CancellationToken cancel)
     {
-        _inbox.Add(pending);
-        _replicaWorker.Wake();
+        WakeForCaller(isAlone: _inbox.Add(pending) == 1);
         return cancel.CanBeCanceled ? Cancellable(pending, cancel) : pending.Task;
     }
 }

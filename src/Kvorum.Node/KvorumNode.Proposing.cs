@@ -140,7 +140,7 @@ public sealed partial class KvorumNode
             ReleaseAfter(pending.Task, cost, outgrowsEntry: cost.TombstoneBytes > 0 || CommandCost.NeedsView(command));
         }
 
-        _replicaWorker.Wake();
+        WakeForCaller(_proposals.HasOneCaller);
         return cancel.CanBeCanceled ? Cancellable(pending, cancel) : pending.Task;
     }
 

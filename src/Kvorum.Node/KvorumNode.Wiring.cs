@@ -163,15 +163,16 @@ public sealed partial class KvorumNode
         };
         var writer = new LogWriter(
             NodeRecovery.Group, _recovery.Wal, _room, _syncs, new Outbox(_transport, _fence.Withholds), _time, Metrics,
-            Post, PrepareSegment)
+            Report, PrepareSegment)
         {
             Logger = _logger,
             Observer = _options.Observer,
         };
         var applier = new Applier(
-            machine, _watches, _watchWorker.Wake, machine.Kept?.Entry ?? state.Snapshot?.LastIncluded ?? EntryId.Start,
+            machine, _watches, () => _watchWorker.Wake(Handoff.AfterTurn),
+            machine.Kept?.Entry ?? state.Snapshot?.LastIncluded ?? EntryId.Start,
             EngineSnapshots.MembersOf(machine, state.Membership), _recovery.Snapshots, _proposals, _pendingReads,
-            NewCompletions(), _time, Metrics, Post)
+            NewCompletions(), _time, Metrics, Report)
         {
             Readable = _readable,
             Auth = _auth,

@@ -187,7 +187,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
 
         _inbox.AddMessage(new Receive(message), frame.Length);
-        _replicaWorker.Wake();
+        _replicaWorker.Wake(Handoff.AfterTurn);
         return true;
     }
 
@@ -196,6 +196,16 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _inbox.Add(input);
         _replicaWorker.Wake();
     }
+
+    /// <summary>The same at the end of a worker's turn, whose thread may then run the replica's.</summary>
+    private void Report(Input input)
+    {
+        _inbox.Add(input);
+        _replicaWorker.Wake(Handoff.AfterTurn);
+    }
+
+    /// <summary>A lone caller runs the replica's turn itself; concurrent callers share one.</summary>
+    private void WakeForCaller(bool isAlone) => _replicaWorker.Wake(isAlone ? Handoff.Now : Handoff.AfterCallers);
 
     private void PrepareSegment()
     {
@@ -260,7 +270,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private long DeadlineTick(TimeSpan timeout)
     {
         var now = _running?.Now ?? _mending?.Now ?? 0;
-        return now + 1 + Math.Max(1, timeout.Ticks / _options.TickInterval.Ticks);
+        return now + _clock.Due + 1 + Math.Max(1, timeout.Ticks / _options.TickInterval.Ticks);
     }
 
     private static async Task<TResult> Cancellable<TResult>(TaskCompletionSource<TResult> pending, CancellationToken cancel)

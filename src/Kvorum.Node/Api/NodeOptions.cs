@@ -85,8 +85,11 @@ public sealed record NodeOptions
     /// </summary>
     public ulong TrailingEntries { get; init; } = 10_000;
 
-    /// <summary>Size of one log segment. Default 64 MiB.</summary>
+    /// <summary>Largest size of a log segment. Default 64 MiB.</summary>
     public long WalSegmentBytes { get; init; } = 64L * 1024 * 1024;
+
+    /// <summary>False only in simulations: the node asks for the commit index at once, as older builds do.</summary>
+    internal bool DefersCommitNotices { get; init; } = true;
 
     /// <summary>
     /// The most bytes of snapshots sent to peers per second, over all of them, so that bringing one up to date leaves

@@ -155,10 +155,10 @@ internal sealed class Applier
     /// <summary>Whether the engine had maintenance left to do after the last turn. From any thread.</summary>
     public bool HasMaintenance => _hasMaintenance;
 
-    /// <summary>Applies all that waits. Returns whether the engine has maintenance left to do.</summary>
+    /// <summary>Applies all that waits. Returns whether entries or maintenance are left for another turn.</summary>
     public bool Turn()
     {
-        while (true)
+        for (var hasApplied = false; ; hasApplied = true)
         {
             if (IsShortOfMemory && IsStateCaptured())
             {
@@ -169,6 +169,11 @@ internal sealed class Applier
             List<ApplierQuestion> questions = [];
             lock (_lock)
             {
+                if (hasApplied && !_next.IsEmpty)
+                {
+                    return true; // The workers that this turn has woken may be waiting for its end.
+                }
+
                 if (_questions.Count > 0)
                 {
                     (questions, _questions) = (_questions, questions);

@@ -98,12 +98,13 @@ internal sealed class LogWriter
         }
     }
 
-    /// <summary>Writes, syncs once, sends, reports. Returns when nothing waits, or no room is left.</summary>
+    /// <summary>Writes, syncs once, sends, reports. A batch that was waiting for disk space goes first.</summary>
     public void Turn()
     {
-        while (true)
+        for (var isHeld = true; isHeld;)
         {
-            if (!_room.IsBlocked)
+            isHeld = _room.IsBlocked;
+            if (!isHeld)
             {
                 lock (_lock)
                 {

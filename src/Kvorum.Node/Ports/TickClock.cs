@@ -11,6 +11,9 @@ internal sealed class TickClock(TimeProvider time, TimeSpan interval)
     private readonly long _interval = Math.Max(1, (long)((Int128)interval.Ticks * time.TimestampFrequency / TimeSpan.TicksPerSecond));
     private long _last = time.GetTimestamp();
 
+    /// <summary>What <see cref="TakeTicks"/> would return. Any thread.</summary>
+    public long Due => Math.Clamp((time.GetTimestamp() - Volatile.Read(ref _last)) / _interval, 0, TicksMax);
+
     /// <summary>Ticks that passed since the last call.</summary>
     public int TakeTicks()
     {

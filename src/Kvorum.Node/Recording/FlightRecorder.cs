@@ -45,7 +45,7 @@ internal sealed class FlightRecorder
     private static Input Shape(Input input) => input switch
     {
         Tick or Persisted or Applied or ReadBarrier or ConnectionLost or ConnectionMade => input,
-        Propose propose => new Seen($"Propose {propose.Commands.Length} commands as {propose.RequestId}"),
+        Propose propose => new SeenProposal(propose.Commands.Length, propose.RequestId),
         Fetched fetched => new Seen($"Fetched {fetched.Entries.Length} entries for {fetched.Peer}"),
         ChunkRead chunk => new Seen($"ChunkRead for {chunk.Peer} at {chunk.Offset}, {chunk.Data.Length} bytes"),
         Receive { Message: var message } => new SeenMessage(message),
@@ -56,6 +56,11 @@ internal sealed class FlightRecorder
     private sealed record Seen(string Text) : Input
     {
         public override string ToString() => Text;
+    }
+
+    private sealed record SeenProposal(int Commands, ulong RequestId) : Input
+    {
+        public override string ToString() => $"Propose {Commands} commands as {RequestId}";
     }
 
     private sealed record SeenMessage : Input

@@ -103,6 +103,10 @@ internal sealed class Replica
         var ticks = _clock.TakeTicks();
         var role = _raft.Role;
         var leader = _raft.Leader;
+        if (Parts.Options.DefersCommitNotices && _raft.AwaitsCommits != Volatile.Read(ref _metrics.Watchers) > 0)
+        {
+            Step(new CommitInterest(!_raft.AwaitsCommits));
+        }
 
         // Messages before ticks: after a pause a leader's sign of life is read before the timeout is believed.
         foreach (var input in _inputs)
@@ -289,8 +293,7 @@ internal sealed class Replica
         _roundTrips?.OnSent(effects.Send);
         if (effects.Write != WriteId.None || effects.SendAfterSync.Count > 0)
         {
-            _writer.Add(effects);
-            _writerWorker.Wake();
+            Write(effects);
         }
 
         // Who waits for an entry is known before the entry can be applied.
@@ -308,7 +311,7 @@ internal sealed class Replica
         if (effects.Apply.Count > 0)
         {
             _applier.Add(effects.Apply);
-            _applierWorker.Wake();
+            _applierWorker.Wake(Handoff.AfterTurn);
         }
 
         for (var i = 0; i < effects.Reads.Count; i++)
@@ -329,6 +332,20 @@ internal sealed class Replica
 
         Compact(input, effects);
         return proposed;
+    }
+
+    /// <summary>A follower syncs on the thread that received the entries; a leader's readers keep reading.</summary>
+    private void Write(Effects effects)
+    {
+        _writer.Add(effects);
+        if (_raft.Role is Role.Leader)
+        {
+            _writerWorker.Wake();
+        }
+        else
+        {
+            _writerWorker.Wake(Handoff.AfterTurn);
+        }
     }
 
     /// <summary>

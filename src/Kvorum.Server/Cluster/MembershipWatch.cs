@@ -36,7 +36,10 @@ internal sealed class MembershipWatch(
         {
             while (!_removed.Task.IsCompleted)
             {
-                await Task.Delay(Interval, time, stop).ConfigureAwait(false);
+                // A lone member cannot be removed, so it need not wake an idle process as often.
+                var isAlone = node.Status is { Role: NodeRole.Leader, Members.Count: 1 } status && !IsToldWrong(status)
+                    && _noteFormat >= status.RequiredVersion;
+                await Task.Delay(isAlone ? 4 * Interval : Interval, time, stop).ConfigureAwait(false);
                 LookForRemoval();
                 UpdateNoteFormat();
                 await TellAddressesAsync(stop).ConfigureAwait(false);

@@ -7,6 +7,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
@@ -15,7 +16,7 @@ namespace Kvorum.Server;
 /// <summary>Builds the two Kestrel hosts: one for clients, one for peers.</summary>
 /// <remarks>
 /// Two, because a server that stops must refuse clients first and keep its peers until leadership is handed over; and
-/// because only peer connections may run our code directly on the socket's thread, which never blocks there.
+/// because peer connections have a transport of their own.
 /// </remarks>
 internal static class Listeners
 {
@@ -83,11 +84,8 @@ internal static class Listeners
         var places = AddPlaces(builder);
         var tls = new TlsListener(
             TlsPort.Peers, transport.Options.Tls, loggers.CreateLogger<TlsListener>(), TimeProvider.System);
-        builder.WebHost.UseSockets(sockets =>
-        {
-            sockets.UnsafePreferInlineScheduling = true;
-            sockets.WaitForDataBeforeAllocatingBuffer = false;
-        });
+        builder.Services.RemoveAll<IConnectionListenerFactory>();
+        builder.Services.AddSingleton<IConnectionListenerFactory>(new PeerListener.Factory());
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.Limits.MaxConcurrentConnections = PeerLimits.ConnectionsMax;

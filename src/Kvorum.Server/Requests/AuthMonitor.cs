@@ -13,6 +13,9 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>Without a root user, authentication is off and there is nothing to revoke.</summary>
+    private static readonly TimeSpan IntervalWithoutRoot = TimeSpan.FromMilliseconds(500);
+
     private readonly ConcurrentDictionary<Subscription, Action> _subscribers = new();
 
     /// <param name="changed">Must not block. It may run once more after the subscription is disposed.</param>
@@ -38,13 +41,14 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
                 }
             }
 
-            if (state.MemberSecret == 0 && proposal.IsCompleted && state.FindUser("root") is not null
-                && gate.Status.Role is NodeRole.Leader)
+            var hasRoot = state.FindUser("root") is not null;
+            if (state.MemberSecret == 0 && proposal.IsCompleted && hasRoot && gate.Status.Role is NodeRole.Leader)
             {
                 proposal = CreateMemberSecretAsync();
             }
 
-            await Task.Delay(Interval, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(hasRoot ? Interval : IntervalWithoutRoot, time, stop)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

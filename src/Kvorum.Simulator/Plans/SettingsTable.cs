@@ -55,6 +55,9 @@ internal static class SettingsTable
         new(
             "snapshot-chunks-inflight", s => s.SnapshotChunksInflightMax,
             (s, v) => s with { SnapshotChunksInflightMax = (int)v }, Min: 1, Max: 64),
+        new(
+            "defers-commit-notices", s => s.DefersCommitNotices ? 1 : 0,
+            (s, v) => s with { DefersCommitNotices = v != 0 }, Max: 1),
         new("trailing-entries", s => s.TrailingEntries, (s, v) => s with { TrailingEntries = (int)v }),
         new(
             "session-idle-us", s => s.SessionIdle,

@@ -29,6 +29,9 @@ public sealed record SimSettings
 
     public long WalSegmentBytes { get; init; } = 64 * 1024;
 
+    /// <summary>Followers without watchers let the commit index wait for the next entries or tick.</summary>
+    public bool DefersCommitNotices { get; init; }
+
     public long SnapshotLogBytes { get; init; } = 32 * 1024;
 
     public int SnapshotChunkBytesMax { get; init; } = 4 * 1024;

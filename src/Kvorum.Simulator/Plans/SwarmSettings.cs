@@ -75,6 +75,8 @@ internal static class SwarmSettings
         settings = Watchers(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 3), settings);
         settings = Upgrades(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 38), settings, isCalm);
         settings = Auth(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 39), settings);
+        var notices = new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 40);
+        settings = settings with { DefersCommitNotices = notices.Below(4) != 0 };
         return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
     }
 

@@ -351,6 +351,7 @@ internal sealed class SimNode
             LeaseCheckpointInterval = TimeSpan.FromMicroseconds(settings.LeaseCheckpoint),
             WatchRecentEventsMax = 64,
             WatchQueuedEventsMax = 8,
+            DefersCommitNotices = settings.DefersCommitNotices && !IsOldBuild,
             Observer = process,
             SupportedVersion = IsOldBuild ? ClusterVersion.Initial : ClusterVersion.Latest,
         };

@@ -25,6 +25,49 @@ public sealed class PeerTransportTests
     }
 
     [Fact]
+    public async Task Frames_keep_arriving_while_a_turn_blocks_the_thread_that_read_the_first()
+    {
+        var (first, second) = await StartPairAsync();
+        await using var _ = first;
+        await using var __ = second;
+        var executor = new Node.ThreadExecutor();
+        var blocked = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var release = new SemaphoreSlim(0);
+        var disk = executor.Attach("disk", () =>
+        {
+            blocked.TrySetResult(Thread.CurrentThread.Name == "peer reader");
+            release.Wait();
+        });
+        second.Accepts = frame =>
+        {
+            if (Thread.CurrentThread.Name == "peer reader" && !blocked.Task.IsCompleted)
+            {
+                disk.Wake(Node.Handoff.AfterTurn);
+            }
+
+            return true;
+        };
+
+        // A frame that overtakes the end of the handshake is delivered by another thread.
+        for (var number = 0; !blocked.Task.IsCompleted && number < 1_000; number++)
+        {
+            first.Transport.Send(2, Numbered(number));
+            await Task.WhenAny(second.NextFrameAsync(), blocked.Task);
+        }
+
+        Assert.True(await blocked.Task.WaitAsync(TestNode.Patience, TestContext.Current.CancellationToken));
+        var ticker = executor.Attach("ticker", () => { }, TimeSpan.FromMilliseconds(10));
+        SendNumbers(first, 2, 5_000, 100);
+        while (!(await second.NextFrameAsync()).Frame.SequenceEqual(Numbered(5_099)))
+        {
+        }
+
+        release.Release(2);
+        disk.Stop();
+        ticker.Stop();
+    }
+
+    [Fact]
     public async Task Three_nodes_hear_each_other()
     {
         var ports = TestNode.FreePorts(3);

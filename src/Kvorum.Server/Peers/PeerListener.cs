@@ -1,0 +1,61 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+
+namespace Kvorum.Server;
+
+/// <summary>Kestrel's transport for the peer port: accepts <see cref="PeerConnection"/>s.</summary>
+internal sealed class PeerListener(Socket socket) : IConnectionListener
+{
+    private const int Backlog = 512;
+
+    public EndPoint EndPoint { get; } = socket.LocalEndPoint!; // It is bound.
+
+    public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
+    {
+        while (true)
+        {
+            Socket? accepted = null;
+            try
+            {
+                accepted = await socket.AcceptAsync(cancellationToken).ConfigureAwait(false);
+                return new PeerConnection(accepted);
+            }
+            catch (Exception error) when (error is ObjectDisposedException
+                or SocketException { SocketErrorCode: SocketError.OperationAborted })
+            {
+                return null;
+            }
+            catch (Exception error) when (error is SocketException or IOException or OutOfMemoryException)
+            {
+                accepted?.Dispose(); // It was reset in the backlog, or no thread could start. A peer dials again.
+            }
+        }
+    }
+
+    public ValueTask UnbindAsync(CancellationToken cancellationToken = default) => DisposeAsync();
+
+    public ValueTask DisposeAsync()
+    {
+        socket.Dispose();
+        return default;
+    }
+
+    public sealed class Factory : IConnectionListenerFactory
+    {
+        public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken)
+        {
+            try
+            {
+                var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
+                socket.Listen(Backlog);
+                return new(new PeerListener(socket));
+            }
+            catch (SocketException error) when (error.SocketErrorCode is SocketError.AddressAlreadyInUse)
+            {
+                throw new AddressInUseException(error.Message, error);
+            }
+        }
+    }
+}
