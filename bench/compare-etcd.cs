@@ -1,276 +1,386 @@
-#:project ../src/Kvorum.Cli/Kvorum.Cli.csproj
 #:property RestorePackagesWithLockFile=false
 #:property PublishAot=false
 
-// Kvorum beside etcd, three nodes each, by turns under the same load:
+// Kvorum beside etcd, by turns, under etcd's own load generator:
 //
-//   dotnet run -c Release bench/compare-etcd.cs [rounds, default 5]
+//   dotnet run -c Release bench/compare-etcd.cs [rounds, default 5] [page] [cluster] [reads] [chart] [node]
 //
-// Needs 'etcd' in the PATH. Both clusters start in new directories under the current one, on loopback, with their own
-// defaults; both sync before they acknowledge. First each takes 400,000 puts over 100,000 keys, which weighs and warms
-// it. Then every load runs on one and on the other, round after round; the one that is not measured is idle, not
-// stopped: a stopped cluster would begin with an election. The medians go into docs/benchmarks.md, between its two
-// markers.
+// Needs 'etcd', 'etcdctl' and etcd's 'benchmark' in the PATH, and the published program as KVORUM_BINARY (default
+// out/kvorum). Both stores run on loopback with their defaults, in new directories under the current one, and sync
+// before they acknowledge. The medians replace the marked tables of the page (default docs/benchmarks.md).
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 
-const string Begin = "<!-- compare-etcd -->";
-const string End = "<!-- /compare-etcd -->";
-const int FirstPort = 24700;
-const int Seconds = 4;
+const string Put = "put --key-size 8 --val-size 256 --key-space-size 100000 --sequential-keys";
+const string Read = "range a";
 
-var rounds = args.Length > 0 ? int.Parse(args[0], CultureInfo.InvariantCulture) : 5;
+CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
+var rounds = args.Length > 0 ? int.Parse(args[0], null) : 5;
 var page = args.Length > 1 ? args[1] : Path.Combine("docs", "benchmarks.md");
-if (!File.Exists(page))
+var parts = args.Length > 2 ? args[2..] : ["cluster", "reads", "chart", "node"];
+if (parts.Any(part => part != "node"))
 {
-    Console.Error.WriteLine($"Expected {page} with the markers of the table: run this in the repository's root.");
-    return 2;
+    using Store kvorum = new(isEtcd: false, nodes: 3), etcd = new(isEtcd: true, nodes: 3);
+    Store[] both = [kvorum, etcd];
+    Array.ForEach(both, store => store.Load($"{Put} --clients 1000 --conns 100", 400_000));
+    Run("cluster", () => Cluster(both));
+    Run("reads", () => Reads(both));
+    Run("chart", () => Chart(both));
 }
 
-// Name, what 'kvorum bench' is asked for, and what is wanted: times the throughput, and shares of latency and CPU.
-Load[] loads =
-[
-    new("put, 1 client, on the leader", "--op put --clients 1 --via leader", Latency: 1 / 2.0),
-    new("put, 1,000 clients", "--op put --clients 1000", Throughput: 2, Cpu: 1 / 4.0),
-    new("linearizable range, 1 client, on the leader", "--op range --clients 1 --via leader"),
-    new("linearizable range, 1,000 clients", "--op range --clients 1000", Throughput: 3, Cpu: 1 / 6.0),
-    new("local range, 1,000 clients", "--op range-local --clients 1000"),
-    new("txn, 1,000 clients", "--op txn --clients 1000"),
-    new("one put in five, else ranges, 1,000 clients", "--op mixed --clients 1000"),
-    new("one writer, 100 watchers", "--op watch --clients 100"),
-];
+Run("node", OneNode);
 
-// Not among the temporary files: these may be in memory, where a sync costs nothing.
-var directory = Directory.CreateDirectory($"kvorum-bench-compare-{Environment.ProcessId}").FullName;
-var load0 = LoadAverage();
-var kvorum = new Cluster("Kvorum", FirstPort, (name, client, peer, all) =>
-(
-    Cluster.Binary,
-    $"serve --name {name} --data-dir {directory}/k{name} --listen-client-urls {client} --listen-peer-urls {peer} "
-        + $"--initial-cluster {all} --log-level error"
-));
-var etcd = new Cluster("etcd", FirstPort + 50, (name, client, peer, all) =>
-(
-    "etcd",
-    $"--name {name} --data-dir {directory}/e{name} --listen-client-urls {client} --advertise-client-urls {client} "
-        + $"--listen-peer-urls {peer} --initial-advertise-peer-urls {peer} --initial-cluster {all} "
-        + $"--logger zap --log-outputs {directory}/e{name}.log"
-));
-try
+void Run(string part, Func<string> measure)
 {
-    Cluster[] both = [kvorum, etcd];
-    foreach (var cluster in both)
+    if (parts.Contains(part))
     {
-        cluster.Start();
-        cluster.WaitForLeader();
-        _ = cluster.Measure("--op put --clients 1000 --total 400000 --keys 100000");
-        cluster.PeakBytes = cluster.ReadPeakBytes();
-        Console.WriteLine($"{cluster.Name}: at most {cluster.PeakBytes >> 20} MiB per node after 400,000 puts");
+        var table = measure();
+        Console.WriteLine(table);
+        var (begin, end) = ($"<!-- {part} -->", $"<!-- /{part} -->");
+        var text = File.ReadAllText(page).Split([begin, end], StringSplitOptions.None);
+        File.WriteAllText(page, text is [var before, _, var after]
+            ? $"{before}{begin}\n{table}\n{end}{after}"
+            : throw new InvalidDataException($"{page}: expected the markers {begin} and {end}."));
+    }
+}
+
+// Who goes first alternates, so that neither always finds what the other left in the caches.
+List<T>[] ByTurns<T>(Store[] both, Func<Store, T> measure)
+{
+    List<T>[] results = [[], []];
+    for (var turn = 0; turn < 2 * rounds; turn++)
+    {
+        var side = (turn + (turn / 2)) % 2;
+        results[side].Add(measure(both[side]));
     }
 
-    for (var round = 0; round < rounds; round++)
+    return results;
+}
+
+string Cluster(Store[] both)
+{
+    var peak = both.Select(store => new List<double> { store.Memory("VmHWM") }).ToArray();
+    var put = ByTurns(both, store => store.Load(Put, 2_000));
+    var puts100 = ByTurns(both, store => store.Load($"{Put} --clients 100 --conns 100", 15_000, atLeader: false));
+    var puts1000 = ByTurns(both, store => store.Load($"{Put} --clients 1000 --conns 100", 40_000));
+    Array.ForEach(both, store => store.Settle());
+    var read = ByTurns(both, store => store.Load(Read, 3_000));
+    var reads = ByTurns(both, store => store.Load($"{Read} --clients 1000 --conns 100", 40_000, atLeader: false));
+    return Table(
+        Row("put, 1 caller: median latency (µs)", put, result => result.Median, "≤ 0.45"),
+        Row("put, 1 caller: server CPU (µs)", put, result => result.Cpu, "≤ 0.5"),
+        Row("put, 100 callers on 100 connections: per second", puts100, result => result.Rate, "≥ 2.5"),
+        Row("put, 1,000 callers at the leader: per second", puts1000, result => result.Rate, "≥ 3"),
+        Row("put, 1,000 callers at the leader: server CPU (µs)", puts1000, result => result.Cpu, "≤ 0.18"),
+        Row("linearizable read, 1 caller: median latency (µs)", read, result => result.Median, "≤ 0.45"),
+        Row("linearizable read, 1,000 callers: per second", reads, result => result.Rate, "≥ 6"),
+        Row("linearizable read, 1,000 callers: generator CPU (µs)", reads, result => result.ClientCpu),
+        Row("peak memory of the largest node (MiB)", peak, mebibytes => mebibytes, "≤ 0.7"));
+}
+
+// etcd's read rate depends on its last batch of writes, and Kvorum's on the cost of the generator.
+string Reads(Store[] both)
+{
+    List<string> rows = [];
+    foreach (var (isOwn, isSettled) in new[] { (false, true), (true, true), (true, false) })
     {
-        foreach (var load in loads)
-        {
-            // Who is first changes, so that neither always finds what the other left in the disk's cache.
-            foreach (var cluster in round % 2 == 0 ? both : [etcd, kvorum])
-            {
-                var result = cluster.Measure($"{load.Arguments} --seconds {Seconds} --keys 10000");
-                load.ResultsOf(cluster.Name).Add(result);
-                Console.WriteLine(
-                    $"{round + 1}/{rounds} {load.Name,-45} {cluster.Name,-7} {result.Rate,9:N0}/s  "
-                    + $"{result.Median,10:N0} µs  {result.ServerCpu,8:N1} µs CPU  {result.Failed} failed");
-            }
-        }
+        Array.ForEach(both, store => store.LoadWithKvorum("--op put --clients 1000 --total 10000"));
+        Array.ForEach(isSettled ? both : [], store => store.Settle());
+        var rates = ByTurns(both, store => isOwn
+            ? store.LoadWithKvorum("--op range --clients 1000 --total 40000 --filled")
+            : store.Load($"{Read} --clients 1000 --conns 100", 40_000, atLeader: false).Rate);
+        var name = $"{(isOwn ? "`kvorum bench`" : "etcd's generator")}, after {(isSettled ? "single" : "many")} writes";
+        rows.Add(Row($"reads per second: {name}", rates, rate => rate));
     }
 
-    Write(Table());
-}
-finally
-{
-    kvorum.Stop();
-    etcd.Stop();
-    Directory.Delete(directory, recursive: true);
+    return Table([.. rows]);
 }
 
-return 0;
-
-string Table()
+string Chart(Store[] both)
 {
-    var text = new StringBuilder();
-    text.AppendLine(CultureInfo.InvariantCulture, $"""
-        {DateTime.Now:yyyy-MM-dd}, {Environment.ProcessorCount} cores, load average {load0} before and {LoadAverage()}
-        after; medians of {rounds} rounds of {Seconds} s. CPU is that of all three servers, per call. Ratios are
-        Kvorum's figure by etcd's; in brackets what was aimed at.
+    int[] callers = [1, 4, 16, 64, 256, 1000];
+    var points = callers.Select(count => ByTurns(both, store => store.Load(
+        $"{Put} --clients {count} --conns {Math.Min(count, 100)}", Math.Min(1_000 * count, 15_000)))).ToArray();
+    var rateMax = Math.Ceiling(points.Max(point => point.Max(side => Median(side, result => result.Rate))) / 5e3) * 5e3;
+    var svg = new StringBuilder("""
+        <svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 720 380" font-family="sans-serif" font-size="13">
+        <rect width="720" height="380" fill="#fff"/><text x="330" y="372">puts per second</text>
+        <text x="70" y="18">Put latency: median (solid, with the number of callers) and 99th percentile (dashed)</text>
 
-        | Load | Calls/s: Kvorum | etcd | Ratio | Median: Kvorum | etcd | Ratio | CPU per call: Kvorum | etcd | Ratio |
-        | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |
         """);
-    foreach (var load in loads)
+    foreach (var millis in new[] { 1, 10, 100 })
     {
-        var ours = load.ResultsOf("Kvorum");
-        var theirs = load.ResultsOf("etcd");
-        text.AppendLine(
-            $"| {load.Name} "
-            + Cells(ours, theirs, result => result.Rate, rate => $"{rate:N0}", load.Throughput, "≥")
-            + Cells(ours, theirs, result => result.Median, Duration, load.Latency, "≤")
-            + Cells(ours, theirs, result => result.ServerCpu, Duration, load.Cpu, "≤")
-            + "|");
+        svg.Append($"<path d='M70 {Y(millis * 1e3)}H690' stroke='#ddd'/>");
+        svg.AppendLine($"<text x='62' y='{Y(millis * 1e3) + 4}' text-anchor='end'>{millis} ms</text>");
     }
 
-    text.AppendLine();
-    text.AppendLine(CultureInfo.InvariantCulture, $"""
-        Peak memory of the largest node after 400,000 puts over 100,000 keys: Kvorum {kvorum.PeakBytes >> 20} MiB, etcd
-        {etcd.PeakBytes >> 20} MiB. Failed calls: Kvorum {Failed("Kvorum")}, etcd {Failed("etcd")}.
-        """);
-    return text.ToString();
+    for (var rate = 0; rate <= rateMax; rate += 5_000)
+    {
+        svg.Append($"<path d='M{X(rate)} 30V335' stroke='#ddd'/>");
+        svg.AppendLine($"<text x='{X(rate)}' y='352' text-anchor='middle'>{rate:N0}</text>");
+    }
+
+    foreach (var (side, name, colour) in new[] { (0, "Kvorum", "#0b62a4"), (1, "etcd", "#b3541e") })
+    {
+        var line = points.Select(point => (
+            X: X(Median(point[side], result => result.Rate)), Median: Y(Median(point[side], result => result.Median)),
+            P99: Y(Median(point[side], result => result.P99)))).ToArray();
+        svg.AppendLine($"<g fill='{colour}'><text x='620' y='{300 + (20 * side)}' font-weight='bold'>{name}</text>");
+        var pen = $"<polyline fill='none' stroke='{colour}' stroke-width='2'";
+        svg.AppendLine($"{pen} points='{string.Join(' ', line.Select(at => $"{at.X},{at.Median}"))}'/>");
+        svg.Append($"{pen} stroke-dasharray='4' points='{string.Join(' ', line.Select(at => $"{at.X},{at.P99}"))}'/>");
+        svg.AppendJoin("", line.Zip(callers, (at, count) =>
+            $"\n<circle cx='{at.X}' cy='{at.Median}' r='3'/><text x='{at.X + 5}' y='{at.Median + 14}'>{count}</text>"));
+        svg.AppendLine("</g>");
+    }
+
+    var images = Directory.CreateDirectory(Path.Combine(Path.GetDirectoryName(page) ?? "", "images"));
+    File.WriteAllText(Path.Combine(images.FullName, "latency.svg"), $"{svg}</svg>\n");
+    return "![Put latency against throughput for Kvorum and etcd, from 1 to 1,000 callers](images/latency.svg)";
+
+    int X(double rate) => (int)(70 + (620 * rate / rateMax));
+
+    static int Y(double micros) => (int)(335 - (100 * Math.Log10(micros / 300)));
 }
 
-long Failed(string name) => loads.Sum(load => load.ResultsOf(name).Sum(result => result.Failed));
-
-static string Cells(
-    List<Result> ours, List<Result> theirs, Func<Result, double> figure, Func<double, string> text, double? goal,
-    string sign)
+string OneNode()
 {
-    var (a, b) = (MedianOf(ours.Select(figure)), MedianOf(theirs.Select(figure)));
-    var aim = goal is { } wanted ? string.Create(CultureInfo.InvariantCulture, $" ({sign} {wanted:0.##})") : "";
-    return string.Create(CultureInfo.InvariantCulture, $"| {text(a)} | {text(b)} | {a / b:0.00}{aim} ");
+    using Store kvorum = new(isEtcd: false, nodes: 1), etcd = new(isEtcd: true, nodes: 1);
+    Store[] both = [kvorum, etcd];
+    var starts = ByTurns(both, store => store.Restart());
+    Thread.Sleep(TimeSpan.FromSeconds(3));
+    var before = both.Select(store => store.ThreadMicros()).ToArray();
+    Thread.Sleep(TimeSpan.FromSeconds(10));
+    var idleCpu = both.Zip(before, (store, micros) => new List<double> { (store.ThreadMicros() - micros) / 10 })
+        .ToArray();
+    var idleMemory = both.Select(store => new List<double> { store.Memory("VmRSS") }).ToArray();
+    var disk = both.Select(store => new List<double> { store.DiskMebibytes }).ToArray();
+    foreach (var store in both)
+    {
+        store.Load("txn-put --txn-ops 125 --key-size 8 --val-size 256 --key-space-size 500000 --clients 8", 4_000);
+        store.Control("put last the-last-event");
+    }
+
+    var snapshots = ByTurns(both, store => Millis(() => store.Control($"snapshot save {store.Home}/saved.db")));
+    var watches = ByTurns(both, store => Millis(() => store.WatchUntil("the-last-event"u8)));
+    return Table(
+        Row("first response after the start (ms)", starts, start => start.Response, "< 1"),
+        Row("first write after the start (ms)", starts, start => start.Write, "< 1"),
+        Row("idle memory (MiB)", idleMemory, mebibytes => mebibytes, "30 MiB"),
+        Row("idle CPU (µs per second)", idleCpu, micros => micros, "≤ 1"),
+        Row("empty data directory (MiB)", disk, mebibytes => mebibytes),
+        Row("500,000 keys: `etcdctl snapshot save` (ms)", snapshots, millis => millis, "≤ 1"),
+        Row("500,000 keys: `etcdctl watch` from revision 1 (ms)", watches, millis => millis, "≤ 0.7"));
 }
 
-static string Duration(double microseconds) => microseconds < 1000
-    ? string.Create(CultureInfo.InvariantCulture, $"{microseconds:0.#} µs")
-    : string.Create(CultureInfo.InvariantCulture, $"{microseconds / 1000:0.0} ms");
-
-static double MedianOf(IEnumerable<double> figures)
+static double Millis(Action action)
 {
-    var sorted = figures.Order().ToArray();
+    var watch = Stopwatch.StartNew();
+    action();
+    return watch.Elapsed.TotalMilliseconds;
+}
+
+static string Table(params string[] rows) =>
+    $"| Measure | Kvorum | etcd | Ratio | Target |\n|---|---:|---:|---:|---:|\n{string.Join('\n', rows)}";
+
+static string Row<T>(string name, List<T>[] sides, Func<T, double> figure, string target = "")
+{
+    var (ours, theirs) = (Median(sides[0], figure), Median(sides[1], figure));
+    var all = sides.Select(side => string.Join(' ', side.Select(result => $"{figure(result):F0}")));
+    Console.Error.WriteLine($"{name}: {string.Join(" / ", all)}");
+    return $"| {name} | {ours:N0} | {theirs:N0} | {ours / theirs:0.00} | {target} |";
+}
+
+static double Median<T>(List<T> results, Func<T, double> figure)
+{
+    var sorted = results.Select(figure).Order().ToArray();
     return (sorted[(sorted.Length - 1) / 2] + sorted[sorted.Length / 2]) / 2;
 }
 
-static string LoadAverage() => File.ReadAllText("/proc/loadavg").Split(' ')[0];
+/// <summary>Calls per second, and microseconds: latencies, and CPU time per call.</summary>
+internal sealed record Result(double Rate, double Median, double P99, double Cpu, double ClientCpu);
 
-void Write(string table)
+/// <summary>The processes of one cluster.</summary>
+internal sealed class Store : IDisposable
 {
-    Console.WriteLine(table);
-    var text = File.ReadAllText(page);
-    var begin = text.IndexOf(Begin, StringComparison.Ordinal) + Begin.Length;
-    var end = text.IndexOf(End, StringComparison.Ordinal);
-    if (begin < Begin.Length || end < begin)
-    {
-        throw new InvalidDataException($"{page}: expected the markers {Begin} and {End}.");
-    }
+    private const string Entry = """{"key":"YQ==","value":"YQ=="}""";
 
-    File.WriteAllText(page, $"{text[..begin]}\n{table}{text[end..]}");
-}
+    private static readonly string Kvorum = Environment.GetEnvironmentVariable("KVORUM_BINARY") ?? "out/kvorum";
+    private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
 
-/// <summary>One kind of load, with what was aimed at: ratios of Kvorum's figure to etcd's.</summary>
-internal sealed record Load(
-    string Name, string Arguments, double? Throughput = null, double? Latency = null, double? Cpu = null)
-{
-    private readonly Dictionary<string, List<Result>> _results = new() { ["Kvorum"] = [], ["etcd"] = [] };
-
-    public List<Result> ResultsOf(string cluster) => _results[cluster];
-}
-
-/// <summary>Calls per second, and microseconds.</summary>
-internal sealed record Result(double Rate, double Median, double ServerCpu, long Failed);
-
-/// <summary>Three processes of one kind.</summary>
-internal sealed class Cluster(
-    string name, int firstPort, Func<string, string, string, string, (string Program, string Arguments)> lineOf)
-{
-    private const int Nodes = 3;
     private readonly List<Process> _processes = [];
+    private readonly bool _isEtcd;
+    private readonly int[] _ports;
 
-    /// <summary>The program that lies beside this one.</summary>
-    public static string Binary { get; } = Environment.GetEnvironmentVariable("KVORUM_BINARY")
-        ?? Path.Combine(AppContext.BaseDirectory, "kvorum");
-
-    public string Name => name;
-
-    public long PeakBytes { get; set; }
-
-    private string Endpoints => string.Join(',', Enumerable.Range(0, Nodes).Select(Client));
-
-    public void Start()
+    public Store(bool isEtcd, int nodes)
     {
-        var all = string.Join(',', Enumerable.Range(0, Nodes).Select(i => $"n{i + 1}={Peer(i)}"));
-        for (var i = 0; i < Nodes; i++)
+        _isEtcd = isEtcd;
+        _ports = [.. Enumerable.Range(0, nodes).Select(node => (isEtcd ? 24750 : 24700) + (10 * node))];
+
+        // Not among the temporary files: these may be in memory, where a sync costs nothing.
+        Home = Path.GetFullPath($"kvorum-bench-compare-{Environment.ProcessId}-{_ports[0]}");
+        try
         {
-            var (program, arguments) = lineOf($"n{i + 1}", Client(i), Peer(i), all);
-            _processes.Add(Process.Start(program, arguments));
+            Restart();
+        }
+        catch
+        {
+            Dispose();
+            throw;
         }
     }
 
-    /// <summary>Until a put is acknowledged.</summary>
-    public void WaitForLeader()
-    {
-        var began = Stopwatch.GetTimestamp();
-        while (Stopwatch.GetElapsedTime(began) < TimeSpan.FromMinutes(1))
-        {
-            try
-            {
-                if (Measure("--op put --clients 1 --total 1 --keys 1").Failed == 0)
-                {
-                    return;
-                }
-            }
-            catch (IOException)
-            {
-                // Not all of them listen yet.
-            }
+    public string Home { get; }
 
-            Thread.Sleep(500);
+    public double DiskMebibytes => double.Parse(Output("du", $"-sk {Home}").Split('\t')[0], null) / 1024;
+
+    private string Endpoints => string.Join(',', _ports.Select(port => $"127.0.0.1:{port}"));
+
+    /// <summary>Starts with empty directories; returns the milliseconds until the first response and write.</summary>
+    public (double Response, double Write) Restart()
+    {
+        Dispose();
+        Directory.CreateDirectory(Home);
+        var watch = Stopwatch.StartNew();
+        var members = string.Join(',', _ports.Select(port => $"n{port}=http://127.0.0.1:{port + 1}"));
+        foreach (var port in _ports)
+        {
+            var (client, peer) = ($"http://127.0.0.1:{port}", $"http://127.0.0.1:{port + 1}");
+            var flags = $"--name n{port} --data-dir {Home}/n{port} --initial-cluster {members} "
+                + $"--listen-client-urls {client} --advertise-client-urls {client} "
+                + $"--listen-peer-urls {peer} --initial-advertise-peer-urls {peer}";
+            _processes.Add(_isEtcd
+                ? Process.Start("etcd", $"{flags} --logger zap --log-outputs {Home}/n{port}.log")
+                : Process.Start(Kvorum, $"serve {flags} --log-level error"));
         }
 
-        throw new TimeoutException($"{name}: expected a leader within a minute.");
+        Until(() => new(HttpMethod.Get, $"http://127.0.0.1:{_ports[0]}/version"));
+        var response = watch.Elapsed.TotalMilliseconds;
+        Write();
+        return (response, watch.Elapsed.TotalMilliseconds);
     }
 
-    public Result Measure(string arguments)
+    /// <summary>
+    /// etcd 3.4 copies its write buffer for every read, at the size of its largest recent batch. It drops that buffer
+    /// after a commit without keys, such as that of a lease.
+    /// </summary>
+    public void Settle()
     {
-        var pids = string.Join(',', _processes.Select(process => process.Id));
-        using var bench = Process.Start(new ProcessStartInfo(
-            Binary, $"bench --output json --endpoints {Endpoints} --pids {pids} {arguments}")
+        for (var commit = 0; commit < 3; commit++)
         {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        })!;
-        var errors = bench.StandardError.ReadToEndAsync();
-        var output = bench.StandardOutput.ReadToEnd();
-        bench.WaitForExit();
-        if (bench.ExitCode != 0)
-        {
-            throw new IOException($"{name}, {arguments}: {errors.Result}");
+            Thread.Sleep(250);
+            Control("lease grant 3600");
         }
 
-        using var document = JsonDocument.Parse(output);
-        var load = document.RootElement.GetProperty("load")[0];
-        return new Result(
-            load.GetProperty("calls_per_second").GetDouble(),
-            load.GetProperty("p50_us").GetDouble(),
-            load.GetProperty("server_cpu_us_per_call").GetDouble(),
-            load.GetProperty("failures").EnumerateObject().Sum(failure => failure.Value.GetInt64()));
+        Thread.Sleep(250);
     }
 
-    /// <summary>The most memory any of the nodes had so far (VmHWM).</summary>
-    public long ReadPeakBytes() => _processes.Max(process =>
+    public Result Load(string arguments, int calls, bool atLeader = true)
     {
-        process.Refresh();
-        return process.PeakWorkingSet64;
-    });
+        var endpoints = atLeader ? Leader() : Endpoints;
+        var (servers, client) = (ServerMicros(), StatMicros("self", field: 13));
+        var report = Output("benchmark", $"{arguments} --total {calls} --precise --endpoints {endpoints}");
+        return report.Contains("Error distribution", StringComparison.Ordinal)
+            ? throw new IOException($"Calls failed: {report}")
+            : new Result(
+                Figure("Requests/sec:"), Figure("50% in") * 1e6, Figure("99% in") * 1e6,
+                (ServerMicros() - servers) / calls, (StatMicros("self", field: 13) - client) / calls);
 
-    public void Stop()
+        double Figure(string label) => double.Parse(Regex.Match(report, $@"{label}\s+(\S+)").Groups[1].Value, null);
+    }
+
+    public double LoadWithKvorum(string arguments)
+    {
+        var urls = string.Join(',', _ports.Select(port => $"http://127.0.0.1:{port}"));
+        using var json = JsonDocument.Parse(
+            Output(Kvorum, $"bench --output json --keys 10000 --endpoints {urls} {arguments}"));
+        return json.RootElement.GetProperty("load")[0].GetProperty("calls_per_second").GetDouble();
+    }
+
+    public string Control(string arguments) => Output("etcdctl", $"--endpoints {Endpoints} {arguments}");
+
+    public void WatchUntil(ReadOnlySpan<byte> last)
+    {
+        using var watch = Start("etcdctl", $"--endpoints {Endpoints} watch --prefix \"\" --rev 1 -w protobuf");
+        var (buffer, kept) = (new byte[1 << 20], 0);
+        while (buffer.AsSpan(0, kept).IndexOf(last) < 0)
+        {
+            var tail = Math.Min(kept, last.Length);
+            buffer.AsSpan(kept - tail, tail).CopyTo(buffer);
+            kept = tail + watch.StandardOutput.BaseStream.ReadAtLeast(buffer.AsSpan(tail), 1);
+        }
+
+        watch.Kill();
+    }
+
+    /// <summary>A field of /proc/PID/status in MiB, of the largest node.</summary>
+    public double Memory(string field) => _processes.Select(process => File.ReadAllText($"/proc/{process.Id}/status"))
+        .Max(status => double.Parse(Regex.Match(status, $@"{field}:\s+(\d+)").Groups[1].Value, null)) / 1024;
+
+    /// <summary>CPU time of the living threads, which is counted more finely than that of the process.</summary>
+    public double ThreadMicros() => Directory.GetDirectories($"/proc/{_processes[0].Id}/task")
+        .Sum(thread => double.Parse(File.ReadAllText($"{thread}/schedstat").Split(' ')[0], null)) / 1000;
+
+    public void Dispose()
     {
         foreach (var process in _processes)
         {
             process.Kill();
             process.WaitForExit();
         }
+
+        _processes.Clear();
+        if (Directory.Exists(Home))
+        {
+            Directory.Delete(Home, recursive: true);
+        }
     }
 
-    private string Client(int node) => $"http://127.0.0.1:{firstPort + (node * 10)}";
+    private static Process Start(string program, string arguments) => Process.Start(
+        new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true })
+        ?? throw new IOException($"{program} did not start.");
 
-    private string Peer(int node) => $"http://127.0.0.1:{firstPort + (node * 10) + 1}";
+    private static string Output(string program, string arguments)
+    {
+        using var process = Start(program, arguments);
+        var errors = process.StandardError.ReadToEndAsync();
+        var output = process.StandardOutput.ReadToEnd();
+        process.WaitForExit();
+        return process.ExitCode == 0 ? output : throw new IOException($"{program} {arguments}: {errors.Result}");
+    }
+
+    /// <summary>User and system time in /proc/PID/stat: from field 11 its own, from 13 that of its children.</summary>
+    private static double StatMicros(string process, int field) =>
+        File.ReadAllText($"/proc/{process}/stat").Split(") ")[^1].Split(' ')[field..(field + 2)]
+            .Sum(ticks => double.Parse(ticks, null)) * 10_000;
+
+    private static void Until(Func<HttpRequestMessage> request)
+    {
+        for (var watch = Stopwatch.StartNew(); watch.Elapsed < TimeSpan.FromMinutes(1); Thread.Sleep(2))
+        {
+            try
+            {
+                using var response = Http.Send(request());
+                response.EnsureSuccessStatusCode();
+                return;
+            }
+            catch (HttpRequestException)
+            {
+                // It does not listen yet, or has no leader.
+            }
+        }
+
+        throw new TimeoutException("Expected a response within a minute.");
+    }
+
+    private double ServerMicros() => _processes.Sum(process => StatMicros($"{process.Id}", field: 11));
+
+    private void Write() => Until(
+        () => new(HttpMethod.Post, $"http://127.0.0.1:{_ports[0]}/v3/kv/put") { Content = new StringContent(Entry) });
+
+    private string Leader() => Control("endpoint status").Split('\n')
+        .Select(line => line.Split(", ")).First(fields => fields is [_, _, _, _, "true", ..])[0];
 }
