@@ -11,6 +11,7 @@ internal sealed partial class KeyTree
     public ref struct Cursor
     {
         private readonly KeyTree _tree;
+        private readonly bool _readsAhead;
         private LeafRows _rows;
         private int _place;
         private int _count;
@@ -19,9 +20,11 @@ internal sealed partial class KeyTree
         private ulong _next;
 
         /// <summary>Stands before the first key at or after <paramref name="start"/>.</summary>
-        public Cursor(KeyTree tree, ReadOnlySpan<byte> start)
+        /// <param name="readsAhead">Loads a leaf's rows together, so that their cache misses overlap.</param>
+        public Cursor(KeyTree tree, ReadOnlySpan<byte> start, bool readsAhead = false)
         {
             _tree = tree;
+            _readsAhead = readsAhead;
             CopyLeaf(start);
         }
 
@@ -38,6 +41,10 @@ internal sealed partial class KeyTree
                 }
 
                 CopyLeaf(_tree._arena.Key(_next));
+                for (var i = _place + 1; _readsAhead && i < _count; i++)
+                {
+                    _ = Volatile.Read(ref _tree._arena.Head(_rows[i]).Older);
+                }
             }
 
             return true;

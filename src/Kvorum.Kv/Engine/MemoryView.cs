@@ -14,6 +14,8 @@ internal sealed class MemoryView(Moment moment) : IEngineView
 
     public long CompactedRevision => Open.Compacted;
 
+    public bool MayHaveDeltas => Open.Store.HasHadDeltas;
+
     private Moment Open
     {
         get
@@ -73,7 +75,7 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         var versions = ArrayPool<ulong>.Shared.Rent(64);
         try
         {
-            var cursor = new KeyTree.Cursor(store.Tree, default);
+            var cursor = new KeyTree.Cursor(store.Tree, default, readsAhead: true);
             while (cursor.MoveNext())
             {
                 var count = Collect(open, cursor.Row, 0, ref versions);
@@ -100,7 +102,7 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         var versions = ArrayPool<ulong>.Shared.Rent(64);
         try
         {
-            var cursor = new KeyTree.Cursor(store.Tree, range.Start);
+            var cursor = new KeyTree.Cursor(store.Tree, range.Start, readsAhead: true);
             while (cursor.MoveNext())
             {
                 var newest = cursor.Row;

@@ -34,6 +34,8 @@ internal sealed class RowStore
     /// <summary>Keys whose newest row, staged or not, is no tombstone.</summary>
     public long LiveKeys { get; private set; }
 
+    public bool HasHadDeltas { get; private set; }
+
     public long BytesHeld => Rows.BytesHeld + _superseded.BytesHeld;
 
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isDelta = false)
@@ -212,6 +214,8 @@ internal sealed class RowStore
         LiveKeys += (header.IsTombstone ? 0 : 1) - (wasLive ? 1 : 0);
         if (isDelta)
         {
+            HasHadDeltas = true;
+
             // Not queued: it needs the older rows. The row that ends the chain drops them all.
             Invariant.Holds(wasLive, "A delta follows a value.");
         }

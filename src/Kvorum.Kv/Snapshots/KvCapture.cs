@@ -65,7 +65,11 @@ public sealed class KvCapture : IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfNegative(expansionBytesMax);
         var expansion = new ExpansionCounter(CompactedRevision);
-        _view.ScanAll(ref expansion);
+        if (_view is not MemoryView { MayHaveDeltas: false })
+        {
+            _view.ScanAll(ref expansion);
+        }
+
         if (expansion.Bytes <= expansionBytesMax)
         {
             _view.ScanAll(ref visitor);

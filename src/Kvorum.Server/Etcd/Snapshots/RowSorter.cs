@@ -63,7 +63,7 @@ internal sealed class RowSorter(ScratchFile file, int batchBytes, CancellationTo
         }
 
         var places = CollectionsMarshal.AsSpan(_places);
-        places.Sort(static (left, right) => left.Revision.CompareTo(right.Revision));
+        places.Sort();
         var start = file.Length;
         var output = new byte[WriteBytes];
         var written = 0;
@@ -92,7 +92,10 @@ internal sealed class RowSorter(ScratchFile file, int batchBytes, CancellationTo
         _used = 0;
     }
 
-    private readonly record struct Place(Revision Revision, int Offset, int Length);
+    private readonly record struct Place(Revision Revision, int Offset, int Length) : IComparable<Place>
+    {
+        public int CompareTo(Place other) => Revision.CompareTo(other.Revision);
+    }
 }
 
 /// <summary>Where rows stand in the file that are in order.</summary>
