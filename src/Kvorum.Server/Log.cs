@@ -72,7 +72,7 @@ internal static partial class Log
     public static partial void AddressNotTold(this ILogger logger, string reason);
 
     [LoggerMessage(2018, LogLevel.Error, "A call failed unexpectedly: {Method}")]
-    public static partial void CallFailed(ILogger logger, Exception exception, string method);
+    public static partial void CallFailed(this ILogger logger, Exception exception, string method);
 
     [LoggerMessage(2030, LogLevel.Information,
         "--{Flag}: loaded {Path}, a certificate for {Name}, valid until {Until}.")]

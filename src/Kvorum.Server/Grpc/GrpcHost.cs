@@ -81,7 +81,7 @@ internal sealed class GrpcHost
             (code, var detail) = EtcdErrors.StatusOf(failure, call);
             if (code is GrpcStatusCode.Internal && failure is not GrpcException)
             {
-                Log.CallFailed(_logger, failure, method.Path);
+                _logger.CallFailed(failure, method.Path);
             }
 
             Fail(http, code, detail);

@@ -12,7 +12,7 @@ namespace Kvorum.Server;
 internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
 {
     /// <summary>Why the certificate was refused; null when it was not.</summary>
-    public string? Refusal { get; private set; }
+    public string? Reason { get; private set; }
 
     /// <summary>The other end is a client URL, whose certificate need not have a name that is allowed here.</summary>
     public bool IsOfClientUrl { get; init; }
@@ -26,15 +26,15 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
         }
 
         var trusted = own.Files.TrustedCaPath is null ? "this system" : $"--{own.Flags.TrustedCa}";
-        Refusal = certificate is null && isOfClient
+        Reason = certificate is null && isOfClient
             ? $"it presented no certificate, and {DemandText()} requires one"
             : CertificateTrust.WhyRefused(sender, certificate, chain, errors, trusted);
-        if (Refusal is null && certificate is X509Certificate2 shown)
+        if (Reason is null && certificate is X509Certificate2 shown)
         {
-            Refusal = WhyRevoked(shown, chain) ?? WhyNotAllowed(shown);
+            Reason = WhyRevoked(shown, chain) ?? WhyNotAllowed(shown);
         }
 
-        return Refusal is null;
+        return Reason is null;
     }
 
     private string? WhyRevoked(X509Certificate2 shown, X509Chain? chain)

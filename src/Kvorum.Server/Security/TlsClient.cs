@@ -28,7 +28,7 @@ public static class TlsClient
             var check = new CertificateCheck(credentials, isOfClient: false) { IsOfClientUrl = true };
             return check.Judge(sender, certificate, chain, errors)
                 ? true
-                : throw new AuthenticationException(check.Refusal); // Else nobody would hear the reason.
+                : throw new AuthenticationException(check.Reason); // Else nobody would hear the reason.
         });
     }
 
@@ -57,7 +57,7 @@ public static class TlsClient
             await tls.DisposeAsync().ConfigureAwait(false);
             if (error is AuthenticationException)
             {
-                throw new IOException(check.Refusal ?? TlsFailure.ReasonOf(error), error);
+                throw new IOException(check.Reason ?? TlsFailure.ReasonOf(error), error);
             }
 
             throw;

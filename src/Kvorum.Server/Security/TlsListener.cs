@@ -106,7 +106,7 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
             // Who connects and leaves without a word only looked whether the port is open.
             if (stream.HasHeard)
             {
-                Refuse(from, check.Refusal ?? TlsFailure.ReasonOf(error));
+                Refuse(from, check.Reason ?? TlsFailure.ReasonOf(error));
             }
         }
         finally

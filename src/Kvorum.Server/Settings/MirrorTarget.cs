@@ -79,7 +79,7 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
             throw NotUnderstood(path, "a database number");
         }
 
-        var (user, password) = Credentials(url.UserInfo);
+        var (user, password) = UserAndPassword(url.UserInfo);
         var target = new MirrorTarget(url.IdnHost.Trim('[', ']'), url.Port > 0 ? url.Port : PortDefault, database)
         {
             User = user,
@@ -92,7 +92,7 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
             : target;
     }
 
-    private static (string? User, string? Password) Credentials(string text)
+    private static (string? User, string? Password) UserAndPassword(string text)
     {
         var colon = text.IndexOf(':', StringComparison.Ordinal);
         return text.Length == 0 ? (null, null)
