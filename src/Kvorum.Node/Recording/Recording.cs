@@ -49,6 +49,7 @@ public sealed class Recording
     private byte[] _whole = [];
     private long _wholeAt = long.MinValue / 2;
     private TaskCompletionSource? _news;
+    private int _wasRead;
 
     public Recording(string node, TimeProvider time)
         : this(
@@ -129,6 +130,7 @@ public sealed class Recording
         ArgumentNullException.ThrowIfNull(lines);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(bytesMax);
         var room = Math.Min(bytesMax, ReadBytesMax);
+        Volatile.Write(ref _wasRead, 1);
         lock (_lock)
         {
             var (message, other) = (_messages.FindAfter(after), _rest.FindAfter(after));
@@ -189,6 +191,11 @@ public sealed class Recording
             return _news.Task.WaitAsync(cancel);
         }
     }
+
+    internal TimeProvider Time => _time;
+
+    /// <summary>Whether somebody has read since the last call. An open page reads several times a second.</summary>
+    internal bool TakeWasRead() => Interlocked.Exchange(ref _wasRead, 0) == 1;
 
     /// <summary>The next state should be a whole one.</summary>
     internal bool IsWholeStateDue

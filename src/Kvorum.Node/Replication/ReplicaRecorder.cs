@@ -23,6 +23,9 @@ internal sealed class ReplicaRecorder
     /// <summary>After a quiet moment so many may come at once: the answers of four peers.</summary>
     private const int MessagesAtOnceMax = 4;
 
+    /// <summary>Entries are timed until nobody has read the recording for this many state intervals.</summary>
+    private const int UnreadIntervalsMax = 10;
+
     private readonly Lock _lock = new();
     private readonly Recording _recording;
     private readonly NodeNames _names;
@@ -37,6 +40,8 @@ internal sealed class ReplicaRecorder
     private long _skipped;
     private int _silentTicks;
     private bool _isStopped;
+    private EntryTimer? _timer;
+    private long _readAt;
 
     /// <param name="tellsAllMessages">Each, not a sample: for the simulator, whose time costs nothing.</param>
     public ReplicaRecorder(NodeOptions options, Recording recording, bool tellsAllMessages = false)
@@ -95,6 +100,7 @@ internal sealed class ReplicaRecorder
     public void Stepped(RaftNode raft, Input input, Effects effects)
     {
         var isStateDue = false;
+        _timer?.Stepped(raft, input, effects);
         if (input is ConnectionLost lost)
         {
             _state.OnConnection(lost.Peer, isUp: false);
@@ -120,6 +126,7 @@ internal sealed class ReplicaRecorder
             _ticks++;
             _credit = Math.Min(_credit + _tickMicros, MessagesAtOnceMax * _messageMicros);
             isStateDue = _ticks - _stateAt >= _stateTicks;
+            FollowReaders();
         }
         else if (input is ConnectionLost or ConnectionMade or SnapshotTaken && NoteWords.Of(input, _names) is { } note)
         {
@@ -137,6 +144,20 @@ internal sealed class ReplicaRecorder
         }
 
         _silentTicks = raft.ElectionElapsedTicks;
+    }
+
+    /// <summary>Entries are timed only while a page is open.</summary>
+    private void FollowReaders()
+    {
+        if (_recording.TakeWasRead())
+        {
+            _readAt = _ticks;
+            _timer ??= new EntryTimer(_recording, _names);
+        }
+        else if (_ticks - _readAt > UnreadIntervalsMax * _stateTicks)
+        {
+            _timer = null;
+        }
     }
 
     private void Tell(IReadOnlyList<RaftEvent> events)
