@@ -30,6 +30,12 @@ internal static class SimCommand
         Hidden = true,
     };
 
+    private static readonly Option<bool> Script = new("--script")
+    {
+        Description = "Run a cluster that follows commands from standard input; records the dashboard's tours.",
+        Hidden = true,
+    };
+
     private static readonly Option<bool> List = new("--list") { Description = "List the built-in scenarios." };
 
     private static readonly Option<string?> FailuresMax = SimOptions.Optional(
@@ -47,7 +53,7 @@ internal static class SimCommand
             "sim",
             "Run the production code under simulated faults and check client histories. Exits with 1 on a violation.");
         options.AddTo(command);
-        foreach (var option in (Option[])[Scenario, Nodes, Rate, Trace, List, FailuresMax, KeepLarge, Hashes])
+        foreach (var option in (Option[])[Scenario, Nodes, Rate, Trace, List, FailuresMax, KeepLarge, Hashes, Script])
         {
             command.Add(option);
         }
@@ -62,6 +68,13 @@ internal static class SimCommand
         if (parsed.GetValue(List))
         {
             SimScenarios.Print();
+            return ExitCode.Done;
+        }
+
+        if (parsed.GetValue(Script))
+        {
+            using var output = Console.OpenStandardOutput();
+            ScriptedRun.Serve(Console.In, output);
             return ExitCode.Done;
         }
 

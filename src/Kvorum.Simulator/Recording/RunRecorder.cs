@@ -60,6 +60,9 @@ internal sealed class RunRecorder : WorldObserver
         Save();
     }
 
+    /// <summary>Records every change of state at once, instead of ten times a second.</summary>
+    public bool IsExact { get; init; }
+
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
     {
         Pass();
@@ -91,6 +94,11 @@ internal sealed class RunRecorder : WorldObserver
         Pass();
         var source = _nodes[node - 1];
         source.Replica?.Stepped(raft, input, effects);
+        if (IsExact && input is not Tick)
+        {
+            source.Replica?.TellState(raft);
+        }
+
         Drain(source);
     }
 
@@ -330,6 +338,10 @@ internal sealed class RunRecorder : WorldObserver
     private sealed class RunClock : TimeProvider
     {
         public long Micros { get; set; }
+
+        public override long TimestampFrequency => TimeSpan.MicrosecondsPerSecond;
+
+        public override long GetTimestamp() => Micros;
 
         public override DateTimeOffset GetUtcNow() =>
             DateTimeOffset.UnixEpoch.AddTicks(Micros * TimeSpan.TicksPerMicrosecond);

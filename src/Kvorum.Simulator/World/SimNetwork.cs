@@ -120,6 +120,9 @@ internal sealed class SimNetwork
         _links[from, to].SlowExtra = extra;
     }
 
+    /// <summary>Adds a fixed delay to one direction, in microseconds.</summary>
+    public void SetDistance(int from, int to, int distance) => _links[from, to].Distance = distance;
+
     /// <summary>Some frames on this link arrive damaged for a while.</summary>
     public void Corrupt(int from, int to, long until) => _links[from, to].CorruptUntil = until;
 
