@@ -91,7 +91,7 @@ Step[] steps =
         "browser",
         $"export KVORUM_PROGRAM={Kvorum}; "
         + $"cd web && {Vitest} --config vitest.browser.config.ts --outputFile=\"$RESULTS/browser.xml\" "
-        + (isLong ? "" : "browser/plain browser/data browser/auth"),
+        + (isLong ? "" : "browser/plain browser/data browser/auth browser/learn"),
         ($"{HasNode} && type chromium", "chromium and Node.js 20.19 or later")),
     new(
         "cluster-mutants", // Each seeded bug must be found by the check that it is aimed at.
@@ -101,6 +101,7 @@ Step[] steps =
         finds 58 partition 'history: stale read' && finds 74 kill watch: && finds 75 none lease:
         """,
         (isLong ? "true" : "false", "--long")),
+    new("recordings", "cd web && KVORUM_RECORDINGS=\"$RESULTS/tours\" npm run recordings", (HasNode, "Node.js")),
 ];
 
 var asked = args.Where(argument => argument != "--long").ToArray();

@@ -45,6 +45,7 @@ export default defineConfig({
       output: {
         // One file of each kind under a fixed name: the bundle is checked in, and its history stays readable.
         codeSplitting: false,
+        format: 'iife',
         entryFileNames: 'app.js',
         assetFileNames: 'app[extname]',
       },

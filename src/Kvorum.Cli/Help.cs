@@ -147,6 +147,7 @@ internal static partial class Help
         kvorum lab bandwidth n1 n3 64KiB
         kvorum lab slow-disk n1 200ms --for 1m
         kvorum lab clock n2 2
+        kvorum lab export raft-course
         kvorum lab report
         kvorum lab report my-report --only 5,8
         kvorum lab report --partition-with ./partition.sh --reconnect-with ./reconnect.sh \

@@ -139,13 +139,23 @@ test('a user with one prefix sees only its keys, until the password changes', as
   await page.getByText('Your session has ended').waitFor();
 });
 
-test('the page continues through another member, logged in and in the same view', async () => {
+test('the page continues through another member in the same view, even with an invalid token', async () => {
   await logIn('root');
   await link('Lab').click();
-  await page.getByText('3 of 3 nodes run').waitFor();
+  await page.getByText('3 of 3 nodes up').waitFor();
+  // The page cannot notice the logout before its node dies.
+  const expired = await token();
+  process.kill(cluster.pids[0] as number, 'SIGSTOP');
+  await page.route('**/dashboard/info', async (route) => {
+    await until('the end of the token', async () => (await fetch(route.request().url().replace(url(''), url('', 1)), { headers: { Authorization: expired } })).status === 401);
+    await route.continue().catch(() => {});
+  });
+  await until('the logout', async () => [200, 204, 401].includes((await fetch(url('/v1/auth/logout', 1), { method: 'POST', headers: { Authorization: expired } })).status));
   process.kill(cluster.pids[0] as number, 'SIGKILL');
   await page.getByText(/Connected through n[23]/).waitFor();
   await page.getByText('Writes are available, but n1 is down').waitFor();
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
+  expect(await token()).not.toBe(expired);
   expect(page.url()).toBe(url('/#/lab'));
   await page.locator('[data-node="n2"]').press('Enter');
   await button('Stop Raft').click();

@@ -106,10 +106,10 @@ test('a fault, what it did and what follows are shown as the cluster tells them'
   const { page, errors } = await openPage(browser, url(2, '/#/lab'));
   await page.getByRole('region', { name: 'Faults' }).getByText(text).waitFor();
   await page.goto(url(2, '/#/time'));
-  await page.getByRole('region', { name: 'Events and fields' }).getByText(text).first().waitFor();
+  await page.getByRole('region', { name: 'Events and details' }).getByText(text).first().waitFor();
   await page.goto(url(2, '/#/health'));
   await page.getByText('n1, n2: no contact with the leader').waitFor();
-  await page.getByRole('list', { name: 'Nodes' }).getByRole('button', { name: `${leader} leads` }).waitFor();
+  await page.getByRole('list', { name: 'Nodes' }).getByRole('button', { name: `${leader} leader` }).waitFor();
   expect(errors).toEqual([]);
 });
 
@@ -127,7 +127,7 @@ test('a page that slept says what it has missed, and catches up', async () => {
   } finally {
     for (const id of renderers) process.kill(id, 'SIGCONT');
   }
-  const notice = page.getByRole('status').filter({ hasText: 'This page heard nothing for' });
+  const notice = page.getByRole('status').filter({ hasText: 'This page received no events for' });
   await notice.getByRole('link', { name: 'in Time' }).waitFor();
   await keep(page, 'slept');
   await notice.getByRole('button', { name: 'Close this message' }).click();
@@ -193,7 +193,7 @@ test('every view is usable with a screen reader and a keyboard, light and dark',
   await put('shop/tea', 'green');
   for (const colorScheme of ['light', 'dark'] as const) {
     const { page, errors } = await openPage(browser, url(), { colorScheme });
-    for (const view of ['Cluster', 'Lab', 'Time', 'Data', 'Health', 'Users']) {
+    for (const view of ['Cluster', 'Lab', 'Time', 'Data', 'Health', 'Users', 'Learn']) {
       await page.getByRole('navigation', { name: 'Views' }).getByRole('link', { name: view }).press('Enter');
       await until(`the view ${view}`, async () => (await page.title()).startsWith(view));
       await page.waitForFunction(() => (document.querySelector('main')?.textContent?.length ?? 0) > 40);

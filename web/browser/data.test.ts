@@ -59,14 +59,14 @@ test('who was slower sees both values, and loses neither', async () => {
   await field.fill('{"price":6}');
   await put('shop/tea', '{"price":5,"organic":true}');
   await save?.click();
-  await panel.getByRole('alert').getByText('Somebody was faster').waitFor();
+  await panel.getByRole('alert').getByText('This key changed while you were editing').waitFor();
   const both = panel.getByRole('region', { name: 'From their version to yours' });
   await both.getByText('"organic": true').waitFor();
   await both.getByText('"price": 6').waitFor();
   await keep(page, 'data-conflict');
   expect(await get('shop/tea')).toBe('{"price":5,"organic":true}');
 
-  await panel.getByRole('button', { name: 'Go on editing mine' }).click();
+  await panel.getByRole('button', { name: 'Keep editing' }).click();
   expect(await field.inputValue()).toBe('{"price":6}');
   await page.getByRole('region', { name: 'Keys' }).getByRole('link', { name: /coffee/ }).click();
   await panelOf(page, 'shop/coffee').getByText('5.10').waitFor();
@@ -83,7 +83,7 @@ test('history shows what each version changed, and brings back an old one, also 
   for (const value of ['green\nsmall', 'green\nlarge', 'black\nlarge']) await put('shop/cup', value);
   const { page, errors, panel } = await open('shop/cup');
   await panel.getByRole('tab', { name: 'History' }).click();
-  const versions = panel.getByRole('list', { name: 'Versions, the newest first' }).getByRole('button');
+  const versions = panel.getByRole('list', { name: 'Versions, newest first' }).getByRole('button');
   await versions.nth(1).click();
   const change = panel.getByRole('region', { name: 'What this version changed' });
   expect(await change.locator('.gone .text, .new .text').allTextContents()).toEqual(['small', 'large']);
@@ -103,7 +103,7 @@ test('history shows what each version changed, and brings back an old one, also 
   expect(await get('shop/cup')).toBe('status 404');
   await panel.getByRole('button', { name: 'History' }).click();
   await panel.getByText('Created at revision').waitFor();
-  await panel.getByRole('button', { name: 'Create it again' }).click();
+  await panel.getByRole('button', { name: 'Recreate it' }).click();
   await panel.getByText('version 1').first().waitFor();
   expect(await get('shop/cup')).toBe('green\nlarge');
   expect(errors).toEqual([]);
@@ -131,17 +131,17 @@ test('what another client writes is seen as it happens, and takes nothing from w
   const field = panel.getByRole('textbox', { name: 'Value' });
   await field.fill('mine');
   await put('live/second', 'four');
-  const changed = panel.getByText('It has changed meanwhile');
+  const changed = panel.getByText('It has changed since you opened it');
   await changed.waitFor();
   await keep(page, 'data-meanwhile');
   expect(await changed.isVisible()).toBe(true);
   expect(await field.inputValue()).toBe('mine');
   await fetch(urlOf('live/second'), { method: 'DELETE' });
-  await panel.getByText('It was deleted meanwhile').waitFor();
+  await panel.getByText('It was deleted since you opened it').waitFor();
   expect(await field.inputValue()).toBe('mine');
   await panel.getByRole('button', { name: 'Save' }).click();
-  await panel.getByRole('alert').getByText('Somebody has deleted this key').waitFor();
-  await panel.getByRole('button', { name: 'Create it again with mine' }).click();
+  await panel.getByRole('alert').getByText('This key was deleted while you were editing').waitFor();
+  await panel.getByRole('button', { name: 'Recreate it with my value' }).click();
   await panel.getByText('version 1').waitFor();
   expect(await get('live/second')).toBe('mine');
   expect(but(errors, 412)).toEqual([]);
@@ -186,7 +186,7 @@ test.each<[string, (version: number) => Buffer<ArrayBuffer>]>([
   for (const version of [1, 2]) await put(key, valueOf(version));
   const { page, errors, panel } = await open(key);
   const cost = await costOf(page, async () => {
-    await panel.getByRole('button', { name: 'Show all of it' }).click();
+    await panel.getByRole('button', { name: 'Show all' }).click();
     await panel.getByText('Only the beginning is shown').waitFor({ state: 'detached' });
     await panel.getByRole('tab', { name: 'History' }).click();
     await panel.getByRole('region', { name: 'What this version changed' }).waitFor();

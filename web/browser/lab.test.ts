@@ -72,7 +72,7 @@ test('nodes are dragged apart; u takes back the last step, h heals', async () =>
 test('a chosen node is asked, and its answer is shown with the way it took', async () => {
   const { page, errors } = await openPage(browser, url('/#/lab/ask'));
   const panel = page.getByRole('tabpanel', { name: 'Ask' });
-  const newest = panel.getByRole('list', { name: 'Answers' }).getByRole('listitem').first();
+  const newest = panel.getByRole('list', { name: 'Responses' }).getByRole('listitem').first();
   const ask = async (method: string, node: string, key: string, value?: string) => {
     await panel.getByRole('button', { name: method, exact: true }).click();
     await panel.getByRole('button', { name: node, exact: true }).click();
@@ -93,7 +93,7 @@ test('a chosen node is asked, and its answer is shown with the way it took', asy
   await ask('Get', 'n2', 'trees');
   await newest.getByText('trees is ["elm","ash"]').waitFor();
   await ask('Get', 'n4', 'bush');
-  await newest.getByText('There is no bush').waitFor();
+  await newest.getByText('bush does not exist').waitFor();
 
   // Who is cut off says so instead of telling an old value; its own copy can still be seen.
   await lab('partition', { groups: [['n4'], ['n1', 'n2', 'n3', 'n5']] });
@@ -110,7 +110,7 @@ test('a link to a later step of a tour leads there, after what comes before it h
   const tour = page.getByRole('article', { name: /^Tour/ });
   await tour.getByRole('heading', { name: 'It catches up' }).waitFor();
   await tour.getByRole('button', { name: /^Start n\d again/ }).click();
-  await tour.locator('.result').getByText('is as long as the others').waitFor();
+  await tour.locator('.result').getByText('has caught up').waitFor();
   await tour.getByRole('link', { name: 'Step 1:' }).click();
   await tour.getByText('nodes had it on disk, it was committed').waitFor();
   await page.keyboard.press('Escape');
@@ -148,11 +148,11 @@ test('while most nodes are down an open page says so and keeps what is typed, an
   for (const name of ['n3', 'n4', 'n5']) await lab(`nodes/${name}/kill`);
   await until('two nodes left', async () => (await labStatus()).nodes.filter((node) => node.up).length === 2);
   await panel.getByRole('button', { name: 'Save' }).click();
-  await panel.getByRole('alert').getByText(/^(No leader|Nobody knows whether it was written)$/).waitFor();
+  await panel.getByRole('alert').getByText(/^(No leader|The outcome of the write is unknown)$/).waitFor();
   await keep(page, 'down-data');
   await page.getByRole('link', { name: 'Cluster', exact: true }).click();
   await page.getByText('No leader').first().waitFor();
-  await page.getByText('2 of 5 nodes run').waitFor();
+  await page.getByText('2 of 5 nodes up').waitFor();
   await keep(page, 'down-cluster');
   await page.getByRole('link', { name: 'Health', exact: true }).click();
   await page.getByRole('region', { name: 'What is wrong' }).getByText(/n3, n4, n5/).first().waitFor();
@@ -161,7 +161,7 @@ test('while most nodes are down an open page says so and keeps what is typed, an
   await lab('heal');
   await page.getByText('Nothing is wrong').waitFor().finally(() => keep(page, 'recovered'));
   await page.getByRole('link', { name: 'Cluster', exact: true }).click();
-  await page.getByText('5 of 5 nodes run').waitFor();
+  await page.getByText('5 of 5 nodes up').waitFor();
   await page.goto(url('/#/data//shade'));
   expect(await panel.getByRole('textbox', { name: 'Value' }).inputValue()).toBe('plum');
   await panel.getByRole('button', { name: 'Save' }).click();

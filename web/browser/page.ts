@@ -21,7 +21,7 @@ export interface Cluster {
 }
 
 /** The program to test: KVORUM_PROGRAM, else the Release build of this checkout. */
-function program(): string {
+export function program(): string {
   const built = join(import.meta.dirname, '../../src/Kvorum.Cli/bin/Release/net10.0/kvorum');
   const path = process.env.KVORUM_PROGRAM ?? built;
   if (!existsSync(path)) throw new Error(`Expected the program at ${path}. Build it: dotnet build src/Kvorum.Cli -c Release`);
@@ -77,7 +77,7 @@ export async function openPage(
 
 export async function keep(page: Page, name: string): Promise<void> {
   mkdirSync(shots, { recursive: true });
-  await page.screenshot({ path: join(shots, `${name}.png`) });
+  await page.screenshot({ path: join(shots, `${name}.png`), animations: 'disabled' });
 }
 
 /** What axe-core finds on the page. */
@@ -86,8 +86,8 @@ export async function accessibilityViolations(page: Page): Promise<string[]> {
     await page.evaluate(readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'));
   }
   return page.evaluate(async () => {
-    const { axe } = window as unknown as { axe: { run(): Promise<{ violations: { id: string; nodes: { html: string }[] }[] }> } };
-    return (await axe.run()).violations.map((one) => `${one.id}: ${one.nodes[0]?.html}`);
+    const { axe } = window as unknown as { axe: { run(options: object): Promise<{ violations: { id: string; nodes: { html: string }[] }[] }> } };
+    return (await axe.run({ preload: false })).violations.map((one) => `${one.id}: ${one.nodes[0]?.html}`);
   });
 }
 

@@ -29,7 +29,7 @@ test.each<[string, string, ((page: Page) => Promise<void>)?]>([
   ['cluster', 'cluster'],
   ['cluster-node', 'cluster', node],
   ['clusters', 'cluster', press(/list of clusters/)],
-  ['keys', 'cluster', press('Keys (?)')],
+  ['keys', 'cluster', press('Keyboard shortcuts (?)')],
   ['lab', 'lab', press('Write')],
   ['lab-node', 'lab', node],
   ['lab-ask', 'lab/ask'],
@@ -44,6 +44,9 @@ test.each<[string, string, ((page: Page) => Promise<void>)?]>([
   ['data-history', 'data/shop%2F/shop%2Ftea%2Fgreen', (page) => page.getByRole('tab', { name: 'History' }).click()],
   ['health', 'health'],
   ['users', 'users'],
+  ['learn', 'learn'],
+  ['learn-tour', 'learn/figure-8/3', press('Yes')],
+  ['learn-write', 'learn/replication/2', press(/^Follow a write/)],
 ])('on a phone all of %s can be seen and pressed', async (name, route, first) => {
   await page.goto(`${cluster.urls[0]}/#/${route}`);
   await page.reload();

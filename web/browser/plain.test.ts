@@ -1,6 +1,6 @@
 import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { openBrowser, openPage, startCluster, until, type Cluster } from './page';
+import { keep, openBrowser, openPage, startCluster, until, type Cluster } from './page';
 
 // A cluster as people have it: without a lab.
 
@@ -26,7 +26,7 @@ test('without a lab the page asks its own node, and offers no other', async () =
   expect(await nodes.allTextContents()).toEqual(['n2']);
   await page.getByRole('button', { name: 'Get', exact: true }).click();
   await page.getByRole('button', { name: 'Get on n2' }).click();
-  await page.getByRole('list', { name: 'Answers' }).getByText('colour is teal').waitFor();
+  await page.getByRole('list', { name: 'Responses' }).getByText('colour is teal').waitFor();
   await page.getByRole('button', { name: 'Write', exact: true }).click();
   await page.getByRole('region', { name: 'Test writer' }).getByText(/[1-9]\d* written/).waitFor();
   expect(errors).toEqual([]);
@@ -54,18 +54,33 @@ test('leadership is handed over on the leader\'s card, and what happened is chos
   await leader.first().waitFor();
   const before = await leader.first().getAttribute('data-node');
   await leader.first().press('Enter');
-  await page.getByRole('button', { name: 'Hand leadership over' }).click();
+  await page.getByRole('button', { name: 'Transfer leadership' }).click();
   await until('another leader', async () => await leader.count() === 1 && await leader.getAttribute('data-node') !== before);
   await page.getByRole('button', { name: 'Close (Esc)' }).click();
-  await page.getByRole('list', { name: 'What happens' }).getByRole('button', { name: /leads term/ }).last().press('Enter');
+  await page.getByRole('list', { name: 'Recent events' }).getByRole('button', { name: /leads term/ }).last().press('Enter');
   await page.waitForURL(/#\/time\/\d+$/);
   expect(errors).toEqual([]);
 });
 
-test('the first visit leads to an election, whose moments have links, and to a first key', async () => {
+test('a write through a follower is followed to each disk and back', async () => {
+  const { page, errors } = await openPage(browser, cluster.urls[0] as string);
+  const follower = await page.locator('[data-node].follower', { hasText: 'term' }).first().getAttribute('data-node');
+  await page.getByText('all 3 nodes are healthy').waitFor();
+  await fetch(`${cluster.urls[Number(follower?.slice(1)) - 1]}/v1/kv/%3Cb%3Efollowed`, { method: 'PUT', body: 'x' });
+  await page.locator('.entry.committed', { hasText: '<b>followed' }).first().click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByText(new RegExp(`took [\\d.]+ ms on ${follower}, .* waited for`)).waitFor();
+  await dialog.getByText('put <b>followed').waitFor();
+  await until('three disks', async () => await dialog.locator('.track .disk').count() === 3);
+  await keep(page, 'follow-write');
+  expect(errors).toEqual([]);
+});
+
+test('the first visit leads to an election and to a first key, and moments in Time have links', async () => {
   const { page, errors } = await openPage(browser, cluster.urls[0] as string);
   await page.getByRole('button', { name: 'Watch an election' }).click();
-  await page.locator('.time .node.candidate').first().waitFor();
+  await page.getByRole('heading', { name: 'One node is the leader' }).waitFor();
+  await page.getByRole('link', { name: 'Time', exact: true }).click();
   const election = page.url();
   await page.locator('.timeline').click();
   await page.waitForURL((url) => url.href !== election);

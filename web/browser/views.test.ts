@@ -45,7 +45,7 @@ test('the lab view shows the faults that the API tells, and what a person does t
   expect(await faults()).toEqual([]);
 
   // And back: a fault that is made on the page is one for the API.
-  await page.getByLabel('What goes wrong').selectOption('isolate');
+  await page.getByLabel('Fault').selectOption('isolate');
   await page.getByRole('tabpanel').getByRole('button', { name: 'n3' }).click();
   await page.getByRole('tabpanel').locator('button[type="submit"]').click();
   await until('the fault of the page', async () => (await faults())[0]?.owner === 'page');
@@ -91,7 +91,7 @@ test('the health view shows the figures that the nodes recorded', async () => {
   await page.getByRole('tab', { name: 'Table' }).click();
   await until('the same figures in the table and from the nodes', async () => {
     const lines = (await (await fetch(url('/dashboard/recording'))).text()).trim().split('\n').map((line) => JSON.parse(line));
-    for (const [title, field] of [['Store', 'store_bytes'], ['Log', 'log_bytes']] as const) {
+    for (const [title, field] of [['Store', 'store_bytes'], ['Log files', 'log_bytes']] as const) {
       const row = page.getByRole('row').filter({ has: page.getByText(title, { exact: true }) });
       for (const [index, node] of ['n1', 'n2', 'n3'].entries()) {
         const told = lines.findLast((event) => event.k === 'metrics' && event.n === node)?.[field] as number;
@@ -140,12 +140,12 @@ test('a recording that is cut off, newer or none at all is told in words, and th
   await until('a node of the file', async () => (await nodeText(page, 'n1'))?.includes('term'));
 
   await open('newer.jsonl', whole.replace('"version":1', '"version":7').replace('"k":"state"', '"k":"telepathy"'));
-  await page.getByText('It has version 7 of the format; this page knows version 1').waitFor();
-  await page.getByText('of a kind that this page does not know').waitFor();
+  await page.getByText('The file has format version 7; this page supports version 1').waitFor();
+  await page.getByText('of an unknown kind').waitFor();
   await keep(page, 'newer-file');
 
   await open('picture.png', '\u0089PNG and more');
-  await page.getByText('This is no recording').waitFor();
+  await page.getByText('This is not a recording').waitFor();
   await open('empty.jsonl', '');
   await page.getByText('found nothing').waitFor();
 

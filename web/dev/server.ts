@@ -1,3 +1,4 @@
+import { createReadStream } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Plugin } from 'vite';
 import { MadeUpCluster } from './cluster.ts';
@@ -45,6 +46,10 @@ function dashboard(cluster: MadeUpCluster): Record<string, Answer> {
     'GET /dashboard/info': (_, response) => json(response, {
       node: 'n1', version: 'dev', lab: true, nodes: cluster.nodes.map((node, index) => ({ name: node.name, url: `http://127.0.0.1:${2379 + index}` })),
     }),
+    'GET /dashboard/tour-[\\w-]+\\.jsonl\\.gz': (request, response) => {
+      createReadStream(`../src/Kvorum.Server/Dashboard/Recordings/${request.url?.split('/').at(-1)}`)
+        .on('error', () => response.writeHead(404).end()).pipe(response);
+    },
     'GET /dashboard/stream': (_, response) => {
       response.writeHead(200, { 'Content-Type': 'text/event-stream' });
       let sent = Math.max(0, cluster.events.length - 4000);

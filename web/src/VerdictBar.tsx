@@ -27,7 +27,7 @@ export function VerdictBar() {
   const level = verdictLevel.value;
   const { view, rest } = route.value;
   const isLost = connection.value.is === 'lost';
-  const mayShowPast = view === 'time' || (view === 'lab' && rest[0] === 'tour');
+  const mayShowPast = view === 'time' || view === 'learn' || (view === 'lab' && rest[0] === 'tour');
   const others = info.value?.nodes.filter((node) => node.name !== info.value?.node && node.url).sort((a, b) => byName(a.name, b.name)) ?? [];
   return (
     <div class={`verdict ${level}`} role="status">

@@ -1,12 +1,10 @@
 import { isAdmin } from './auth/session';
-import { info, recent } from './live';
+import { info } from './live';
 import { nodeUrl } from './node';
 import { remembered } from './remember';
 import { go } from './route';
 import { Button } from './ui/parts';
-import { say } from './ui/toast';
 import { isCreating } from './views/data/Data';
-import { recallLive } from './views/time/source';
 
 const isDismissed = remembered('welcome.dismissed', false, (value) => typeof value === 'boolean');
 
@@ -20,7 +18,7 @@ export function Welcome() {
         elect a leader and agree on every write, so it keeps working while a majority of them is up.
       </p>
       <div class="row">
-        <Button look="main" icon="play" onClick={() => void watchElection()}>Watch an election</Button>
+        <Button look="main" icon="play" onClick={watchElection}>Watch an election</Button>
         <Button onClick={() => { isCreating.value = true; go('data'); }}>Write your first key</Button>
         <a class="button" href={nodeUrl('openapi.json')}>API reference</a>
         <Button look="quiet" icon="close" label="Dismiss the introduction" onClick={() => { isDismissed.value = true; }} />
@@ -29,12 +27,7 @@ export function Welcome() {
   );
 }
 
-/** Without a lab, this replays the latest election instead of causing one. */
-async function watchElection(): Promise<void> {
-  if (info.peek()?.lab && isAdmin.peek()) return go('lab', ['tour', 'election', '1']);
-  await recallLive();
-  const campaign = [...recent].findLast((event) => event.k === 'state' && event.role === 'candidate');
-  if (!campaign) return say('No election is recorded. To cause one safely, start a test cluster with “kvorum up --lab”.');
-  go('time', [String(campaign.t)]);
-  say('This is the latest election. Step through it with the arrow buttons or keys.');
+function watchElection(): void {
+  if (info.peek()?.lab && isAdmin.peek()) go('lab', ['tour', 'election', '1']);
+  else go('learn', ['election', '1']);
 }

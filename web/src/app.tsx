@@ -19,6 +19,7 @@ import { Health } from './views/health/Health';
 import { Lab } from './views/lab/Lab';
 import { leaveTour } from './views/lab/tours/run';
 import { stopWriter, writer } from './views/lab/writer';
+import { Learn } from './views/learn/Learn';
 import { Time } from './views/time/Time';
 import { Users } from './views/users/Users';
 import { Welcome } from './Welcome';
@@ -31,6 +32,7 @@ const views: Record<string, { title: string; view: ComponentType<{ rest: string[
   data: { title: 'Data', view: Data },
   health: { title: 'Health', view: Health },
   users: { title: 'Users', view: Users },
+  learn: { title: 'Learn', view: Learn },
 };
 
 const isShowingKeys = signal(false);
@@ -46,6 +48,20 @@ export function App() {
   );
 }
 
+/** The page that `kvorum lab export` writes: the recorded tours, without a cluster. */
+export function ExportedTours() {
+  const { view, rest } = route.value;
+  return (
+    <div class="shell exported">
+      <header class="top"><span class="brand"><Icon name="clusters" />Raft, with Kvorum</span><span class="push" /><ThemeButton /></header>
+      <main class="main">
+        <h1 class="unseen">Learn Raft</h1>
+        <Learn rest={view === 'learn' ? rest : []} />
+      </main>
+    </div>
+  );
+}
+
 function Dashboard() {
   const { view, rest } = route.value;
   const shown = views[view];
@@ -57,7 +73,7 @@ function Dashboard() {
   useKeys('Everywhere', [
     ...Object.entries(views).map(([name, one], index) => ({ key: String(index + 1), text: one.title, run: () => go(name) })),
     { key: 'c', text: 'Clusters', run: () => { isShowingClusters.value = true; } },
-    { key: '?', text: 'These keys', run: () => { isShowingKeys.value = true; } },
+    { key: '?', text: 'Keyboard shortcuts', run: () => { isShowingKeys.value = true; } },
   ]);
   return (
     <div class="shell">
@@ -76,7 +92,7 @@ function Dashboard() {
           <span class="own-name cut">{ownName() ?? 'Clusters'}</span>
         </Button>
         <ThemeButton />
-        <Button look="quiet" icon="keyboard" label="Keys (?)" onClick={() => { isShowingKeys.value = true; }} />
+        <Button look="quiet" icon="keyboard" label="Keyboard shortcuts (?)" onClick={() => { isShowingKeys.value = true; }} />
         {identity.value?.user && <bdi class="own-name cut soft where-wide" title="Current user">{identity.value.user}</bdi>}
         {canLogOut.value && <Button onClick={() => void leaveTour().then(logOut)}>Log out</Button>}
       </header>
@@ -86,7 +102,7 @@ function Dashboard() {
         {view === 'cluster' && <Welcome />}
         <MissedNotice />
         {View ? <View rest={rest} /> : (
-          <Empty title="There is no such page"><p><a href={href('cluster')}>To the cluster</a></p></Empty>
+          <Empty title="There is no such page"><p><a href={href('cluster')}>Go to Cluster</a></p></Empty>
         )}
       </main>
       {isShowingKeys.value && <Keys />}
@@ -109,7 +125,7 @@ function WriterMark() {
 
 const nextTheme: Record<Theme, Theme> = { system: 'light', light: 'dark', dark: 'system' };
 const themeIcon = { system: 'screen', light: 'sun', dark: 'moon' } as const;
-const themeText: Record<Theme, string> = { system: 'as the system', light: 'light', dark: 'dark' };
+const themeText: Record<Theme, string> = { system: 'system setting', light: 'light', dark: 'dark' };
 
 function ThemeButton() {
   return (
@@ -122,7 +138,7 @@ function ThemeButton() {
 
 function Keys() {
   return (
-    <Dialog title="Keys" onClose={() => { isShowingKeys.value = false; }}>
+    <Dialog title="Keyboard shortcuts" onClose={() => { isShowingKeys.value = false; }}>
       {[...allKeys()].map((group) => (
         <section class="stack" key={group.title}>
           <h3>{group.title}</h3>

@@ -1,6 +1,6 @@
 import { batch, signal } from '@preact/signals';
 import { addressOf } from './clusters/list';
-import { askJson, hasStatus, homeUrl, rootUrl } from './node';
+import { askAs, askJson, hasStatus, homeUrl, rootUrl } from './node';
 
 export interface Info {
   node: string;
@@ -41,7 +41,12 @@ async function findMember(): Promise<boolean> {
 }
 
 async function probe(url: string, known: Info): Promise<[string, Info]> {
-  const found = await askJson<Info>('dashboard/info', { root: url, timeout: memberTimeout });
+  const request = { root: url, timeout: memberTimeout };
+  // A member that rejects the token still names its cluster. The page logs in there only after the switch.
+  const found = await askJson<Info>('dashboard/info', request).catch(async (error) => {
+    if (!hasStatus(error, 401)) throw error;
+    return { ...known, ...await (await askAs(null, 'dashboard/cluster', request)).json() as Pick<Info, 'node' | 'cluster'> };
+  });
   if (found.cluster !== known.cluster) throw new Error(`${url} belongs to another cluster.`);
   return [url, found];
 }

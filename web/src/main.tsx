@@ -1,17 +1,20 @@
 import { render } from 'preact';
 import './ui/tokens.css';
 import './ui/base.css';
-import { App } from './app';
+import { App, ExportedTours } from './app';
 import { startSession } from './auth/session';
 import { takeList } from './clusters/Clusters';
 import { startKeys } from './keys';
 import { startLive } from './live';
 import { catchUp } from './missed';
 import { startTheme } from './theme';
+import { isExport } from './views/learn/source';
 
-takeList();
 startTheme();
 startKeys();
-startSession();
-startLive((gap, since) => void catchUp(gap, since));
-render(<App />, document.getElementById('app') as HTMLElement);
+if (!isExport) {
+  takeList();
+  startSession();
+  startLive((gap, since) => void catchUp(gap, since));
+}
+render(isExport ? <ExportedTours /> : <App />, document.getElementById('app') as HTMLElement);

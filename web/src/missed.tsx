@@ -33,12 +33,12 @@ export function MissedNotice() {
   const { from, to, known } = now;
   return (
     <div class="notice calm" role="status">
-      <strong>This page heard nothing for {duration(to - from)}</strong>
+      <strong>This page received no events for {duration(to - from)}</strong>
       <span>
         from {timeOfDay(from)} to {timeOfDay(to)}.{' '}
-        {known === null ? 'The nodes are asked what they recorded meanwhile.'
-          : 'problem' in known ? `What happened meanwhile is missing: ${known.problem}`
-            : <>What they recorded meanwhile is <a href={href('time', String(Math.round(Math.min(known.from, to))))}>in Time</a>{known.from - from > bridged && `; of the time before ${timeOfDay(known.from)} nothing is left`}.</>}
+        {known === null ? 'Loading what the nodes recorded in that time.'
+          : 'problem' in known ? `The events of that time could not be loaded: ${known.problem}`
+            : <>What the nodes recorded in that time is <a href={href('time', String(Math.round(Math.min(known.from, to))))}>in Time</a>{known.from - from > bridged && `; events before ${timeOfDay(known.from)} are no longer available`}.</>}
       </span>
       <span class="push" />
       <Button look="quiet" icon="close" label="Close this message" onClick={() => { missed.value = null; }} />

@@ -2,7 +2,8 @@ import { signal } from '@preact/signals';
 
 // All paths are relative to a node's root, so that the page also works behind a prefix.
 
-const script = import.meta.url;
+// The built script also runs as a classic one (`kvorum lab export`), which has no `import.meta`.
+const script = import.meta.env.DEV ? import.meta.url : (document.querySelector('script[src$="app.js"]') as HTMLScriptElement).src;
 
 /** The node that served this page. */
 export const homeUrl = (import.meta.env.DEV ? new URL('/', globalThis.location?.href ?? script) : new URL('../', script)).href;
@@ -91,7 +92,7 @@ export async function askAs(authorization: string | null, path: string, request:
   } catch (error) {
     if (signal?.aborted) throw error;
     throw new Refusal(
-      limit.aborted ? `The node did not answer within ${timeout / 1000} s.` : 'The node does not answer.', 0);
+      limit.aborted ? `The node did not respond within ${timeout / 1000} s.` : 'The node is not responding.', 0);
   }
   if (response.ok) return response;
   throw await refusalOf(response);
@@ -103,7 +104,7 @@ export async function askJson<T>(path: string, request: Request = {}): Promise<T
     return await response.json() as T;
   } catch (error) {
     if (request.signal?.aborted) throw error;
-    throw new Refusal('The node began to answer, and did not end in time.', 0);
+    throw new Refusal('The node’s response was incomplete.', 0);
   }
 }
 
@@ -116,5 +117,5 @@ async function refusalOf(response: Response): Promise<Refusal> {
   } catch {
     // Not JSON: say it with the text.
   }
-  return new Refusal(text.trim() || `The node answered with status ${response.status}.`, response.status);
+  return new Refusal(text.trim() || `The node responded with status ${response.status}.`, response.status);
 }

@@ -5,9 +5,9 @@ const list = [{ name: 'Staging', url: 'http://10.0.0.1:2379/' }];
 
 describe('the list of clusters', () => {
   test('refuses the same name twice, and the same address, in words', () => {
-    expect(withCluster(list, ' staging ', 'http://10.0.0.2:2379')).toEqual({ name: 'There is a cluster “staging” already. Choose another name.' });
+    expect(withCluster(list, ' staging ', 'http://10.0.0.2:2379')).toEqual({ name: 'A cluster named “staging” already exists. Choose another name.' });
     expect(withCluster(list, 'Other', '10.0.0.1:2379')).toEqual({ url: 'This address is in the list as “Staging”.' });
-    expect(withCluster(list, '', 'javascript:alert(1)')).toMatchObject({ name: 'It needs a name.', url: expect.stringContaining('Expected') as string });
+    expect(withCluster(list, '', 'javascript:alert(1)')).toMatchObject({ name: 'Enter a name.', url: expect.stringContaining('Expected') as string });
   });
 
   test('takes addresses as people write them', () => {

@@ -31,7 +31,7 @@ describe('a file', () => {
   test('that was cut off is shown up to there, and says so', async () => {
     const reading = await read(header + line + line.slice(0, 20));
     expect(reading.events).toBe(1);
-    expect(reading.problems).toEqual(['It ends in the middle of line 3: a part is missing. Everything before is shown.']);
+    expect(reading.problems).toEqual(['It ends in the middle of line 3: the file is truncated. Everything before that is shown.']);
   });
 
   test('without a line feed at its end is whole', async () => {
@@ -42,13 +42,13 @@ describe('a file', () => {
     const reading = await read(`${header.replace('"version":1', '"version":7')}${line}{"t":2,"n":"n1","i":2,"k":"telepathy"}\n`);
     expect(reading.events).toBe(1);
     expect(reading.problems).toEqual([
-      'It has version 7 of the format; this page knows version 1 and shows what it understands.',
-      '1 events are of a kind that this page does not know; they are left out.',
+      'The file has format version 7; this page supports version 1 and shows what it understands.',
+      '1 events of an unknown kind were skipped.',
     ]);
   });
 
   test('with damaged lines says which', async () => {
-    expect((await read(`${header}{"t":\n${line}rubbish\n${line}`)).problems).toEqual(['2 lines are damaged and left out, the first is line 2.']);
+    expect((await read(`${header}{"t":\n${line}rubbish\n${line}`)).problems).toEqual(['2 lines are damaged and were skipped; the first is line 2.']);
   });
 
   test.each([['', 'nothing'], ['{"a":1}\n', '“{"a":1}”'], ['\u0000PNG'.repeat(9), 'PNG']])('that is something else is refused in words: %j', async (text, found) => {

@@ -138,9 +138,9 @@ describe('requests', () => {
   test('an answer tells its way through the cluster', () => {
     const answer = { request: { node: 'n2', method: 'put' as const, key: 'colour', value: 'teal' }, status: 204, value: null, revision: 12, refusal: '', outcome: undefined, ms: 3, sent: 0 };
     expect(served(answer, five())).toEqual({
-      fate: 'written', text: 'colour is now teal', how: 'n2 handed it on to the leader, n1, which had it on 3 disks before it said yes, at revision 12.',
+      fate: 'written', text: 'colour is now teal', how: 'n2 forwarded it to the leader, n1, which committed it once 3 nodes had it on disk, at revision 12.',
     });
     expect(served({ ...answer, status: 503, refusal: 'No leader is known.', outcome: 'not-proposed' }, five()).fate).toBe('refused');
-    expect(served({ ...answer, request: { ...answer.request, method: 'get-local' }, status: 200, value: 'teal' }, five()).how).toContain('may be old');
+    expect(served({ ...answer, request: { ...answer.request, method: 'get-local' }, status: 200, value: 'teal' }, five()).how).toContain('may be stale');
   });
 });

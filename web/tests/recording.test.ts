@@ -109,9 +109,9 @@ describe('a cluster', () => {
     cluster.apply(state(0, { role: 'follower', term: 0, members }));
     cluster.apply({ ...state(0, { role: 'follower', members: [] }), n: 'n2' });
     const words = () => cluster.present.map((node) => [node.name, wordsOf(node, cluster)[0]]);
-    expect(words()).toEqual([['n1', 'follower'], ['n3', 'no news yet'], ['n2', 'not a member']]);
+    expect(words()).toEqual([['n1', 'follower'], ['n3', 'no data yet'], ['n2', 'not a member']]);
     for (const n of ['n1', 'n2']) cluster.apply({ t: 5000, n, i: 9, k: 'reach', up: false });
-    expect(words()).toEqual([['n1', 'unreachable'], ['n3', 'no news yet']]);
+    expect(words()).toEqual([['n1', 'unreachable'], ['n3', 'no data yet']]);
     expect(wordsOf(cluster.nodes.get('n1') as NodeState, cluster)[1]).toBe('seen 5.0 s ago');
   });
 
@@ -122,13 +122,13 @@ describe('a cluster', () => {
     const words = (name: string) => wordsOf(cluster.nodes.get(name) as NodeState, cluster);
     cluster.apply(state(1, { role: 'follower', term: 4, leader: 'n3', commit: 7, members }));
     expect(cluster.leader).toMatchObject({ name: 'n3', term: 4, commit: 7 });
-    expect([words('n2'), words('n3')]).toEqual([['no news yet'], ['leader', 'term 4', 'not recorded']]);
+    expect([words('n2'), words('n3')]).toEqual([['no data yet'], ['leader', 'term 4', 'not recorded']]);
     cluster.apply(heard(2, 'n2'));
     cluster.apply(state(3, { role: 'leader', term: 5, leader: 'n1', peers: { n2: { match: 6, next: 7, state: 'replicate' } } }));
-    expect([words('n2'), words('n3')]).toEqual([['runs', 'not recorded'], ['runs', 'not recorded']]);
+    expect([words('n2'), words('n3')]).toEqual([['running', 'not recorded'], ['running', 'not recorded']]);
     expect(cluster.nodes.get('n2')?.last).toBe(6);
     cluster.apply(heard(4000, 'n2'));
-    expect([words('n2')[0], words('n3')[0]]).toEqual(['runs', 'unreachable']);
+    expect([words('n2')[0], words('n3')[0]]).toEqual(['running', 'unreachable']);
   });
 
   test('replaces the tail of a log that another leader overwrote', () => {

@@ -31,7 +31,7 @@ test('without a lab only the node that served the page can be asked', () => {
 test('that nobody hands a request on says nothing about the key', async () => {
   info.value = served1(true);
   const words = async (node: string, method: 'get' | 'put') => served(await send({ node, method, key: 'colour' }), new ClusterState());
-  expect(await words('n2', 'get')).toMatchObject({ fate: 'refused', text: 'n1 hands on no requests: it runs without --lab.' });
-  expect(await words('n2', 'put')).toMatchObject({ fate: 'refused', how: 'Nothing was written, for sure.' });
+  expect(await words('n2', 'get')).toMatchObject({ fate: 'refused', text: 'n1 cannot relay requests: it runs without --lab.' });
+  expect(await words('n2', 'put')).toMatchObject({ fate: 'refused', how: 'The write had no effect and is safe to retry.' });
   expect(await words('n1', 'get')).toMatchObject({ fate: 'missing' });
 });

@@ -15,7 +15,7 @@ function clusterOf(count: number, leader: string, term = 4): ClusterState {
 function situationOf(state: ClusterState, here = 'n1'): Situation {
   const cast = castOf(state, here, true);
   if (!cast) throw new Error('nobody leads');
-  return { cast, state, before: state, events: [], answers: [], written: 0, gap: 0 };
+  return { cast, state, before: state, events: [], answers: [], written: 0, gap: 0, acknowledged: 0, hasBug: false };
 }
 
 const became = (n: string, role: string, term: number, t: number) => ({ k: 'state', n, role, term, t, i: t }) as RecordedEvent;
@@ -45,9 +45,9 @@ describe('what is seen', () => {
     const state = clusterOf(5, 'n2');
     expect(isWhole(state)).toBe(true);
     state.apply({ k: 'fault', id: 'a', kind: 'cut', text: 'cuts n1 → n2', n: 'n1', t: 2, i: 9 });
-    expect(troubleOf(state)).toBe('a fault lasts: cuts n1 → n2');
+    expect(troubleOf(state)).toBe('a fault is active: cuts n1 → n2');
     state.apply({ k: 'reach', n: 'n4', t: 3, i: 9, up: false });
-    expect(troubleOf(state)).toBe('n4 does not answer');
+    expect(troubleOf(state)).toBe('n4 is not responding');
   });
 
   test('a new leader counts only in a newer term', () => {
@@ -66,6 +66,9 @@ describe('what is seen', () => {
     state.apply(became('n4', 'candidate', 9, 4));
     expect(seen()).toBe(false);
     state.apply(became('n4', 'candidate', 8, 5));
+    expect(seen()).toBe(false);
+    state.apply({ k: 'state', n: 'n2', t: 6, i: 6, votes: ['n2', 'n3'] });
+    state.apply({ k: 'state', n: 'n4', t: 6, i: 6, votes: ['n4', 'n5'] });
     expect(seen()).toBe(true);
   });
 });
@@ -75,7 +78,7 @@ describe.each(tours.map((tour) => [tour.id, tour] as const))('the tour %s', (_, 
     const situation = situationOf(clusterOf(count, 'n2'));
     const later = afterwards(situation);
     for (const step of tour.steps) {
-      const texts = [...step.text(situation), step.look(situation), step.done(later), step.help, step.button?.(situation) ?? 'none'];
+      const texts = [...step.text(situation), step.look(situation), step.done(later), step.help ?? '', step.button?.(situation) ?? 'none'];
       for (const text of texts) expect(text).not.toMatch(/undefined|null|NaN|\[object| {2}/);
       for (const text of texts.slice(0, -1)) expect(text).toMatch(/[.?!:]$|--lab$/);
     }

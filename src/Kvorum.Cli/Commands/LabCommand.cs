@@ -45,6 +45,7 @@ internal static class LabCommand
             return [($"{name} started and is joining. Remove it with 'kvorum member remove {name}'.", answer)];
         }),
         LabReportCommand.Create(),
+        LabExportCommand.Create(),
     };
 
     private static Command Status()

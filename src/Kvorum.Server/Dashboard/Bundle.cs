@@ -21,6 +21,10 @@ internal static class Bundle
     /// <summary>At the root of a node, one level above the other files.</summary>
     private static readonly Asset RootPage = PageForRoot();
 
+    public static IEnumerable<string> Names => Files.Keys;
+
+    public static ReadOnlyMemory<byte> Read(string name) => Files[name].Bytes;
+
     public static Task SendPageAsync(HttpContext http) => SendAsync(http, RootPage);
 
     /// <exception cref="ProblemException">There is no such file.</exception>
@@ -85,6 +89,7 @@ internal static class Bundle
         ".png" => "image/png",
         ".ico" => "image/x-icon",
         ".woff2" => "font/woff2",
+        ".gz" => "application/gzip",
         ".txt" => "text/plain; charset=utf-8",
         _ => "application/octet-stream",
     };

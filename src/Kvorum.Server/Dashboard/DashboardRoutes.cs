@@ -38,7 +38,25 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
 
         Secure(http);
         var name = target.Path[RestRoute.DashboardPrefix.Length..];
-        return Bundle.SendAsync(http, name.IsEmpty ? Bundle.PageName : name.ToString());
+        return name is "cluster"
+            ? GetClusterAsync(http)
+            : Bundle.SendAsync(http, name.IsEmpty ? Bundle.PageName : name.ToString());
+    }
+
+    /// <summary>Lets a page whose token has expired recognize a member before it logs in there.</summary>
+    private async Task GetClusterAsync(HttpContext http)
+    {
+        using var body = new ResponseBuffer();
+        using (var json = body.OpenJson())
+        {
+            json.WriteStartObject();
+            json.WriteString("node"u8, context.Self.Name);
+            json.WriteString("cluster"u8, $"{context.Status.ClusterId:x16}");
+            json.WriteEndObject();
+        }
+
+        http.Response.Headers.CacheControl = "no-store";
+        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
 
     /// <summary>This node's own events, as they happen.</summary>

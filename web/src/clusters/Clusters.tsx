@@ -23,7 +23,7 @@ export function takeList(): void {
   go('cluster', [], true);
   clusters.value = all;
   const names = all.slice(known.length).map((one) => one.name);
-  if (names.length > 0) say(`New in your list of clusters: ${names.join(', ')}`);
+  if (names.length > 0) say(`Added to your clusters: ${names.join(', ')}`);
 }
 
 /** The link to a page of another address, which gets to know the list. */
@@ -79,7 +79,7 @@ export function Clusters({ onClose }: { onClose: () => void }) {
         </Field>
         <Button type="submit" icon="plus">Add</Button>
       </form>
-      <p class="small faint">Remembered in this browser. A page that you open from here gets the list, too.</p>
+      <p class="small faint">The list is saved in this browser, and passed to any cluster that you open from it.</p>
     </Dialog>
   );
 }

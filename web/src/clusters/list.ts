@@ -35,9 +35,9 @@ export function withCluster(list: readonly NamedCluster[], name: string, address
   const url = addressOf(address);
   const problems: Problems = {};
   const sameUrl = list.find((one) => one.url === url);
-  if (trimmed === '') problems.name = 'It needs a name.';
-  else if (trimmed.length > nameCharactersMax) problems.name = `A name has at most ${nameCharactersMax} letters; this one has ${trimmed.length}.`;
-  else if (list.some((one) => one.name.toLowerCase() === trimmed.toLowerCase())) problems.name = `There is a cluster “${trimmed}” already. Choose another name.`;
+  if (trimmed === '') problems.name = 'Enter a name.';
+  else if (trimmed.length > nameCharactersMax) problems.name = `A name can have at most ${nameCharactersMax} characters; this one has ${trimmed.length}.`;
+  else if (list.some((one) => one.name.toLowerCase() === trimmed.toLowerCase())) problems.name = `A cluster named “${trimmed}” already exists. Choose another name.`;
   else if (list.length >= clustersMax) problems.name = `The list is full: it holds ${clustersMax} clusters.`;
   if (!url) problems.url = 'Expected the address of one of its nodes, such as http://127.0.0.1:2379.';
   else if (sameUrl) problems.url = `This address is in the list as “${sameUrl.name}”.`;

@@ -83,7 +83,7 @@ async function exchange(request: KeyRequest, timeout: number): Promise<Relayed> 
     } catch (error) {
       // Not found says nothing about the key here: the node has no lab any more.
       if (!(error instanceof Refusal) || error.status !== 404) throw error;
-      throw new Refusal(`${own} hands on no requests: it runs without --lab.`, 0, { outcome: 'not-proposed' });
+      throw new Refusal(`${own} cannot relay requests: it runs without --lab.`, 0, { outcome: 'not-proposed' });
     }
   }
   try {

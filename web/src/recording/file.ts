@@ -98,22 +98,22 @@ class Lines {
     if (!this.header) throw this.none('');
     const { version } = this.header;
     if (version > versionMax) {
-      problems.push(`It has version ${version} of the format; this page knows version ${versionMax} and shows what it understands.`);
+      problems.push(`The file has format version ${version}; this page supports version ${versionMax} and shows what it understands.`);
     }
-    if (isTorn) problems.push(`It ends in the middle of line ${this.number}: a part is missing. Everything before is shown.`);
-    if (this.tooLong) problems.push(`Line ${this.number + 1} is no event: it is longer than 4 MiB. Everything before is shown.`);
+    if (isTorn) problems.push(`It ends in the middle of line ${this.number}: the file is truncated. Everything before that is shown.`);
+    if (this.tooLong) problems.push(`Line ${this.number + 1} is longer than 4 MiB. Everything before it is shown.`);
     if (this.damaged.length > 0) {
       const first = this.damaged[0];
-      problems.push(this.damaged.length === 1 ? `Line ${first} is damaged and left out.`
-        : `${this.damaged.length} lines are damaged and left out, the first is line ${first}.`);
+      problems.push(this.damaged.length === 1 ? `Line ${first} is damaged and was skipped.`
+        : `${this.damaged.length} lines are damaged and were skipped; the first is line ${first}.`);
     }
-    if (this.unknown > 0) problems.push(`${this.unknown} events are of a kind that this page does not know; they are left out.`);
+    if (this.unknown > 0) problems.push(`${this.unknown} events of an unknown kind were skipped.`);
     return { header: this.header, events: this.total, problems };
   }
 
   none(text: string): NoRecording {
     const found = text.trim() === '' ? 'nothing' : `“${text.trim().slice(0, 40)}”`;
-    return new NoRecording(`This is no recording: expected a first line with {"kvorum":"recording",…}, found ${found}.`);
+    return new NoRecording(`This is not a recording: expected a first line with {"kvorum":"recording",…}, found ${found}.`);
   }
 
   private hand(): void {

@@ -148,7 +148,24 @@ export interface ViolationEvent extends Base {
   text: string;
 }
 
+/** Milliseconds since the node appended the entry, on its own clock. A stage that was not reached is missing. */
+export interface TimingEvent extends Base {
+  k: 'timing';
+  index: number;
+  term: number;
+  /** The follower that forwarded the write. */
+  via?: string | null;
+  /** On the node that took the client's request; at most 0. */
+  proposed?: number;
+  synced?: number;
+  committed?: number;
+  done?: number;
+  /** On the leader only. */
+  acks?: Record<string, number>;
+}
+
 export type RecordedEvent =
+  | TimingEvent
   | StateEvent
   | MessageEvent
   | NoteEvent
@@ -184,6 +201,7 @@ const needed: Record<string, Record<string, Shape>> = {
   reach: { up: 'boolean' },
   metrics: {},
   findings: { findings: 'array' },
+  timing: { index: 'number', term: 'number' },
   phase: { text: 'string' },
   operation: { text: 'string' },
   violation: { invariant: 'string', text: 'string' },
@@ -195,6 +213,7 @@ const optional: Record<string, Shape> = {
   start: 'number', timeout: 'number', silent: 'number', votes: 'names', peers: 'object', members: 'array', log: 'array', unconnected: 'names',
   event: 'string', level: 'string', nodes: 'names', owner: 'string', until: 'number', seen: 'number', why: 'string',
   client: 'string', answer: 'string', amount: 'number',
+  via: 'string', proposed: 'number', synced: 'number', committed: 'number', done: 'number', acks: 'object',
 };
 
 function has(value: unknown, shape: Shape): boolean {

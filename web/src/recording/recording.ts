@@ -148,7 +148,7 @@ export class Recording {
 }
 
 function withoutMessages(events: RecordedEvent[], excess: number): RecordedEvent[] {
-  return events.filter((event) => excess <= 0 || (event.k !== 'message' && event.k !== 'lost') || excess-- <= 0);
+  return events.filter((event) => excess <= 0 || (event.k !== 'message' && event.k !== 'lost' && event.k !== 'timing') || excess-- <= 0);
 }
 
 /** Of states that differ only in their figures, one a second is left: with all that those before it told. */

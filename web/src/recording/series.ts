@@ -8,7 +8,7 @@ const merging = {
   write50: 'mean', write90: 'mean', write99: 'highest',
   read50: 'mean', read90: 'mean', read99: 'highest',
   sync50: 'mean', sync90: 'mean', sync99: 'highest',
-  behind: 'highest', store: 'mean', log: 'mean', keys: 'mean', memory: 'mean', cpu: 'mean',
+  behind: 'highest', store: 'mean', log: 'mean', entries: 'mean', keys: 'mean', memory: 'mean', cpu: 'mean',
 } as const;
 
 export type FigureName = keyof typeof merging;
@@ -80,7 +80,8 @@ export class Series {
     const before = this.before.get(event.n);
     if (!node || (before && event.t <= before.t)) return false;
     this.before.set(event.n, event);
-    const values = valuesOf(event, before, entriesBehind(event.n, state));
+    const own = state.nodes.get(event.n);
+    const values = { ...valuesOf(event, before, entriesBehind(event.n, state)), entries: own?.told == null ? undefined : own.last - own.start };
     for (const slots of node) slots.add(event.t, values);
     return true;
   }

@@ -11,35 +11,35 @@ export interface Sentence {
 
 /** What messages do, for people who have not read the protocol. */
 const messages: Record<string, string> = {
-  AppendEntries: 'has new entries for it',
-  AppendReply: 'says how far its log agrees',
-  Heartbeat: 'says that it still leads',
+  AppendEntries: 'sends new entries',
+  AppendReply: 'acknowledges entries',
+  Heartbeat: 'sends a heartbeat',
   HeartbeatReply: 'acknowledges the heartbeat',
-  RequestVote: 'asks for its vote',
-  VoteReply: 'answers a request for its vote',
-  InstallSnapshot: 'sends a part of a snapshot',
-  InstallSnapshotReply: 'says how much of the snapshot it has',
+  RequestVote: 'requests a vote',
+  VoteReply: 'responds to a vote request',
+  InstallSnapshot: 'sends a snapshot chunk',
+  InstallSnapshotReply: 'reports its snapshot progress',
   ForwardProposals: 'forwards its clients’ writes',
-  ForwardReply: 'tells what became of forwarded writes',
-  ReadIndexRequest: 'asks at which index its readers may read',
-  ReadIndexReply: 'says at which index to read',
-  TimeoutNow: 'hands leadership over',
-  MembershipNotice: 'tells it that it was removed',
-  ChangeRequest: 'asks for a change of members',
-  TransferRequest: 'asks for a transfer of leadership',
-  AdminReply: 'tells what became of a request',
+  ForwardReply: 'responds to forwarded writes',
+  ReadIndexRequest: 'requests the read index',
+  ReadIndexReply: 'returns the read index',
+  TimeoutNow: 'transfers leadership',
+  MembershipNotice: 'reports its removal from the cluster',
+  ChangeRequest: 'requests a membership change',
+  TransferRequest: 'requests a leadership transfer',
+  AdminReply: 'responds to an administrative request',
   MendRequest: 'requests entries to repair its log',
-  MendReply: 'says what its log has',
+  MendReply: 'sends entries for a log repair',
 };
 
 export function purpose(message: MessageEvent): string {
-  if (message.m === 'VoteReply') return message.granted ? 'votes for it' : 'refuses its vote';
+  if (message.m === 'VoteReply') return message.granted ? 'grants its vote' : 'rejects the vote request';
   if (message.m === 'RequestVote' && message.preVote) return 'requests a pre-vote';
   if (message.m === 'AppendEntries' && typeof message.entries === 'number') {
-    return message.entries === 1 ? 'has a new entry for it' : message.entries > 1 ? `has ${message.entries} new entries for it`
-      : 'asks whether the logs agree';
+    return message.entries === 1 ? 'sends a new entry' : message.entries > 1 ? `sends ${message.entries} new entries`
+      : 'checks whether the logs match';
   }
-  if (message.m === 'AppendReply' && message.accepted === false) return 'refuses entries: the logs differ before them';
+  if (message.m === 'AppendReply' && message.accepted === false) return 'rejects entries: the preceding entry does not match';
   return messages[message.m] ?? message.m;
 }
 
@@ -151,4 +151,9 @@ export function timeOfDay(t: number): string {
   const date = new Date(t);
   const two = (value: number) => String(value).padStart(2, '0');
   return `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
+}
+
+/** "12.345 s" */
+export function simulatedTime(t: number): string {
+  return `${(t / 1000).toFixed(3)} s`;
 }

@@ -12,12 +12,12 @@ it('both interfaces of a node are understood', () => {
 });
 
 it('a write without an answer may have been applied, a read is only late', () => {
-  const lost = new Refusal('The node does not answer.', 0);
+  const lost = new Refusal('The node is not responding.', 0);
   expect(troubleOf(lost, true)).toMatchObject({ isUnknown: true });
   expect(troubleOf(lost, true).text).toContain('may have been applied');
   expect(troubleOf(lost, false)).toMatchObject({ isUnknown: false });
   expect(troubleOf(problem('outcome-unknown'), true).isUnknown).toBe(true);
-  expect(troubleOf(new Refusal('etcdserver: request timed out', 503, {}), false).title).toBe('No majority answered');
+  expect(troubleOf(new Refusal('etcdserver: request timed out', 503, {}), false).title).toBe('No majority responded');
 });
 
 it('what is not known is said in the node’s words', () => {

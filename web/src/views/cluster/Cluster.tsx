@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useKeys } from '../../keys';
-import { story } from '../../live';
+import { recent, story } from '../../live';
 import type { ClusterState } from '../../recording/cluster';
 import type { RecordedEvent } from '../../recording/format';
 import { isStory, Story, timeOfDay } from '../../recording/words';
@@ -27,12 +27,12 @@ export function Cluster(_: { rest: string[] }) {
   const [selection, setSelection] = useState<Selection>(null);
   const names = state.presentNames.sort(byName);
   useKeys('Cluster', [
-    { key: ' ', text: 'Hold the picture, and look closer in Time', run: () => go('time', [String(Math.round(player.now()))]) },
+    { key: ' ', text: 'Pause, and open this moment in Time', run: () => go('time', [String(Math.round(player.now()))]) },
     { key: 'n', text: 'Next node', run: () => setSelection({ node: next(names, selection) }) },
-    { key: 'Escape', text: 'Close the fields', run: () => setSelection(null) },
+    { key: 'Escape', text: 'Close the details', run: () => setSelection(null) },
   ]);
   const look = (event: RecordedEvent) => go('time', [String(Math.round(event.t))]);
-  if (state.nodes.size === 0) return <Empty title="Waiting for the cluster"><p>Nothing has been heard of it yet.</p></Empty>;
+  if (state.nodes.size === 0) return <Empty title="Waiting for the cluster"><p>No node has reported yet.</p></Empty>;
   return (
     <div class="cluster">
       <section class="panel ring" aria-label="The cluster now">
@@ -40,18 +40,18 @@ export function Cluster(_: { rest: string[] }) {
         <SlowNote player={player} />
         <Stage state={state} player={player} selected={selection} onSelect={setSelection} />
       </section>
-      <section class={`panel side${selection ? ' open' : ''}`} aria-label="Events and fields">
+      <section class={`panel side${selection ? ' open' : ''}`} aria-label="Events and details">
         {selection
           ? <Inspector selection={selection} state={state} clock={timeOfDay} onClose={() => setSelection(null)} />
           : (
             <>
-              <header><h2>What happens</h2></header>
-              {story.length > 0 ? <EventList events={story} clock={timeOfDay} onPick={look} label="What happens" /> : <p class="faint">Nothing but heartbeats and writes.</p>}
+              <header><h2>Recent events</h2></header>
+              {story.length > 0 ? <EventList events={story} clock={timeOfDay} onPick={look} label="Recent events" /> : <p class="faint">Only heartbeats and writes so far.</p>}
               <MessageLegend />
             </>
           )}
       </section>
-      <LogTable state={calm} onSelect={(node) => setSelection({ node })} />
+      <LogTable state={calm} recording={recent} onSelect={(node) => setSelection({ node })} />
     </div>
   );
 }

@@ -1,6 +1,7 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import type { RecordedEvent } from '../../recording/format';
 import { groupPreVotes, sentence } from '../../recording/words';
+import { Terms } from '../../ui/Terms';
 import './events.css';
 
 export interface EventListProps {
@@ -42,7 +43,7 @@ export function EventList({ events, clock, current, onPick, label }: EventListPr
     const inside = (
       <>
         <time>{clock(event.t)}</time>
-        <span><b>{words.who}</b> {words.text}</span>
+        <span><b>{words.who}</b> <Terms text={words.text} /></span>
       </>
     );
     return (

@@ -8,6 +8,7 @@ import type { MessageEvent } from '../../recording/format';
 import { linkTroubles, nodeFaults } from '../../recording/faults';
 import { count, duration, purpose, roleWords } from '../../recording/words';
 import { Badge, Button } from '../../ui/parts';
+import { Terms } from '../../ui/Terms';
 import { say } from '../../ui/toast';
 import { busy, doEnd, doFault, doHandOver, doNode, doRemove } from '../lab/deeds';
 import { byName } from './layout';
@@ -38,13 +39,13 @@ export function Inspector({ selection, state, isPast = false, clock, onClose, ch
         <span class="push" />
         <Button look="quiet" icon="close" label="Close (Esc)" onClick={onClose} />
       </header>
-      <div class="inside" tabIndex={0} role="group" aria-label="Fields">
+      <div class="inside" tabIndex={0} role="group" aria-label="Details">
         {'node' in selection
           ? node && <NodeFields node={node} state={state} clock={clock} />
           : <MessageFields message={selection.message} clock={clock} />}
         {!isPast && isAdmin.value && node?.up && node.role === 'leader' && state.members.filter((one) => one.kind === 'voter').length > 1 && (
           <div class="actions">
-            <Button disabled={busy.value !== ''} onClick={() => void run(`${node.name} has handed leadership over`, doHandOver(node.name))}>Hand leadership over</Button>
+            <Button disabled={busy.value !== ''} onClick={() => void run(`${node.name} transferred its leadership`, doHandOver(node.name))}>Transfer leadership</Button>
           </div>
         )}
         {canAct && ('node' in selection
@@ -59,7 +60,7 @@ export function Inspector({ selection, state, isPast = false, clock, onClose, ch
 function Fields({ fields }: { fields: [string, ComponentChildren][] }) {
   return (
     <dl class="fields">
-      {fields.map(([name, value]) => <div key={name}><dt>{name}</dt><dd>{value}</dd></div>)}
+      {fields.map(([name, value]) => <div key={name}><dt><Terms text={name} /></dt><dd>{value}</dd></div>)}
     </dl>
   );
 }
@@ -67,7 +68,7 @@ function Fields({ fields }: { fields: [string, ComponentChildren][] }) {
 function NodeFields({ node, state, clock }: { node: NodeState; state: ClusterState; clock: (t: number) => string }) {
   const member = state.members.find((one) => one.name === node.name);
   const peers = Object.entries(node.peers ?? {}).sort(([a], [b]) => byName(a, b));
-  if (node.told === null && node.up) return <p class="soft">Nothing is recorded that it told of itself at this time.</p>;
+  if (node.told === null && node.up) return <p class="soft">No state of this node is recorded for this moment.</p>;
   const fields: [string, ComponentChildren][] = [
     ['Term', count(node.term)],
     ['Voted for', node.vote ?? 'nobody'],
@@ -82,8 +83,8 @@ function NodeFields({ node, state, clock }: { node: NodeState; state: ClusterSta
   if (unconnected.length > 0) fields.push(['No connection to', unconnected.join(', ')]);
   if (node.timeout > 0 && node.role !== 'leader') fields.push(['Election timeout', duration(node.timeout)]);
   if (member) fields.push(['Member', member.kind]);
-  if (node.seen !== null && !node.up) fields.push(['Last heard', clock(node.seen)]);
-  if (!node.up && node.why) fields.push(['Why', node.why]);
+  if (node.seen !== null && !node.up) fields.push(['Last seen', clock(node.seen)]);
+  if (!node.up && node.why) fields.push(['Reason', node.why]);
   if (member?.url) fields.push(['Client address', <a key="url" href={linkTo(member.url)} rel="noreferrer">{member.url.replace(/^https?:\/\//, '')}</a>]);
   if (member?.peerUrl) fields.push(['Peer address', member.peerUrl.replace(/^https?:\/\//, '')]);
   return (
@@ -92,7 +93,7 @@ function NodeFields({ node, state, clock }: { node: NodeState; state: ClusterSta
       {peers.length > 0 && (
         <table class="table peers">
           <caption>Replication progress</caption>
-          <thead><tr><th scope="col">Node</th><th scope="col" class="number">Match index</th><th scope="col" class="number">Next</th><th scope="col">State</th></tr></thead>
+          <thead><tr><th scope="col">Node</th><th scope="col" class="number"><Terms text="Match index" /></th><th scope="col" class="number"><Terms text="Next index" /></th><th scope="col">State</th></tr></thead>
           <tbody>
             {peers.map(([name, peer]) => (
               <tr key={name}><td>{name}</td><td class="number">{count(peer.match)}</td><td class="number">{count(peer.next)}</td><td>{peer.state}</td></tr>
@@ -138,8 +139,8 @@ async function run(text: string, deed: Promise<boolean>): Promise<void> {
 }
 
 const actions: { action: NodeAction; text: string; said: string; isFor: (node: NodeState, isPaused: boolean) => boolean }[] = [
-  { action: 'campaign', text: 'Time out now', said: 'starts an election', isFor: (node) => node.up && node.role !== 'leader' && node.role !== 'stopped' },
-  { action: 'candidate', text: 'Open a new term', said: 'asks for votes', isFor: (node) => node.up && node.role !== 'leader' && node.role !== 'stopped' },
+  { action: 'campaign', text: 'Start a pre-vote', said: 'starts a pre-vote', isFor: (node) => node.up && node.role !== 'leader' && node.role !== 'stopped' },
+  { action: 'candidate', text: 'Start an election', said: 'asks for votes', isFor: (node) => node.up && node.role !== 'leader' && node.role !== 'stopped' },
   { action: 'stop', text: 'Stop Raft', said: 'is stopped', isFor: (node) => node.up && node.role !== 'stopped' },
   { action: 'start', text: 'Start Raft', said: 'starts', isFor: (node) => node.role === 'stopped' && node.up },
   { action: 'pause', text: 'Pause process', said: 'is paused', isFor: (node) => node.up },
@@ -166,7 +167,7 @@ function NodeActions({ node, state }: { node: NodeState; state: ClusterState }) 
         <Button disabled={isBusy} onClick={() => void run(`${node.name} is isolated`, doFault({ kind: 'isolate', nodes: [node.name] }, `isolate ${node.name}`))}>Isolate</Button>
       )}
       {state.members.length > 1 && state.members.some((member) => member.name === node.name) && node.name !== info.value?.node && (
-        <Button look="danger" disabled={isBusy} onClick={() => void run(`${node.name} was removed`, doRemove(node.name))}>Take it out of the cluster</Button>
+        <Button look="danger" disabled={isBusy} onClick={() => void run(`${node.name} was removed`, doRemove(node.name))}>Remove from the cluster</Button>
       )}
       {faults.filter((fault) => !['stop', 'pause', 'kill'].includes(fault.kind)).map((fault) => (
         <Button key={fault.id} disabled={isBusy} onClick={() => void run('Ended', doEnd(fault))}>End: {fault.text}</Button>
@@ -181,7 +182,7 @@ function LinkActions({ from, to, state, message }: { from: string; to: string; s
   const link = { from: [from], to: [to] };
   return (
     <div class="actions" title={message}>
-      <Button disabled={isBusy} onClick={() => void run(`The next message ${from} → ${to} is dropped`, doFault({ kind: 'drop-next', ...link }, `drop the next ${from} → ${to}`))}>Drop the next</Button>
+      <Button disabled={isBusy} onClick={() => void run(`The next message ${from} → ${to} is dropped`, doFault({ kind: 'drop-next', ...link }, `drop the next ${from} → ${to}`))}>Drop the next message</Button>
       <Button disabled={isBusy} onClick={() => void run(`${from} → ${to}: 200 ms late`, doFault({ kind: 'delay', amount: 200, ...link }, `delay ${from} → ${to}`))}>Delay by 200 ms</Button>
       {trouble
         ? <Button disabled={isBusy} onClick={() => void run('Ended', doEnd(trouble.fault))}>End: {trouble.fault.text}</Button>

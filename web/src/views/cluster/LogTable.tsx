@@ -1,16 +1,19 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { ClusterState } from '../../recording/cluster';
 import type { LogCell } from '../../recording/format';
+import type { Recording } from '../../recording/recording';
 import { count } from '../../recording/words';
 import { Button } from '../../ui/parts';
+import { Terms } from '../../ui/Terms';
+import { FollowWrite, type Followed } from './FollowWrite';
 import { logWindow, newestIndex, oldestIndex, type Cell, type LogRow } from './logWindow';
 import './log.css';
 
 const columnWidth = 66;
 
 /** The newest entries of each node's log, side by side. Follows the newest one until somebody scrolls back. */
-export function LogTable({ state, isCompact = false, onSelect, before, focus }: {
-  state: ClusterState; isCompact?: boolean; onSelect?: (node: string) => void;
+export function LogTable({ state, recording, isCompact = false, onSelect, before, focus }: {
+  state: ClusterState; recording: Recording; isCompact?: boolean; onSelect?: (node: string) => void;
   /** Entries of this earlier state that were replaced are shown struck through. */
   before?: ClusterState;
   /** An index to scroll to. */
@@ -19,6 +22,7 @@ export function LogTable({ state, isCompact = false, onSelect, before, focus }: 
   const box = useRef<HTMLDivElement>(null);
   const [columns, setColumns] = useState(12);
   const [held, setHeld] = useState<number | null>(null);
+  const [followed, follow] = useState<Followed | null>(null);
   useLayoutEffect(() => {
     const element = box.current;
     if (!element) return;
@@ -52,12 +56,19 @@ export function LogTable({ state, isCompact = false, onSelect, before, focus }: 
     return () => element?.removeEventListener('wheel', wheel);
   }, []);
   const rows = logWindow(state, columns, edge);
+  const entries = (rows[0]?.cells ?? []).map((_, column) => newestAt(rows, column));
   return (
     <section class={`panel logs${isCompact ? ' compact' : ''}`}>
       <header>
         <h2 title="Each colour is a term">Logs</h2>
         <Legend />
         <span class="push" />
+        <Button
+          look="quiet" disabled={!entries.some(Boolean)} label="Follow a write: the newest shown. Select any entry to follow that one."
+          onClick={() => follow(entries.findLast(Boolean) ?? null)}
+        >
+          Follow a write
+        </Button>
         {held !== null && <Button look="quiet" icon="now" onClick={() => setHeld(null)}>Newest</Button>}
         <Button look="quiet" icon="back" label="Older entries" disabled={edge <= lowest} onClick={() => move(-columns + 1)} />
         <Button look="quiet" icon="forward" label="Newer entries" disabled={held === null} onClick={() => move(columns - 1)} />
@@ -78,14 +89,24 @@ export function LogTable({ state, isCompact = false, onSelect, before, focus }: 
               {rows[0]?.cells.map((cell, column) => <th scope="col" key={column}>{count(cell.index)}</th>)}
             </tr>
           </thead>
-          <tbody>{rows.map((row) => <Row key={row.node.name} row={row} former={before?.nodes.get(row.node.name)?.log} onSelect={onSelect} />)}</tbody>
+          <tbody>
+            {rows.map((row) => <Row key={row.node.name} row={row} former={before?.nodes.get(row.node.name)?.log} onSelect={onSelect} onFollow={follow} />)}
+          </tbody>
         </table>
       </div>
+      {followed && <FollowWrite entry={followed} recording={recording} members={state.presentNames} onChange={follow} />}
     </section>
   );
 }
 
-function Row({ row, former, onSelect }: { row: LogRow; former?: readonly LogCell[]; onSelect?: (node: string) => void }) {
+/** Logs can disagree in a column; the entry of the newest term counts. */
+function newestAt(rows: readonly LogRow[], column: number): Cell | undefined {
+  return rows.flatMap((row) => row.cells[column] ?? []).filter((cell) => cell.term > 0).sort((a, b) => b.term - a.term)[0];
+}
+
+function Row({ row, former, onSelect, onFollow }: {
+  row: LogRow; former?: readonly LogCell[]; onSelect?: (node: string) => void; onFollow: (entry: Followed) => void;
+}) {
   const { node } = row;
   return (
     <tr class={node.up && node.role !== 'stopped' ? '' : 'away'}>
@@ -93,12 +114,12 @@ function Row({ row, former, onSelect }: { row: LogRow; former?: readonly LogCell
         <button type="button" onClick={() => onSelect?.(node.name)}>
           <span class={`dot ${node.up ? node.role : 'away'}`} />
           <span class="who">{node.name}</span>
-          <span class="upto" title="Committed, of all entries">{count(node.commit)}{node.last > node.commit && <i> +{count(node.last - node.commit)}</i>}</span>
+          <span class="upto" title="Commit index, plus uncommitted entries">{count(node.commit)}{node.last > node.commit && <i> +{count(node.last - node.commit)}</i>}</span>
         </button>
       </th>
       {row.cells.map((cell, column) => (
-        <td key={column} class={markOf(row, cell)}>
-          <Entry cell={cell} replaced={former?.find(([index, term]) => index === cell.index && term !== cell.term)} />
+        <td key={column} class={markOf(row, cell)} onClick={() => { if (cell.term > 0) onFollow(cell); }}>
+          <Entry cell={cell} replaced={former?.find(([index, term]) => index === cell.index && cell.term > 0 && term !== cell.term)} />
         </td>
       ))}
     </tr>
@@ -127,7 +148,8 @@ function Entry({ cell, replaced }: { cell: Cell; replaced?: LogCell }) {
 
 /** What it does, above to what; or a few words over both lines. */
 function linesOf({ text, term }: Cell): [string, string] {
-  if (text.startsWith('new leader')) return ['begins', `term ${term}`];
+  if (text.startsWith('new leader')) return ['start of', `term ${term}`];
+  if (text.startsWith('membership')) return ['members', text.includes('(joint)') ? 'joint' : 'change'];
   const [, tourKey, value] = /^put tour\/(.*?)=(.*)$/.exec(text) ?? [];
   if (value) return [`${tourKey} =`, value];
   const [, verb, key] = /^(put|append|delete)(?: to)? (.*)$/.exec(text) ?? [];
@@ -140,10 +162,10 @@ function linesOf({ text, term }: Cell): [string, string] {
 function Legend() {
   return (
     <ul class="plain legend small" aria-label="Marks">
-      <li><span class="entry committed" /> committed</li>
+      <li><span class="entry committed" /> <Terms text="committed" /></li>
       <li><span class="entry open" /> uncommitted</li>
       <li><span class="entry unknown" /> not recorded</li>
-      <li><span class="entry snapshot" /> snapshot</li>
+      <li><span class="entry snapshot" /> <Terms text="snapshot" /></li>
       <li title="The last entry that the leader knows this node has"><span class="mark">●</span> match index</li>
       <li title="The entry that the leader sends next"><span class="mark">▲</span> next index</li>
     </ul>

@@ -4,12 +4,12 @@ export function MessageLegend() {
     <ul class="plain message-legend small" aria-label="Messages">
       <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><circle r="5" class="entries" /></svg>new entries</li>
       <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><circle r="2.5" class="entries" /></svg>heartbeat</li>
-      <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><circle r="3" class="reply" /></svg>answer</li>
-      <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><path d="M0-6L6 0 0 6-6 0Z" class="vote" /></svg>asks for a vote</li>
-      <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><path d="M0-6L6 0 0 6-6 0Z" class="granted" /></svg>votes for it</li>
-      <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><path d="M-4-4L4 4M4-4L-4 4" class="refused" /></svg>refuses</li>
+      <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><circle r="3" class="reply" /></svg>response</li>
+      <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><path d="M0-6L6 0 0 6-6 0Z" class="vote" /></svg>vote request</li>
+      <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><path d="M0-6L6 0 0 6-6 0Z" class="granted" /></svg>vote granted</li>
+      <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><path d="M-4-4L4 4M4-4L-4 4" class="refused" /></svg>rejection</li>
       <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><path d="M-5-5H5V5H-5Z" class="entries" /></svg>snapshot</li>
-      <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><path d="M0-6A6 6 0 1 1-6 0" class="clock" /></svg>until an election</li>
+      <li><svg aria-hidden="true" viewBox="-8 -8 16 16"><path d="M0-6A6 6 0 1 1-6 0" class="clock" /></svg>election timer</li>
     </ul>
   );
 }

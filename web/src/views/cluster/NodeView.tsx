@@ -85,19 +85,19 @@ export function wordsOf(node: NodeState, state: ClusterState, shape = shapeOf(no
     return ['unreachable', node.seen !== null ? `seen ${duration(Math.max(0, state.t - node.seen))} ago` : 'never seen'];
   }
   if (node.told === null) {
-    return node.seen === null ? ['no news yet'] : [...(node.role === 'leader' ? ['leader', `term ${node.term}`] : ['runs']), 'not recorded'];
+    return node.seen === null ? ['no data yet'] : [...(node.role === 'leader' ? ['leader', `term ${node.term}`] : ['running']), 'not recorded'];
   }
   const isMember = state.members.length === 0 || state.members.some((member) => member.name === node.name);
   const first = shape === 'learner' ? 'learner' : !isMember && node.role === 'follower' ? 'not a member' : roleWords[node.role] ?? node.role;
   const voters = state.members.filter((member) => member.kind === 'voter').length || state.nodes.size;
   const isCandidate = node.role === 'candidate' || node.role === 'pre-candidate';
   const third = fault || (isCandidate ? `${node.votes.length} of ${voters} ${node.role === 'candidate' ? 'votes' : 'pre-votes'}`
-    : node.vote && node.role !== 'leader' ? `voted ${node.vote}` : '');
+    : node.vote && node.role !== 'leader' ? `voted for ${node.vote}` : '');
   return [first, `term ${node.term}`, third].filter(Boolean);
 }
 
 const faultWords: Record<string, string> = {
-  'slow-disk': 'slow disk', 'failing-disk': 'disk fails', clock: 'clock skew', pause: 'paused', kill: 'killed',
+  'slow-disk': 'slow disk', 'failing-disk': 'failing disk', clock: 'clock skew', pause: 'paused', kill: 'killed',
 };
 
 function Words({ place, radius, words, term }: { place: Place; radius: number; words: string[]; term: number | null }) {

@@ -2,6 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { isRunning, type ClusterState } from '../../recording/cluster';
 import { count, duration, timeOfDay } from '../../recording/words';
 import { connection } from '../../stream';
+import { Terms } from '../../ui/Terms';
 import type { LivePlayer } from './player';
 
 /**
@@ -16,8 +17,8 @@ export function StageTitle({ state, calm = state }: { state: ClusterState; calm?
   if (nodes.length === 0) return <p class="stage-title"><b>No node has reported its state yet</b></p>;
   return (
     <p class="stage-title">
-      {leader ? <><b>{leader.name}</b> leads in term {leader.term}</> : <b>No leader</b>}
-      <span class="faint"> · {running} of {nodes.length} nodes run{leader && ` · ${count(committed)} ${committed === 1 ? 'entry' : 'entries'} committed`}</span>
+      {leader ? <><b>{leader.name}</b> leads in <Terms text="term" /> {leader.term}</> : <b>No leader</b>}
+      <span class="faint"> · {running} of {nodes.length} nodes up{leader && ` · ${count(committed)} ${committed === 1 ? 'entry' : 'entries'} committed`}</span>
     </p>
   );
 }

@@ -20,7 +20,7 @@ export function ChangeFeed({ state, changes, prefix }: { state: WatchState; chan
       </header>
       {state.is === 'ended' && <p class="trouble" role="alert">{state.why}</p>}
       {changes.length === 0 && state.is !== 'ended' && (
-        <p class="faint">{prefix ? <>Waiting for a change of a key that begins with <KeyName name={prefix} />.</> : 'Waiting for a change of any key.'}</p>
+        <p class="faint">{prefix ? <>Waiting for changes to keys with the prefix <KeyName name={prefix} />.</> : 'Waiting for changes to any key.'}</p>
       )}
       <ol class="plain">
         {changes.map((change) => (

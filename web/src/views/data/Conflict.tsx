@@ -19,14 +19,14 @@ export interface ConflictProps {
 /** Somebody was faster: shows both versions, and lets the person decide. */
 export function Conflict({ theirs, mine, wasNew, isBusy, onOver, onTake, onEdit }: ConflictProps) {
   const { entry } = theirs;
-  const title = wasNew ? 'This key is there already' : entry ? 'Somebody was faster' : 'Somebody has deleted this key';
+  const title = wasNew ? 'This key already exists' : entry ? 'This key changed while you were editing' : 'This key was deleted while you were editing';
   return (
     <div class="conflict stack">
       <div class="trouble" role="alert">
         <strong>{title}</strong>
         <p>
           {entry ? `It was last written at revision ${count(entry.modRevision)}. ` : ''}
-          Nothing of yours is written yet.
+          Your change has not been saved.
         </p>
       </div>
       {entry
@@ -38,9 +38,9 @@ export function Conflict({ theirs, mine, wasNew, isBusy, onOver, onTake, onEdit 
         )
         : <><h3>Yours</h3><ValueView value={mine} /></>}
       <footer class="row">
-        <Button look="danger" disabled={isBusy} onClick={onOver}>{entry ? 'Write mine over theirs' : 'Create it again with mine'}</Button>
+        <Button look="danger" disabled={isBusy} onClick={onOver}>{entry ? 'Overwrite with mine' : 'Recreate it with my value'}</Button>
         <Button disabled={isBusy} onClick={onTake}>{entry ? 'Keep theirs' : 'Leave it deleted'}</Button>
-        <Button look="quiet" disabled={isBusy} onClick={onEdit}>Go on editing mine</Button>
+        <Button look="quiet" disabled={isBusy} onClick={onEdit}>Keep editing</Button>
       </footer>
     </div>
   );

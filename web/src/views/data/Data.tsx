@@ -33,9 +33,9 @@ export function Data({ rest }: { rest: string[] }) {
   const open = (key: Key) => go('data', [toRoute(prefix), toRoute(key)]);
   const close = () => go('data', prefix ? [toRoute(prefix)] : []);
   useKeys('Data', [
-    { key: '/', text: 'Keys that begin with …', run: () => document.getElementById('data-filter')?.focus() },
+    { key: '/', text: 'Key prefix…', run: () => document.getElementById('data-filter')?.focus() },
     { key: 'n', text: 'New key', run: () => setCreating(true) },
-    { key: 'w', text: 'Watch changes, or stop that', run: () => setWatching(!isWatching) },
+    { key: 'w', text: 'Start or stop watching', run: () => setWatching(!isWatching) },
     { key: 'Backspace', text: 'Up one folder', run: () => { location.hash = href('data', toRoute(above(prefix))); } },
   ]);
   return (
@@ -57,7 +57,7 @@ export function Data({ rest }: { rest: string[] }) {
           ? <ChangeFeed state={watch.state} changes={watch.feed} prefix={prefix} />
           : (
             <section class="panel key-panel none">
-              <Empty title="Choose a key"><p>Its value, its history and what can be done with it are shown here. Watch shows what changes, as it does.</p></Empty>
+              <Empty title="Choose a key"><p>Its value and history appear here. Watch shows changes as they happen.</p></Empty>
             </section>
           )}
       {isCreating.value && (
@@ -69,7 +69,7 @@ export function Data({ rest }: { rest: string[] }) {
   );
 }
 
-const watchWords: Record<WatchState['is'], string> = { connecting: 'Connecting …', live: 'Watching', lost: 'Connecting again …', ended: 'Watch ended' };
+const watchWords: Record<WatchState['is'], string> = { connecting: 'Connecting …', live: 'Watching', lost: 'Reconnecting…', ended: 'Watch ended' };
 
 function above(prefix: Key): Key {
   return prefix.slice(0, prefix.slice(0, -1).lastIndexOf('/') + 1);

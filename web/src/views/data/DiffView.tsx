@@ -12,11 +12,11 @@ const words = { same: '', gone: 'removed: ', new: 'added: ' } as const;
 export function DiffView({ before, after, label }: { before: Uint8Array; after: Uint8Array; label: string }) {
   const lines = useMemo(() => withoutMiddle(diffLines(...comparable(before, after))), [before, after]);
   const [shown, setShown] = useState(linesShown);
-  if (!lines.some((line) => typeof line !== 'number' && line.kind !== 'same')) return <p class="faint">Both are the same.</p>;
+  if (!lines.some((line) => typeof line !== 'number' && line.kind !== 'same')) return <p class="faint">There are no differences.</p>;
   return (
     <div class="diff" tabIndex={0} role="region" aria-label={label}>
       {lines.slice(0, shown).map((line, index) => typeof line === 'number'
-        ? <div class="skipped" key={index}>{count(line)} equal lines</div>
+        ? <div class="skipped" key={index}>{count(line)} unchanged lines</div>
         : <Line key={index} line={line} />)}
       {lines.length > shown && <Button onClick={() => setShown(shown * 4)}>{count(lines.length - shown)} more lines</Button>}
     </div>

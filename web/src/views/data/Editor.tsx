@@ -54,9 +54,9 @@ export function Editor({ found, prefix, onSaved, onCancel }: EditorProps) {
 
   const key = entry?.key ?? keyOfName(name);
   const value = file?.bytes ?? bytesOfWriting(writing);
-  const wrongKey = key === null ? 'Expected pairs of hexadecimal digits.' : key.length > keyBytesMax ? `A key may have ${keyBytesMax} bytes; this one has ${key.length}.` : '';
+  const wrongKey = key === null ? 'Expected pairs of hexadecimal digits.' : key.length > keyBytesMax ? `A key can be at most ${keyBytesMax} bytes; this one has ${key.length}.` : '';
   const wrongValue = value === null ? 'Expected pairs of hexadecimal digits.'
-    : value.length > valueBytesMax ? `A value may have 1.5 MiB; this one has ${size(value.length)}.` : '';
+    : value.length > valueBytesMax ? `A value can be at most 1.5 MiB; this one is ${size(value.length)}.` : '';
 
   const finish = (key: Key, text: string) => {
     isSafe.current = true;
@@ -70,7 +70,7 @@ export function Editor({ found, prefix, onSaved, onCancel }: EditorProps) {
     setTrouble(null);
     try {
       const written = await write(key, value, over?.modRevision ?? 0, over?.lease);
-      if (written.is === 'written') finish(key, `${nameOf(key, 40)} is written`);
+      if (written.is === 'written') finish(key, `${nameOf(key, 40)} was saved`);
       else setConflict({ theirs: written.theirs, mine: value });
     } catch (error) {
       setTrouble(troubleOf(error, true));
@@ -109,7 +109,7 @@ export function Editor({ found, prefix, onSaved, onCancel }: EditorProps) {
 
 function Meanwhile({ found, base }: { found: Found; base: Found }) {
   if (found.revision <= base.revision || found.entry?.modRevision === base.entry?.modRevision) return null;
-  return <p class="small" role="status">{found.entry ? 'It has changed meanwhile.' : 'It was deleted meanwhile.'}</p>;
+  return <p class="small" role="status">{found.entry ? 'It has changed since you opened it.' : 'It was deleted since you opened it.'}</p>;
 }
 
 /** Going to another key does not lose what was typed. */
@@ -138,7 +138,7 @@ function keyOfName(name: Name): Key | null {
 function KeyField({ name, onName, wrong }: { name: Name; onName: (name: Name) => void; wrong: string }) {
   return (
     <div class="key-field">
-      <Field label="Key" wrong={wrong} hint="Any text; slashes make folders.">
+      <Field label="Key" wrong={wrong} hint="Any text; slashes create folders.">
         {(field) => (
           <input
             {...field} value={name.text} spellcheck={false} autocomplete="off" autocapitalize="off" autofocus
@@ -160,8 +160,8 @@ function ValueField({ writing, onWriting, wrong, wasJson, hasFocus }: {
   if (isTooLong) {
     return (
       <div class="trouble calm">
-        <p>This value is large. Download it, change it with a program of yours, and load the file here.</p>
-        <div class="row"><Button onClick={() => setTooLong(false)}>Edit it here all the same</Button></div>
+        <p>This value is large. Download it, edit it in another program, and load the file here.</p>
+        <div class="row"><Button onClick={() => setTooLong(false)}>Edit it here anyway</Button></div>
       </div>
     );
   }
@@ -169,7 +169,7 @@ function ValueField({ writing, onWriting, wrong, wasJson, hasFocus }: {
   const turn = () => {
     const other = turned(writing);
     if (other) onWriting(other);
-    else say(writing.isHex ? 'These bytes are no text.' : 'This cannot be turned.', 'bad');
+    else say(writing.isHex ? 'These bytes are not valid text.' : 'This value cannot be converted.', 'bad');
   };
   return (
     <div class="value-field">
@@ -194,7 +194,7 @@ function ValueField({ writing, onWriting, wrong, wasJson, hasFocus }: {
 function FileNote({ name, bytes, wrong, onDrop }: { name: string; bytes: Uint8Array; wrong: string; onDrop: () => void }) {
   return (
     <div class="trouble calm">
-      <p>The value will be what is in <strong>{name}</strong>: {size(bytes.length)}.</p>
+      <p>The value will be the contents of <strong>{name}</strong>: {size(bytes.length)}.</p>
       {wrong && <p class="wrong" role="alert">{wrong}</p>}
       <div class="row"><Button onClick={onDrop}>Type it instead</Button></div>
     </div>
@@ -206,7 +206,7 @@ function FileButton({ onFile }: { onFile: (name: string, bytes: Uint8Array<Array
   const take = async (file: File | undefined) => {
     if (!file) return;
     // A film has no business in memory only to be told that it is too large.
-    if (file.size > valueBytesMax) say(`${file.name} has ${size(file.size)}; a value may have 1.5 MiB.`, 'bad');
+    if (file.size > valueBytesMax) say(`${file.name} is ${size(file.size)}; a value can be at most 1.5 MiB.`, 'bad');
     else onFile(file.name, new Uint8Array(await file.arrayBuffer()));
   };
   return (

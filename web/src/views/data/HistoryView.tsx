@@ -39,7 +39,7 @@ export function HistoryView({ entry, isBusy, isDeleted = false, onRevert }: {
   return (
     <div class="history">
       <div class="versions">
-        <ol class="plain" aria-label="Versions, the newest first">
+        <ol class="plain" aria-label="Versions, newest first">
           {versions.map((one, index) => (
             <li key={one.modRevision}>
               <button type="button" aria-current={one === shown ? 'true' : undefined} onClick={() => choose(one.modRevision)}>
@@ -51,7 +51,7 @@ export function HistoryView({ entry, isBusy, isDeleted = false, onRevert }: {
         </ol>
         <div class="ending small faint">
           {trouble ? <TroubleNote trouble={trouble}><Button onClick={more}>Try again</Button></TroubleNote>
-            : ending.is === 'open' ? <Button disabled={isLoading} onClick={more}>{isLoading ? 'Looking back…' : 'Older versions'}</Button>
+            : ending.is === 'open' ? <Button disabled={isLoading} onClick={more}>{isLoading ? 'Loading history…' : 'Older versions'}</Button>
               : <p>{endingWords(ending)}</p>}
         </div>
       </div>
@@ -63,14 +63,14 @@ export function HistoryView({ entry, isBusy, isDeleted = false, onRevert }: {
           {!isNow && <Button icon="undo" disabled={isBusy} onClick={() => onRevert(shown)}>Revert to this</Button>}
         </div>
         <Tabs
-          label="Show of this version" value={compare} onChange={setCompare}
+          label="Comparison" value={compare} onChange={setCompare}
           tabs={[{ value: 'change', text: 'What it changed' }, { value: 'now', text: isDeleted ? 'Until deletion' : 'Until now' }, { value: 'value', text: 'Its value' }]}
         />
         {compare === 'value' ? <ValueView value={shown.value} />
-          : compare === 'now' ? (isNow ? <p class="faint">This is the present version.</p> : <DiffView before={shown.value} after={entry.value} label="What changed since" />)
+          : compare === 'now' ? (isNow ? <p class="faint">This is the current version.</p> : <DiffView before={shown.value} after={entry.value} label="What changed since" />)
             : before ? <DiffView before={before.value} after={shown.value} label="What this version changed" />
               : ending.is === 'open' ? <p class="faint">The version before it is not loaded yet.</p>
-                : <><p class="faint small">{ending.is === 'created' ? 'It created the key.' : 'What was before is forgotten.'}</p><ValueView value={shown.value} /></>}
+                : <><p class="faint small">{ending.is === 'created' ? 'It created the key.' : 'Earlier versions were compacted.'}</p><ValueView value={shown.value} /></>}
       </div>
     </div>
   );
@@ -79,7 +79,7 @@ export function HistoryView({ entry, isBusy, isDeleted = false, onRevert }: {
 function endingWords(ending: Ending): string {
   return ending.is === 'created'
     ? `Created at revision ${count(ending.at)}.`
-    : ending.is === 'compacted' ? `Compaction has removed what was before revision ${count(ending.before)}.` : '';
+    : ending.is === 'compacted' ? `Compaction removed the versions before revision ${count(ending.before)}.` : '';
 }
 
 function useHistory(entry: Entry) {

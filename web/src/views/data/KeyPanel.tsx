@@ -49,12 +49,12 @@ export function KeyPanel({ name, news, onClose, onWritten }: KeyPanelProps) {
   const revert = (to: Entry) => act(async () => {
     const result = await write(name, to.value, entry?.modRevision ?? 0, entry?.lease);
     if (result.is === 'written') say(`${nameOf(name, 40)} was reverted to revision ${count(to.modRevision)}`, 'good');
-    else say('Somebody wrote this key meanwhile. Nothing is reverted; refresh.', 'bad');
+    else say('The key has changed since you loaded it, so it was not reverted. Refresh and try again.', 'bad');
   });
   const drop = (seen: Entry) => act(async () => {
     setDeleting(false);
-    if (await remove(name, seen.modRevision)) say(`${nameOf(name, 40)} is deleted`, 'good');
-    else say('The key has changed since you saw it. Nothing is deleted; refresh.', 'bad');
+    if (await remove(name, seen.modRevision)) say(`${nameOf(name, 40)} was deleted`, 'good');
+    else say('The key has changed since you loaded it, so it was not deleted. Refresh and try again.', 'bad');
   });
 
   useKeys('A key', [
@@ -79,7 +79,7 @@ export function KeyPanel({ name, news, onClose, onWritten }: KeyPanelProps) {
       ) : !entry ? <Missing found={found} name={name} isBusy={isBusy} onRevert={(to) => { void revert(to); }} /> : (
         <>
           <div class="key-actions">
-            <Tabs label="Of this key" tabs={[{ value: 'value', text: 'Value' }, { value: 'history', text: 'History' }]} value={tab} onChange={setTab} />
+            <Tabs label="Key details" tabs={[{ value: 'value', text: 'Value' }, { value: 'history', text: 'History' }]} value={tab} onChange={setTab} />
             <div class="row">
               <Button icon="edit" onClick={() => setEditing(true)}>Edit</Button>
               <Button look="quiet" icon="save" label="Download the value" onClick={() => download(entry)} />
@@ -145,7 +145,7 @@ function Lease({ lease }: { lease: string }) {
   useEffect(() => {
     const stop = new AbortController();
     const look = () => leaseLeft(lease, stop.signal).then(
-      (now) => setText(now ? `ends in ${duration(now.left * 1000)} unless its lease is renewed` : 'its lease has ended'), () => {});
+      (now) => setText(now ? `ends in ${duration(now.left * 1000)} unless its lease is renewed` : 'its lease has expired'), () => {});
     void look();
     const timer = setInterval(look, 5000);
     return () => { stop.abort(); clearInterval(timer); };
@@ -167,9 +167,9 @@ function Missing({ found, name, isBusy, onRevert }: { found: Found; name: Key; i
       <div class="trouble calm">
         <strong>There is no such key</strong>
         <p>
-          {life ? `It was deleted at revision ${count(life.ended)}, or its lease ended.` : `Not at revision ${count(found.revision)}.`}
-          {life === null && ' History knows nothing of it, either.'}
-          {life === undefined && !trouble && ' Looking into its history …'}
+          {life ? `It was deleted at revision ${count(life.ended)}, or its lease expired.` : `It does not exist at revision ${count(found.revision)}.`}
+          {life === null && ' It has no history either.'}
+          {life === undefined && !trouble && ' Checking its history…'}
         </p>
       </div>
       {trouble && <TroubleNote trouble={trouble} />}
@@ -179,7 +179,7 @@ function Missing({ found, name, isBusy, onRevert }: { found: Found; name: Key; i
             <h3>Last written at revision {count(life.entry.modRevision)}</h3>
             <span class="push" />
             <Button pressed={showsHistory} onClick={() => showHistory(!showsHistory)}>History</Button>
-            <Button icon="undo" disabled={isBusy} onClick={() => onRevert({ ...life.entry, lease: '0' })}>Create it again</Button>
+            <Button icon="undo" disabled={isBusy} onClick={() => onRevert({ ...life.entry, lease: '0' })}>Recreate it</Button>
           </div>
           {showsHistory
             ? <HistoryView entry={life.entry} isBusy={isBusy} isDeleted onRevert={onRevert} />

@@ -105,7 +105,7 @@ function Filter({ prefix, folder, onPrefix }: { prefix: Key; folder: Key; onPref
   useEffect(() => () => clearTimeout(timer.current), []);
   return (
     <input
-      class="input" id="data-filter" type="search" placeholder="Keys that begin with …" aria-label="Keys that begin with" value={text}
+      class="input" id="data-filter" type="search" placeholder="Key prefix…" aria-label="Key prefix" value={text}
       spellcheck={false} autocomplete="off" autocapitalize="off"
       onInput={(event) => {
         const typed = event.currentTarget.value;

@@ -20,14 +20,14 @@ export function ValueView({ value }: { value: Uint8Array }) {
     <div class="value-view">
       <Tabs label="Show the value as" tabs={seen.forms.map((one) => ({ value: one, text: names[one] }))} value={form} onChange={choose} />
       <div class="value" tabIndex={0} role="region" aria-label="Value">
-        {value.length === 0 ? <p class="faint">Nothing: the value is empty.</p> : form === 'list' ? <List items={shown.parts} /> : (
+        {value.length === 0 ? <p class="faint">The value is empty.</p> : form === 'list' ? <List items={shown.parts} /> : (
           <pre>{shown.parts.map((part, index) => <span class="block" key={index}>{part}</span>)}</pre>
         )}
       </div>
       {shown.isCut && (
         <p class="cut-note">
           <span>Only the beginning is shown{seen.list && form === 'list' ? ` of ${count(seen.list.length)} items` : ` of ${size(value.length)}`}.</span>
-          <Button onClick={() => setWhole(value)}>Show all of it</Button>
+          <Button onClick={() => setWhole(value)}>Show all</Button>
         </p>
       )}
     </div>
@@ -48,6 +48,6 @@ function render(value: Uint8Array, seen: Readable, form: Form, isWhole: boolean)
 }
 
 function List({ items }: { items: string[] }) {
-  if (items.length === 0) return <p class="faint">A list with nothing in it.</p>;
+  if (items.length === 0) return <p class="faint">The list is empty.</p>;
   return <ol class="items">{items.map((item, index) => <li key={index}><span>{item === '' ? <i class="faint">empty</i> : item}</span></li>)}</ol>;
 }

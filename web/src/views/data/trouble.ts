@@ -9,20 +9,20 @@ export interface Trouble {
 }
 
 const problems: Record<string, [title: string, text: string]> = {
-  'no-leader': ['No leader', 'The nodes that answer are not a majority, or are electing a leader. Nothing was changed; try again in a moment.'],
+  'no-leader': ['No leader', 'A majority is unreachable, or an election is in progress. Nothing was changed; try again in a moment.'],
   'proposal-dropped': ['The leader changed', 'Nothing was changed; try again.'],
-  'outcome-unknown': ['Nobody knows whether it was written', 'No majority confirmed it in time. It may have been applied, or may still be: refresh before you repeat it.'],
-  'read-timeout': ['No majority answered', 'The store only shows what a majority confirms, and none did in time. Try again, or see under Health which nodes are missing.'],
+  'outcome-unknown': ['The outcome of the write is unknown', 'No majority confirmed it in time. It may have been applied, or may still be: refresh before you repeat it.'],
+  'read-timeout': ['No majority responded', 'Reads need confirmation from a majority, which did not arrive in time. Try again, or check Health for nodes that are down.'],
   'node-stopped': ['This node has stopped', 'Open the page of another node.'],
-  'space-exceeded': ['The store is full', 'It has outgrown its quota (alarm NOSPACE): nothing can be written, reading and deleting go on. Delete what is not needed, then lift the alarm.'],
-  'disk-full': ['The leader’s disk is full', 'Nothing was written; reading goes on. Make room on the disk, or hand leadership to a node that has some.'],
-  'cluster-corrupt': ['The data is not to be trusted', 'The alarm CORRUPT is raised: nothing is read or written until it is lifted.'],
+  'space-exceeded': ['The store is full', 'It exceeded its quota (NOSPACE alarm), so only reads and deletes work. Delete what you do not need, then clear the alarm.'],
+  'disk-full': ['The leader’s disk is full', 'Nothing was written; reads still work. Free disk space, or transfer leadership to another node.'],
+  'cluster-corrupt': ['The data may be corrupt', 'The CORRUPT alarm is raised: reads and writes fail until it is cleared.'],
   'permission-denied': ['Permission denied', 'Your roles do not allow this. The Users view lists your permissions.'],
-  overloaded: ['Too busy', 'A queue of the node is full. Nothing was changed; try again in a moment.'],
-  'too-large': ['Too large', 'A value may have 1.5 MiB.'],
-  'key-too-large': ['The key is too long', 'A key may have 65,535 bytes.'],
-  compacted: ['This history is gone', 'Compaction has removed revisions this old.'],
-  'future-revision': ['There is no such revision yet', 'Ask for one that has been.'],
+  overloaded: ['Too busy', 'The node is overloaded. Nothing was changed; try again in a moment.'],
+  'too-large': ['Too large', 'A value can be at most 1.5 MiB.'],
+  'key-too-large': ['The key is too long', 'A key can be at most 65,535 bytes.'],
+  compacted: ['This revision was compacted', 'Compaction has removed revisions this old.'],
+  'future-revision': ['There is no such revision yet', 'Choose an earlier revision.'],
 };
 
 /** etcd's interface says the same with texts of its own, which its clients rely on. */
@@ -57,8 +57,8 @@ export function troubleOf(error: unknown, isWrite: boolean): Trouble {
   // A request that went out and was never answered is as open as one that timed out.
   if (error instanceof Refusal && error.status === 0) {
     return isWrite
-      ? { title: 'No answer', text: `${text} The write may have been applied: refresh before you repeat it.`, isUnknown: true }
-      : { title: 'No answer', text, isUnknown: false };
+      ? { title: 'No response', text: `${text} The write may have been applied: refresh before you repeat it.`, isUnknown: true }
+      : { title: 'No response', text, isUnknown: false };
   }
-  return { title: 'That did not work', text, isUnknown: false };
+  return { title: 'The request failed', text, isUnknown: false };
 }

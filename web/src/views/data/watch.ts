@@ -107,7 +107,7 @@ export async function lastLife(key: Key, signal: AbortSignal): Promise<Life | nu
         else if (last) life = { ended: change.revision, entry: entryOf(last) };
       }
     }
-    if (!isCompacted) throw new Error('The node ended its answer early.');
+    if (!isCompacted) throw new Error('The node’s response ended early.');
   }
 }
 
@@ -130,7 +130,7 @@ export async function* linesOf(response: Response, bytesPerSecond = Infinity): A
       const now = Math.floor(performance.now() / 1000);
       if (now !== second) [second, bytes] = [now, 0];
       bytes += value.length;
-      if (bytes > bytesPerSecond) throw new TooMuch('More changes here than anybody can follow. Choose a smaller prefix.');
+      if (bytes > bytesPerSecond) throw new TooMuch('There are too many changes to display. Choose a narrower prefix.');
       const lines = decoder.decode(value, { stream: true }).split('\n');
       parts.push(lines[0] as string);
       for (let index = 1; index < lines.length; index++) {

@@ -13,6 +13,8 @@ export interface ChartProps {
   /** Index of each line's colour. */
   colors: readonly number[];
   unit: Unit;
+  /** The lines are running totals, and the areas between them are filled. */
+  isStacked?: boolean;
   label: string;
   from: number;
   to: number;
@@ -86,11 +88,13 @@ function optionsOf(width: number, unit: Unit, now: { current: ChartProps }): uPl
     series: [
       {},
       ...now.current.colors.map((index): uPlot.Series => ({
-        stroke: color(`node-${index % 9}`), width: 1.75, spanGaps: false,
+        stroke: color(`node-${index % 9}`), width: 1.5, spanGaps: false,
+        fill: now.current.isStacked ? `${color(`node-${index % 9}`)}55` : undefined,
         // A single value between gaps has no line to be seen by.
         points: { show: () => false, size: 3.5, filter: (chart, line) => lonely(chart.data[line] as (number | null)[]) },
       })),
     ],
+    bands: now.current.isStacked ? now.current.colors.slice(1).map((_, below) => ({ series: [below + 2, below + 1] })) : [],
     hooks: {
       setCursor: [(chart) => now.current.onLook(chart.cursor.idx ?? null)],
       drawClear: [(chart) => drawElections(chart, now.current.elections)],

@@ -18,9 +18,9 @@ export function FigureTable({ frame }: { frame: Frame }) {
   return (
     <section class="panel">
       <Table
-        caption={`Figures of each node: now, and the lowest and highest of ${frame.span}`} rows={lines} keyOf={(line) => line.title}
+        caption={`Metrics of each node: the current value, and the range in ${frame.span}`} rows={lines} keyOf={(line) => line.title}
         columns={[
-          { title: 'Figure', cell: (line) => <span title={line.figure.hint}>{line.title}</span> },
+          { title: 'Metric', cell: (line) => <span title={line.figure.hint}>{line.title}</span> },
           ...frame.nodes.map((node) => ({ title: node, isNumber: true, cell: (line: Line) => <Cell line={line} node={node} frame={frame} /> })),
         ]}
       />
@@ -31,7 +31,7 @@ export function FigureTable({ frame }: { frame: Frame }) {
 function Cell({ line, node, frame }: { line: Line; node: string; frame: Frame }) {
   const { figure } = line;
   const name = nameOfFigure(figure, line.percentile);
-  const now = figures.latest(node, name, clusterNow());
+  const now = frame.state.nodes.get(node)?.up ? figures.latest(node, name, clusterNow()) : null;
   const range = rangeOf(figures.points([node], name, frame.from, frame.to).y[0] ?? []);
   return (
     <>

@@ -7,20 +7,22 @@ import { seriesOf, stepOf, type LeaderChange, type Points } from '../../recordin
 import { duration, timeOfDay } from '../../recording/words';
 import { remembered } from '../../remember';
 import { connection } from '../../stream';
-import { Empty, Tabs } from '../../ui/parts';
+import { Button, Empty, Tabs } from '../../ui/parts';
 import { byName } from '../cluster/layout';
 import { isReading, recallLive } from '../time/source';
 import { Chart } from './Chart';
-import { describe, nameOfFigure, percentiles, say, shown, type Figure, type Percentile } from './figures';
+import { describe, nameOfFigure, percentiles, rangeOf, say, shown, type Figure, type Percentile } from './figures';
 import { FigureTable } from './FigureTable';
 import { Findings } from './Findings';
 import { NodeTable } from './NodeTable';
+import { smoothed, smoothedPoints, stacked } from './smooth';
 import { describeVersions } from './versions';
 import './health.css';
 
 const spans = [5, 15, 60, 360, 1440].map((minutes) => ({ value: String(minutes), text: duration(minutes * 60_000) }));
 const span = remembered('health.minutes', '5', (value) => spans.some((one) => one.value === value));
 const percentile = remembered<Percentile>('health.percentile', 'p99', (value) => percentiles.some((one) => one.value === value));
+const isSmooth = remembered('health.smooth', true, (value) => typeof value === 'boolean');
 const form = remembered<'charts' | 'table'>('health.form', 'charts', (value) => value === 'charts' || value === 'table');
 
 export interface Frame {
@@ -39,8 +41,8 @@ export function Health(_: { rest: string[] }) {
   usePast();
   useKeys('Health', [
     { key: 't', text: 'Charts or table', run: () => { form.value = form.value === 'charts' ? 'table' : 'charts'; } },
-    { key: '+', text: 'Longer time', run: () => turn(1) },
-    { key: '-', text: 'Shorter time', run: () => turn(-1) },
+    { key: '+', text: 'Longer time range', run: () => turn(1) },
+    { key: '-', text: 'Shorter time range', run: () => turn(-1) },
   ]);
   if (frame.nodes.length === 0) return <Empty title="Waiting for metrics"><p>Each node reports its metrics once a second.</p></Empty>;
   return (
@@ -53,12 +55,22 @@ export function Health(_: { rest: string[] }) {
         <Nodes frame={frame} marked={marked} onMark={mark} />
         <span class="push" />
         {isReading.value && <span class="small faint">{isReading.value}</span>}
-        <Tabs label="Time shown" tabs={spans} value={span.value} onChange={(value) => { span.value = value; look(null); }} />
-        <Tabs label="Figures as" tabs={[{ value: 'charts', text: 'Charts' }, { value: 'table', text: 'Table' }]} value={form.value} onChange={(value) => { form.value = value; }} />
+        {form.value === 'charts' && (
+          <Button
+            pressed={isSmooth.value} label={`Smooth: average rates and latencies over ${duration(smoothedPoints * stepOf(frame.to - frame.from))}`}
+            onClick={() => { isSmooth.value = !isSmooth.value; }}
+          >
+            Smooth
+          </Button>
+        )}
+        <Tabs label="Time range" tabs={spans} value={span.value} onChange={(value) => { span.value = value; look(null); }} />
+        <Tabs label="Show as" tabs={[{ value: 'charts', text: 'Charts' }, { value: 'table', text: 'Table' }]} value={form.value} onChange={(value) => { form.value = value; }} />
       </div>
       {form.value === 'table' ? <FigureTable frame={frame} /> : (
         <div class="charts" onMouseLeave={() => look(null)}>
-          {shown.map((figure) => <Card key={figure.title} figure={figure} frame={frame} marked={marked} looked={looked} onLook={look} />)}
+          {shown.filter((figure) => !figure.isTableOnly).map((figure) => (
+            <Card key={figure.title} figure={figure} frame={frame} marked={marked} looked={looked} onLook={look} />
+          ))}
         </div>
       )}
       <Elections frame={frame} />
@@ -118,11 +130,11 @@ function Nodes({ frame, marked, onMark }: { frame: Frame; marked: string | null;
         return (
           <li key={name}>
             <button
-              type="button" class="button quiet" aria-pressed={marked === name} title={`Make the lines of ${name} stand out`}
+              type="button" class="button quiet" aria-pressed={marked === name} title={`Highlight ${name} in all charts`}
               onClick={() => onMark(marked === name ? null : name)}
             >
               <i class={`swatch node-${index % 9}`} />{name}
-              <span class="soft">{!node?.up ? 'unreachable' : node.role === 'leader' ? 'leads' : ''}</span>
+              <span class="soft">{!node?.up ? 'unreachable' : node.role === 'leader' ? 'leader' : ''}</span>
             </button>
           </li>
         );
@@ -143,6 +155,11 @@ function Card({ figure, frame, marked, looked, onLook }: CardProps) {
   const name = nameOfFigure(figure, percentile.value);
   const { nodes, from, to } = frame;
   const points: Points = useMemo(() => figures.points(nodes, name, from, to), [frame, name]);
+  const drawn = useMemo(() => {
+    const lines = isSmooth.value && (figure.unit === 'perSecond' || figure.unit === 'ms') ? points.y.map(smoothed) : points.y;
+    return { x: points.x, y: figure.hasSum ? stacked(lines) : lines };
+  }, [points, isSmooth.value]);
+  const isPicking = looked !== null || marked !== null;
   const latest = (node: string) => frame.state.nodes.get(node)?.up ? figures.latest(node, name, clusterNow()) : null;
   const values = points.y.map((line, index) => looked === null ? latest(nodes[index] as string) : line[looked] ?? null);
   const sum = figure.hasSum && values.some((one) => one !== null) ? values.reduce<number>((all, one) => all + (one ?? 0), 0) : null;
@@ -157,30 +174,43 @@ function Card({ figure, frame, marked, looked, onLook }: CardProps) {
         {hasPercentiles && looked === null && <PercentileChoice />}
       </header>
       <Chart
-        points={points} colors={nodes.map((_, index) => index)} unit={figure.unit} from={from} to={to} elections={frame.elections}
+        points={drawn} isStacked={figure.hasSum} colors={nodes.map((_, index) => index)} unit={figure.unit} from={from} to={to} elections={frame.elections}
         marked={marked === null ? -1 : nodes.indexOf(marked)} looked={looked} onLook={onLook}
         label={describe(hasPercentiles ? `${figure.title}, ${percentile.value}` : figure.title, figure.unit, nodes, points.y, frame.span)}
       />
-      <dl class="now">
-        {nodes.map((node, index) => {
-          const value = values[index] ?? null;
-          return (
-            <div key={node} class={marked !== null && marked !== node ? 'dim' : ''}>
-              <dt><i class={`swatch node-${index % 9}`} />{node}</dt>
-              <dd>{value === null ? <span class="faint">{whyNone(figure, frame, node)}</span> : say(value, figure.unit)}</dd>
-            </div>
-          );
-        })}
-      </dl>
+      {isPicking && (
+        <dl class="now">
+          {nodes.map((node, index) => {
+            const value = values[index] ?? null;
+            return (
+              <div key={node} class={marked !== null && marked !== node ? 'dim' : ''}>
+                <dt><i class={`swatch node-${index % 9}`} />{node}</dt>
+                <dd>{value === null ? <span class="faint">{looked === null ? whyNone(figure, frame, node) : '–'}</span> : say(value, figure.unit)}</dd>
+              </div>
+            );
+          })}
+        </dl>
+      )}
+      {!isPicking && <p class="now soft">{overview(figure, nodes, values)}</p>}
     </section>
   );
+}
+
+/** The current values in one line; pointing at a chart shows each node's. */
+function overview(figure: Figure, nodes: readonly string[], values: readonly (number | null)[]): string {
+  const range = rangeOf(values);
+  if (!range) return 'No current data';
+  const [lowest, highest] = [say(range.lowest, figure.unit), say(range.highest, figure.unit)];
+  const known = values.filter((value) => value !== null).length;
+  if (lowest === highest && known > 1) return `${highest} on each of ${known} nodes`;
+  return `${known > 1 ? 'Highest: ' : ''}${highest} on ${nodes[values.indexOf(range.highest)]}`;
 }
 
 export function whyNone(figure: Figure, frame: Frame, node: string): string {
   if (frame.state.nodes.get(node)?.up === false) return 'unreachable';
   if (figure.figure === 'behind') {
     const { leader } = frame.state;
-    return leader?.name === node ? 'leads' : leader || frame.state.nodes.get(node)?.told == null ? '–' : 'no leader';
+    return leader?.name === node ? 'leader' : leader || frame.state.nodes.get(node)?.told == null ? '–' : 'no leader';
   }
   return figure.none ?? '–';
 }
@@ -206,8 +236,8 @@ function Elections({ frame }: { frame: Frame }) {
   return (
     <p class="small soft elections">
       {last
-        ? <><i class="dash" /> {elections.length === 1 ? 'One change of leader' : `${elections.length} changes of leader`} in {span}; the newest at {timeOfDay(last.t)}: {last.node} leads in term {last.term}.</>
-        : <>No change of leader in {span}.</>}
+        ? <><i class="dash" /> {elections.length === 1 ? 'One leader change' : `${elections.length} leader changes`} in {span}. The latest was at {timeOfDay(last.t)}, when {last.node} won term {last.term}.</>
+        : <>No leader change in {span}.</>}
     </p>
   );
 }

@@ -11,20 +11,22 @@ export interface Figure {
   none?: string;
   /** Adding up the nodes makes sense. */
   hasSum?: boolean;
+  /** It rarely changes, so a chart would be flat. */
+  isTableOnly?: boolean;
   hint: string;
 }
 
 export type Percentile = 'p50' | 'p90' | 'p99';
 
 export const percentiles: { value: Percentile; text: string; words: string }[] = [
-  { value: 'p50', text: 'p50', words: 'half of them are faster' },
-  { value: 'p90', text: 'p90', words: '9 of 10 are faster' },
-  { value: 'p99', text: 'p99', words: '99 of 100 are faster' },
+  { value: 'p50', text: 'p50', words: 'The median' },
+  { value: 'p90', text: 'p90', words: '90th percentile: 9 in 10 are faster' },
+  { value: 'p99', text: 'p99', words: '99th percentile: 99 in 100 are faster' },
 ];
 
 export const shown: Figure[] = [
-  { title: 'Writes', unit: 'perSecond', figure: 'writes', hasSum: true, hint: 'Writes that clients asked this node for, and that were applied.' },
-  { title: 'Reads', unit: 'perSecond', figure: 'reads', hasSum: true, hint: 'Reads that this node answered after a majority confirmed them.' },
+  { title: 'Writes', unit: 'perSecond', figure: 'writes', hasSum: true, hint: 'Completed writes, stacked by the node that received them.' },
+  { title: 'Reads', unit: 'perSecond', figure: 'reads', hasSum: true, hint: 'Linearizable reads, stacked by the node that served them.' },
   {
     title: 'Write latency', unit: 'ms', figure: { p50: 'write50', p90: 'write90', p99: 'write99' }, none: 'no writes',
     hint: 'From the request until a majority has it on disk and it is applied.',
@@ -32,12 +34,13 @@ export const shown: Figure[] = [
   { title: 'Read latency', unit: 'ms', figure: { p50: 'read50', p90: 'read90', p99: 'read99' }, none: 'no reads', hint: 'Includes confirming the leader with a majority.' },
   {
     title: 'Sync latency', unit: 'ms', figure: { p50: 'sync50', p90: 'sync90', p99: 'sync99' }, none: 'no syncs',
-    hint: 'How long the disk takes until the log would survive a power failure. Every write waits for it.',
+    hint: 'How long it takes to make the log durable. Every write waits for this on a majority.',
   },
   { title: 'Replication lag (entries)', unit: 'entries', figure: 'behind', none: 'leads', hint: 'Committed entries that a follower has not applied yet.' },
   { title: 'Store', unit: 'bytes', figure: 'store', hint: 'All keys and values, with the history that is not compacted.' },
-  { title: 'Log', unit: 'bytes', figure: 'log', hint: 'The write-ahead log on disk, in files that have their full size from the beginning. Snapshots cut it.' },
-  { title: 'Memory', unit: 'bytes', figure: 'memory', hint: 'What the process takes of the machine’s memory.' },
+  { title: 'Log length (entries)', unit: 'entries', figure: 'entries', hint: 'Entries that have not been compacted into a snapshot.' },
+  { title: 'Log files', unit: 'bytes', figure: 'log', isTableOnly: true, hint: 'Disk space of the write-ahead log. Its files are preallocated.' },
+  { title: 'Memory', unit: 'bytes', figure: 'memory', hint: 'The resident memory of the process.' },
 ];
 
 export function nameOfFigure(figure: Figure, percentile: Percentile): FigureName {
@@ -95,7 +98,7 @@ export function rangeOf(values: readonly (number | null)[]): Range | null {
 export function describe(title: string, unit: Unit, nodes: readonly string[], lines: readonly (readonly (number | null)[])[], span: string): string {
   const parts = nodes.map((node, index) => {
     const range = rangeOf(lines[index] ?? []);
-    return range ? `${node} between ${say(range.lowest, unit)} and ${say(range.highest, unit)}` : `${node} no figures`;
+    return range ? `${node} between ${say(range.lowest, unit)} and ${say(range.highest, unit)}` : `${node} no data`;
   });
   return `${title}, ${span}: ${parts.join('; ')}.`;
 }

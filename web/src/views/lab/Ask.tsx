@@ -12,20 +12,22 @@ import { served, type Served } from './served';
 
 const answersMax = 20;
 
-const answers = signal<readonly { answer: Answer; words: Served }[]>([]);
+type Responses = readonly { answer: Answer; words: Served }[];
+
+const latest = signal<Responses>([]);
 
 /** For what a tour asks, too: it stands in the same list. */
 export function remember(answer: Answer): Served {
   const words = served(answer, cluster.peek());
-  answers.value = [{ answer, words }, ...answers.peek()].slice(0, answersMax);
+  latest.value = [{ answer, words }, ...latest.peek()].slice(0, answersMax);
   return words;
 }
 
 const methods: { method: Method; title: string; hint: string }[] = [
-  { method: 'put', title: 'Put', hint: 'Writes the value. The answer comes when a majority has it on disk.' },
+  { method: 'put', title: 'Put', hint: 'Writes the value. The response comes once a majority has it on disk.' },
   { method: 'append', title: 'Append', hint: 'Adds the value to a list of strings.' },
-  { method: 'get', title: 'Get', hint: 'Reads the newest value, whichever node is asked.' },
-  { method: 'get-local', title: 'Get local', hint: 'Reads what this node has, without asking anybody: works without a majority, but may be old.' },
+  { method: 'get', title: 'Get', hint: 'A linearizable read: the latest value, on any node.' },
+  { method: 'get-local', title: 'Get local', hint: 'Reads this node’s own copy. It needs no majority, but may be stale.' },
 ];
 
 /** A client on the page: one request to one node, and what became of it. */
@@ -62,7 +64,7 @@ export function Ask({ state }: { state: ClusterState }) {
           <span class="hint">{one?.hint}</span>
         </div>
         <div class="pair">
-          <Field label="Key" wrong={key ? undefined : 'A key has at least one character.'}>
+          <Field label="Key" wrong={key ? undefined : 'Enter a key.'}>
             {(a) => <input {...a} value={key} spellcheck={false} autocomplete="off" onInput={(event) => setKey(event.currentTarget.value)} />}
           </Field>
           {isWrite && (
@@ -74,9 +76,9 @@ export function Ask({ state }: { state: ClusterState }) {
         <div class="field">
           <span class="label">On node</span>
           <Nodes label="On node" names={names} chosen={[chosen]} onChange={([name]) => setNode(name ?? '')} isSingle />
-          {names.length < state.nodes.size && <span class="hint">Only the node of this page: without a lab, none hands requests on to others. Ask those on their own pages.</span>}
+          {names.length < state.nodes.size && <span class="hint">Without a lab, requests go only to the node that serves this page.</span>}
         </div>
-        <div><Button look="main" type="submit" disabled={isBusy || !key || !chosen}>{isBusy ? 'Waiting for the answer…' : `${one?.title} on ${chosen}`}</Button></div>
+        <div><Button look="main" type="submit" disabled={isBusy || !key || !chosen}>{isBusy ? 'Waiting for the response…' : `${one?.title} on ${chosen}`}</Button></div>
       </form>
       <Answers />
     </>
@@ -89,15 +91,19 @@ const looks: Record<Served['fate'], { sign: string; name: string }> = {
 };
 
 export function Answers({ max = answersMax }: { max?: number }) {
+  return <AnswerList answers={latest.value.slice(0, max)} clock={timeOfDay} />;
+}
+
+export function AnswerList({ answers, clock }: { answers: Responses; clock: (t: number) => string }) {
   return (
-    <ol class="plain answers" aria-label="Answers" aria-live="polite">
-      {answers.value.slice(0, max).map(({ answer, words }) => (
+    <ol class="plain answers" aria-label="Responses" aria-live="polite">
+      {answers.map(({ answer, words }) => (
         <li key={`${answer.sent} ${answer.request.node} ${answer.ms}`} class={words.fate}>
           <span class="sign" role="img" aria-label={looks[words.fate].name}>{looks[words.fate].sign}</span>
           <div>
             <p class="what">{words.text}</p>
             <p class="small soft">{words.how}</p>
-            <p class="small faint">{timeOfDay(answer.sent)} · {answer.request.node} · {answer.ms < 10 ? answer.ms.toFixed(1) : Math.round(answer.ms)} ms{answer.status > 0 && ` · status ${answer.status}`}</p>
+            <p class="small faint">{clock(answer.sent)} · {answer.request.node} · {answer.ms < 10 ? answer.ms.toFixed(1) : Math.round(answer.ms)} ms{answer.status > 0 && ` · status ${answer.status}`}</p>
           </div>
         </li>
       ))}

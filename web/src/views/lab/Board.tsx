@@ -4,7 +4,7 @@ import { useKeys } from '../../keys';
 import type { ClusterState } from '../../recording/cluster';
 import type { Layout } from '../cluster/layout';
 import { byName } from '../cluster/layout';
-import type { LivePlayer } from '../cluster/player';
+import type { Player } from '../cluster/player';
 import { Stage, type Selection } from '../cluster/Stage';
 import { doPartition } from './deeds';
 import { groupsOf, islandAt, islandLayout, isSame, moved, nextGroup, type Groups, type IslandLayout } from './groups';
@@ -22,7 +22,7 @@ const dragMin = 6;
 
 /** The cluster on islands: whoever stands on another one cannot be heard. Nodes are dragged from one to the other. */
 export function Board({ state, player, selected, onSelect, canBreak, children }: {
-  state: ClusterState; player: LivePlayer; selected: Selection; onSelect: (selection: Selection) => void; canBreak: boolean;
+  state: ClusterState; player: Player; selected: Selection; onSelect: (selection: Selection) => void; canBreak: boolean;
   children?: ComponentChildren;
 }) {
   const names = state.presentNames.sort(byName);
@@ -70,8 +70,8 @@ export function Board({ state, player, selected, onSelect, canBreak, children }:
     window.addEventListener('pointercancel', end);
   };
 
-  useKeys('The chosen node', !canBreak ? [] : [
-    { key: 'g', text: 'Into the next group', run: () => withChosen((name) => put(name, nextGroup(groups, name))) },
+  useKeys('Selected node', !canBreak ? [] : [
+    { key: 'g', text: 'Move to the next group', run: () => withChosen((name) => put(name, nextGroup(groups, name))) },
   ]);
   const withChosen = (run: (name: string) => void) => {
     const focused = document.activeElement?.getAttribute('data-node');
@@ -106,8 +106,8 @@ export function GroupChoice({ state, name }: { state: ClusterState; name: string
   const isAlone = groups[own]?.length === 1;
   return (
     <div class="field group-choice">
-      <span class="label">{name} hears</span>
-      <div class="nodes" role="group" aria-label={`Whom ${name} hears`}>
+      <span class="label">{name} can reach</span>
+      <div class="nodes" role="group" aria-label={`Nodes that ${name} can reach`}>
         {groups.map((group, index) => {
           const others = group.filter((one) => one !== name);
           return (

@@ -10,7 +10,7 @@ import { kinds, requestAmount, wrongAmount, type Kind } from './faultKinds';
 import { Nodes } from './Nodes';
 
 const spans = [
-  { seconds: 0, text: 'until it is ended' },
+  { seconds: 0, text: 'until healed' },
   { seconds: 5, text: 'for 5 seconds' },
   { seconds: 30, text: 'for 30 seconds' },
   { seconds: 120, text: 'for 2 minutes' },
@@ -32,7 +32,7 @@ export function Break({ state }: { state: ClusterState }) {
 
   const onLinks = kind.on === 'links';
   const pairs = from.some((a) => to.some((b) => a !== b));
-  const wrongTarget = onLinks ? (pairs ? '' : 'Choose who sends, and another node that receives.')
+  const wrongTarget = onLinks ? (pairs ? '' : 'Choose a sender and a different receiver.')
     : nodes.length > 0 ? '' : 'Choose at least one node.';
   const text = amount || String(kind.amount?.usual ?? '');
   const wrong = wrongAmount(kind.amount, text);
@@ -69,7 +69,7 @@ export function Break({ state }: { state: ClusterState }) {
 
   return (
     <form class="stack" onSubmit={(event) => { event.preventDefault(); void run(); }}>
-      <Field label="What goes wrong" hint={kind.hint}>
+      <Field label="Fault" hint={kind.hint}>
         {(a) => (
           <select {...a} value={kind.kind} onChange={(event) => choose(event.currentTarget.value)}>
             <optgroup label="On links">{kinds.filter((one) => one.on === 'links').map(option)}</optgroup>
@@ -81,7 +81,7 @@ export function Break({ state }: { state: ClusterState }) {
         <>
           <div class="field"><span class="label">From</span><Nodes label="From" names={names} chosen={from} onChange={setFrom} /></div>
           <div class="field"><span class="label">To</span><Nodes label="To" names={names} chosen={to} onChange={setTo} /></div>
-          <label class="row small"><input type="checkbox" checked={isBoth} onChange={(event) => setBoth(event.currentTarget.checked)} /> and the way back</label>
+          <label class="row small"><input type="checkbox" checked={isBoth} onChange={(event) => setBoth(event.currentTarget.checked)} /> in both directions</label>
         </>
       ) : (
         <div class="field"><span class="label">Nodes</span><Nodes label="Nodes" names={names} chosen={nodes} onChange={setNodes} /></div>
@@ -93,7 +93,7 @@ export function Break({ state }: { state: ClusterState }) {
           </Field>
         )}
         {!kind.isOnce && (
-          <Field label="How long">
+          <Field label="Duration">
             {(a) => (
               <select {...a} value={seconds} onChange={(event) => setSeconds(Number(event.currentTarget.value))}>
                 {spans.map((one) => <option key={one.seconds} value={one.seconds}>{one.text}</option>)}
@@ -102,7 +102,7 @@ export function Break({ state }: { state: ClusterState }) {
           </Field>
         )}
       </div>
-      {isMissing && <p class="small soft">Processes belong to whoever started them. This works when the cluster runs by <code>kvorum up --lab</code>.</p>}
+      {isMissing && <p class="small soft">This fault needs a cluster that was started with <code>kvorum up --lab</code>.</p>}
       {isTried && wrongTarget && <p class="small wrong" role="alert">{wrongTarget}</p>}
       <div><Button look="main" type="submit" disabled={busy.value !== '' || isMissing}>{kind.title}</Button></div>
     </form>

@@ -20,7 +20,7 @@ export function FaultList({ state, canBreak }: { state: ClusterState; canBreak: 
     return () => clearInterval(timer);
   }, [hasEnd]);
   useKeys('Faults', !canBreak ? [] : [
-    { key: 'u', text: 'Undo the last thing done here', run: () => void undoLast() },
+    { key: 'u', text: 'Undo the last action', run: () => void undoLast() },
     { key: 'h', text: 'Heal all', run: () => void doHealAll() },
   ]);
   const last = deeds.value.at(-1);
@@ -32,7 +32,7 @@ export function FaultList({ state, canBreak }: { state: ClusterState; canBreak: 
         {canBreak && (
           <>
             {last && <Button look="quiet" icon="undo" label={`Undo: ${last.text} (u)`} disabled={busy.value !== ''} onClick={() => void undoLast()}>Undo</Button>}
-            {hasOwner && <Button look="quiet" icon="plus" label="Add a node: one more starts and joins" disabled={busy.value !== ''} onClick={() => void doAdd()}>Add a node</Button>}
+            {hasOwner && <Button look="quiet" icon="plus" label="Add a node: start a new one and join it" disabled={busy.value !== ''} onClick={() => void doAdd()}>Add a node</Button>}
             <Button icon="check" disabled={busy.value !== '' || faults.length === 0} label="Heal all faults (h)" onClick={() => void doHealAll()}>Heal all</Button>
           </>
         )}

@@ -1,9 +1,9 @@
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { isAdmin } from '../../auth/session';
 import { useKeys } from '../../keys';
-import { info } from '../../live';
+import { info, recent } from '../../live';
 import { timeOfDay } from '../../recording/words';
-import { go } from '../../route';
+import { go, href } from '../../route';
 import { Button, Empty, Tabs } from '../../ui/parts';
 import { Inspector } from '../cluster/Inspector';
 import { LogTable } from '../cluster/LogTable';
@@ -15,6 +15,7 @@ import { Ask } from './Ask';
 import { Board, GroupChoice } from './Board';
 import { Break } from './Break';
 import { FaultList } from './FaultList';
+import { tours } from './tours/all';
 import { held, picture, pictureLimit, release, shown } from './tours/run';
 import { TourCard } from './tours/TourCard';
 import { TourList } from './tours/TourList';
@@ -52,9 +53,9 @@ export function Lab({ rest }: { rest: string[] }) {
     { key: 'b', text: 'Break', run: () => go('lab') },
     { key: 'a', text: 'Ask', run: () => go('lab', ['ask']) },
     { key: 't', text: 'Tours', run: () => go('lab', ['tours']) },
-    ...(selection ? [{ key: 'Escape', text: 'Close the fields', run: () => setSelection(null) }] : []),
+    ...(selection ? [{ key: 'Escape', text: 'Close the details', run: () => setSelection(null) }] : []),
   ]);
-  if (state.nodes.size === 0) return <Empty title="Waiting for the cluster"><p>Nothing has been heard of it yet.</p></Empty>;
+  if (state.nodes.size === 0) return <Empty title="Waiting for the cluster"><p>No node has reported yet.</p></Empty>;
   return (
     <div class={`lab${isTour ? ' touring' : ''}`}>
       <section class="panel ring" aria-label="The cluster now">
@@ -80,7 +81,7 @@ export function Lab({ rest }: { rest: string[] }) {
           <>
             <Tabs label="Lab" tabs={tabs} value={tab} onChange={(value) => go('lab', value === 'break' ? [] : [value])} />
             <div class="inside" role="tabpanel" aria-label={tabs.find((one) => one.value === tab)?.text}>
-              {!canBreak && tab !== 'ask' ? <NoLab /> : tab === 'ask' ? <Ask state={state} /> : tab === 'tours' ? <TourList state={state} /> : <Break state={state} />}
+              {!canBreak && tab !== 'ask' ? <NoLab /> : tab === 'ask' ? <Ask state={state} /> : tab === 'tours' ? <LiveTours voters={state.members.filter((member) => member.kind === 'voter').length || undefined} /> : <Break state={state} />}
             </div>
           </>
         )}
@@ -88,7 +89,7 @@ export function Lab({ rest }: { rest: string[] }) {
       <div class="below">
         {isTour && step?.showsWriter && <WriterPanel state={live} />}
         {isTour && (
-          <LogTable state={calm} before={moment?.before} focus={moment ? step?.focus?.(moment) : undefined} onSelect={(node) => setSelection({ node })} />
+          <LogTable state={calm} recording={recent} before={moment?.before} focus={moment ? step?.focus?.(moment) : undefined} onSelect={(node) => setSelection({ node })} />
         )}
         <FaultList state={live} canBreak={canBreak} />
         {!isTour && <WriterPanel state={live} />}
@@ -97,15 +98,24 @@ export function Lab({ rest }: { rest: string[] }) {
   );
 }
 
+function LiveTours({ voters }: { voters?: number }) {
+  return (
+    <div class="stack">
+      <p class="soft">Each tour injects real faults into this cluster and heals them when you leave. <a href={href('learn')}>Learn</a> has recordings and known bugs.</p>
+      <TourList tours={tours} voters={voters} linkTo={(tour) => href('lab', 'tour', tour.id, '1')} />
+    </div>
+  );
+}
+
 /** A node lets itself be broken only when it was started for that. */
 function NoLab() {
-  if (info.value?.lab) return <p>Injecting faults and running tours requires the root role.</p>;
+  if (info.value?.lab) return <p>Injecting faults and running tours requires the root role. <a href={href('learn')}>Play the recorded tours</a>.</p>;
   return (
     <div class="stack">
       <h2>Fault injection is disabled</h2>
-      <p>Faults and tours need a test cluster. Start one with:</p>
+      <p>You can <a href={href('learn')}>play the recorded tours</a> here. To inject faults, start a test cluster:</p>
       <pre class="code">kvorum up --nodes 5 --lab</pre>
-      <p class="soft">A single node takes <code>--lab</code>, too: <code>kvorum serve --lab …</code></p>
+      <p class="soft">A single node also accepts <code>--lab</code>: <code>kvorum serve --lab …</code></p>
     </div>
   );
 }

@@ -46,7 +46,7 @@ export function WriterPanel({ state }: { state: ClusterState }) {
       </header>
       {lanes.length > 0
         ? <ol class="plain">{lanes.map((lane) => <Strip key={lane.node} lane={lane} isRunning={isRunning} />)}</ol>
-        : <p class="soft small">Writes one value after the other while you break things, and shows each that was refused or got no answer.</p>}
+        : <p class="soft small">Writes continuously while you inject faults, and shows which writes were refused or got no response.</p>}
     </section>
   );
 }

@@ -44,7 +44,7 @@ export function doFault(request: FaultRequest, text: string): Promise<boolean> {
 
 export function doPartition(groups: readonly (readonly string[])[]): Promise<boolean> {
   const copy = groups.map((group) => [...group]);
-  const text = copy.length > 1 ? `split ${copy.map((group) => group.join(', ')).join(' | ')}` : 'make one group of all';
+  const text = copy.length > 1 ? `split ${copy.map((group) => group.join(', ')).join(' | ')}` : 'remove the partition';
   return act(text, async () => {
     const before = cluster.peek().activeFaults.findLast((fault) => fault.groups);
     if (copy.length > 1) {
@@ -78,7 +78,7 @@ export function doNode(name: string, action: NodeAction, text: string): Promise<
 
 /** Any cluster does it, without a lab, too. */
 export function doHandOver(leader: string): Promise<boolean> {
-  return act(`${leader} hands leadership over`, async () => {
+  return act(`${leader} transfers leadership`, async () => {
     const handOver = (body: object) => ask('v1/leader', { method: 'POST', body });
     await handOver({});
     return () => handOver({ to: leader });
@@ -88,7 +88,7 @@ export function doHandOver(leader: string): Promise<boolean> {
 export function doAdd(): Promise<boolean> {
   return act('add a node', async () => {
     const name = await addNode();
-    say(`${name} is started and joins`);
+    say(`${name} started and is joining`);
     return () => removeNode(name);
   });
 }

@@ -28,32 +28,32 @@ export interface Kind {
 const ms = { unit: 'ms', min: 0, max: 60_000, step: 10, scale: 1 };
 
 export const kinds: readonly Kind[] = [
-  { kind: 'cut', title: 'Cut', on: 'links', hint: 'Nothing arrives any more, and the sender does not hear that.' },
+  { kind: 'cut', title: 'Cut', on: 'links', hint: 'All messages are dropped, without the sender noticing.' },
   { kind: 'delay', title: 'Delay', on: 'links', hint: 'Every message arrives later.', amount: { label: 'By', usual: 200, ...ms } },
   {
-    kind: 'drop', title: 'Lose a share', on: 'links', hint: 'Some messages never arrive. Raft sends again what matters.',
+    kind: 'drop', title: 'Lose a share', on: 'links', hint: 'Some messages never arrive. Raft resends what it needs.',
     amount: { label: 'Share', unit: '%', usual: 30, min: 0, max: 100, step: 5, scale: 100 },
   },
   {
-    kind: 'bandwidth', title: 'Limit bandwidth', on: 'links', hint: 'Large messages take long; heartbeats hardly suffer.',
+    kind: 'bandwidth', title: 'Limit bandwidth', on: 'links', hint: 'Large messages slow down; heartbeats are barely affected.',
     amount: { label: 'To', unit: 'kB/s', usual: 20, min: 0.1, max: 1_000_000, step: 1, scale: 0.001 },
   },
   {
-    kind: 'drop-next', title: 'Lose the next', on: 'links', hint: 'A single message is lost, then all is well again.', isOnce: true,
+    kind: 'drop-next', title: 'Drop the next', on: 'links', hint: 'Only the next message is dropped.', isOnce: true,
     amount: { label: 'Messages', unit: '', usual: 1, min: 1, max: 1000, step: 1, scale: 1 },
   },
-  { kind: 'isolate', title: 'Isolate', on: 'nodes', hint: 'It hears nobody and nobody hears it; clients still reach it.' },
-  { kind: 'stop', title: 'Stop Raft', on: 'nodes', hint: 'The node takes no part any more; its page still answers.' },
-  { kind: 'pause', title: 'Pause the process', on: 'nodes', hint: 'Frozen in the middle of everything, as by a long pause of its machine.', needsOwner: true },
-  { kind: 'kill', title: 'Kill the process', on: 'nodes', hint: 'Like kill -9: what was not on disk is gone.', needsOwner: true },
+  { kind: 'isolate', title: 'Isolate', on: 'nodes', hint: 'The node cannot reach its peers; clients can still reach it.' },
+  { kind: 'stop', title: 'Stop Raft', on: 'nodes', hint: 'Raft stops on the node; its HTTP server keeps running.' },
+  { kind: 'pause', title: 'Pause the process', on: 'nodes', hint: 'The process freezes, as in a long pause of its machine.', needsOwner: true },
+  { kind: 'kill', title: 'Kill the process', on: 'nodes', hint: 'Like kill -9: anything held only in memory is lost.', needsOwner: true },
   {
-    kind: 'slow-disk', title: 'Slow disk', on: 'nodes', hint: 'Each sync takes longer, and with it every answer that waits for one.',
+    kind: 'slow-disk', title: 'Slow disk', on: 'nodes', hint: 'Each sync takes longer, and so does every response that waits for one.',
     amount: { label: 'By', usual: 100, ...ms },
   },
-  { kind: 'failing-disk', title: 'Failing disk', on: 'nodes', hint: 'The next sync fails, and the node stops by itself: it must not promise what is not on disk.', isOnce: true },
+  { kind: 'failing-disk', title: 'Failing disk', on: 'nodes', hint: 'The next sync fails, and the node stops: it must not acknowledge data that is not on disk.', isOnce: true },
   {
-    kind: 'clock', title: 'Wrong clock', on: 'nodes', hint: 'Its election clock runs faster or slower. Nothing can break by it, only elections come early or late.',
-    amount: { label: 'Times as fast', unit: '×', usual: 3, min: 0.05, max: 3, step: 0.05, scale: 1 },
+    kind: 'clock', title: 'Clock skew', on: 'nodes', hint: 'The node’s clock runs faster or slower, so its elections start early or late.',
+    amount: { label: 'Speed factor', unit: '×', usual: 3, min: 0.05, max: 3, step: 0.05, scale: 1 },
   },
 ];
 

@@ -15,7 +15,7 @@ export interface Served {
 export function served(answer: Answer, state: ClusterState): Served {
   const { request, status } = answer;
   const isRead = request.method.startsWith('get');
-  if (status === 404 && isRead) return { fate: 'missing', text: `There is no ${request.key}`, how: way(answer, state) };
+  if (status === 404 && isRead) return { fate: 'missing', text: `${request.key} does not exist`, how: way(answer, state) };
   if (status >= 200 && status < 300) {
     const text = isRead ? `${request.key} is ${answer.value || 'empty'}`
       : request.method === 'append' ? `${request.value} is appended to ${request.key}` : `${request.key} is now ${request.value || 'empty'}`;
@@ -25,8 +25,8 @@ export function served(answer: Answer, state: ClusterState): Served {
   return {
     fate,
     text: answer.refusal,
-    how: isRead ? 'Nothing was read: an old value would be worse than none.'
-      : fate === 'refused' ? 'Nothing was written, for sure.' : 'It may have been written, or may still be: only reading tells.',
+    how: isRead ? 'Nothing was read: the node refuses to return a value that may be stale.'
+      : fate === 'refused' ? 'The write had no effect and is safe to retry.' : 'The write may or may not take effect. Read the key to find out.',
   };
 }
 
@@ -35,12 +35,12 @@ function way(answer: Answer, state: ClusterState): string {
   const leader = state.leader?.name;
   const majority = Math.floor(state.members.filter((member) => member.kind === 'voter').length / 2) + 1;
   const at = answer.revision === null ? '' : `, at revision ${count(answer.revision)}`;
-  if (method === 'get-local') return `${node} read its own copy and asked nobody: it may be old${at}.`;
-  if (!leader) return `${node} answered${at}.`;
+  if (method === 'get-local') return `${node} read its own copy${at}, which may be stale.`;
+  if (!leader) return `${node} responded${at}.`;
   if (method === 'get') {
-    return node === leader ? `${node} made sure that it still leads, then read its copy${at}.`
-      : `${node} asked the leader, ${leader}, how far it must be, then read its own copy${at}.`;
+    return node === leader ? `${node} confirmed its leadership with a majority, then read its copy${at}.`
+      : `${node} got the commit index from the leader, ${leader}, then read its own copy${at}.`;
   }
-  return node === leader ? `${node} leads: it answered when ${majority} nodes had it on disk${at}.`
-    : `${node} handed it on to the leader, ${leader}, which had it on ${majority} disks before it said yes${at}.`;
+  return node === leader ? `${node} is the leader: it responded once ${majority} nodes had it on disk${at}.`
+    : `${node} forwarded it to the leader, ${leader}, which committed it once ${majority} nodes had it on disk${at}.`;
 }

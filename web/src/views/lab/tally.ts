@@ -16,6 +16,8 @@ export const writesMax = 4000;
 export class Tally {
   readonly writes: Write[] = [];
   readonly counts: Record<Fate, number> = { written: 0, refused: 0, unknown: 0 };
+  /** The number of the latest acknowledged write, counted from 1. */
+  acknowledged = 0;
   /** The longest time without a successful write, over all that was written here. */
   private longest = 0;
   private last: number | null = null;
@@ -39,6 +41,7 @@ export class Tally {
     Object.assign(write, { to: now, fate, text });
     this.counts[fate]++;
     if (fate !== 'written') return;
+    this.acknowledged = this.begun - (this.writes.length - 1 - this.writes.lastIndexOf(write));
     this.longest = Math.max(this.longest, now - (this.last ?? now));
     this.last = now;
   }

@@ -12,7 +12,7 @@ export function Controls({ player, clock, onPlay, onNow, onPace, onStep, onStart
     <div class="controls">
       <Button look="quiet" icon="start" label="To the beginning (Home)" onClick={onStart} />
       <Button look="quiet" icon="back" label="One event back (←)" onClick={() => onStep(-1)} />
-      <Button icon={isMoving ? 'pause' : 'play'} label={isMoving ? 'Hold (Space)' : 'Play (Space)'} onClick={onPlay} />
+      <Button icon={isMoving ? 'pause' : 'play'} label={isMoving ? 'Pause (Space)' : 'Play (Space)'} onClick={onPlay} />
       <Button look="quiet" icon="forward" label="One event forward (→)" onClick={() => onStep(1)} />
       <Button look="quiet" icon="end" label={player.isLive ? 'Now (N)' : 'To the end (N)'} onClick={onNow} />
       <output class="clock">{clock(player.shown)}</output>

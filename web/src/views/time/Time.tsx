@@ -5,7 +5,7 @@ import { connection } from '../../stream';
 import type { RecordedEvent } from '../../recording/format';
 import { lanesOf, lateText, type Lanes } from '../../recording/lanes';
 import { Recording } from '../../recording/recording';
-import { duration, isStory, timeOfDay } from '../../recording/words';
+import { duration, isStory, simulatedTime, timeOfDay } from '../../recording/words';
 import { go, route } from '../../route';
 import { Button, Empty } from '../../ui/parts';
 import { sayError } from '../../ui/toast';
@@ -123,16 +123,16 @@ export function Time({ rest }: { rest: string[] }) {
   };
   const isEvent = (event: RecordedEvent) => isListed(event) || event.k === 'message' || (event.k === 'state' && event.role !== undefined);
   useKeys('Time', [
-    { key: ' ', text: 'Play, or hold', run: play },
+    { key: ' ', text: 'Play or pause', run: play },
     { key: 'ArrowLeft', text: 'One event back', run: () => step(-1, isEvent) },
     { key: 'ArrowRight', text: 'One event forward', run: () => step(1, isEvent) },
-    { key: 'Shift+ArrowLeft', text: 'To what happened before, skipping messages', run: () => step(-1, isStory) },
-    { key: 'Shift+ArrowRight', text: 'To what happened next, skipping messages', run: () => step(1, isStory) },
+    { key: 'Shift+ArrowLeft', text: 'Previous event, skipping messages', run: () => step(-1, isStory) },
+    { key: 'Shift+ArrowRight', text: 'Next event, skipping messages', run: () => step(1, isStory) },
     { key: '-', text: 'Slower', run: () => setPace(paces[Math.max(0, paces.indexOf(player.pace as 1) - 1)] ?? 1) },
     { key: '+', text: 'Faster', run: () => setPace(paces[Math.min(paces.length - 1, paces.indexOf(player.pace as 1) + 1)] ?? 1) },
     { key: 'Home', text: 'To the beginning', run: () => seek(recording.from) },
     { key: 'n', text: isLive ? 'Back to now' : 'To the end', run: toNow },
-    { key: 'Escape', text: 'Close the fields; then back to now', run: () => selection ? setSelection(null) : toNow() },
+    { key: 'Escape', text: 'Close the details, or return to the present', run: () => selection ? setSelection(null) : toNow() },
   ]);
   const drop = (event: DragEvent) => {
     event.preventDefault();
@@ -158,7 +158,7 @@ export function Time({ rest }: { rest: string[] }) {
     setZoom({ from, to: from + span });
   };
   if (recording.length === 0) {
-    return <Empty title={isReading.value || 'Nothing is recorded yet'}><p>As soon as a node tells something, it is here.</p></Empty>;
+    return <Empty title={isReading.value || 'Nothing is recorded yet'}><p>Events appear here as soon as a node reports them.</p></Empty>;
   }
   return (
     <div class={`time${isPast ? ' past' : ''}`} onDragOver={(event) => event.preventDefault()} onDrop={drop}>
@@ -206,7 +206,7 @@ export function Time({ rest }: { rest: string[] }) {
         {player.isNow ? <LiveTitle state={state} calm={calm} /> : <StageTitle state={state} />}
         <Stage state={state} player={player} selected={selection} onSelect={setSelection} />
       </section>
-      <section class={`panel side${selection ? ' open' : ''}`} aria-label="Events and fields">
+      <section class={`panel side${selection ? ' open' : ''}`} aria-label="Events and details">
         {selection ? <Inspector selection={selection} state={state} isPast={!player.isNow} clock={clock} onClose={() => setSelection(null)} /> : (
           <>
             <header>
@@ -215,11 +215,11 @@ export function Time({ rest }: { rest: string[] }) {
               <label class="small row"><input type="checkbox" checked={withMessages} onChange={(event) => setWithMessages(event.currentTarget.checked)} />Messages</label>
             </header>
             {listed.length > 0 ? <EventList events={listed} clock={clock} current={player.isNow ? undefined : current ?? past} onPick={show} label="Events" />
-              : <p class="faint">Nothing but heartbeats and writes.</p>}
+              : <p class="faint">Only heartbeats and writes so far.</p>}
           </>
         )}
       </section>
-      <LogTable state={player.isNow ? calm : state} isCompact onSelect={(node) => setSelection({ node })} />
+      <LogTable state={player.isNow ? calm : state} recording={recording} isCompact onSelect={(node) => setSelection({ node })} />
     </div>
   );
 }
@@ -268,8 +268,4 @@ function listAround(events: readonly RecordedEvent[] | Recording, t: number, isL
 
 function preciseTime(t: number): string {
   return `${timeOfDay(t)}.${String(Math.floor(t) % 1000).padStart(3, '0')}`;
-}
-
-function simulatedTime(t: number): string {
-  return `${(t / 1000).toFixed(3)} s`;
 }

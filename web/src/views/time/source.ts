@@ -42,14 +42,14 @@ async function readPast(since: number): Promise<string> {
   if (recalled >= since) return '';
   recalled = Date.now();
   let problem = '';
-  isReading.value = 'Reading what happened before';
+  isReading.value = 'Loading earlier events';
   try {
-    const problems = await recall((bytes) => { isReading.value = `Reading what happened before: ${megabytes(bytes)}`; });
+    const problems = await recall((bytes) => { isReading.value = `Loading earlier events: ${megabytes(bytes)}`; });
     live.problems = problems;
   } catch (error) {
     recalled = 0;
     problem = (error as Error).message;
-    live.problems = [`What happened before this page was opened is missing: ${problem}`];
+    live.problems = [`Events from before this page was opened could not be loaded: ${problem}`];
   }
   isReading.value = '';
   if (source.value.isLive) source.value = { ...live };
@@ -65,7 +65,7 @@ export async function openFile(file: File): Promise<void> {
     });
     if (events === 0) throw new Error(`${file.name} has a header but no event that can be read.`);
     if (recording.dropped > 0) {
-      problems.push(`It is too long to be shown whole: ${count(recording.dropped)} events were left out, the oldest messages first.`);
+      problems.push(`The file is too long to show in full: ${count(recording.dropped)} events were left out, the oldest messages first.`);
     }
     source.value = { recording, isLive: false, header, name: file.name, problems };
   } finally {

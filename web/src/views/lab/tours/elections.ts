@@ -4,36 +4,46 @@ import { electionNote, isWhole, list, successor, type Cast, type Situation, type
 export const election: Tour = {
   id: 'election',
   title: 'How a leader is elected',
-  summary: 'Who leads, who finds out that nobody does, and why there are never two.',
+  summary: 'Heartbeats, timeouts and votes, and why a term never has two leaders.',
+  lessons: [
+    'A follower that hears no heartbeat within its election timeout starts a pre-vote, and then an election.',
+    'A pre-vote keeps one disconnected node from disrupting a healthy leader.',
+    'A leader needs the votes of a majority, and each node votes once per term.',
+  ],
   minutes: 3,
   nodesMin: 3,
   steps: [
     {
-      title: 'One node leads',
+      title: 'One node is the leader',
       staysLive: true,
       text: ({ cast }) => [
-        `These ${cast.names.length} nodes keep the same data. One of them, ${cast.leader}, leads: every write goes through it, and the others do as it says.`,
+        `These ${cast.names.length} nodes hold the same data. ${cast.leader} is the leader: it orders every write, and the followers copy its log.`,
         `${cast.leader} sends them a heartbeat ten times a second.`,
       ],
       look: ({ cast }) => `The arc around each follower is its election timer. Every heartbeat from ${cast.leader} resets it.`,
       until: ({ state }) => isWhole(state),
-      done: ({ state, cast }) => `${cast.leader} leads in term ${state.leader?.term ?? '?'}. A term is a number that grows with each election; each has at most one leader.`,
-      help: 'Somebody may have broken the cluster elsewhere. “Heal all” below the picture ends that.',
+      done: ({ state, cast }) => `${cast.leader} is the leader of term ${state.leader?.term ?? '?'}. Every election starts a new term, and each term has at most one leader.`,
+      help: 'A fault from outside the tour may be active. “Heal all” ends it.',
     },
     {
-      title: 'A pre-vote protects the leader',
+      title: 'One follower times out',
       slowsPreVotes: true,
       text: ({ cast }) => [
-        `What if ${cast.followers[0]} misses its leader, and the others do not? Perhaps only its own cable is loose.`,
-        'It must not disrupt the cluster, so it starts with a pre-vote: it asks the others whether they would vote for it.',
+        `What if ${cast.followers[0]} times out while the others still hear the leader? Its own connection may be at fault.`,
+        'It starts with a pre-vote: it asks the others whether they would vote for it.',
       ],
+      predict: {
+        question: ({ cast }) => `Will ${cast.followers[0]} replace ${cast.leader} as the leader?`,
+        isYes: ({ cast, state }) => state.leader?.name === cast.followers[0],
+      },
       look: ({ cast }) => `Diamonds are vote requests, and crosses are rejections. ${cast.followers[0]} becomes a diamond itself while it asks.`,
       button: ({ cast }) => `Make ${cast.followers[0]} time out`,
       act: (hands, { cast }) => hands.node(cast.followers[0] as string, 'campaign'),
       until: ({ cast, events, state }) => events.some((event) => event.k === 'state' && event.n === cast.followers[0] && event.role === 'pre-candidate')
+        && events.some((event) => event.k === 'message' && event.n === cast.followers[0] && event.granted === false)
         && state.nodes.get(cast.followers[0] as string)?.role === 'follower',
-      done: ({ cast, state }) => `The others still hear ${cast.leader} and said no. ${cast.followers[0]} follows again, and the term is ${state.leader?.term ?? '?'} as before: nobody was disturbed.`,
-      help: 'Press the button once more: the node may just have heard its leader.',
+      done: ({ cast, state }) => `The others still hear ${cast.leader} and granted no pre-vote. ${cast.followers[0]} is a follower again, and the term is still ${state.leader?.term ?? '?'}.`,
+      help: 'Press the button again: a heartbeat may have arrived at the same moment.',
     },
     {
       title: 'The leader falls silent',
@@ -45,17 +55,21 @@ export const election: Tour = {
       button: ({ cast }) => `Cut ${cast.leader} off`,
       act: (hands, { cast }) => hands.fault({ kind: 'isolate', nodes: [cast.leader] }),
       until: (situation) => successor(situation) !== null,
-      done: (situation) => `${successor(situation)} leads in term ${situation.state.leader?.term}.${electionTime(situation)}`,
-      help: 'It takes two seconds at most, then an election. When most nodes are stopped, nobody can win: “Heal all” brings them back.',
+      done: (situation) => `${successor(situation)} is the leader of term ${situation.state.leader?.term}.${electionTime(situation)}`,
+      help: 'An election starts within two seconds. If most nodes are down, no candidate can win: “Heal all” restarts them.',
     },
     {
       title: 'The old leader returns',
       text: ({ cast }) => [
-        `${cast.leader} has not heard of any of this. But no majority answered it, so after a second it stopped leading by itself.`,
-        'When it is let back, it hears of a newer term. Whoever knows the newer term is right.',
+        `${cast.leader} knows nothing of the election. A leader that hears from no majority for a second steps down.`,
+        'Once reconnected, it receives messages from a newer term.',
       ],
+      predict: {
+        question: ({ cast }) => `Will ${cast.leader} become the leader again?`,
+        isYes: ({ cast, state }) => state.leader?.name === cast.leader,
+      },
       look: ({ cast }) => `The term beside ${cast.leader}, and whether there is another election.`,
-      button: ({ cast }) => `Let ${cast.leader} back`,
+      button: ({ cast }) => `Reconnect ${cast.leader}`,
       act: (hands) => hands.heal(),
       until: ({ state }) => isWhole(state),
       done: (situation) => `All nodes follow ${situation.state.leader?.name}. ${electionNote(situation)}`,
@@ -71,20 +85,27 @@ function electionTime({ events, state }: Situation): string {
   return end && start ? ` From its pre-vote to the last vote it took ${duration(Math.max(1, end - start))}.` : '';
 }
 
-
 export const splitVote: Tour = {
   id: 'split-vote',
   title: 'A split vote',
-  summary: 'Several want to lead in the same moment, and nobody has a majority.',
+  summary: 'Two nodes stand for election at once, and neither gets a majority.',
+  lessons: [
+    'A split vote leaves a term without a leader. It costs time, but never consistency.',
+    'Random election timeouts make it unlikely that the next attempt is split too.',
+  ],
   minutes: 2,
   nodesMin: 3,
   steps: [
     {
-      title: 'Two candidates, no majority',
+      title: 'Two candidates',
       text: ({ cast }) => [
-        'Each node has one vote in a term, and gives it to whoever asks first. When two ask at the same time, the votes can be split so that nobody has a majority.',
+        'Each node has one vote per term and gives it to the first suitable candidate. Two simultaneous candidates can split the votes.',
         `Random timeouts and pre-votes make that rare. To force it, we cut ${cast.leader} off, split the others into two sides, and make one node on each side start an election without a pre-vote.`,
       ],
+      predict: {
+        question: () => 'Will one of the two candidates win this term?',
+        isYes: (situation) => successor(situation) !== null,
+      },
       look: ({ cast }) => `A dot fills for each vote that a candidate has. It takes ${cast.quorum}.`,
       button: ({ cast }) => `Make ${list(candidates(cast))} candidates`,
       act: async (hands, { cast }) => {
@@ -95,33 +116,34 @@ export const splitVote: Tour = {
       until: ({ state, cast }) => {
         const [one, other] = candidates(cast).map((name) => state.nodes.get(name));
         return one?.role === 'candidate' && other?.role === 'candidate' && one.term === other.term
+          && one.votes.length + other.votes.length === cast.names.length - 1
           && state.present.every((node) => node.role !== 'pre-candidate' || node.name === cast.leader);
       },
       done: ({ state, cast }) => `${list(candidates(cast))} are candidates in the same term, ${state.nodes.get(candidates(cast)[0])?.term ?? '?'}, and neither can get ${cast.quorum} of ${cast.names.length} votes. This term will never have a leader.${state.nodes.get(cast.leader)?.role === 'pre-candidate' ? ` ${cast.leader} is cut off, so its pre-vote gets no response.` : ''}`,
-      help: 'One of them may have been faster than the other. Press the button once more.',
+      help: 'One of them may have been faster than the other. Press the button again.',
     },
     {
-      title: 'The next try decides',
+      title: 'The next attempt decides',
       text: () => [
         'Each node picks a new random timeout and tries again, starting with a pre-vote. Next we reconnect the two sides.',
         'The first to time out usually wins its pre-vote before the next one times out. It starts a new term and collects the votes.',
       ],
-      look: () => 'The term: it grows by one, and somebody leads in it.',
-      button: () => 'Join the two sides',
+      look: () => 'The term increases, and one node wins it.',
+      button: () => 'Reconnect the two sides',
       act: (hands, { cast }) => hands.partition([[cast.leader], sides(cast).flat()]),
       until: ({ state, cast }) => state.leader !== null && state.leader.name !== cast.leader,
-      done: ({ state }) => `${state.leader?.name} leads in term ${state.leader?.term}.`,
-      help: 'Another vote may have been split. It ends after some seconds at most.',
+      done: ({ state }) => `${state.leader?.name} is the leader of term ${state.leader?.term}.`,
+      help: 'Another vote may have been split. That resolves within a few seconds.',
     },
     {
-      title: 'All together again',
-      text: ({ cast }) => [`${cast.leader} was cut off all the time. When it comes back, it follows like everybody else.`],
+      title: 'The old leader returns',
+      text: ({ cast }) => [`${cast.leader} was cut off throughout. Once reconnected, it becomes a follower.`],
       look: () => 'Its term jumps to that of the others.',
-      button: () => 'Let it back',
+      button: ({ cast }) => `Reconnect ${cast.leader}`,
       act: (hands) => hands.heal(),
       until: ({ state }) => isWhole(state),
-      done: ({ state }) => `All follow ${state.leader?.name} in term ${state.leader?.term}.`,
-      help: 'Wait a moment, or use “Heal all” below the picture.',
+      done: ({ state }) => `All nodes follow ${state.leader?.name} in term ${state.leader?.term}.`,
+      help: 'Wait a moment, or use “Heal all”.',
     },
   ],
 };

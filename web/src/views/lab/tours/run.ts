@@ -12,7 +12,7 @@ import { remember } from '../Ask';
 import type { Fate } from '../tally';
 import { startWriter, stopWriter, writer, writerKey, writerRests } from '../writer';
 import { tours } from './all';
-import { castOf, isTelling, isWhole, troubleOf, type Hands, type Situation, type Tour } from './tour';
+import { castOf, isTelling, isWhole, resultOf, troubleOf, type Hands, type Result, type Situation, type Tour } from './tour';
 
 /** What the tour's card shows. */
 export interface Shown {
@@ -22,7 +22,7 @@ export interface Shown {
   /** How many steps have happened. */
   reached: number;
   /** What happened in each of them. */
-  results: readonly string[];
+  results: readonly Result[];
   phase: 'preparing' | 'ready' | 'failed' | 'interrupted';
   /** The step that happens now. */
   running: number | null;
@@ -111,9 +111,9 @@ class Run {
     }
     const state = cluster.peek();
     const cast = castOf(state, here, status.owner);
-    if (!cast) return this.fail('No node leads just now.');
-    if (cast.names.length < this.tour.nodesMin) return this.fail(`This tour needs ${this.tour.nodesMin} nodes, and ${cast.names.length} vote here. “kvorum up --nodes 5 --lab” starts five.`);
-    this.situation = { cast, state, before: state, events: [], answers: [], written: 0, gap: 0 };
+    if (!cast) return this.fail('There is no leader at the moment.');
+    if (cast.names.length < this.tour.nodesMin) return this.fail(`This tour needs ${this.tour.nodesMin} voters, but the cluster has ${cast.names.length}. “kvorum up --nodes 5 --lab” starts five.`);
+    this.situation = { cast, state, before: state, events: [], answers: [], written: 0, gap: 0, acknowledged: 0, hasBug: false };
     const seen = clusterNow();
     await this.until(() => picture.now() >= seen, pictureMax);
     this.show({ phase: 'ready', text: '' });
@@ -148,8 +148,9 @@ class Run {
     this.events = [];
     this.answers = [];
     this.fatesBefore = this.fates('written');
+    this.situation = { ...this.situation, acknowledged: writer.peek().lanes[0]?.tally.acknowledged ?? 0 };
     this.refresh(cluster.peek());
-    const text = isHurried ? 'This happens now, so that the next step makes sense…' : '';
+    const text = isHurried ? 'Running this step, because the next one depends on it…' : '';
     this.show({ phase: 'ready', running: at, text, command: '', isLate: false });
     const late = window.setTimeout(() => { if (!isOld()) this.show({ isLate: true }); }, (step.patience ?? 10) * 1000);
     try {
@@ -157,7 +158,7 @@ class Run {
       const hasHappened = await this.until(() => isOld() || step.until(this.refresh()), isHurried ? stepMax : Infinity);
       if (isOld()) return false;
       if (!hasHappened) {
-        return this.fail(`“${step.title}” did not happen. ${step.help}`);
+        return this.fail(`“${step.title}” did not complete. ${step.help ?? ''}`);
       }
       const moment = this.situation;
       if (!isHurried) {
@@ -168,7 +169,7 @@ class Run {
       this.moments[at] = moment;
       if (!isHurried) this.hold(at);
       const results = [...(shown.peek()?.results ?? [])];
-      results[at] = step.done(moment);
+      results[at] = resultOf(step, moment);
       this.show({ results, reached: Math.max(at + 1, this.reached), text: '' });
       return !this.isOver;
     } catch (error) {
@@ -321,6 +322,7 @@ class Run {
     remove: removeNode,
     whole: async () => { await this.until(() => isWhole(cluster.peek()), wholeMax); },
     wait: (time) => new Promise((resolve) => setTimeout(resolve, time)),
+    until: async (isSo) => { await this.until(() => isSo(cluster.peek()), stepMax); },
     now: () => cluster.peek(),
   };
 }

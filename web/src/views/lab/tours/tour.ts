@@ -35,6 +35,10 @@ export interface Situation {
   /** What the test writer wrote since then, and its longest gap in milliseconds. */
   written: number;
   gap: number;
+  /** The highest number of the test writer that was acknowledged before the step began. */
+  acknowledged: number;
+  /** Recorded with the tour's bug switched on. */
+  hasBug: boolean;
 }
 
 /** What a tour can do to the cluster. What it breaks ends with the tour. */
@@ -57,6 +61,7 @@ export interface Hands {
   whole(): Promise<void>;
   /** Milliseconds. */
   wait(time: number): Promise<void>;
+  until(isSo: (state: ClusterState) => boolean): Promise<void>;
   /** The cluster at this moment. */
   now(): ClusterState;
 }
@@ -74,8 +79,10 @@ export interface Step {
   until: (situation: Situation) => boolean;
   /** What has happened, with its names and numbers. */
   done: (situation: Situation) => string;
-  /** What to do when it does not happen. */
-  help: string;
+  /** A yes-or-no question before the button, and its answer from what was seen. */
+  predict?: { question: (situation: Situation) => string; isYes: (situation: Situation) => boolean };
+  /** What to do when it does not happen on a real cluster. */
+  help?: string;
   /** Seconds after which that is shown; 10 when missing. */
   patience?: number;
   /** The picture keeps moving after the step. Otherwise it pauses at the moment that `done` describes. */
@@ -96,6 +103,29 @@ export interface Tour {
   /** The node that serves the page must not lead, because the leader's process is killed. */
   isLeaderElsewhere?: boolean;
   steps: readonly Step[];
+  /** The summary at the end. */
+  lessons: readonly string[];
+  /** Such a tour exists only as two recordings: with the safeguard, and with this seeded bug of docs/simulator.md. */
+  bug?: { mutant: number; safeguard: string };
+  /** Makes the simulated leader send one entry per message. */
+  sendsSingleEntries?: boolean;
+}
+
+export interface Result {
+  text: string;
+  /** The answer to the step's question. */
+  isYes?: boolean;
+  /** With the safeguard the result would be another. */
+  showsBug: boolean;
+}
+
+export function resultOf(step: Step, moment: Situation): Result {
+  const text = step.done(moment);
+  return { text, isYes: step.predict?.isYes(moment), showsBug: text !== step.done({ ...moment, hasBug: false }) };
+}
+
+export function isSuccess(answer: Answer | undefined): boolean {
+  return answer !== undefined && answer.status >= 200 && answer.status < 300;
 }
 
 /** Null while nobody leads. */
@@ -126,12 +156,12 @@ export function troubleOf(state: ClusterState): string {
   const members = state.members.map((member) => member.name);
   const nodes = [...state.nodes.values()].filter((node) => members.length === 0 || members.includes(node.name));
   const away = nodes.filter((node) => !node.up).map((node) => node.name);
-  if (away.length > 0) return `${away.join(', ')} ${away.length > 1 ? 'do' : 'does'} not answer`;
+  if (away.length > 0) return `${away.join(', ')} ${away.length > 1 ? 'are' : 'is'} not responding`;
   const stopped = nodes.filter((node) => node.role === 'stopped').map((node) => node.name);
   if (stopped.length > 0) return `${stopped.join(', ')} ${stopped.length > 1 ? 'are' : 'is'} stopped`;
-  if (!leader) return 'no node leads';
+  if (!leader) return 'there is no leader';
   const fault = state.activeFaults[0];
-  if (fault) return `a fault lasts: ${fault.text}`;
+  if (fault) return `a fault is active: ${fault.text}`;
   const strangers = nodes.filter((node) => node.name !== leader.name && (node.leader !== leader.name || node.term !== leader.term));
   return strangers.length > 0 ? `${strangers.map((node) => node.name).join(', ')} ${strangers.length > 1 ? 'do' : 'does'} not follow ${leader.name} yet` : '';
 }

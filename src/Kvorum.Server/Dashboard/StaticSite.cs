@@ -1,0 +1,39 @@
+using System.Text;
+
+namespace Kvorum.Server.Dashboard;
+
+/// <summary>The dashboard's recorded tours as files that open without a server.</summary>
+/// <remarks>
+/// A page opened from disk may neither fetch files nor load modules, so the recordings become a classic script.
+/// </remarks>
+internal static class StaticSite
+{
+    public const string RecordingsName = "kvorum-tours.js";
+
+    private const string RecordingSuffix = ".jsonl.gz";
+
+    /// <summary>By name, with the recordings first.</summary>
+    public static OrderedDictionary<string, ReadOnlyMemory<byte>> Files()
+    {
+        var names = Bundle.Names.Order(StringComparer.Ordinal).ToLookup(IsRecording);
+        var recordings = names[true]
+            .Select(name => $"\"{name}\": \"{Convert.ToBase64String(Bundle.Read(name).Span)}\"");
+        var files = new OrderedDictionary<string, ReadOnlyMemory<byte>>(StringComparer.Ordinal)
+        {
+            [RecordingsName] = Encoding.UTF8.GetBytes($"kvorumTours = {{\n{string.Join(",\n", recordings)}\n}};\n"),
+        };
+        foreach (var name in names[false])
+        {
+            files[name] = Bundle.Read(name);
+        }
+
+        files[Bundle.PageName] = Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(files[Bundle.PageName].Span)
+            .Replace(" crossorigin", "", StringComparison.Ordinal)
+            .Replace(
+                "<script type=\"module\"", $"<script defer src=\"./{RecordingsName}\"></script>\n    <script defer",
+                StringComparison.Ordinal));
+        return files;
+    }
+
+    private static bool IsRecording(string name) => name.EndsWith(RecordingSuffix, StringComparison.Ordinal);
+}
