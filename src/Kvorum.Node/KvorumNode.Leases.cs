@@ -145,7 +145,8 @@ public sealed partial class KvorumNode
 
     private Task<RangeResult> ReadAsync(PendingRead pending, CancellationToken cancel)
     {
-        WakeForCaller(isAlone: _inbox.Add(pending) == 1);
+        _inbox.Add(pending);
+        _replicaWorker.Wake(Handoff.AfterCallers);
         return cancel.CanBeCanceled ? Cancellable(pending, cancel) : pending.Task;
     }
 }

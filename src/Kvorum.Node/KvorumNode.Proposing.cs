@@ -140,7 +140,7 @@ public sealed partial class KvorumNode
             ReleaseAfter(pending.Task, cost, outgrowsEntry: cost.TombstoneBytes > 0 || CommandCost.NeedsView(command));
         }
 
-        WakeForCaller(_proposals.HasOneCaller);
+        _replicaWorker.Wake(Handoff.AfterCallers);
         return cancel.CanBeCanceled ? Cancellable(pending, cancel) : pending.Task;
     }
 

@@ -204,9 +204,6 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _replicaWorker.Wake(Handoff.AfterTurn);
     }
 
-    /// <summary>A lone caller runs the replica's turn itself; concurrent callers share one.</summary>
-    private void WakeForCaller(bool isAlone) => _replicaWorker.Wake(isAlone ? Handoff.Now : Handoff.AfterCallers);
-
     private void PrepareSegment()
     {
         _running?.Parts.Snapshots.PrepareSegment();

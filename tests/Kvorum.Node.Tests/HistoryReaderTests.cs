@@ -31,7 +31,7 @@ public sealed class HistoryReaderTests : IDisposable
 
     [Theory]
     [InlineData(32 << 20, false, false, 2)]
-    [InlineData(512 << 10, false, false, 12)]
+    [InlineData(1 << 20, false, false, 12)]
     [InlineData(32 << 20, true, false, 2)]
     [InlineData(32 << 20, false, true, 2)]
     public void The_events_are_those_of_one_query(int planBytes, bool skipsPuts, bool skipsDeletes, int scansMax)

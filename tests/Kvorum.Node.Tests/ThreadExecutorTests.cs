@@ -31,21 +31,21 @@ public sealed class ThreadExecutorTests
     }
 
     [Fact]
-    public async Task A_caller_runs_one_turn_itself_and_never_the_next_workers()
+    public async Task A_turn_for_callers_runs_on_the_pool_and_the_next_worker_on_its_own_thread()
     {
         var other = new TaskCompletionSource<string?>(TaskCreationOptions.RunContinuationsAsynchronously);
         var second = _executor.Attach("second", () => other.SetResult(Thread.CurrentThread.Name));
-        Thread? own = null;
+        var isOnPool = false;
         var first = _executor.Attach("first", () =>
         {
-            own = Thread.CurrentThread;
+            isOnPool = Thread.CurrentThread.IsThreadPoolThread;
             second.Wake(Handoff.AfterTurn);
         });
 
-        first.Wake(Handoff.Now);
+        first.Wake(Handoff.AfterCallers);
 
-        Assert.Same(Thread.CurrentThread, own);
         Assert.Equal("second", await other.Task.WaitAsync(Patience, TestContext.Current.CancellationToken));
+        Assert.True(isOnPool);
         first.Stop();
         second.Stop();
     }
@@ -76,7 +76,8 @@ public sealed class ThreadExecutorTests
             queued.Wake(Handoff.AfterTurn);
             slow.Wake(Handoff.AfterTurn);
         });
-        using (var loan = new ThreadLoan(replaced.Set))
+        var attempts = 0;
+        using (var loan = new ThreadLoan(() => (++attempts < 3 ? throw NoThread() : replaced).Set()))
         {
             // The supervisor may start only once the turn blocks, or it could give that turn to its own thread.
             starter.Wake(Handoff.AfterTurn);
@@ -94,14 +95,17 @@ public sealed class ThreadExecutorTests
         }
 
         Assert.Equal("slow", await next.Task.WaitAsync(Patience, TestContext.Current.CancellationToken));
+        Assert.Equal(3, attempts);
         Array.ForEach([queued, slow, starter], worker => worker.Stop());
+
+        static OutOfMemoryException NoThread() => new InsufficientMemoryException();
     }
 
     [Fact]
     public async Task Every_wake_is_followed_by_a_turn_and_turns_never_overlap()
     {
         const int Rounds = 2_000;
-        Handoff?[] ways = [null, Handoff.AfterTurn, Handoff.Now, Handoff.AfterCallers];
+        Handoff?[] ways = [null, Handoff.AfterTurn, Handoff.AfterTurn, Handoff.AfterCallers];
         var asked = new int[ways.Length];
         var served = new int[ways.Length];
         var (inside, overlaps) = (0, 0);
@@ -144,7 +148,7 @@ public sealed class ThreadExecutorTests
     }
 
     [Fact]
-    public async Task Stop_waits_for_a_turn_on_another_thread_and_none_follows()
+    public void Stop_waits_for_a_turn_on_another_thread_and_none_follows()
     {
         var cancel = TestContext.Current.CancellationToken;
         using var begun = new ManualResetEventSlim();
@@ -160,15 +164,16 @@ public sealed class ThreadExecutorTests
             worker.Wake();
             hasEnded = true;
         });
-        var caller = Task.Run(() => worker.Wake(Handoff.Now), cancel);
+        worker.Wake(Handoff.AfterCallers);
         Assert.True(begun.Wait(Patience, cancel));
 
         stopping.Set();
         worker.Stop();
 
         Assert.True(hasEnded);
-        await caller;
-        worker.Wake(Handoff.Now);
+        using var loan = new ThreadLoan(() => { });
+        worker.Wake(Handoff.AfterTurn);
+        loan.RunWorkers();
         Assert.Equal(1, turns);
     }
 }

@@ -36,9 +36,6 @@ public enum Handoff
     /// <summary>On the calling thread after its current work, if that thread has a <see cref="ThreadLoan"/>.</summary>
     AfterTurn,
 
-    /// <summary>On the calling thread, at once. For a worker that does not wait for I/O.</summary>
-    Now,
-
     /// <summary>On the thread pool, behind the callers queued there, so that one turn serves them all.</summary>
     AfterCallers,
 }

@@ -10,19 +10,17 @@ public sealed class ThreadLoan : IDisposable
     /// <summary>Turns per <see cref="RunWorkers"/>, so that load cannot keep the thread from its own duty.</summary>
     private const int TurnsMax = 8;
 
-    private const int Free = 0;
-    private const int Lent = 1;
-    private const int Replaced = 2;
-
     [ThreadStatic]
     private static ThreadLoan? _current;
 
     private readonly Stack<ThreadWorker> _woken = new();
     private readonly Action _startReplacement;
-    private int _state;
+    private readonly Lock _lock = new();
+    private volatile bool _isLent;
+    private bool _isReplaced;
 
     /// <param name="startReplacement">
-    /// Starts another thread for this thread's duty. Called at most once, on any thread, when a turn blocks.
+    /// Starts another thread for this thread's duty. Called on any thread when a turn blocks, until it succeeds.
     /// </param>
     public ThreadLoan(Action startReplacement)
     {
@@ -36,7 +34,7 @@ public sealed class ThreadLoan : IDisposable
     /// <returns>False if the thread was replaced meanwhile; it must then give up its duty.</returns>
     public bool RunWorkers()
     {
-        Volatile.Write(ref _state, Lent);
+        _isLent = true;
         for (var turns = 0; turns < TurnsMax && _woken.TryPop(out var worker); turns++)
         {
             if (worker.RunPending(this))
@@ -46,7 +44,11 @@ public sealed class ThreadLoan : IDisposable
         }
 
         HandOver();
-        return Interlocked.Exchange(ref _state, Free) == Lent;
+        lock (_lock)
+        {
+            _isLent = false;
+            return !_isReplaced;
+        }
     }
 
     /// <summary>Leaves the workers that this thread has woken to their own threads.</summary>
@@ -74,9 +76,20 @@ public sealed class ThreadLoan : IDisposable
 
     internal void Replace()
     {
-        if (Interlocked.CompareExchange(ref _state, Replaced, Lent) == Lent)
+        lock (_lock)
         {
-            _startReplacement();
+            try
+            {
+                if (_isLent && !_isReplaced)
+                {
+                    _startReplacement();
+                    _isReplaced = true;
+                }
+            }
+            catch (OutOfMemoryException)
+            {
+                // No thread could start. This one keeps its duty, and the next tick tries again.
+            }
         }
     }
 }

@@ -37,6 +37,8 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
 
     public bool IsStopped => _isStopped;
 
+    private bool IsShort => Volatile.Read(ref _recentTicks) < ShortTurn.Ticks;
+
     public void StartThread() => new Thread(Run) { Name = name, IsBackground = true }.UnsafeStart();
 
     public void Wake()
@@ -58,7 +60,14 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
         }
         else if (MarkPending())
         {
-            Dispatch(mayRunNow: handoff is Handoff.Now);
+            if (IsShort && ThreadLoan.Current is { } loan)
+            {
+                loan.Add(this);
+            }
+            else
+            {
+                Signal();
+            }
         }
     }
 
@@ -121,7 +130,10 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
     void IThreadPoolWorkItem.Execute()
     {
         Interlocked.Exchange(ref _isQueued, 0);
-        Wake(Handoff.Now);
+        if (MarkPending() && (!IsShort || RunPending(loan: null)))
+        {
+            Signal();
+        }
     }
 
     /// <returns>False if a turn is running; its thread then arranges the next one.</returns>
@@ -129,19 +141,6 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
     {
         _quietPeriods = 0;
         return (Interlocked.Or(ref _state, Pending) & Running) == 0;
-    }
-
-    private void Dispatch(bool mayRunNow)
-    {
-        var isShort = Volatile.Read(ref _recentTicks) < ShortTurn.Ticks;
-        if (isShort && ThreadLoan.Current is { } loan)
-        {
-            loan.Add(this);
-        }
-        else if (!isShort || !mayRunNow || RunPending(loan: null))
-        {
-            Signal();
-        }
     }
 
     private void Run()

@@ -31,9 +31,6 @@ internal sealed class Proposals(
     /// <summary>A large batch found no room in this turn: small ones, such as lease renewals, overtake it.</summary>
     private bool _isLargeRefused;
 
-    /// <summary>At most one command is under way. Any thread; only a hint.</summary>
-    public bool HasOneCaller => _pending.Count == 0 && _queue.Count <= 1;
-
     /// <summary>Any thread; wake the replica afterwards. Cancelling the result ends the wait.</summary>
     /// <exception cref="KvorumException">The queue is full, or the node has stopped.</exception>
     public TaskCompletionSource<CommandResult> Submit(

@@ -27,8 +27,8 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
     /// <summary>Messages dropped because the replica fell behind.</summary>
     public long Dropped { get; private set; }
 
-    /// <summary>Queues a linearizable read, and returns how many reads wait now.</summary>
-    public int Add(PendingRead read)
+    /// <summary>Queues a linearizable read.</summary>
+    public void Add(PendingRead read)
     {
         lock (_lock)
         {
@@ -39,7 +39,6 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
             }
 
             _reads.Add(read);
-            return _reads.Count + _readsHeld;
         }
     }
 

@@ -37,7 +37,7 @@ internal sealed class HistoryPlan : IRowVisitor
     /// <summary>The last revision that it covers.</summary>
     public long CompleteTo { get; private set; }
 
-    public long Bytes => ((long)_changes.Count * ChangeBytes) + _keys.Capacity;
+    public long Bytes => ((long)_changes.Capacity * ChangeBytes) + _keys.Capacity;
 
     public bool Visit(in Row row)
     {
@@ -47,7 +47,7 @@ internal sealed class HistoryPlan : IRowVisitor
             var (main, sub) = row.Header.Mod;
             _changes.Add(new Change(main, sub, _keys.WrittenCount, row.Key.Length, isDelete));
             _keys.Write(row.Key);
-            if (Bytes > _bytesMax)
+            if (2 * (((long)_changes.Count * ChangeBytes) + _keys.WrittenCount) > _bytesMax) // The buffers double.
             {
                 DropNewerHalf();
             }

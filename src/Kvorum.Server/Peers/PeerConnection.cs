@@ -50,12 +50,11 @@ internal sealed class PeerConnection : DefaultConnectionContext, IDuplexPipe, IC
         {
             Socket.Shutdown(SocketShutdown.Both); // Ends the reader's wait.
         }
-        catch (SocketException)
+        catch (Exception error) when (error is SocketException or ObjectDisposedException)
         {
-            // The other side has reset it.
+            // It is closed already.
         }
 
-        Socket.Dispose();
         base.Abort(abortReason);
     }
 
@@ -65,6 +64,7 @@ internal sealed class PeerConnection : DefaultConnectionContext, IDuplexPipe, IC
 #pragma warning restore CA2215
     {
         Abort();
+        Socket.Dispose();
         return Input.CompleteAsync();
     }
 
@@ -95,9 +95,9 @@ internal sealed class PeerConnection : DefaultConnectionContext, IDuplexPipe, IC
                 }
             }
         }
-        catch (Exception error) when (error is SocketException or ObjectDisposedException)
+        catch (Exception error) when (error is SocketException or ObjectDisposedException or OutOfMemoryException)
         {
-            // Reset, timed out or aborted: for the pipe's reader, all of them end the input.
+            // Reset, timed out, aborted or without a buffer: the input ends, and the peer dials again.
         }
 
         writer.Complete();

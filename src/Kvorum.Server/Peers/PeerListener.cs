@@ -29,7 +29,9 @@ internal sealed class PeerListener(Socket socket) : IConnectionListener
             }
             catch (Exception error) when (error is SocketException or IOException or OutOfMemoryException)
             {
-                accepted?.Dispose(); // It was reset in the backlog, or no thread could start. A peer dials again.
+                // It was reset in the backlog, or the process is out of descriptors or threads. A peer dials again.
+                accepted?.Dispose();
+                await Task.Delay(PeerLimits.BackOffMin, TimeProvider.System, cancellationToken).ConfigureAwait(false);
             }
         }
     }

@@ -68,6 +68,21 @@ public sealed class PeerTransportTests
     }
 
     [Fact]
+    public async Task A_probe_that_connects_and_leaves_is_no_failure()
+    {
+        var ports = TestNode.FreePorts(1);
+        var node = await TestNode.StartAsync(1, ports);
+        for (var probe = 0; probe < 100; probe++)
+        {
+            using var client = new TcpClient();
+            await client.ConnectAsync(IPAddress.Loopback, ports[1], TestContext.Current.CancellationToken);
+        }
+
+        await node.DisposeAsync();
+        Assert.DoesNotContain(node.Logs.Messages, text => text.Contains("unexpectedly", StringComparison.Ordinal));
+    }
+
+    [Fact]
     public async Task Three_nodes_hear_each_other()
     {
         var ports = TestNode.FreePorts(3);
