@@ -46,7 +46,9 @@ make_deb() {
 }
 
 dotnet pack -v quiet -p:PackageOutputPath="$work/release"
-dotnet publish src/Kvorum.Cli -c Release -v quiet -p:PublishAot=true -o "$work/program"
+dotnet publish src/Kvorum.Cli -c Release -v quiet -o "$work/program"
+[[ ! -e $work/program/kvorum.dll ]] || fail "the program is not native: install gcc and libc6-dev."
+[[ $("$work/program/kvorum" version) == "$version" ]] || fail "the sources changed during the build."
 chmod 644 "$work/program/librocksdb.so"
 make_archive
 make_deb

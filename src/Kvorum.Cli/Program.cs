@@ -1,1 +1,2 @@
+Kvorum.Cli.RuntimeSettings.RestartIfIgnored(args);
 return await Kvorum.Cli.CommandLine.RunAsync(args);
