@@ -21,10 +21,7 @@ internal static partial class StandardStreams
     public static bool OwnsTerminal => !OperatingSystem.IsWindows() && ForegroundGroup(Input) == OwnGroup();
 
     /// <summary>Consumes the lines typed at the terminal since the last call.</summary>
-    /// <remarks>
-    /// Console.ReadKey would change the terminal's mode, which the runtime restores after Ctrl-Z and 'bg'. The kernel
-    /// then stops the whole job with SIGTTOU, child processes included.
-    /// </remarks>
+    /// <remarks>Console.ReadKey needs a terminal mode that is lost when a job moves to the background.</remarks>
     public static bool WasEnterPressed()
     {
         const int LinesMax = 100;

@@ -26,6 +26,11 @@ internal static class UpRun
         using var terminate = OnSignal(PosixSignal.SIGTERM, stop);
         using var hangUp = OnSignal(PosixSignal.SIGHUP, stop);
 
+        // After Ctrl-Z and 'bg' the runtime would reconfigure the terminal, and SIGTTOU would then stop all nodes.
+        using var resume = OperatingSystem.IsWindows()
+            ? null
+            : PosixSignalRegistration.Create(PosixSignal.SIGCONT, context => context.Cancel = true);
+
         var hasMirrors = settings.HasMirrors ?? LocalRedis.HasDataIn(settings.DataDir);
         var redis = hasMirrors ? LocalRedis.Find() : null; // Before anything is made.
         try
