@@ -73,25 +73,25 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
 
     private Task<int> RunAsync(
         string verb, string line, CommandWord[] arguments, string? option, CancellationToken cancel) => verb switch
-    {
-        "insert" => InsertAsync(arguments[0].Text, arguments[1].Text, option, cancel),
-        "get" when option is not null => ListAsync(arguments[0].Text, cancel),
-        "get" => GetAsync(arguments[0].Text, cancel),
-        "append" => AppendAsync(arguments[0].Text, arguments[1].Text, cancel),
-        "delete" => DeleteAsync(arguments[0].Text, cancel),
-        "txn" => TxnAsync(line, arguments, cancel),
-        "lease" => cluster.CallAsync(
-            link => ShellLeases.RunAsync(link, [.. arguments.Select(word => word.Text)], cancel), cancel),
-        "lock" => locks.LockAsync(arguments[0].Text, cancel),
-        "unlock" => locks.UnlockAsync(arguments[0].Text),
-        "dump" => DumpAsync(arguments, cancel),
-        "watch" => WatchAsync(arguments.Length > 0 ? arguments[0].Text : "", cancel),
-        "nodes" => NodesAsync(cancel),
-        "use" => UseAsync(arguments[0].Text, cancel),
-        "help" => Task.FromResult(Help(arguments.Length > 0 ? arguments[0].Text : null)),
-        "quit" => Task.FromResult(Quit()),
-        _ => throw new System.Diagnostics.UnreachableException($"'{verb}' has no implementation."),
-    };
+        {
+            "insert" => InsertAsync(arguments[0].Text, arguments[1].Text, option, cancel),
+            "get" when option is not null => ListAsync(arguments[0].Text, cancel),
+            "get" => GetAsync(arguments[0].Text, cancel),
+            "append" => AppendAsync(arguments[0].Text, arguments[1].Text, cancel),
+            "delete" => DeleteAsync(arguments[0].Text, cancel),
+            "txn" => TxnAsync(line, arguments, cancel),
+            "lease" => cluster.CallAsync(
+                link => ShellLeases.RunAsync(link, [.. arguments.Select(word => word.Text)], cancel), cancel),
+            "lock" => locks.LockAsync(arguments[0].Text, cancel),
+            "unlock" => locks.UnlockAsync(arguments[0].Text),
+            "dump" => DumpAsync(arguments, cancel),
+            "watch" => WatchAsync(arguments.Length > 0 ? arguments[0].Text : "", cancel),
+            "nodes" => NodesAsync(cancel),
+            "use" => UseAsync(arguments[0].Text, cancel),
+            "help" => Task.FromResult(Help(arguments.Length > 0 ? arguments[0].Text : null)),
+            "quit" => Task.FromResult(Quit()),
+            _ => throw new System.Diagnostics.UnreachableException($"'{verb}' has no implementation."),
+        };
 
     private async Task<int> InsertAsync(string key, string value, string? lease, CancellationToken cancel)
     {

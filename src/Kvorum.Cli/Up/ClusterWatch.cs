@@ -61,7 +61,8 @@ internal sealed class ClusterWatch(NodeStatus status, UpOutput output, Task stop
         var members = nodes.Where(node => !node.WasRemoved).ToArray();
         for (var clock = Stopwatch.StartNew(); !stop.IsCompleted;)
         {
-            var alive = Array.FindAll(members, node => node.IsForeign ? node.IsServed : node.IsRunning && !node.IsPaused);
+            var alive = Array.FindAll(
+                members, node => node.IsForeign ? node.IsServed : node.IsRunning && !node.IsPaused);
             var reports = await status.AskAsync(alive).ConfigureAwait(false);
             var leader = Array.FindIndex(reports, report => report.IsLeader);
             var hasMajority = 2 * alive.Length > members.Length;
