@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Agent, get, request } from 'node:http';
 import type { Browser, CDPSession } from 'playwright-core';
 import { test } from 'vitest';
-import { openBrowser, openPage, startCluster } from './page';
+import { openBrowser, openPage, post, startCluster, until } from './page';
 
 // What an open page costs, in percent of one core, while a cluster of KVORUM_NODES (5) takes KVORUM_WRITES (1000) writes a second:
 // `npm run cost`.
@@ -128,6 +128,29 @@ test('what each view costs the browser', async () => {
     for (const view of ['cluster', 'lab', 'time', 'data', 'health']) lines.push(`${view.padEnd(8)} ${await measure(browser, `${first}/#/${view}`)}`);
   } finally {
     console.log(`${nodes} nodes, ${load.stop().toFixed(0)} writes/s\nview         page   script      all     heap\n${lines.join('\n')}`);
+    await browser.close();
+    await cluster.stop();
+  }
+});
+
+test.each(['SIGKILL', 'SIGSTOP'] as const)('how long failover takes after %s, with login', async (signal) => {
+  const [cluster, browser] = await Promise.all([startCluster(3), openBrowser()]);
+  const [url, pid] = [cluster.urls[0] as string, cluster.pids[0] as number];
+  try {
+    await until('the root user', () => post(`${url}/v3/auth/user/add`, { name: 'root', password: 'secret' }));
+    await post(`${url}/v3/auth/user/grant`, { user: 'root', role: 'root' });
+    await post(`${url}/v3/auth/enable`);
+    const { page } = await openPage(browser, url);
+    await page.getByLabel('User name').fill('root');
+    await page.getByLabel('Password').fill('secret');
+    await page.getByRole('button', { name: 'Log in' }).click();
+    await page.getByText('Writes are available').waitFor();
+    const start = performance.now();
+    process.kill(pid, signal);
+    await page.waitForFunction(() => /^(?!Connecting).*Connected through/.test(document.querySelector('.verdict')?.textContent ?? ''));
+    console.log(`${signal}: events from another member after ${(performance.now() - start).toFixed(0)} ms`);
+  } finally {
+    if (signal === 'SIGSTOP') process.kill(pid, 'SIGCONT');
     await browser.close();
     await cluster.stop();
   }

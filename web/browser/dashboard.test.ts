@@ -137,47 +137,6 @@ test('a page that slept says what it has missed, and catches up', async () => {
   expect(errors.filter((error) => !error.includes('net::ERR_'))).toEqual([]);
 });
 
-/** What the picture must show while a step's result is on the screen. */
-const drawn: Record<string, [selector: string, count: number][]> = {
-  'replication-1': [['.trouble text:text-is("500 ms")', 4]],
-  'minority-partition-4': [['.entry del:text-is("plum")', 2]],
-  'split-vote-1': [['.node.candidate', 2]],
-  'membership-1': [['[data-node]:not(.away)', 6]],
-  'membership-3': [['[data-node]', 5]],
-};
-
-test.each([
-  'election', 'replication', 'leader-crash', 'minority-partition', 'split-vote', 'snapshot', 'membership',
-])('the tour %s can be played to its end, and leaves one history', async (name) => {
-  const { page, errors } = await openPage(browser, url(0, `/#/lab/tour/${name}/1`));
-  const tour = page.getByRole('article', { name: /^Tour/ });
-  const steps = await until('the steps of the tour', () => tour.locator('.steps li').count());
-  for (let step = 1; step <= steps; step++) {
-    await tour.locator('.steps [aria-current="step"]').and(tour.getByRole('link', { name: `Step ${step}:` })).waitFor();
-    // Some steps only wait for what the cluster does by itself.
-    const button = tour.locator('.page button.main');
-    await button.or(tour.locator('.result')).first().waitFor();
-    if (await button.count() > 0) await button.click();
-    await tour.locator('.result').waitFor();
-    await keep(page, `${name}-${step}`);
-    for (const [selector, count] of drawn[`${name}-${step}`] ?? []) expect(await page.locator(selector).count(), selector).toBe(count);
-    await tour.getByRole('button', { name: /^(Next|Finish)$/ }).click();
-  }
-  await tour.getByText('That was it').waitFor();
-  await tour.getByRole('button', { name: /Leave the tour/ }).click();
-  await until('the end of what the tour wrote', async () => {
-    const answers = await Promise.all(['tour%2Fcolour', 'lab%2Fwriter%2Fn1', 'lab%2Ffill%2F0'].map((key) => fetch(url(0, `/v1/kv/${key}`))));
-    return answers.every((answer) => answer.status === 404);
-  });
-  await until('equal replicas on all nodes', async () => {
-    const all = await Promise.all([0, 1, 2, 3, 4].map(status));
-    return new Set(all.map((one) => `${one.state_hash} ${one.state_hash_index}`)).size === 1;
-  });
-  // A write under way when its leader dies or is cut off gets an honest 503, and the browser itself tells of each.
-  const losesWrites = name === 'leader-crash' || name === 'minority-partition';
-  expect(errors.filter((error) => !losesWrites || !error.includes('status of 503'))).toEqual([]);
-});
-
 test('a step of a tour that is over can be played again', async () => {
   const { page, errors } = await openPage(browser, url(0, '/#/lab/tour/replication/2'));
   const tour = page.getByRole('article', { name: /^Tour/ });

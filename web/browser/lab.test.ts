@@ -159,7 +159,8 @@ test('while most nodes are down an open page says so and keeps what is typed, an
   await keep(page, 'down-health');
 
   await lab('heal');
-  await page.getByText('Nothing is wrong').waitFor().finally(() => keep(page, 'recovered'));
+  // Not “Nothing is wrong”: a busy machine leaves warnings about slow disks and round trips.
+  await page.getByText('Writes are available').filter({ hasNotText: /down|out of contact/ }).waitFor().finally(() => keep(page, 'recovered'));
   await page.getByRole('link', { name: 'Cluster', exact: true }).click();
   await page.getByText('5 of 5 nodes up').waitFor();
   await page.goto(url('/#/data//shade'));

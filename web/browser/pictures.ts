@@ -91,7 +91,7 @@ test('the views of a cluster that is broken in two', async () => {
       await settle();
       await take('data');
       await page.goto(`${first}/#/health`);
-      await page.getByText('Nothing is wrong').waitFor();
+      await page.getByText('Writes are available').filter({ hasNotText: /down|out of contact/ }).waitFor();
       await settle();
       await take('health');
       await page.close();

@@ -65,7 +65,7 @@ test('leadership is handed over on the leader\'s card, and what happened is chos
 test('a write through a follower is followed to each disk and back', async () => {
   const { page, errors } = await openPage(browser, cluster.urls[0] as string);
   const follower = await page.locator('[data-node].follower', { hasText: 'term' }).first().getAttribute('data-node');
-  await page.getByText('all 3 nodes are healthy').waitFor();
+  await page.getByText('Writes are available').waitFor();
   await fetch(`${cluster.urls[Number(follower?.slice(1)) - 1]}/v1/kv/%3Cb%3Efollowed`, { method: 'PUT', body: 'x' });
   await page.locator('.entry.committed', { hasText: '<b>followed' }).first().click();
   const dialog = page.getByRole('dialog');

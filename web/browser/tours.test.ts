@@ -2,7 +2,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { tours } from '../src/views/lab/tours/all';
 import { answers } from '../tests/claims';
-import { accessibilityViolations, keep, openBrowser, openPage, post, startCluster, until, type Cluster } from './page';
+import { accessibilityViolations, keep, openBrowser, openPage, patience, post, startCluster, until, type Cluster } from './page';
 import { phone } from './phone';
 
 // Every tour on a real cluster, with each step's result compared with what the nodes report themselves.
@@ -16,6 +16,7 @@ interface Status {
   commit_index: number;
   last_log_index: number;
   log_start_index: number;
+  state_hash: string;
 }
 
 interface Seen {
@@ -115,6 +116,15 @@ const claims: Record<string, Claim[]> = {
   ],
 };
 
+/** What the picture must show while a step's result is on the screen. */
+const drawn: Record<string, [selector: string, count: number][]> = {
+  'replication-1': [['.trouble text:text-is("500 ms")', 4]],
+  'minority-partition-4': [['.entry del:text-is("plum")', 2]],
+  'split-vote-1': [['.node.candidate', 2]],
+  'membership-1': [['[data-node]:not(.away)', 6]],
+  'membership-3': [['[data-node]', 5]],
+};
+
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
 
 async function runStep(page: Page, tour: typeof tours[number], at: number): Promise<string> {
@@ -142,6 +152,7 @@ test.each(tours)('each step of $id says what the nodes say, also after going bac
   for (const [at, step] of tour.steps.entries()) {
     const text = await runStep(page, tour, at);
     await until(`nodes that confirm “${text}”`, async () => claims[tour.id]?.[at]?.(await see(text)));
+    for (const [selector, count] of drawn[`${tour.id}-${at + 1}`] ?? []) expect(await page.locator(selector).count(), selector).toBe(count);
     if (step.predict) outcomes.push(await page.locator('.predict .outcome').textContent() === 'Yes.');
     await keepAll(page, `${tour.id}-${at + 1}`);
     if (at === 1) {
@@ -158,22 +169,38 @@ test.each(tours)('each step of $id says what the nodes say, also after going bac
   await page.getByRole('heading', { name: 'Summary' }).waitFor();
   await button(page, 'Close').click();
   await until('no faults', async () => (await lab()).faults.length === 0);
-  expect(errors.filter((error) => !/status of 50\d/.test(error))).toEqual([]);
+  await until('the end of what the tour wrote', async () => {
+    const responses = await Promise.all(['tour%2Fcolour', 'lab%2Fwriter%2Fn1', 'lab%2Ffill%2F0'].map((key) => fetch(url(`/v1/kv/${key}`))));
+    return responses.every((response) => response.status === 404);
+  });
+  await until('equal replicas on all nodes', async () => {
+    const { nodes } = await see('');
+    return nodes.length === 5 && new Set(nodes.map((node) => node.state_hash)).size === 1;
+  });
+  // A write in flight when its leader dies or is cut off gets a 503, which the browser logs.
+  const losesWrites = tour.id === 'leader-crash' || tour.id === 'minority-partition';
+  expect(errors.filter((error) => !losesWrites || !error.includes('status of 503'))).toEqual([]);
 });
 
+/** A step, from 0, before which the tour has an active fault. The membership tour injects none. */
+const faulty: Record<string, number> = { election: 3, replication: 2, 'leader-crash': 3, 'minority-partition': 3, 'split-vote': 2, snapshot: 2 };
+
 test.each(tours)('$id can be finished after a reload and a heal in the middle', async (tour) => {
-  const last = tour.steps.length - 1;
-  const { page } = await openPage(browser, url(`/#/lab/tour/${tour.id}/${last + 1}`));
-  const heading = page.getByRole('heading', { name: tour.steps[last]?.title });
-  await heading.waitFor();
+  const middle = faulty[tour.id] ?? tour.steps.length - 1;
+  const { page } = await openPage(browser, url(`/#/lab/tour/${tour.id}/${middle + 1}`));
+  const arrive = (when: string) => page.getByRole('heading', { name: tour.steps[middle]?.title }).waitFor({ timeout: 2 * patience })
+    .catch(async (cause) => { throw new Error(`${when} the tour shows: ${await page.locator('.tour .page').textContent()}`, { cause }); });
+  await arrive('At first');
   await page.reload();
-  await heading.waitFor();
-  if ((await lab()).faults.length > 0) {
-    await button(page, 'Heal all').click();
+  await arrive('After the reload');
+  if (tour.id in faulty) {
+    await page.getByRole('button', { name: 'Heal all' }).click();
     await button(page, 'Replay the tour up to this step').click();
-    await page.getByRole('heading', { name: tour.steps[0]?.title }).or(page.locator('.tour .look')).first().waitFor();
+    await arrive('After the replay');
   }
-  await runStep(page, tour, last);
-  await button(page, 'Finish').click();
+  for (let at = middle; at < tour.steps.length; at++) {
+    await runStep(page, tour, at);
+    await button(page, at === tour.steps.length - 1 ? 'Finish' : 'Next').click();
+  }
   await page.getByRole('heading', { name: 'Summary' }).waitFor();
 });

@@ -45,7 +45,7 @@ test('the lab view shows the faults that the API tells, and what a person does t
   expect(await faults()).toEqual([]);
 
   // And back: a fault that is made on the page is one for the API.
-  await page.getByLabel('Fault').selectOption('isolate');
+  await page.getByLabel('Fault', { exact: true }).selectOption('isolate');
   await page.getByRole('tabpanel').getByRole('button', { name: 'n3' }).click();
   await page.getByRole('tabpanel').locator('button[type="submit"]').click();
   await until('the fault of the page', async () => (await faults())[0]?.owner === 'page');
