@@ -51,6 +51,13 @@ internal static class EtcdEnvironment
         }
     }
 
+    /// <summary>With a file, etcd ignores flags and variables, so they do not say where its data is.</summary>
+    public static void KeepIdentityOfFile(
+        Dictionary<string, GivenSetting> given, Dictionary<string, GivenSetting> file, ICollection<string> warnings) =>
+        Ignore(
+            given, [.. Identity.Where(key => given.ContainsKey(key) && !file.ContainsKey(key))],
+            "the file alone names the node and its directories, as for etcd", warnings);
+
     /// <summary>
     /// If Kvorum's own sources alone open a node, variables that describe another member are an etcd's on this machine.
     /// </summary>
@@ -67,12 +74,18 @@ internal static class EtcdEnvironment
 
         var merged = SettingsOf(new(own.Concat(added.Select(key => KeyValuePair.Create(key, given[key])))));
         var path = PathOf(alone);
-        if (merged is null || (PathOf(merged) == path && Opens(merged, note)))
+        if (merged is null)
         {
             return;
         }
 
-        if (PathOf(merged) != path && NoteOf(merged) is { } other && Opens(merged, other))
+        if (PathOf(merged) == path && Opens(merged, note))
+        {
+            var isNamed = own.ContainsKey(EtcdCommandLine.AsEtcd)
+                || (given.ContainsKey("data-dir") && SettingsOf(given) is { } theirs && PathOf(theirs) == path);
+            added = isNamed ? [] : Array.FindAll(added, key => IsForAnotherNode(key, merged));
+        }
+        else if (PathOf(merged) != path && NoteOf(merged) is { } other && Opens(merged, other))
         {
             errors.Add(
                 $"--data-dir: both {TypedText.Quote(path)} and {TypedText.Quote(PathOf(merged))}, which the ETCD_* "
@@ -80,10 +93,28 @@ internal static class EtcdEnvironment
             return;
         }
 
-        warnings.Add(
-            $"the node in {TypedText.Quote(path)} keeps its identity and data, so these were ignored: "
-            + string.Join(", ", added.Select(key => $"--{key} ({given[key].Source})")));
-        Array.ForEach(added, key => given.Remove(key));
+        Ignore(given, added, $"the node in {TypedText.Quote(path)} keeps its identity and data", warnings);
+    }
+
+    /// <summary>For variables that do not name the node's directory.</summary>
+    private static bool IsForAnotherNode(string key, ServeSettings merged) => key switch
+    {
+        "force-new-cluster" => true,
+        "wal-dir" => !File.Exists(Path.Combine(PathOf(merged), WalDirectory.NoteName)),
+        "initial-cluster" => merged.InitialCluster?.All(member => member.Name != merged.Name) == true,
+        _ => false,
+    };
+
+    private static void Ignore(
+        Dictionary<string, GivenSetting> given, string[] keys, string reason, ICollection<string> warnings)
+    {
+        if (keys.Length > 0)
+        {
+            warnings.Add(
+                $"{reason}, so these were ignored: "
+                + string.Join(", ", keys.Select(key => $"--{key} ({given[key].Source})")));
+            Array.ForEach(keys, key => given.Remove(key));
+        }
     }
 
     /// <summary>Null if a value is wrong, which the caller reports.</summary>

@@ -32,11 +32,9 @@ internal static class ServeSettingsReader
         var errors = new List<string>();
         var given = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
 
-        var file = flags.GetValueOrDefault(ServeSettingsTable.ConfigFile)
-            ?? (environment.TryGetValue("KVORUM_CONFIG_FILE", out var path) && TypedText.Clean(path).Length > 0
-                ? path
-                : null);
         var isEtcd = flags.ContainsKey(EtcdCommandLine.AsEtcd);
+        var file = flags.GetValueOrDefault(ServeSettingsTable.ConfigFile) ?? Variable("KVORUM_CONFIG_FILE")
+            ?? (isEtcd ? Variable("ETCD_CONFIG_FILE") : null);
         var inFile = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
         if (file is not null && !(isEtcd && file.Length == 0))
         {
@@ -58,6 +56,11 @@ internal static class ServeSettingsReader
         }
 
         EtcdEnvironment.Merge(environment, given, hasOwnFile: file is [_, ..], warnings, errors);
+        if (isEtcd && file is [_, ..])
+        {
+            EtcdEnvironment.KeepIdentityOfFile(given, inFile, warnings);
+        }
+
         foreach (var flag in EtcdFlagTable.All.Where(flag => flag.Row.Treatment is not Treatment.Honored))
         {
             if (flag.Name == flag.Key && given.TryGetValue(flag.Key, out var value))
@@ -85,6 +88,9 @@ internal static class ServeSettingsReader
         }
 
         return errors.Count == 0 ? settings : throw new UsageException(string.Join(Environment.NewLine, errors));
+
+        string? Variable(string name) =>
+            environment.TryGetValue(name, out var text) && TypedText.Clean(text).Length > 0 ? text : null;
     }
 
     /// <summary>The defaults with the given values; not yet completed.</summary>

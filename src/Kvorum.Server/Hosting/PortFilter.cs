@@ -7,6 +7,11 @@ namespace Kvorum.Server;
 /// <summary>A connection feature that restricts what one URL of the client listener serves.</summary>
 internal sealed class PortFilter(bool servesGrpc, IReadOnlyList<string> hosts)
 {
+    /// <summary>A monitoring URL needs no credentials, so it must not use up the connections of clients.</summary>
+    public const int MonitoringConnectionsMax = 64;
+
+    private int _connections;
+
     /// <summary>Only the fixed routes of <see cref="RouteTable"/> are served.</summary>
     public bool IsMonitoringOnly { get; private init; }
 
@@ -33,10 +38,20 @@ internal sealed class PortFilter(bool servesGrpc, IReadOnlyList<string> hosts)
         WriteAsync(http, StatusCodes.Status404NotFound, "Not served on this URL; use a client URL.\n");
 
     /// <summary>The connection middleware.</summary>
-    public ConnectionDelegate Mark(ConnectionDelegate next) => connection =>
+    public ConnectionDelegate Mark(ConnectionDelegate next) => async connection =>
     {
         connection.Features.Set(this);
-        return next(connection);
+        try
+        {
+            if (Interlocked.Increment(ref _connections) <= MonitoringConnectionsMax || !IsMonitoringOnly)
+            {
+                await next(connection).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _connections);
+        }
     };
 
     private Task? Refuse(HttpContext http)

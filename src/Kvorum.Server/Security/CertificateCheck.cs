@@ -20,7 +20,7 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     /// <summary>What the handshake calls with the result of the framework's own checks.</summary>
     public bool Judge(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
     {
-        if (!isOfClient && own.Files.IsSelfSigned)
+        if (!isOfClient && own.Files is { IsSelfSigned: true, TrustedCaPath: null })
         {
             return true; // Nobody vouches for generated certificates: they give encryption only.
         }

@@ -189,6 +189,19 @@ public sealed class EtcdSettingsTests : IDisposable
         Assert.Throws<UsageException>(() => Read([], new() { ["ETCD_UNSAFE_NO_FSYNC"] = "true" }));
     }
 
+    [Theory]
+    [InlineData("data-dir: in-file", "in-file")]
+    [InlineData("name: a", "a.kvorum")]
+    public void In_the_place_of_etcd_a_file_alone_says_where_the_data_is(string content, string expected)
+    {
+        var path = _directory.At("etcd.conf.yml");
+        File.WriteAllText(path, content);
+        var settings = Read(
+            new() { [EtcdCommandLine.AsEtcd] = "true", ["data-dir"] = "flag" },
+            new() { ["ETCD_CONFIG_FILE"] = path, ["ETCD_DATA_DIR"] = "variable" });
+        Assert.Equal(expected, settings.DataDir);
+    }
+
     [Fact]
     public void Variables_of_etcd_never_move_a_node_away_from_its_data()
     {
@@ -206,6 +219,15 @@ public sealed class EtcdSettingsTests : IDisposable
             Assert.Equal((own, true), (kept.DataDir, kept.ClientTls.DemandsCertificate));
             Assert.Contains("ETCD_DATA_DIR", Assert.Single(_warnings), StringComparison.Ordinal);
             Assert.Equal(note.Token, Read(flags, new() { ["ETCD_INITIAL_CLUSTER_TOKEN"] = "t" }).InitialClusterToken);
+            var neighbour = Read(flags, new()
+            {
+                ["ETCD_FORCE_NEW_CLUSTER"] = "true",
+                ["ETCD_WAL_DIR"] = other,
+                ["ETCD_INITIAL_CLUSTER"] = "etcd=http://127.0.0.1:7",
+            });
+            Assert.Equal((false, null), (neighbour.ForcesNewCluster, neighbour.WalDir));
+            Assert.True(
+                Read(flags, new() { ["ETCD_FORCE_NEW_CLUSTER"] = "true", ["ETCD_DATA_DIR"] = own }).ForcesNewCluster);
             note.Save(other);
             Assert.Contains("both", Assert.Throws<UsageException>(() => Read(flags, variables)).Message);
         }
