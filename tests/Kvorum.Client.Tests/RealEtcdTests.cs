@@ -23,6 +23,32 @@ public sealed class RealEtcdTests
     }
 
     [Fact]
+    public async Task A_watch_that_is_far_behind_does_not_collect_all_fragments()
+    {
+        using var etcd = await EtcdProcess.StartAsync();
+        using var client = new KvorumClient(Options(etcd.ClientUrl));
+        for (var i = 0; i < 8; i++)
+        {
+            await client.PutAsync($"large/{i}", new string('x', 1_000_000));
+        }
+
+        using var limit = new CancellationTokenSource(Wait.Usual);
+        List<string> keys = [];
+        var watch = client.Watch(KeyRange.Prefix("large/"), new WatchOptions { FromRevision = 1 });
+        await foreach (var batch in watch.WithCancellation(limit.Token))
+        {
+            Assert.InRange(batch.Changes.Count, 0, 4);
+            keys.AddRange(batch.Changes.Select(change => System.Text.Encoding.UTF8.GetString(change.Current.Key.Span)));
+            if (keys.Count >= 8)
+            {
+                break;
+            }
+        }
+
+        Assert.Equal(Enumerable.Range(0, 8).Select(i => $"large/{i}"), keys);
+    }
+
+    [Fact]
     public async Task A_write_whose_response_is_lost_is_not_sent_again()
     {
         using var etcd = await EtcdProcess.StartAsync();

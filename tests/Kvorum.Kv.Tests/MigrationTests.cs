@@ -31,6 +31,18 @@ public class MigrationTests
     }
 
     [Fact]
+    public void Users_from_an_older_snapshot_do_not_replace_newer_ones()
+    {
+        using var test = At(MigrationPhase.Compared);
+        test.Apply(new ImportAuth(AuthState.Create(isEnabled: false, revision: 4, [], [])));
+        Assert.NotNull(test.Machine.Auth.FindUser("root"));
+    }
+
+    [Fact]
+    public void Imported_keys_with_leases_count_against_the_memory_for_leases() =>
+        Assert.Contains(Story.OfType<ImportRows>(), rows => CommandCost.Of(rows, view: null).LeaseBytes > 0);
+
+    [Fact]
     public void Other_writes_are_refused_until_the_end_and_a_retry_then_runs()
     {
         using var test = At(MigrationPhase.Compared);

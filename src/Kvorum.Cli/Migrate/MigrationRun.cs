@@ -66,6 +66,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
             await Task.WhenAll(quiet, CatchUpAsync(revision, cancel), UpdateAuthAsync(mustBeExact: true, cancel))
                 .ConfigureAwait(false);
             var leases = await source.ReadLeasesAsync(cancel).ConfigureAwait(false);
+            await UpdateAuthAsync(mustBeExact: false, cancel).ConfigureAwait(false); // A change raises no revision.
             var newest = await SourceRevisionAsync(cancel).ConfigureAwait(false);
             if (newest == revision)
             {
@@ -141,6 +142,14 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     private async Task FollowChangesAsync(long untilRevision, CancellationToken cancel)
     {
         var rows = new RowSender(target, (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision, cancel);
+
+        // etcd 3.4 accepts a watch from its compacted revision, but has dropped the deletions of that revision.
+        if (rows.Revision < untilRevision
+            && await source.ReadCompactedRevisionAsync(rows.Revision, cancel).ConfigureAwait(false) > rows.Revision)
+        {
+            throw Compacted(rows.Revision);
+        }
+
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         var watch = source.Watch(rows.Revision + 1).GetAsyncEnumerator(end.Token);
         Task next = Task.CompletedTask;

@@ -174,11 +174,19 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
 
         if (answer.Fragment)
         {
-            _parts.AddRange(answer.Events); // A large revision comes in several messages, and is told as one.
-            return null;
-        }
+            // A large revision comes in several messages, and is told as one. Earlier ones need not wait for it.
+            _parts.AddRange(answer.Events);
+            var whole = _parts.FindIndex(part => part.Kv.ModRevision == _parts[^1].Kv.ModRevision);
+            if (whole <= 0)
+            {
+                return null;
+            }
 
-        if (_parts.Count > 0)
+            answer.Events.Clear();
+            answer.Events.AddRange(_parts[..whole]);
+            _parts.RemoveRange(0, whole);
+        }
+        else if (_parts.Count > 0)
         {
             _parts.AddRange(answer.Events);
             answer.Events.Clear();

@@ -71,7 +71,10 @@ public struct CommandCost
                 Grow(0, LeaseTable.BytesPerLease);
                 break;
             case ImportRows { Rows.IsEmpty: false } import:
-                Grow(import.Rows.Length, 0);
+                Grow(import.Rows.Length, import.LeaseBytes());
+                break;
+            case SetMigration { Leases.Count: > 0 } finish:
+                Grow(0, (long)finish.Leases.Count * LeaseTable.BytesPerLease);
                 break;
             case DeleteRange delete when view is not null:
                 AddDelete(delete, view);

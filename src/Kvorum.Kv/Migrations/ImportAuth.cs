@@ -53,7 +53,12 @@ public sealed record ImportAuth(AuthState Auth) : MigrationCommand
             return false;
         }
 
-        kv.Auth.Replace(Auth);
+        // After the copy, the follower's snapshot may be older than that of the cut-over.
+        if (kv.Migration.Phase is MigrationPhase.Copying || Auth.Revision >= kv.Auth.State.Revision)
+        {
+            kv.Auth.Replace(Auth);
+        }
+
         return true;
     }
 }

@@ -71,6 +71,19 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
         return new ImportRows(after, rows) { CompactRevision = compact } is { IsWellFormed: true } read ? read : null;
     }
 
+    /// <summary>What attaching its keys to leases takes.</summary>
+    internal long LeaseBytes()
+    {
+        var bytes = 0L;
+        for (var input = new ByteReader(Rows); input is { Remaining: > 0, IsFailed: false };)
+        {
+            var row = ReadRow(ref input);
+            bytes += row.Header.Lease == 0 ? 0 : LeaseTable.BytesOf(row.Key);
+        }
+
+        return bytes;
+    }
+
     internal override void WriteBody(ref ByteWriter output)
     {
         output.I64(After);
