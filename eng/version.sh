@@ -2,7 +2,7 @@
 # Prints the version of this source tree. Different contents get different versions, and later ones sort higher:
 #   0.2.0                               the commit tagged v0.2.0
 #   0.2.0-dev.20261225181955.g1a2b3c4   any other commit, by its time in UTC; tags and history are not needed
-#   0.2.0-dev.20261225183010.local      uncommitted changes, or no git data, by the time of the newest source file
+#   0.2.0-dev.20261225183010.local1234  uncommitted changes, or no git data: the newest source file's time, all names' sum
 set -eu
 cd "$(dirname "$0")/.."
 prefix=$(sed -n 's|.*<VersionPrefix>\(.*\)</VersionPrefix>.*|\1|p' Directory.Build.props)
@@ -28,7 +28,9 @@ fi
 
 stamp() { date -u -d "@$1" +%Y%m%d%H%M%S 2> /dev/null || date -u -r "$1" +%Y%m%d%H%M%S; }
 if [ -n "$changed" ]; then
-  echo "$prefix-dev.$(stamp "$(newest)").local"
+  # shellcheck disable=SC2086
+  names=$(find $sources \( -name bin -o -name obj \) -prune -o -type f -print | LC_ALL=C sort | cksum)
+  echo "$prefix-dev.$(stamp "$(newest)").local${names%% *}"
 else
   case "$commit," in
     *"tag: v$prefix,"*) echo "$prefix" ;;

@@ -24,11 +24,15 @@ public sealed class VersionTests
             git archive --prefix=tagged/ HEAD | tar -x && tagged/eng/version.sh
             touch -d 2099-01-01T00:00:02Z src/new.cs && eng/version.sh
             rm -rf .git && eng/version.sh
+            rm src/a.cs && eng/version.sh
             """, Repository.Root);
 
         var lines = output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
         var (commit, edited) = ($"7.8.9-dev.20260102030405.g{lines[0]}", "7.8.9-dev.20990101000002.local");
         Assert.Equal(
-            [commit, commit, commit, "7.8.9-dev.20990101000001.local", "7.8.9", "7.8.9", edited, edited], lines[1..]);
+            [commit, commit, commit, "7.8.9-dev.20990101000001.local", "7.8.9", "7.8.9", edited, edited],
+            lines[1..^1].Select(line => line.Contains("local") ? line.TrimEnd("0123456789".ToCharArray()) : line));
+        Assert.Equal(lines[^3], lines[^2]);
+        Assert.NotEqual(lines[^2], lines[^1]);
     }
 }
