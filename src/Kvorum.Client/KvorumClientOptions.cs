@@ -56,8 +56,8 @@ public sealed record KvorumClientOptions
     /// <summary>Names the cause of a failure at an endpoint that has never responded, or returns null.</summary>
     internal Func<Uri, Exception, CancellationToken, Task<string?>>? Diagnose { get; init; }
 
-    /// <summary>Ends a call this early if <see cref="Diagnose"/> has named a cause for every endpoint.</summary>
-    internal TimeSpan? DiagnosedTimeout { get; init; }
+    /// <summary>Whether a call this old ends if <see cref="Diagnose"/> has named a cause for every endpoint.</summary>
+    internal Func<TimeSpan, bool>? GivesUpAfter { get; init; }
 
     /// <summary>Where the user sets a client certificate, for error messages.</summary>
     internal string CertificateSetting { get; init; } = $"{nameof(KvorumClientOptions)}.{nameof(Tls)}";

@@ -96,13 +96,17 @@ internal sealed class ClientOptions(bool logsIn = true)
         Password = _login?.Read(parsed)?.Password,
     };
 
-    private RunningCluster? Nearby(ParseResult parsed) =>
-        parsed.GetValue(_endpoints) is null && Variable.Length == 0 ? _nearby.Value : null;
+    private bool UsesDefaultEndpoints(ParseResult parsed) =>
+        parsed.GetValue(_endpoints) is null && Variable.Length == 0;
+
+    private RunningCluster? Nearby(ParseResult parsed) => UsesDefaultEndpoints(parsed) ? _nearby.Value : null;
 
     /// <summary>The nodes of a running 'up' may still be starting, so commands wait for them.</summary>
     private KvorumClientOptions WithDiagnosis(ParseResult parsed, KvorumClientOptions options) => options with
     {
         Diagnose = new ConnectionDiagnosis(options.Tls ?? new()).ExplainAsync,
-        DiagnosedTimeout = parsed.GetValue(_timeout) is null && Nearby(parsed) is null ? UnusableTimeout : null,
+        GivesUpAfter = elapsed =>
+            elapsed > UnusableTimeout && parsed.GetValue(_timeout) is null
+            && !(UsesDefaultEndpoints(parsed) && RunningCluster.IsNearby()),
     };
 }

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kvorum.Server;
@@ -9,7 +10,7 @@ namespace Kvorum.Cli.Up;
 /// so a cluster that has stopped, even by SIGKILL, redirects nobody.
 /// </summary>
 /// <param name="Endpoints">Comma-separated client URLs.</param>
-internal sealed record RunningCluster(int Pid, string Endpoints, string? CaPath)
+internal sealed partial record RunningCluster(int Pid, string Endpoints, string? CaPath)
 {
     public const string DataDirDefault = "kvorum-data";
 
@@ -19,11 +20,24 @@ internal sealed record RunningCluster(int Pid, string Endpoints, string? CaPath)
     /// <summary>The cluster in the current directory or its kvorum-data.</summary>
     public static RunningCluster? Nearby() => In(DataDirDefault) ?? In(".");
 
+    /// <summary>Also while it has not published its URLs yet.</summary>
+    public static bool IsNearby()
+    {
+        try
+        {
+            return IsLocked(Path.Combine(DataDirDefault, LockName)) || IsLocked(LockName);
+        }
+        catch (UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+
     public static RunningCluster? In(string dataDir)
     {
         try
         {
-            if (!IsLocked(Path.Combine(dataDir, LockName)))
+            if (!IsLocked(Path.Combine(dataDir, LockName)) || !IsOwn(Path.Combine(dataDir, FileName)))
             {
                 return null;
             }
@@ -98,6 +112,26 @@ internal sealed record RunningCluster(int Pid, string Endpoints, string? CaPath)
             Console.Error.WriteLine($"kvorum up: warning: commands will need --endpoints: {e.Message}");
         }
     }
+
+    /// <summary>Commands send credentials to the file's URLs, so another user's file never counts.</summary>
+    private static bool IsOwn(string path)
+    {
+        if (!OperatingSystem.IsLinux())
+        {
+            return OperatingSystem.IsWindows() || (!Environment.IsPrivilegedProcess
+                && File.GetUnixFileMode(path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
+        }
+
+        const int CurrentDirectory = -100, NoFollow = 0x100, WantsOwner = 0x8, OwnerAt = 5;
+        Span<uint> status = stackalloc uint[64]; // struct statx, the same on every architecture.
+        return ReadStatus(CurrentDirectory, path, NoFollow, WantsOwner, status) == 0 && status[OwnerAt] == UserId();
+    }
+
+    [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int ReadStatus(int directory, string path, int flags, uint mask, Span<uint> status);
+
+    [LibraryImport("libc", EntryPoint = "geteuid")]
+    private static partial uint UserId();
 
     /// <summary>.NET passes on the errno of flock: EWOULDBLOCK is 11 on Linux and 35 on macOS.</summary>
     private static bool IsLockConflict(IOException error) => error.HResult == (OperatingSystem.IsLinux() ? 11 : 35);

@@ -220,8 +220,8 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
     private void PrintTable(IReadOnlyList<LocalNode> nodes, NodeReport[] reports)
     {
         var hasMirrors = nodes.Any(node => node.MirrorUrl is not null);
-        var table = Terminal.Table("NAME", "PID", "ROLE", "CLIENT URL", "PEER URL", hasMirrors ? "MIRROR" : "")
-            .Optional("PEER URL");
+        var last = hasMirrors ? "MIRROR" : settings.IsVerbose ? "DATA DIR" : "";
+        var table = Terminal.Table("NAME", "PID", "ROLE", "CLIENT URL", "PEER URL", last).Optional("PEER URL");
         foreach (var (node, report) in nodes.Zip(reports))
         {
             table.AddRow(
@@ -230,7 +230,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
                 new Text(RoleOf(report), new Style(report.IsLeader ? Color.Green : Color.Default)),
                 new Text(LocalNode.UrlText(node.ClientUrl)),
                 new Text(LocalNode.UrlText(node.PeerUrl)),
-                new Text(node.MirrorUrl ?? ""));
+                new Text(last is "DATA DIR" ? node.DataDir : node.MirrorUrl ?? ""));
         }
 
         var spacing = nodes.Count <= (access.NeedsLogin ? 3 : 7) ? Environment.NewLine : ""; // 16 lines in all.

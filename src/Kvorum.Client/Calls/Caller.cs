@@ -260,8 +260,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         FailoverStep step;
         while ((step = call.Failover.Next(Time.GetElapsedTime(call.BeganAt))).Action is FailoverAction.Pause)
         {
-            if (Time.GetElapsedTime(call.BeganAt) > options.DiagnosedTimeout
-                && Array.TrueForAll(call.Endpoints, endpoint => endpoint.IsDiagnosed))
+            if (Array.TrueForAll(call.Endpoints, endpoint => endpoint.IsDiagnosed)
+                && options.GivesUpAfter?.Invoke(Time.GetElapsedTime(call.BeganAt)) is true)
             {
                 throw call.GaveUp();
             }
