@@ -21,6 +21,8 @@ internal sealed record EtcdFlagRow(Treatment Treatment, string Flags, string Not
     /// <summary>Before a name that etcd knows with and without this prefix.</summary>
     public const string EitherPrefix = "[experimental-]";
 
+    private static readonly string[] Prefixes = ["", "experimental-"];
+
     /// <summary>The setting that honored flags stand for, if its name differs.</summary>
     public string? Setting { get; init; }
 
@@ -30,7 +32,7 @@ internal sealed record EtcdFlagRow(Treatment Treatment, string Flags, string Not
     public IEnumerable<EtcdFlag> Expand() =>
         from flag in Flags.Split(' ')
         let parts = flag.Replace(EitherPrefix, "", StringComparison.Ordinal).Split('=')
-        from prefix in flag.StartsWith(EitherPrefix, StringComparison.Ordinal) ? ["", "experimental-"] : new[] { "" }
+        from prefix in Prefixes.Take(flag.StartsWith(EitherPrefix, StringComparison.Ordinal) ? 2 : 1)
         select new EtcdFlag(prefix + parts[0], Setting ?? parts[0], parts.ElementAtOrDefault(1), this);
 }
 

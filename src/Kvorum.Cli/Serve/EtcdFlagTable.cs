@@ -51,7 +51,7 @@ internal static class EtcdFlagTable
         new(Ignored, "logger=TEXT debug log-package-levels=TEXT", "Use --log-level and --log-format."),
         new(Ignored, "enable-log-rotation log-rotation-config-json=TEXT", "Use logrotate; no signal is needed."),
         new(Ignored, "[experimental-]warning-apply-duration=TIME [experimental-]warning-unary-request-duration=TIME",
-            "The threshold for slow requests is fixed."),
+            "The threshold for slow requests follows --election-timeout."),
         new(Ignored, "metrics=TEXT", "All metrics are always exported."),
         new(Ignored, "enable-pprof [experimental-]enable-distributed-tracing "
             + "[experimental-]distributed-tracing-address=TEXT [experimental-]distributed-tracing-service-name=TEXT "

@@ -128,6 +128,8 @@ internal static class SettingText
             var unit = digits < 0 ? rest : rest[digits..];
             var (letters, milliseconds) = unit switch
             {
+                ['n', 's', ..] => (2, 0.000_001m),
+                ['u' or 'µ', 's', ..] => (2, 0.001m),
                 ['m', 's', ..] => (2, 1m),
                 ['s', ..] => (1, 1_000m),
                 ['m', ..] => (1, 60_000m),
@@ -158,17 +160,21 @@ internal static class SettingText
     /// <summary>A duration as Go writes it, or 0. A bare number counts nanoseconds, as in etcd's file.</summary>
     public static TimeSpan GoDuration(string text, TimeSpan min)
     {
-        var expected = "a duration such as 5s or 1h30m"
-            + (min > TimeSpan.Zero ? $", at least {min.TotalMilliseconds}ms" : "");
+        // Timers cannot wait much longer.
+        var (max, range) = min > TimeSpan.Zero
+            ? (TimeSpan.FromDays(30), $", from {min.TotalMilliseconds}ms to 720h")
+            : (TimeSpan.MaxValue, "");
         try
         {
             var isBare = long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var nanoseconds);
             var duration = isBare ? TimeSpan.FromTicks(nanoseconds / TimeSpan.NanosecondsPerTick) : Retention(text);
-            return duration >= min || text is "0" or "0s" ? duration : throw new FormatException();
+            return (duration >= min && duration <= max) || text is "0" or "0s"
+                ? duration
+                : throw new FormatException();
         }
         catch (FormatException)
         {
-            throw new FormatException(expected);
+            throw new FormatException($"a duration such as 5s or 1h30m{range}");
         }
     }
 

@@ -74,6 +74,8 @@ public sealed class EtcdSettingsTests : IDisposable
     [InlineData("pre-vote", "ture", "error", "true or false")]
     [InlineData("feature-gates", "InitialCoruptCheck=true", "error", "NAME=true")]
     [InlineData("grpc-keepalive-interval", "30", "error", "a duration such as 5s")]
+    [InlineData("watch-progress-notify-interval", "9000h", "error", "to 720h")]
+    [InlineData("backend-batch-interval", "500us", "warning", "bbolt")]
     [InlineData("cipher-suites", "TLS_RSA_WITH_NULL_SHA", "error", "is unknown")]
     [InlineData("tls-min-version", "TLS1.1", "error", "TLS1.2 or TLS1.3")]
     [InlineData("listen-client-urls", "unix://", "error", "unix:///PATH")]
