@@ -39,7 +39,9 @@ export function outOfReach(page: Page): Promise<string[]> {
       control.scrollIntoView({ block: 'center', inline: 'nearest', behavior: 'instant' });
       const isCutOff = isForced(control);
       const box = control.getBoundingClientRect();
-      const hit = document.elementFromPoint(box.left + box.width / 2, box.top + box.height / 2);
+      // A node's box includes its caption; people press its shape.
+      const target = control.querySelector('.body')?.getBoundingClientRect() ?? box;
+      const hit = document.elementFromPoint(target.left + target.width / 2, target.top + target.height / 2);
       if (isCutOff || box.left < -1 || box.right > width + 1) found.add(`${nameOf(control)} is cut off`);
       else if (!hit || !(control.contains(hit) || hit.closest('label')?.contains(control))) {
         found.add(`${nameOf(control)} is covered by ${hit ? `${hit.tagName}.${hit.getAttribute('class')}` : 'nothing'}`);
