@@ -55,6 +55,24 @@ public sealed class EntryTimerTests
     }
 
     [Fact]
+    public void An_entry_that_is_committed_in_a_later_term_gets_no_commit_time()
+    {
+        Step(new ElectionDue(SkipsPreVote: true));
+        Step(new Persisted(_write));
+        Step(new Receive(new VoteReply(Group, Two, One, First, false, true)));
+        Watch();
+        Step(Proposal(1));
+        Step(new Persisted(_write));
+
+        Step(new Receive(new Heartbeat(Group, Two, One, new Term(2), _raft.LastEntry, 0)));
+        Step(new Applied(_raft.CommitIndex));
+        Step(Tick.Instance, after: 10_001);
+
+        Assert.Contains(
+            "\"committed\":null,\"done\":null", Assert.Single(Timings()).ToString(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Follower_times_a_forwarded_write_from_its_proposal()
     {
         Step(new Receive(new Heartbeat(Group, Two, One, First, EntryId.Start, 0)));

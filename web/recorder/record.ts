@@ -7,7 +7,7 @@ import { versionMax } from '../src/recording/format';
 import { castOf, isWhole } from '../src/views/lab/tours/tour';
 import { readTake } from '../src/views/learn/load';
 import { fileOf, situationAt, takes, type Take } from '../src/views/learn/scenes';
-import { expectClaims } from '../tests/claims';
+import { expectClaims, expectSafety } from '../tests/claims';
 import { SimulatedHands } from './hands';
 import { Diverged, Simulator } from './simulator';
 
@@ -35,7 +35,14 @@ test.each(takes)('records $id', async (take) => {
     }
     const header = { version: versionMax, source: 'simulator', title: `${take.tour.title}, seed ${seed}` } as const;
     const file = gzipSync(writeRecording(simulator.recording, header).join(''), { level: 9 });
-    expectClaims(await readTake(take, new Blob([file])));
+    const loaded = await readTake(take, new Blob([file]));
+    expectSafety(loaded);
+    try {
+      expectClaims(loaded);
+    } catch (error) {
+      failures.push(`seed ${seed}: ${String(error)}`);
+      continue;
+    }
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, fileOf(take)), file);
     return;

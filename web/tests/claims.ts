@@ -1,6 +1,7 @@
 import { expect } from 'vitest';
 import { resultOf } from '../src/views/lab/tours/tour';
 import type { Loaded } from '../src/views/learn/load';
+import { ScenePlayer } from '../src/views/learn/player';
 
 /** What Raft, or the seeded bug, dictates for each question of a tour. */
 export const answers: Record<string, boolean[]> = {
@@ -16,5 +17,14 @@ export function expectClaims({ take, recording, scenes }: Loaded): void {
   expect(results.flatMap((result) => result.isYes ?? [])).toEqual(answers[take.id]);
   const texts = scenes.flatMap(({ step, start }) => [...step.text(start), step.look(start), step.button?.(start), step.predict?.question(start)]);
   expect([...texts, ...results.map((result) => result.text)].join('\n')).not.toMatch(/undefined|null|NaN|\[object/);
+  const player = new ScenePlayer(recording);
+  for (const scene of scenes) {
+    player.play(scene);
+    for (let real = 0; real < 15_000 && player.isPlaying; real += 30) player.advance(30);
+    expect([player.isPlaying, player.shown]).toEqual([false, scene.to]);
+  }
+}
+
+export function expectSafety({ take, recording }: Loaded): void {
   if (!take.hasBug) expect([...recording].filter((event) => event.k === 'violation')).toEqual([]);
 }

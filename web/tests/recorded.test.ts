@@ -4,9 +4,8 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { timingsOf, waterfallOf } from '../src/recording/waterfall';
 import { readTake } from '../src/views/learn/load';
-import { ScenePlayer } from '../src/views/learn/player';
 import { fileOf, takes, type Take } from '../src/views/learn/scenes';
-import { expectClaims } from './claims';
+import { expectClaims, expectSafety } from './claims';
 
 const folder = join(import.meta.dirname, '../../src/Kvorum.Server/Dashboard/Recordings');
 const bytesOf = (take: Take) => readFileSync(join(folder, fileOf(take)));
@@ -20,12 +19,7 @@ test('each take has one recording', () => {
 test.each(takes)('$id shows what it claims, and no step plays longer than 15 s', async (take) => {
   const loaded = await read(take);
   expectClaims(loaded);
-  const player = new ScenePlayer(loaded.recording);
-  for (const scene of loaded.scenes) {
-    player.play(scene);
-    for (let real = 0; real < 15_000 && player.isPlaying; real += 30) player.advance(30);
-    expect([player.isPlaying, player.shown]).toEqual([false, scene.to]);
-  }
+  expectSafety(loaded);
 });
 
 const election = takeOf('election');

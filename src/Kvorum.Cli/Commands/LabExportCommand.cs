@@ -22,13 +22,16 @@ internal static class LabExportCommand
         return command;
     }
 
+    private static bool IsExport(string page) => new FileInfo(page) is { Exists: true, Length: < 1 << 20 }
+        && File.ReadAllText(page).Contains($"src=\"./{StaticSite.RecordingsName}\"", StringComparison.Ordinal);
+
     /// <returns>The full path of the page.</returns>
     private static string Write(string directory)
     {
         try
         {
             var files = StaticSite.Files();
-            if (!File.Exists(Path.Combine(directory, StaticSite.RecordingsName))
+            if (!IsExport(Path.Combine(directory, Bundle.PageName))
                 && files.Keys.FirstOrDefault(name => Path.Exists(Path.Combine(directory, name))) is { } foreign)
             {
                 throw new UsageException(

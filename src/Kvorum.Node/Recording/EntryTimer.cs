@@ -213,8 +213,9 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
                 Acks.Add((reply.From, now));
             }
 
-            Committed ??= raft.CommitIndex >= entry.Index ? now : null;
-            Applied ??= raft.AppliedIndex >= entry.Index ? now : null;
+            // In a later term, the entry at this index may be another leader's.
+            Committed ??= raft.Term == entry.Term && raft.CommitIndex >= entry.Index ? now : null;
+            Applied ??= Committed is not null && raft.AppliedIndex >= entry.Index ? now : null;
         }
 
         private bool HasAck(NodeId peer) => Acks.Exists(ack => ack.Peer == peer);

@@ -1,6 +1,6 @@
 import { useEffect, useLayoutEffect, useMemo, useReducer, useState } from 'preact/hooks';
 import { simulatedTime } from '../../recording/words';
-import { href } from '../../route';
+import { go, href } from '../../route';
 import { Button } from '../../ui/parts';
 import { Inspector } from '../cluster/Inspector';
 import { LogTable } from '../cluster/LogTable';
@@ -70,7 +70,7 @@ export function RecordedTour({ loaded: { take, recording, scenes }, at }: { load
         <div class="whole" hidden={selection !== null}>
           <TourFrame
             tour={take.tour} at={at} reached={reached} linkTo={(step) => href('learn', take.id, String(step + 1))} exitLink={href('learn')}
-            onAct={isSummary ? undefined : onAct ?? finish} onRestart={() => setPlayed(0)} subtitle={<Safeguard take={take} at={at} />}
+            onAct={isSummary ? undefined : onAct ?? finish} onRestart={() => { go('learn', [take.id, '1'], true); setPlayed(0); }} subtitle={<Safeguard take={take} at={at} />}
           >
             {isSummary ? <Summary tour={take.tour} results={scenes.map(({ step, end }) => resultOf(step, end))}><Onward take={take} /></Summary> : (
               <>

@@ -123,7 +123,7 @@ export const crash: Tour = {
       look: () => 'The gap in the strip. A write in flight may turn amber: the leader died before reporting its outcome.',
       button: ({ cast }) => cast.hasOwner ? `Kill ${cast.leader}` : `Stop ${cast.leader}`,
       act: (hands, { cast }) => hands.node(cast.leader, cast.hasOwner ? 'kill' : 'stop'),
-      until: (situation) => successor(situation) !== null && situation.written >= 5,
+      until: (situation) => hasResumed(situation) && situation.written >= 5,
       done: (situation) => `${successor(situation)} is the new leader, and writes have resumed. The longest gap was ${duration(situation.gap)}.`,
       help: 'An election usually takes under two seconds. If more nodes are down, there may be no majority: use “Heal all”.',
     },
@@ -262,11 +262,11 @@ export const partition: Tour = {
       },
       until: (situation) => {
         const next = successor(situation);
-        return next !== null && situation.cast.majority.includes(next)
+        return next !== null && situation.cast.majority.includes(next) && plumOf(situation.state, situation.cast.leader) !== undefined
           && situation.cast.minority.every((name) => situation.state.nodes.get(name)?.leader === null);
       },
       done: (situation) => `${successor(situation)} was elected by the ${situation.cast.majority.length} on its side. ${situation.cast.leader} lost contact with the majority and stepped down.`,
-      help: 'It takes up to three seconds. If a node of the majority is down, no candidate can win: use “Heal all” and restart the tour.',
+      help: 'It takes up to three seconds. If a node of the majority is down, no candidate can win. Then, or if plum came too late, use “Heal all” and restart the tour.',
     },
     {
       title: 'The majority continues',
@@ -333,6 +333,12 @@ export const partition: Tour = {
 function isCommittedOn({ state, before, answers }: Situation, names: readonly string[]): boolean {
   const wanted = (before.leader?.last ?? 0) + answers.filter(isSuccess).length;
   return names.every((name) => (state.nodes.get(name)?.commit ?? 0) >= wanted);
+}
+
+/** Writes that were acknowledged just before the leader died do not count. */
+function hasResumed(situation: Situation): boolean {
+  const leader = situation.state.nodes.get(successor(situation) ?? '');
+  return leader?.log.some(([index, term, text]) => term === leader.term && index <= leader.commit && text.startsWith('put')) ?? false;
 }
 
 function plumOf(state: Situation['state'], node: string): LogCell | undefined {
