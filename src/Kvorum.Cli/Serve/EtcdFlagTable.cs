@@ -5,7 +5,20 @@ namespace Kvorum.Cli.Serve;
 /// <summary>Every flag of etcd 3.4 to 3.6. SettingsPageTests writes docs/etcd-flags.md from it.</summary>
 internal static class EtcdFlagTable
 {
-    public static IReadOnlyList<EtcdFlagRow> Rows { get; } =
+    public static IReadOnlyList<EtcdFlagRow> Rows { get; } = [.. HonoredRows(), .. IgnoredRows(), .. RefusedRows()];
+
+    public static IReadOnlyList<EtcdFlag> All { get; } = [.. Rows.SelectMany(row => row.Expand())];
+
+    public static EtcdFlag? Find(string name) => All.FirstOrDefault(flag => flag.Name == name);
+
+    /// <summary>The name under which the value of a flag of either program is kept; null for an unknown flag.</summary>
+    public static string? KeyOf(string name) => ServeSettingsTable.Find(name)?.Name ?? Find(name)?.Key;
+
+    /// <summary>Whether a flag of either program may stand without a value.</summary>
+    public static bool IsSwitch(string name) => ServeSettingsTable.Find(KeyOf(name) ?? "")?.IsSwitch
+        ?? Find(name) is { ValueName: null, Row.Treatment: not Honored };
+
+    private static EtcdFlagRow[] HonoredRows() =>
     [
         new(Honored, "name data-dir wal-dir config-file force-new-cluster initial-cluster initial-cluster-state "
             + "initial-cluster-token heartbeat-interval election-timeout"),
@@ -26,7 +39,10 @@ internal static class EtcdFlagTable
         new(Honored, "[experimental-]snapshot-catchup-entries [experimental-]snapshot-catch-up-entries",
             "Sets --trailing-entries.") { Setting = "trailing-entries" },
         new(Honored, "log-outputs log-output", "default and systemd/journal mean stderr.") { Setting = "log-outputs" },
+    ];
 
+    private static EtcdFlagRow[] IgnoredRows() =>
+    [
         new(Ignored, "max-snapshots=N max-wals=N", "Log segments and snapshots are deleted once they are not needed."),
         new(Ignored, "backend-batch-interval=TIME backend-batch-limit=N "
             + "[experimental-]backend-bbolt-freelist-type=TEXT "
@@ -62,7 +78,10 @@ internal static class EtcdFlagTable
         new(Ignored, "discovery-fallback=TEXT discovery-dial-timeout=TIME discovery-request-timeout=TIME "
             + "discovery-keepalive-time=TIME discovery-keepalive-timeout=TIME discovery-insecure-transport "
             + "discovery-insecure-skip-tls-verify", "There is no discovery."),
+    ];
 
+    private static EtcdFlagRow[] RefusedRows() =>
+    [
         new(Refused, "discovery=TEXT discovery-proxy=TEXT discovery-srv=TEXT discovery-srv-name=TEXT "
             + "discovery-token=TEXT discovery-endpoints=TEXT discovery-cert=TEXT discovery-key=TEXT "
             + "discovery-cacert=TEXT discovery-user=TEXT discovery-password=TEXT", "Use --initial-cluster or --join."),
@@ -77,15 +96,4 @@ internal static class EtcdFlagTable
             + "max-result-buffer=TEXT max-retry-attempts=TEXT peer-heartbeat-interval=TEXT peer-election-timeout=TEXT "
             + "retry-interval=TEXT snapshot v vv", "Obsolete, and ignored by etcd: remove it."),
     ];
-
-    public static IReadOnlyList<EtcdFlag> All { get; } = [.. Rows.SelectMany(row => row.Expand())];
-
-    public static EtcdFlag? Find(string name) => All.FirstOrDefault(flag => flag.Name == name);
-
-    /// <summary>The name under which the value of a flag of either program is kept; null for an unknown flag.</summary>
-    public static string? KeyOf(string name) => ServeSettingsTable.Find(name)?.Name ?? Find(name)?.Key;
-
-    /// <summary>Whether a flag of either program may stand without a value.</summary>
-    public static bool IsSwitch(string name) => ServeSettingsTable.Find(KeyOf(name) ?? "")?.IsSwitch
-        ?? Find(name) is { ValueName: null, Row.Treatment: not Honored };
 }

@@ -69,21 +69,7 @@ internal static class ServeSettingsTable
             (settings, text) => settings with { ElectionTimeout = SettingText.Duration(text, 50, 50_000) }),
         new("request-timeout", "MS", "How long a request may wait for a leader or a quorum.", "5000",
             (settings, text) => settings with { RequestTimeout = SettingText.Duration(text, 10, 300_000) }),
-        new("snapshot-log-bytes", "BYTES", "Log bytes after which a snapshot is taken.", "256MiB",
-            (settings, text) => settings with { SnapshotLogBytes = SettingText.Bytes(text, 4 << 10, 1L << 40) }),
-        new("snapshot-count", "COUNT", "Log entries after which a snapshot is taken; 0: by bytes only.", "0",
-            (settings, text) => settings with { SnapshotCount = SettingText.Count(text, 0, long.MaxValue) }),
-        new("trailing-entries", "COUNT", "Applied entries kept in the log before a snapshot.", "10000",
-            (settings, text) => settings with { TrailingEntries = (ulong)SettingText.Count(text, 0, 100_000_000) }),
-        new("wal-segment-bytes", "BYTES", "Largest size of a log segment; the first has 1 MiB.", "64MiB",
-            (settings, text) => settings with { WalSegmentBytes = SettingText.Bytes(text, 64 << 10, 1L << 30) }),
-        new("snapshot-bytes-per-second", "BYTES", "Total rate limit for sending snapshots to peers.", "64MiB",
-            (settings, text) => settings with
-            {
-                SnapshotBytesPerSecond = SettingText.Bytes(text, 64 << 10, 1L << 40),
-            }),
-        new("slow-sync-max", "MS", "Sync latency above which a leader yields to an up-to-date voter.", "500",
-            (settings, text) => settings with { SlowSyncMax = SettingText.Duration(text, 10, 300_000) }),
+        .. RaftLog(),
         .. Engine(),
         new("quota-backend-bytes", "BYTES", "Store size above which puts fail; -1: no limit.", "half the memory",
             (settings, text) => settings with { QuotaBackendBytes = SettingText.Quota(text) }),
@@ -142,6 +128,25 @@ internal static class ServeSettingsTable
         new("watch-progress-notify-interval", "TIME", "Time between progress notifications of an idle watch.", "10m",
             (settings, text) =>
                 settings with { WatchProgressInterval = SettingText.GoDuration(text, TimeSpan.FromMilliseconds(100)) }),
+    ];
+
+    private static Setting[] RaftLog() =>
+    [
+        new("snapshot-log-bytes", "BYTES", "Log bytes after which a snapshot is taken.", "256MiB",
+            (settings, text) => settings with { SnapshotLogBytes = SettingText.Bytes(text, 4 << 10, 1L << 40) }),
+        new("snapshot-count", "COUNT", "Log entries after which a snapshot is taken; 0: by bytes only.", "0",
+            (settings, text) => settings with { SnapshotCount = SettingText.Count(text, 0, long.MaxValue) }),
+        new("trailing-entries", "COUNT", "Applied entries kept in the log before a snapshot.", "10000",
+            (settings, text) => settings with { TrailingEntries = (ulong)SettingText.Count(text, 0, 100_000_000) }),
+        new("wal-segment-bytes", "BYTES", "Largest size of a log segment; the first has 1 MiB.", "64MiB",
+            (settings, text) => settings with { WalSegmentBytes = SettingText.Bytes(text, 64 << 10, 1L << 30) }),
+        new("snapshot-bytes-per-second", "BYTES", "Total rate limit for sending snapshots to peers.", "64MiB",
+            (settings, text) => settings with
+            {
+                SnapshotBytesPerSecond = SettingText.Bytes(text, 64 << 10, 1L << 40),
+            }),
+        new("slow-sync-max", "MS", "Sync latency above which a leader yields to an up-to-date voter.", "500",
+            (settings, text) => settings with { SlowSyncMax = SettingText.Duration(text, 10, 300_000) }),
     ];
 
     private static Setting[] Engine() =>

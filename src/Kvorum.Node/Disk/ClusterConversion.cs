@@ -100,7 +100,7 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         _disk.SyncDirectory(snapshots);
         _disk.Rename(Path.Combine(_staging, IdentityName), Path.Combine(former.DataPath, IdentityName));
         _disk.SyncDirectory(former.DataPath);
-        Directory.Delete(_staging, recursive: true);
+        Clear(_staging);
     }
 
     private NodeRecovery Recover(ILogger logger)
@@ -127,11 +127,9 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
             _ = machine.Engine.DoMaintenance();
         }
 
-        if (Directory.Exists(_staging))
-        {
-            Directory.Delete(_staging, recursive: true);
-        }
-
+        var snapshots = Path.Combine(_staging, Path.GetFileName(recovery.Directory.SnapshotPath));
+        Clear(snapshots);
+        Clear(_staging);
         using (var staged = InitialDirectory.Open(next with { DataPath = _staging }))
         using (var state = machine.Capture())
         {
@@ -139,7 +137,6 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         }
 
         // Opening the store verifies the checksums.
-        var snapshots = Path.Combine(_staging, Path.GetFileName(recovery.Directory.SnapshotPath));
         if (new SnapshotStore(_disk, snapshots, NodeRecovery.Group).Newest is null || _disk.List(snapshots).Count != 1)
         {
             throw new IOException($"{snapshots}: the new snapshot cannot be read back. Check the disk.");
