@@ -68,8 +68,9 @@ public sealed class EntryTimerTests
         Step(new Applied(_raft.CommitIndex));
         Step(Tick.Instance, after: 10_001);
 
-        Assert.Contains(
-            "\"committed\":null,\"done\":null", Assert.Single(Timings()).ToString(), StringComparison.Ordinal);
+        Assert.Equal(_raft.LastEntry.Index, _raft.AppliedIndex);
+        Assert.EndsWith(
+            "\"synced\":0,\"acks\":{}}", Assert.Single(Timings()).ToString(), StringComparison.Ordinal);
     }
 
     [Fact]
