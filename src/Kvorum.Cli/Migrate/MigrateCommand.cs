@@ -79,6 +79,11 @@ internal static class MigrateCommand
             {
                 throw new CommandFailedException(ExitCode.Failed, "Interrupted. Run the command again to resume.");
             }
+            catch (KvorumRefusedException e) when (e.Reason is "Unauthenticated" && sourceOptions.User is null)
+            {
+                throw new CommandFailedException(
+                    ExitCode.Failed, $"{e.Message} Pass --from-user for the source; the target takes over its users.");
+            }
             catch (InvalidDataException e)
             {
                 throw new CommandFailedException(ExitCode.Failed, e.Message);

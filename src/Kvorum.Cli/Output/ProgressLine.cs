@@ -80,7 +80,7 @@ internal sealed class ProgressLine : IDisposable
         var line = _text();
         lock (_lock)
         {
-            if (_isOver)
+            if (_isOver || StandardStreams.IsInBackground)
             {
                 return;
             }

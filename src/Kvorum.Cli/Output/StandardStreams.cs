@@ -7,6 +7,7 @@ internal static partial class StandardStreams
 {
     private const int Input = 0;
     private const int Output = 1;
+    private const int Error = 2;
 
     /// <summary>POLLIN.</summary>
     private const short Readable = 0x01;
@@ -19,6 +20,10 @@ internal static partial class StandardStreams
 
     /// <summary>Whether stdin is a terminal that this job may read. A background job that tries is stopped.</summary>
     public static bool OwnsTerminal => !OperatingSystem.IsWindows() && ForegroundGroup(Input) == OwnGroup();
+
+    /// <summary>Whether stderr is a terminal whose foreground job is another, such as the shell.</summary>
+    public static bool IsInBackground =>
+        !OperatingSystem.IsWindows() && ForegroundGroup(Error) is > 0 and var group && group != OwnGroup();
 
     /// <summary>Consumes the lines typed at the terminal since the last call.</summary>
     /// <remarks>Console.ReadKey needs a terminal mode that is lost when a job moves to the background.</remarks>

@@ -73,7 +73,8 @@ internal static class EtcdFlagTable
             + "[experimental-]distributed-tracing-address=TEXT [experimental-]distributed-tracing-service-name=TEXT "
             + "[experimental-]distributed-tracing-instance-id=TEXT [experimental-]distributed-tracing-sampling-rate=N",
             "Kvorum exports neither Go profiles nor traces."),
-        new(Ignored, "v2-deprecation=TEXT proxy-failure-wait=N proxy-refresh-interval=N proxy-dial-timeout=N "
+        new(Ignored, "enable-v2 experimental-enable-v2v3=TEXT "
+            + "v2-deprecation=TEXT proxy-failure-wait=N proxy-refresh-interval=N proxy-dial-timeout=N "
             + "proxy-write-timeout=N proxy-read-timeout=N", "There is no v2 API."),
         new(Ignored, "discovery-fallback=TEXT discovery-dial-timeout=TIME discovery-request-timeout=TIME "
             + "discovery-keepalive-time=TIME discovery-keepalive-timeout=TIME discovery-insecure-transport "
@@ -85,7 +86,6 @@ internal static class EtcdFlagTable
         new(Refused, "discovery=TEXT discovery-proxy=TEXT discovery-srv=TEXT discovery-srv-name=TEXT "
             + "discovery-token=TEXT discovery-endpoints=TEXT discovery-cert=TEXT discovery-key=TEXT "
             + "discovery-cacert=TEXT discovery-user=TEXT discovery-password=TEXT", "Use --initial-cluster or --join."),
-        new(Refused, "enable-v2 experimental-enable-v2v3=TEXT", "Use the v3 API.") { Unless = "false" },
         new(Refused, "proxy=TEXT", "Give clients all endpoints, or use a TCP load balancer.") { Unless = "off" },
         new(Refused, "unsafe-no-fsync", "For tests, put --data-dir on a tmpfs.") { Unless = "false" },
         new(Refused, "enable-grpc-gateway", "Restrict access with authentication or client certificates.")

@@ -54,8 +54,9 @@ internal static class SettingsFile
 
         if (EtcdFlagTable.KeyOf(name) is not { } key || key == ServeSettingsTable.ConfigFile)
         {
+            var expected = entry.Key.StartsWith('-') ? "setting names without leading dashes" : "the name of a setting";
             errors.Add(
-                $"--config-file: expected setting names without leading dashes, found '{entry.Key}' in '{path}'; "
+                $"--config-file: expected {expected}, found '{entry.Key}' in '{path}'; "
                 + "'kvorum serve --help' lists them");
         }
         else if (entry.Text is { } text)

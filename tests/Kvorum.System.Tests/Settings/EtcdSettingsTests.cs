@@ -65,6 +65,7 @@ public sealed class EtcdSettingsTests : IDisposable
     [Theory]
     [InlineData("max-wals", "5", "warning", "--max-wals has no effect")]
     [InlineData("feature-gates", "InitialCorruptCheck=true", "warning", "has no effect")]
+    [InlineData("enable-v2", "true", "warning", "There is no v2 API")]
     [InlineData("unsafe-no-fsync", "false", "nothing", "")]
     [InlineData("proxy", "off", "nothing", "")]
     [InlineData("discovery", "", "nothing", "")]
