@@ -19,7 +19,7 @@ internal sealed class ClientOptions(bool logsIn = true)
     /// <summary>How long endpoints that are all unusable are retried, unless --timeout is given.</summary>
     private static readonly TimeSpan UnusableTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly Lazy<RunningCluster?> _nearby = new(RunningCluster.Nearby);
+    private readonly Lazy<RunningCluster?> _nearby = new(() => RunningCluster.WaitForNearby(new Uri(EndpointUsual)));
 
     private readonly Option<string?> _endpoints = new("--endpoints")
     {
@@ -106,7 +106,7 @@ internal sealed class ClientOptions(bool logsIn = true)
     {
         Diagnose = new ConnectionDiagnosis(options.Tls ?? new()).ExplainAsync,
         GivesUpAfter = elapsed =>
-            elapsed > UnusableTimeout && parsed.GetValue(_timeout) is null
-            && !(UsesDefaultEndpoints(parsed) && RunningCluster.IsNearby()),
+            parsed.GetValue(_timeout) is null && Nearby(parsed) is null
+            && elapsed > UnusableTimeout - (UsesDefaultEndpoints(parsed) ? RunningCluster.LockWait : TimeSpan.Zero),
     };
 }

@@ -1,3 +1,6 @@
+using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -17,19 +20,24 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
     private const string LockName = "up.lock";
     private const string FileName = "up.json";
 
-    /// <summary>The cluster in the current directory or its kvorum-data.</summary>
-    public static RunningCluster? Nearby() => In(DataDirDefault) ?? In(".");
+    private static readonly TimeSpan StartWait = TimeSpan.FromSeconds(30);
 
-    /// <summary>Also while it has not published its URLs yet.</summary>
-    public static bool IsNearby()
+    /// <summary>How long an 'up' that was started together with a command may need to take its lock.</summary>
+    public static TimeSpan LockWait { get; } = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>The cluster in the current directory or its kvorum-data, also one that is just starting.</summary>
+    /// <param name="otherwise">If something listens here, no 'up' is awaited that has no lock yet.</param>
+    public static RunningCluster? WaitForNearby(Uri otherwise)
     {
-        try
+        for (var watch = Stopwatch.StartNew(); ; Thread.Sleep(50))
         {
-            return IsLocked(Path.Combine(DataDirDefault, LockName)) || IsLocked(LockName);
-        }
-        catch (UnauthorizedAccessException)
-        {
-            return false;
+            var isStarting = IsStarting(DataDirDefault) || IsStarting(".");
+            var found = In(DataDirDefault) ?? In(".");
+            if (found is not null || watch.Elapsed > (isStarting ? StartWait : LockWait)
+                || (!isStarting && Accepts(otherwise)))
+            {
+                return found;
+            }
         }
     }
 
@@ -110,6 +118,32 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
         catch (IOException e)
         {
             Console.Error.WriteLine($"kvorum up: warning: commands will need --endpoints: {e.Message}");
+        }
+    }
+
+    private static bool IsStarting(string dataDir)
+    {
+        try
+        {
+            return IsLocked(Path.Combine(dataDir, LockName)) && !File.Exists(Path.Combine(dataDir, FileName));
+        }
+        catch (UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+
+    private static bool Accepts(Uri url)
+    {
+        try
+        {
+            using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { SendTimeout = 100 };
+            socket.Connect(IPAddress.Parse(url.Host), url.Port);
+            return true;
+        }
+        catch (SocketException e)
+        {
+            return e.SocketErrorCode is not SocketError.ConnectionRefused;
         }
     }
 

@@ -65,7 +65,11 @@ internal static class UpRun
         var mirrorWatch = LocalRedis.WatchAsync(mirrors, stop.Task);
         try
         {
-            Publish();
+            if (!cluster.IsSecure)
+            {
+                Publish(); // A secure cluster would take writes without a login until it has its root user.
+            }
+
             output.Starting(nodes.Count, isOld: nodes.Exists(node => Directory.Exists(node.DataDir)));
             own.ForEach(node => node.Start());
             var reports = await WaitForLeaderAsync(nodes, status, access, output, stop.Task).ConfigureAwait(false);
