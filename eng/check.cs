@@ -33,6 +33,7 @@ Step[] steps =
     new(
         "release",
         """
+        chmod 711 "$RESULTS" && # Some tests run the program as another user.
         cd "$RESULTS" && "$OLDPWD"/tests/Kvorum.Package.Tests/clone.sh clone && clone/eng/release.sh release &&
         mkdir native && tar -xzf release/*.tar.gz --strip-components 1 -C native
         """,

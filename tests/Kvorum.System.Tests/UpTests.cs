@@ -92,6 +92,11 @@ public sealed class UpTests : IDisposable
             var join = document.RootElement.GetProperty("join_line").GetString();
             using var fourth = KvorumProcess.Start("/bin/sh", ["-c", $"exec {join}"], SmallSegments);
             await Wait.UntilAsync("the fourth node", Wait.Usual, async () => await PidAtAsync(port + 30) == fourth.Pid);
+            await Wait.UntilAsync("its promotion, without which n3 cannot be lost", Wait.Usual, async () =>
+            {
+                using var voter = await _http.GetAsync(new Uri($"http://127.0.0.1:{port + 30}/readyz/non_learner"));
+                return voter.IsSuccessStatusCode;
+            });
             using var remove = await KvorumProcess.RunAsync(
                 ["member", "remove", "n2", "--endpoints", $"http://127.0.0.1:{port}"]);
             Assert.True(remove.ExitCode == 0, remove.Errors);
