@@ -428,11 +428,11 @@ public sealed partial class RaftNode
         }
     }
 
-    private static void PausePeer(LeaderState lead, Peer lost)
+    private void PausePeer(LeaderState lead, Peer lost)
     {
         if (FindProgress(lead, lost.Node) is { State: not ProgressState.Snapshot } peer)
         {
-            peer.ProbeAgain();
+            peer.ProbeAgain(_log.Start.Index);
             peer.IsPaused = true;
         }
     }
@@ -451,7 +451,7 @@ public sealed partial class RaftNode
         }
         else
         {
-            peer.ProbeAgain();
+            peer.ProbeAgain(_log.Start.Index);
         }
     }
 

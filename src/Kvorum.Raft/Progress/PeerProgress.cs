@@ -121,10 +121,11 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     }
 
     /// <summary>
-    /// Messages in flight may be lost. A probe keeps its place: <see cref="Match"/> is still zero on a new leader, and
-    /// starting there would send a snapshot to a peer that has the log.
+    /// Messages in flight may be lost, so the probe restarts after <see cref="Match"/>. If that entry is compacted, a probe
+    /// keeps its place: Match is still zero on a new leader, and a peer that has the log would get a snapshot.
     /// </summary>
-    public void ProbeAgain() => BecomeProbe(State == ProgressState.Probe ? Next : Match.Next);
+    public void ProbeAgain(LogIndex logStart) =>
+        BecomeProbe(State == ProgressState.Probe && Match < logStart ? Next : Match.Next);
 
     /// <summary>What the peer acknowledged is void; its first refusal tells where its log ends.</summary>
     public void Forget()
