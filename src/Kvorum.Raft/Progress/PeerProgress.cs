@@ -121,8 +121,8 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     }
 
     /// <summary>
-    /// Messages in flight may be lost, so the probe restarts after <see cref="Match"/>. If that entry is compacted, a probe
-    /// keeps its place: Match is still zero on a new leader, and a peer that has the log would get a snapshot.
+    /// Messages in flight may be lost, so the probe restarts after <see cref="Match"/>. If that entry is compacted,
+    /// a probe keeps its place: Match is still zero on a new leader, and a peer that has the log would get a snapshot.
     /// </summary>
     public void ProbeAgain(LogIndex logStart) =>
         BecomeProbe(State == ProgressState.Probe && Match < logStart ? Next : Match.Next);
