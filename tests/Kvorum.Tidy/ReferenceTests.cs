@@ -30,7 +30,7 @@ public sealed class ReferenceTests
 
         var findings = projects.Except(rule.Projects).Select(name => $"project {name}")
             .Concat(packages.Except(rule.Packages).Select(name => $"package {name}"));
-        Findings.MustBeEmpty([.. findings], $"{project} may not reference (the table is in docs/architecture.md):");
+        Findings.MustBeEmpty([.. findings], $"{project} may not reference (see Assemblies/ProjectRule.cs):");
     }
 
     [Theory]
