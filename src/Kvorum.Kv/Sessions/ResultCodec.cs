@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Details of answers to bytes and back, for the session table and its snapshot (docs/formats.md, "Recorded answers").
+/// Response details to bytes and back, for the session table and its snapshot (docs/formats.md, "Recorded responses").
 /// </summary>
 internal static class ResultCodec
 {

@@ -101,7 +101,7 @@ internal static class SettingFindings
             : new Finding(
                 Severity.Advice, "clear-text",
                 $"Anyone on the network can read and modify traffic to these URLs: {string.Join(", ", urls)}.",
-                "Use https:// URLs with certificates (docs/cli.md, \"TLS\"), or a private network.");
+                "Use https:// URLs with certificates (docs/guide/server.md, \"TLS\"), or a private network.");
     }
 
     private static Finding? Voters(Checkup checkup)
