@@ -42,6 +42,7 @@ internal sealed record ProjectRule(
                 "BCrypt.Net-Next", "Google.Protobuf", "Microsoft.AspNetCore.OpenApi",
                 "Microsoft.IdentityModel.JsonWebTokens", "StackExchange.Redis",
             ]),
+        new("Kvorum.Orleans", "Kvorum.Orleans", ["Kvorum.Client"], ["Microsoft.Orleans.Reminders"]),
         new("Kvorum.Testing", "Kvorum.Testing", ["Kvorum.Server", "Kvorum.Node"], []),
         new("Kvorum.Cli", "kvorum",
             [

@@ -1,0 +1,156 @@
+using Kvorum.Client;
+using Microsoft.Extensions.Options;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Kvorum.Orleans;
+
+/// <summary>
+/// Below <c>members/CLUSTER/</c>: <c>version</c>, <c>silos/ADDRESS</c> and <c>heartbeats/ADDRESS</c>. A heartbeat has
+/// its own key because it must invalidate neither the table's ETag nor the row's. A missing version is version 0, so
+/// initialization writes nothing and an Orleans client needs only read permission.
+/// </summary>
+internal sealed class KvorumMembershipTable : IMembershipTable, IDisposable
+{
+    private readonly ProviderConnection _connection;
+    private readonly KeyPath _table;
+    private readonly KeyPath _silos;
+    private readonly KeyPath _heartbeats;
+    private readonly Bytes _version;
+
+    public KvorumMembershipTable(
+        IServiceProvider services, IOptions<KvorumClusteringOptions> options, IOptions<ClusterOptions> cluster)
+    {
+        _connection = new ProviderConnection(services, options.Value);
+        _table = TableOf(cluster.Value.ClusterId ?? ""); // Orleans' own validator names a missing id.
+        _silos = _table.Append("silos");
+        _heartbeats = _table.Append("heartbeats");
+        _version = _table.Key("version");
+    }
+
+    public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken) =>
+        _connection.StartAsync(_table, cancellationToken);
+
+    public Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken) =>
+        _connection.DeleteAsync(TableOf(clusterId), cancellationToken);
+
+    public async Task<MembershipTableData> ReadRowAsync(SiloAddress key, CancellationToken cancellationToken)
+    {
+        var read = new Transaction().Then(Step.Get(_version), Step.Get(RowKey(key)), Step.Get(HeartbeatKey(key)));
+        var steps = (await _connection.CommitAsync(RowKey(key), read, cancellationToken).ConfigureAwait(false)).Steps;
+        var version = VersionOf(steps[0].Item);
+        return steps[1].Item is { } row
+            ? new MembershipTableData(
+                Tuple.Create(MemberRow.Decode(row, steps[2].Item), ETags.Of(row.ModRevision)), version)
+            : new MembershipTableData(version);
+    }
+
+    public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken)
+    {
+        var (members, version) = await ScanAsync(cancellationToken).ConfigureAwait(false);
+        return new MembershipTableData(
+            [.. members.Select(member => Tuple.Create(member.Entry, ETags.Of(member.Row.ModRevision)))], version);
+    }
+
+    public Task<bool> InsertRowAsync(
+        MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken) =>
+        WriteAsync(entry, tableVersion, [Condition.Missing(RowKey(entry.SiloAddress))], cancellationToken);
+
+    public Task<bool> UpdateRowAsync(
+        MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken)
+    {
+        var key = RowKey(entry.SiloAddress);
+        return WriteAsync(entry, tableVersion, [Condition.Exists(key), ETags.Matches(key, etag)], cancellationToken);
+    }
+
+    /// <summary>Does nothing once the row has been removed.</summary>
+    public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken)
+    {
+        var key = HeartbeatKey(entry.SiloAddress);
+        var write = new Transaction()
+            .If(Condition.Exists(RowKey(entry.SiloAddress)))
+            .Then(Step.Put(key, Rows.Encode(entry.IAmAliveTime)));
+        return _connection.CommitAsync(key, write, cancellationToken);
+    }
+
+    /// <summary>Keeps the table version, as Orleans expects. A row that changes meanwhile stays.</summary>
+    public async Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken)
+    {
+        var (members, _) = await ScanAsync(cancellationToken).ConfigureAwait(false);
+        foreach (var (entry, row, heartbeat) in members.Where(member => IsDefunct(member.Entry, beforeDate)))
+        {
+            var heartbeatKey = HeartbeatKey(entry.SiloAddress);
+            var delete = new Transaction()
+                .If(Condition.ModRevision(row.Key, row.ModRevision))
+                .If(Condition.ModRevision(heartbeatKey, heartbeat?.ModRevision ?? 0))
+                .Then(Step.Delete(row.Key), Step.Delete(heartbeatKey));
+            await _connection.CommitAsync(row.Key, delete, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    public Task InitializeMembershipTable(bool tryInitTableVersion) =>
+        InitializeMembershipTableAsync(tryInitTableVersion, CancellationToken.None);
+
+    public Task DeleteMembershipTableEntries(string clusterId) =>
+        DeleteMembershipTableEntriesAsync(clusterId, CancellationToken.None);
+
+    public Task<MembershipTableData> ReadRow(SiloAddress key) => ReadRowAsync(key, CancellationToken.None);
+
+    public Task<MembershipTableData> ReadAll() => ReadAllAsync(CancellationToken.None);
+
+    public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) =>
+        InsertRowAsync(entry, tableVersion, CancellationToken.None);
+
+    public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) =>
+        UpdateRowAsync(entry, etag, tableVersion, CancellationToken.None);
+
+    public Task UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry, CancellationToken.None);
+
+    public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) =>
+        CleanupDefunctSiloEntriesAsync(beforeDate, CancellationToken.None);
+
+    public void Dispose() => _connection.Dispose();
+
+    /// <summary>A vote counts as an update: it is how a silo that was long silent is declared dead.</summary>
+    private static bool IsDefunct(MembershipEntry entry, DateTimeOffset before) =>
+        entry.Status is SiloStatus.Dead
+        && (entry.SuspectTimes ?? []).Select(vote => vote.Item2).Append(entry.StartTime).Append(entry.IAmAliveTime)
+            .Max() < before.UtcDateTime;
+
+    private static TableVersion VersionOf(KeyValue? item) =>
+        new(item is null ? 0 : Rows.Decode<int>(item), ETags.Of(item?.ModRevision ?? 0));
+
+    private KeyPath TableOf(string clusterId) => _connection.Root.Append("members").Append(clusterId);
+
+    private Bytes RowKey(SiloAddress silo) => _silos.Key(silo.ToParsableString());
+
+    private Bytes HeartbeatKey(SiloAddress silo) => _heartbeats.Key(silo.ToParsableString());
+
+    private async Task<bool> WriteAsync(
+        MembershipEntry entry, TableVersion version, Condition[] rowConditions, CancellationToken cancel)
+    {
+        var key = RowKey(entry.SiloAddress);
+        var write = new Transaction()
+            .If([ETags.Matches(_version, version.VersionEtag), .. rowConditions])
+            .Then(Step.Put(_version, Rows.Encode(version.Version)), Step.Put(key, MemberRow.Encode(entry)));
+        return (await _connection.CommitAsync(key, write, cancel).ConfigureAwait(false)).Succeeded;
+    }
+
+    private async Task<(List<Member> Members, TableVersion Version)> ScanAsync(CancellationToken cancel)
+    {
+        var items = await _connection.ScanAsync(_table.Range, cancel).ConfigureAwait(false);
+        var byKey = items.ToDictionary(item => item.Key);
+        var members = new List<Member>();
+        foreach (var row in items.Where(item => item.Key.Span.StartsWith(_silos.Prefix.Span)))
+        {
+            byte[] heartbeatKey = [.. _heartbeats.Prefix.Span, .. row.Key.Span[_silos.Prefix.Length..]];
+            var heartbeat = byKey.GetValueOrDefault(heartbeatKey);
+            members.Add(new Member(MemberRow.Decode(row, heartbeat), row, heartbeat));
+        }
+
+        return (members, VersionOf(byKey.GetValueOrDefault(_version)));
+    }
+
+    private sealed record Member(MembershipEntry Entry, KeyValue Row, KeyValue? Heartbeat);
+}

@@ -1,0 +1,147 @@
+using System.Diagnostics;
+using Kvorum.Client;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Kvorum.Orleans;
+
+/// <summary>A provider's client: validates the options, waits for Kvorum at startup and translates errors.</summary>
+internal sealed class ProviderConnection : IDisposable
+{
+    private const int ScanAttemptsMax = 3;
+    private const int KeyCharactersShown = 200;
+    private static readonly TimeSpan StartPause = TimeSpan.FromMilliseconds(250);
+
+    private readonly KvorumProviderOptions _options;
+    private readonly KvorumClient _client;
+    private readonly bool _ownsClient;
+    private readonly ILogger _logger;
+    private readonly string _provider;
+
+    /// <param name="name">The name of a grain storage provider.</param>
+    /// <exception cref="OrleansConfigurationException">An option is wrong.</exception>
+    public ProviderConnection(IServiceProvider services, KvorumProviderOptions options, string? name = null)
+    {
+        _options = options;
+        _provider = options.GetType().Name + (name is null ? "" : $" '{name}'");
+        if (options.FindProblem() is { } problem)
+        {
+            throw Invalid(problem);
+        }
+
+        var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+        Root = new KeyPath(options.KeyPrefix).Append(serviceId ?? ""); // Orleans' own validator names a missing id.
+        var loggers = services.GetRequiredService<ILoggerFactory>();
+        _logger = loggers.CreateLogger("Kvorum.Orleans");
+        _ownsClient = options.ClientOptions is not null;
+        _client = options.ClientOptions is { } own
+            ? Create(own.Loggers is NullLoggerFactory ? own with { Loggers = loggers } : own)
+            : options.Client ?? services.GetService<KvorumClient>() ?? throw Invalid(
+                "ClientOptions, Client: expected one of them or a registered KvorumClient, found none.");
+    }
+
+    /// <summary>The prefix of all keys of this Orleans service.</summary>
+    public KeyPath Root { get; }
+
+    /// <summary>Waits until a key below <paramref name="path"/> can be read. A refusal is not retried.</summary>
+    public async Task StartAsync(KeyPath path, CancellationToken cancel)
+    {
+        var startedAt = Stopwatch.GetTimestamp();
+        while (true)
+        {
+            try
+            {
+                await _client.GetAsync(path.Prefix, cancel: cancel).ConfigureAwait(false);
+                return;
+            }
+            catch (KvorumUnavailableException e) when (Stopwatch.GetElapsedTime(startedAt) < _options.StartTimeout)
+            {
+                _logger.StartDelayed(_provider, e.Message);
+            }
+            catch (KvorumUnavailableException e)
+            {
+                throw new KvorumProviderException(
+                    $"{_provider}: Kvorum was unavailable for the StartTimeout of {_options.StartTimeout}. {e.Message}",
+                    isSafeToRetry: true);
+            }
+            catch (KvorumRefusedException e)
+            {
+                throw Invalid($"User, Password, KeyPrefix: cannot read below '{path.Prefix}'. {e.Message}");
+            }
+
+            await Task.Delay(StartPause, cancel).ConfigureAwait(false);
+        }
+    }
+
+    public Task<KeyValue?> GetAsync(Bytes key, CancellationToken cancel) =>
+        TranslateAsync(_client.GetAsync(key, cancel: cancel), key);
+
+    /// <param name="key">Named in errors.</param>
+    public Task<TransactionResult> CommitAsync(Bytes key, Transaction transaction, CancellationToken cancel) =>
+        TranslateAsync(_client.CommitAsync(transaction, cancel: cancel), key);
+
+    public Task DeleteAsync(KeyPath path, CancellationToken cancel) =>
+        TranslateAsync(_client.DeleteAsync(path.Range, cancel: cancel), path.Prefix);
+
+    /// <summary>Reads a range page by page, all at one revision.</summary>
+    public Task<List<KeyValue>> ScanAsync(KeyRange range, CancellationToken cancel) =>
+        TranslateAsync(ScanAgainIfCompactedAsync(range, cancel), range.From);
+
+    public void Dispose()
+    {
+        if (_ownsClient)
+        {
+            _client.Dispose();
+        }
+    }
+
+    /// <summary>A key for a message.</summary>
+    public static string Show(Bytes key) => key.ToString() is { Length: > KeyCharactersShown } text
+        ? $"'{text[..KeyCharactersShown]}...' ({key.Length} bytes)"
+        : $"'{key}'";
+
+    private static async Task<T> TranslateAsync<T>(Task<T> call, Bytes key)
+    {
+        try
+        {
+            return await call.ConfigureAwait(false);
+        }
+        catch (KvorumClientException e)
+        {
+            throw new KvorumProviderException($"Kvorum key {Show(key)}: {e.Message}", e.IsSafeToRetry);
+        }
+    }
+
+    private async Task<List<KeyValue>> ScanAgainIfCompactedAsync(KeyRange range, CancellationToken cancel)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return await _client.ScanAsync(range, cancel: cancel).ToListAsync(cancel).ConfigureAwait(false);
+            }
+            catch (KvorumCompactedException) when (attempt < ScanAttemptsMax)
+            {
+                // The first page's revision is gone.
+            }
+        }
+    }
+
+    private KvorumClient Create(KvorumClientOptions options)
+    {
+        try
+        {
+            return new KvorumClient(options);
+        }
+        catch (ArgumentException e)
+        {
+            throw Invalid($"ClientOptions.{e.Message}");
+        }
+    }
+
+    private OrleansConfigurationException Invalid(string problem) => new($"Invalid {_provider}: {problem}");
+}

@@ -1,0 +1,113 @@
+using Kvorum.Client;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans;
+using Orleans.Runtime;
+using Orleans.Serialization.Serializers;
+using Orleans.Storage;
+
+namespace Kvorum.Orleans;
+
+/// <summary>
+/// One key per state, <c>state/TYPE/KEY/NAME</c>, whose value is the serializer's output. A write is one conditional
+/// transaction. If its outcome is unknown, the grain keeps its old ETag: of that write and the grain's next one, at
+/// most one is applied.
+/// </summary>
+internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>, IDisposable
+{
+    /// <summary>What a transaction needs besides the value and two copies of the key.</summary>
+    private const int EnvelopeBytes = 64;
+
+    /// <summary>Not the empty value, which some serializers produce for default state.</summary>
+    private static readonly Bytes Cleared = "\0cleared\0";
+
+    private readonly KvorumStorageOptions _options;
+    private readonly string _name;
+    private readonly IActivatorProvider _activators;
+    private readonly ProviderConnection _connection;
+    private readonly KeyPath _states;
+
+    public KvorumGrainStorage(IServiceProvider services, KvorumStorageOptions options, string name)
+    {
+        _options = options;
+        _name = name;
+        _activators = services.GetRequiredService<IActivatorProvider>();
+        _connection = new ProviderConnection(services, options, name);
+        _states = _connection.Root.Append("state");
+    }
+
+    public void Participate(ISiloLifecycle observer) => observer.Subscribe(
+        OptionFormattingUtilities.Name<KvorumGrainStorage>(_name), _options.InitStage,
+        cancel => _connection.StartAsync(_states, cancel));
+
+    public async Task ReadStateAsync<T>(
+        string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
+    {
+        var item = await _connection.GetAsync(KeyOf(stateName, grainId), cancellationToken).ConfigureAwait(false);
+        var value = item is null || item.Value == Cleared ? null : new BinaryData(item.Value.Memory);
+        grainState.State = value is null ? Create<T>() : _options.GrainStorageSerializer.Deserialize<T>(value);
+        grainState.RecordExists = value is not null;
+        grainState.ETag = item is null ? null : ETags.Of(item.ModRevision);
+    }
+
+    public async Task WriteStateAsync<T>(
+        string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
+    {
+        var key = KeyOf(stateName, grainId);
+        var value = _options.GrainStorageSerializer.Serialize(grainState.State).ToMemory();
+        var limit = _options.RequestBytesMax - (2 * key.Length) - EnvelopeBytes;
+        if (value.Length > limit)
+        {
+            throw new KvorumProviderException(
+                $"The state {ProviderConnection.Show(key)} is too large: expected at most {Math.Max(limit, 0)} bytes, "
+                + $"found {value.Length}; nothing was changed. The limit is RequestBytesMax "
+                + $"({_options.RequestBytesMax}) less the key; raise it together with the nodes' --max-request-bytes.",
+                isSafeToRetry: true);
+        }
+
+        grainState.ETag = await ChangeAsync(key, grainState.ETag, value, cancellationToken).ConfigureAwait(false);
+        grainState.RecordExists = true;
+    }
+
+    public async Task ClearStateAsync<T>(
+        string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
+    {
+        var value = _options.DeleteStateOnClear ? (Bytes?)null : Cleared;
+        grainState.ETag = await ChangeAsync(KeyOf(stateName, grainId), grainState.ETag, value, cancellationToken)
+            .ConfigureAwait(false);
+        grainState.State = Create<T>();
+        grainState.RecordExists = false;
+    }
+
+    public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+        ReadStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+        WriteStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+        ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    public void Dispose() => _connection.Dispose();
+
+    private Bytes KeyOf(string stateName, GrainId grain) => _states.Append(grain).Key(stateName);
+
+    private T Create<T>() => _activators.GetActivator<T>().Create();
+
+    /// <summary>Writes a value, or deletes the key for null, and returns the new ETag.</summary>
+    private async Task<string?> ChangeAsync(Bytes key, string? eTag, Bytes? value, CancellationToken cancel)
+    {
+        var change = new Transaction()
+            .If(ETags.Matches(key, eTag))
+            .Then(value is { } bytes ? Step.Put(key, bytes) : Step.Delete(key));
+        var result = await _connection.CommitAsync(key, change, cancel).ConfigureAwait(false);
+        if (!result.Succeeded)
+        {
+            throw new InconsistentStateException(
+                $"The state {ProviderConnection.Show(key)} of provider '{_name}' changed after it was read; "
+                + "nothing was written.",
+                storedEtag: "unknown", currentEtag: eTag);
+        }
+
+        return value is null ? null : ETags.Of(result.Revision);
+    }
+}
