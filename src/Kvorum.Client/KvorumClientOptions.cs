@@ -66,14 +66,22 @@ public sealed record KvorumClientOptions
     /// Reads endpoints as the command line takes them: URLs with commas between; no scheme means http.
     /// </summary>
     /// <exception cref="ArgumentException">One of them is no URL.</exception>
-    public static IReadOnlyList<Uri> ParseEndpoints(string endpoints)
+    public static IReadOnlyList<Uri> ParseEndpoints(string endpoints) => ParseUrls(endpoints, Uri.UriSchemeHttp);
+
+    /// <summary>
+    /// Reads a connection string: <c>Endpoints=n1:2379,n2:2379;User=shop;Password=secret;CaCert=ca.crt</c>, or only
+    /// the endpoints.
+    /// </summary>
+    /// <remarks>
+    /// The other keys are <c>Cert</c> and <c>Key</c> (PEM files, like <c>CaCert</c>), <c>Tls=true</c> to trust the
+    /// system's CAs, <c>Timeout</c> and <c>PingInterval</c> (<c>500ms</c>, <c>5s</c> or <c>00:00:05</c>). Any TLS
+    /// setting requires HTTPS. Keys ignore case, and values are quoted as in ADO.NET.
+    /// </remarks>
+    /// <exception cref="ArgumentException">A key or value is wrong; the message names the key.</exception>
+    public static KvorumClientOptions Parse(string connectionString)
     {
-        ArgumentNullException.ThrowIfNull(endpoints);
-        return [.. endpoints
-            .Split(',', StringSplitOptions.TrimEntries)
-            .Select(text => text.Trim('"', '\'', ' ', '\uFEFF'))
-            .Where(text => text.Length > 0)
-            .Select(text => Parse(text, Uri.UriSchemeHttp))];
+        ArgumentNullException.ThrowIfNull(connectionString);
+        return ConnectionString.Parse(connectionString);
     }
 
     /// <summary>Omits the password.</summary>
@@ -81,12 +89,22 @@ public sealed record KvorumClientOptions
         $"{nameof(KvorumClientOptions)} {{ Endpoints = {string.Join(',', Endpoints)}, Timeout = {Timeout}, "
         + $"PingInterval = {PingInterval}, Tls = {Tls}, User = {User} }}";
 
+    internal static IReadOnlyList<Uri> ParseUrls(string endpoints, string defaultScheme)
+    {
+        ArgumentNullException.ThrowIfNull(endpoints);
+        return [.. endpoints
+            .Split(',', StringSplitOptions.TrimEntries)
+            .Select(text => text.Trim('"', '\'', ' ', '\uFEFF'))
+            .Where(text => text.Length > 0)
+            .Select(text => ParseUrl(text, defaultScheme))];
+    }
+
     /// <summary>As a <see cref="Uri"/>, HOST:PORT is relative, or has its host as the scheme.</summary>
     internal KvorumClientOptions WithSchemes() => this with
     {
         Endpoints = [.. Endpoints.Select(url => url.OriginalString.Contains('/', StringComparison.Ordinal)
             ? url
-            : Parse(url.OriginalString.Trim(), Tls is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps))],
+            : ParseUrl(url.OriginalString.Trim(), Tls is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps))],
     };
 
     /// <summary>
@@ -131,7 +149,7 @@ public sealed record KvorumClientOptions
         ArgumentOutOfRangeException.ThrowIfLessThan(PingInterval, TimeSpan.FromSeconds(1));
     }
 
-    private static Uri Parse(string text, string scheme)
+    private static Uri ParseUrl(string text, string scheme)
     {
         var host = text.StartsWith(':') ? "127.0.0.1" : "";
         var whole = text.Contains("://", StringComparison.Ordinal) ? text : $"{scheme}://{host}{text}";

@@ -16,15 +16,22 @@ public static class KvorumTls
     /// <param name="keyPath">Its private key; null when it is in the same file.</param>
     /// <exception cref="ArgumentException">A file is missing or holds something else; the message names it.</exception>
     public static SslClientAuthenticationOptions FromFiles(
-        string? trustedCaPath = null, string? certificatePath = null, string? keyPath = null)
+        string? trustedCaPath = null, string? certificatePath = null, string? keyPath = null) =>
+        Read(
+            (nameof(trustedCaPath), trustedCaPath), (nameof(certificatePath), certificatePath),
+            (nameof(keyPath), keyPath));
+
+    /// <summary>Each file comes with the name of its setting, for error messages.</summary>
+    internal static SslClientAuthenticationOptions Read(
+        (string Name, string? Path) trustedCa, (string Name, string? Path) own, (string Name, string? Path) key)
     {
         var options = new SslClientAuthenticationOptions
         {
             CertificateRevocationCheckMode = X509RevocationMode.NoCheck, // Private authorities seldom have lists.
         };
-        if (trustedCaPath is not null)
+        if (trustedCa.Path is { } trustedCaPath)
         {
-            var anchors = PemFile.Read(nameof(trustedCaPath), trustedCaPath).Certificates();
+            var anchors = PemFile.Read(trustedCa.Name, trustedCaPath).Certificates();
             options.CertificateChainPolicy = CertificateTrust.PolicyOf(anchors);
 
             // A download may complete a chain to a root; above any other anchor it would only delay the handshake.
@@ -35,11 +42,11 @@ public static class KvorumTls
                     : true;
         }
 
-        if (certificatePath is not null)
+        if (own.Path is not null)
         {
-            var own = PemFile.Read(nameof(certificatePath), certificatePath);
+            var chain = PemFile.Read(own.Name, own.Path);
             options.ClientCertificateContext =
-                KeyPair.Load(own, keyPath is null ? own : PemFile.Read(nameof(keyPath), keyPath));
+                KeyPair.Load(chain, key.Path is null ? chain : PemFile.Read(key.Name, key.Path));
         }
 
         return options;

@@ -1,0 +1,132 @@
+using System.Data.Common;
+using System.Globalization;
+using System.Net.Security;
+
+namespace Kvorum.Client;
+
+/// <summary>Reads the format of <see cref="KvorumClientOptions.Parse"/>.</summary>
+internal sealed class ConnectionString
+{
+    private const int CharactersMax = 16 * 1024;
+    private const int DurationSecondsMax = 24 * 60 * 60;
+    private const string Malformed =
+        "Expected Key=Value pairs separated by semicolons. Quote a value that contains a semicolon.";
+
+    private static readonly string[] Keys =
+        ["Endpoints", "User", "Password", "Tls", "CaCert", "Cert", "Key", "Timeout", "PingInterval"];
+
+    private readonly DbConnectionStringBuilder _values = [];
+
+    private ConnectionString(string text)
+    {
+        if (text.Length > CharactersMax)
+        {
+            throw new ArgumentException($"Expected at most {CharactersMax} characters, found {text.Length}.");
+        }
+
+        text = text.Trim().TrimStart('\uFEFF');
+        text = text is ['"', .., '"'] or ['\'', .., '\''] ? text[1..^1] : text;
+        try
+        {
+            _values.ConnectionString = text.Split(';')[0].Contains('=') ? text : $"Endpoints={text}";
+        }
+        catch (ArgumentException e)
+        {
+            throw new ArgumentException(Malformed, e);
+        }
+
+        if (_values.Keys.Cast<string>().Except(Keys, StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } key)
+        {
+            throw new ArgumentException(key.Contains(';') // It starts with the rest of a value, such as a password.
+                ? Malformed
+                : $"Unknown key '{key}'; expected one of {string.Join(", ", Keys)}.");
+        }
+    }
+
+    public static KvorumClientOptions Parse(string text)
+    {
+        var values = new ConnectionString(text);
+        var tls = values.ReadTls();
+        var options = new KvorumClientOptions
+        {
+            Endpoints = values.ReadEndpoints(tls is not null),
+            User = values.Find("User"),
+            Password = values.Find("Password"),
+            Tls = tls,
+        };
+        options = options with
+        {
+            Timeout = values.ReadDuration("Timeout", TimeSpan.FromMilliseconds(1)) ?? options.Timeout,
+            PingInterval = values.ReadDuration("PingInterval", TimeSpan.FromSeconds(1)) ?? options.PingInterval,
+        };
+        options.Validate();
+        return options;
+    }
+
+    private string? Find(string key) => _values.TryGetValue(key, out var value) ? (string)value : null;
+
+    private IReadOnlyList<Uri> ReadEndpoints(bool hasTls)
+    {
+        // Checked first, because other errors quote the endpoint, and this one may contain a password.
+        var text = Find("Endpoints") ?? "";
+        if (text.AsSpan().ContainsAny('=', '@'))
+        {
+            throw new ArgumentException(
+                "Endpoints: expected only URLs, found '=' or '@'. Append other settings as ;User=NAME;Password=TEXT.");
+        }
+
+        var endpoints = KvorumClientOptions.ParseUrls(text, hasTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp);
+        return hasTls && endpoints.FirstOrDefault(url => EndpointUrl.SchemeOf(url) == Uri.UriSchemeHttp) is { } plain
+            ? throw new ArgumentException($"Endpoints: expected https:// with TLS settings, found '{plain}'.")
+            : endpoints;
+    }
+
+    private SslClientAuthenticationOptions? ReadTls()
+    {
+        var (authority, certificate, key) = (Find("CaCert"), Find("Cert"), Find("Key"));
+        var hasFiles = (authority ?? certificate ?? key) is not null;
+        var isOn = hasFiles;
+        if (Find("Tls") is { } text && !bool.TryParse(text, out isOn))
+        {
+            throw new ArgumentException($"Tls: expected true or false, found '{text}'.");
+        }
+
+        if (hasFiles && !isOn)
+        {
+            throw new ArgumentException("Tls: expected true with CaCert, Cert or Key, found false.");
+        }
+
+        if (key is not null && certificate is null)
+        {
+            throw new ArgumentException("Cert: expected the certificate that belongs to Key, found none.");
+        }
+
+        return isOn ? KvorumTls.Read(("CaCert", authority), ("Cert", certificate), ("Key", key)) : null;
+    }
+
+    private TimeSpan? ReadDuration(string key, TimeSpan min)
+    {
+        if (Find(key) is not { } text)
+        {
+            return null;
+        }
+
+        var seconds = text.ToLowerInvariant() switch
+        {
+            [.. var number, 'm', 's'] => Number(number) / 1000,
+            [.. var number, 's'] => Number(number),
+            [.. var number, 'm'] => Number(number) * 60,
+            _ when text.Count(':'.Equals) == 2 && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time) =>
+                time.TotalSeconds,
+            var number => Number(number),
+        };
+        return seconds >= min.TotalSeconds && seconds <= DurationSecondsMax
+            ? TimeSpan.FromSeconds(seconds)
+            : throw new ArgumentException(
+                $"{key}: expected {min.TotalMilliseconds} ms to 24 hours, such as 1500ms, 5s or 00:00:05, "
+                + $"found '{text}'.");
+
+        static double Number(string text) =>
+            double.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var value) ? value : double.NaN;
+    }
+}

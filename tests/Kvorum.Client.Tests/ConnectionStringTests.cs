@@ -1,0 +1,68 @@
+namespace Kvorum.Client.Tests;
+
+public sealed class ConnectionStringTests
+{
+    [Theory]
+    [InlineData("http://a:1,b:2")]
+    [InlineData("Endpoints=a:1, b:2;")]
+    [InlineData("\uFEFF ENDPOINTS = a:1,b:2 \r\n")]
+    [InlineData("\"Endpoints=a:1,b:2;Tls=False\"")]
+    [InlineData("'a:1,b:2'")]
+    [InlineData("a:1,b:2;\r\nUser=;Password=")]
+    public void Every_spelling_gives_the_same_options(string text)
+    {
+        var options = KvorumClientOptions.Parse(text);
+
+        Assert.Equal([new Uri("http://a:1"), new Uri("http://b:2")], options.Endpoints);
+        Assert.Equal((null, null, null), (options.User, options.Password, options.Tls));
+        Assert.Equal(TimeSpan.FromSeconds(5), options.Timeout);
+    }
+
+    [Fact]
+    public void A_quoted_password_is_kept_whole_and_tls_changes_the_default_scheme()
+    {
+        var options = KvorumClientOptions.Parse(""""a:1;user=Åsa;password=" p;=""ß""";tls=true;PingInterval=3"""");
+
+        Assert.Equal(("Åsa", " p;=\"ß\""), (options.User, options.Password));
+        Assert.Equal([new Uri("https://a:1")], options.Endpoints);
+        Assert.Equal(TimeSpan.FromSeconds(3), options.PingInterval);
+    }
+
+    [Theory]
+    [InlineData("90")]
+    [InlineData("90 S")]
+    [InlineData("90000ms")]
+    [InlineData("1.5m")]
+    [InlineData("00:01:30")]
+    public void A_duration_is_in_seconds_unless_it_has_a_unit(string text) =>
+        Assert.Equal(TimeSpan.FromSeconds(90), KvorumClientOptions.Parse($"a:1;Timeout={text}").Timeout);
+
+    [Theory]
+    [InlineData("", "Endpoints: expected at least one URL")]
+    [InlineData("ftp://a:1", "Endpoints: expected URLs")]
+    [InlineData("a:1,password=secret", "Unknown key 'a:1,password'")]
+    [InlineData("Endpoints=a:1,password=secret", "Endpoints: expected only URLs")]
+    [InlineData("http://me:secret@a:1", "Endpoints: expected only URLs")]
+    [InlineData("http://a:1;Tls=true", "Endpoints: expected https://")]
+    [InlineData("a:1;Pasword=secret", "Unknown key 'pasword'")]
+    [InlineData("a:1;Password=secret", "User, Password:")]
+    [InlineData("a:1;User=me;Password=top;secret", "Quote a value")]
+    [InlineData("a:1;User=me;Password=top;secret;Timeout=5", "Quote a value")]
+    [InlineData("a:1;Tls=yes", "Tls: expected true or false")]
+    [InlineData("a:1;Tls=false;CaCert=ca.crt", "Tls: expected true")]
+    [InlineData("a:1;CaCert=missing.crt", "CaCert:")]
+    [InlineData("a:1;Cert=missing.crt", "Cert:")]
+    [InlineData("a:1;Key=my.key", "Cert:")]
+    [InlineData("a:1;Timeout=0", "Timeout:")]
+    [InlineData("a:1;Timeout=1,5s", "Timeout:")]
+    [InlineData("a:1;Timeout=1:30", "Timeout:")]
+    [InlineData("a:1;Timeout=1e300", "Timeout:")]
+    [InlineData("a:1;PingInterval=10ms", "PingInterval:")]
+    public void An_error_names_the_key_and_never_the_password(string text, string expected)
+    {
+        var error = Assert.Throws<ArgumentException>(() => KvorumClientOptions.Parse(text));
+
+        Assert.Contains(expected, error.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("secret", error.ToString(), StringComparison.Ordinal);
+    }
+}
