@@ -3,7 +3,6 @@ using System.Text;
 using System.Text.Json;
 using Kvorum.Kv;
 using Kvorum.Node;
-using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Simulator;
 
@@ -46,19 +45,8 @@ public sealed class ScriptedRun
         _world = new SimWorld(seed, trace: null);
         _rules = new Rules(settings);
         _observers = [new RunRecorder(settings, _recorded, $"seed {seed}") { IsExact = true }, _rules];
-        _observers.ForEach(observer => observer.Attach(_world, Violate));
-        _network = new SimNetwork(_world, settings, _observers, Voters + 1) { InUse = Voters };
-        var around = new SimSurroundings
-        {
-            World = _world,
-            Settings = settings,
-            Network = _network,
-            Observers = _observers,
-            Loggers = NullLoggerFactory.Instance,
-            Violate = Violate,
-        };
-        _nodes = [.. Enumerable.Range(1, Voters + 1).Select(place => new SimNode(around, place, Voters))];
-        _network.Place(_nodes);
+        var around = new SimSurroundings(_world, settings, _observers, Violate, Voters + 1);
+        (_network, _nodes) = (around.Network, around.Nodes);
         Array.ForEach(_nodes, node => node.Start());
     }
 

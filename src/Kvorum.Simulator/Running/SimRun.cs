@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Logging.Abstractions;
-
 namespace Kvorum.Simulator;
 
 /// <summary>One run of a plan: the world put together, its phases in order, and what came of it.</summary>
@@ -60,24 +58,8 @@ internal sealed class SimRun
             _observers.Add(new LeaseEnds(_settings));
         }
 
-        foreach (var observer in _observers)
-        {
-            observer.Attach(_world, Violate);
-        }
-
-        var count = PlacesOf(plan);
-        _network = new SimNetwork(_world, _settings, _observers, count) { InUse = _settings.Voters };
-        var around = new SimSurroundings
-        {
-            World = _world,
-            Settings = _settings,
-            Network = _network,
-            Observers = _observers,
-            Loggers = NullLoggerFactory.Instance,
-            Violate = Violate,
-        };
-        _nodes = [.. Enumerable.Range(1, count).Select(place => new SimNode(around, place, _settings.Voters))];
-        _network.Place(_nodes);
+        var around = new SimSurroundings(_world, _settings, _observers, Violate, PlacesOf(plan));
+        (_network, _nodes) = (around.Network, around.Nodes);
         upgrades.Nodes = _nodes;
         auth?.Nodes = _nodes;
         _history = new SimHistory(_observers, _ledger, Violate)

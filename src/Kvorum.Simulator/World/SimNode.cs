@@ -1,25 +1,35 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Raft;
-using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Simulator;
 
-/// <summary>What a node needs of the world around it.</summary>
+/// <summary>The nodes of a run, their network, and what else they need of the world around them.</summary>
 internal sealed class SimSurroundings
 {
-    public required SimWorld World { get; init; }
+    /// <param name="places">How many nodes there can be; the first voters are in use.</param>
+    public SimSurroundings(
+        SimWorld world, SimSettings settings, List<WorldObserver> observers, Action<string, string> violate, int places)
+    {
+        (World, Settings, Observers, Violate) = (world, settings, observers, violate);
+        observers.ForEach(observer => observer.Attach(world, violate));
+        Network = new SimNetwork(world, settings, observers, places) { InUse = settings.Voters };
+        Nodes = [.. Enumerable.Range(1, places).Select(place => new SimNode(this, place, settings.Voters))];
+        Network.Place(Nodes);
+    }
 
-    public required SimSettings Settings { get; init; }
+    public SimWorld World { get; }
 
-    public required SimNetwork Network { get; init; }
+    public SimSettings Settings { get; }
 
-    public required List<WorldObserver> Observers { get; init; }
+    public SimNetwork Network { get; }
 
-    public required ILoggerFactory Loggers { get; init; }
+    public SimNode[] Nodes { get; }
+
+    public List<WorldObserver> Observers { get; }
 
     /// <summary>A node ended in a way nothing accounts for.</summary>
-    public required Action<string, string> Violate { get; init; }
+    public Action<string, string> Violate { get; }
 }
 
 /// <summary>A machine: its disk, its clock, and the process that runs on it, if any.</summary>

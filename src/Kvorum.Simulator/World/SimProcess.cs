@@ -1,6 +1,7 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Raft;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Simulator;
 
@@ -50,7 +51,8 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
         DiskHandle = new SimDiskHandle(this) { OperationsUntilCrash = node.TakePowerLoss() };
         var transport = new SimTransport(this, around.Network);
         _kvorum = KvorumNode.Open(
-            options, transport, DiskHandle, new SimExecutor(this), node.Clock, seed, newIncarnation, around.Loggers);
+            options, transport, DiskHandle, new SimExecutor(this), node.Clock, seed, newIncarnation,
+            NullLoggerFactory.Instance);
     }
 
     public void End()
