@@ -16,6 +16,8 @@ internal sealed class ProcessOwner
     /// </summary>
     private static readonly TimeSpan NobodyLeftMax = TimeSpan.FromSeconds(3);
 
+    private static readonly TimeSpan RemovedExitMax = TimeSpan.FromSeconds(15);
+
     private readonly List<LocalNode> _nodes;
     private readonly Func<string, Uri, LocalNode?> _plan;
     private readonly UpOutput _output;
@@ -134,7 +136,8 @@ internal sealed class ProcessOwner
         var node = _nodes.Find(node => node.Name == request.Node);
         if (node is { IsRunning: true })
         {
-            return; // Asked for twice.
+            _ = RepeatIfRemovedAsync(node, request);
+            return;
         }
 
         if (node is null or { WasRemoved: true })
@@ -163,6 +166,16 @@ internal sealed class ProcessOwner
         node.Start();
         _ended.Remove(node);
         UpOutput.Did(request, node, node.Pid);
+    }
+
+    /// <summary>A node that still runs was either requested twice, or has just been removed and is exiting.</summary>
+    private async Task RepeatIfRemovedAsync(LocalNode node, OwnerRequest request)
+    {
+        await Task.WhenAny(node.Exited, Task.Delay(RemovedExitMax)).ConfigureAwait(false);
+        if (node.WasRemoved)
+        {
+            _requests.Writer.TryWrite(request);
+        }
     }
 
     private async Task KillAsync(LocalNode node)
