@@ -27,8 +27,11 @@ public static class KvorumClientHosting
             new KvorumClientOptions { Endpoints = KvorumClientOptions.ParseEndpoints(endpoints) });
 
     /// <summary>The same with more to say.</summary>
-    public static IServiceCollection AddKvorumClient(this IServiceCollection services, KvorumClientOptions options) =>
-        services.AddKvorumClient(_ => options);
+    public static IServiceCollection AddKvorumClient(this IServiceCollection services, KvorumClientOptions options)
+    {
+        new KvorumClient(options).Dispose(); // Checks the options now, without connecting.
+        return services.AddKvorumClient(_ => options);
+    }
 
     /// <summary>The same with options that are made when the client is first asked for.</summary>
     public static IServiceCollection AddKvorumClient(

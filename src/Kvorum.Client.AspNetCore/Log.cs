@@ -22,4 +22,13 @@ internal static partial class Log
 
     [LoggerMessage(4184, LogLevel.Error, "Stopped watching the settings {Prefix}/; keeping the current values.")]
     public static partial void SettingsLost(this ILogger logger, Exception failure, string prefix);
+
+    [LoggerMessage(4185, LogLevel.Information, "This instance now runs the service {Name}, with token {Token}.")]
+    public static partial void TermStarted(this ILogger logger, string name, long token);
+
+    [LoggerMessage(4186, LogLevel.Information, "This instance no longer runs the service {Name}.")]
+    public static partial void TermEnded(this ILogger logger, string name);
+
+    [LoggerMessage(4187, LogLevel.Warning, "Cannot campaign for the service {Name}; will retry: {Problem}")]
+    public static partial void CampaignFailed(this ILogger logger, string name, string problem);
 }

@@ -14,7 +14,7 @@ public sealed class PublicApiTests
     public static TheoryData<string> Projects { get; } =
     [
         "Kvorum.Raft", "Kvorum.Kv", "Kvorum.Node", "Kvorum.Server", "Kvorum.Client", "Kvorum.Testing",
-        "Kvorum.Client.AspNetCore",
+        "Kvorum.Client.AspNetCore", "Kvorum.DistributedLock",
     ];
 
     [Theory]

@@ -78,6 +78,7 @@ internal sealed class GrpcHost
         }
         catch (Exception failure)
         {
+            failure = OversizedRequest.Explain(failure, request, _context.Gate.Limits.RequestBytes);
             (code, var detail) = EtcdErrors.StatusOf(failure, call);
             if (code is GrpcStatusCode.Internal && failure is not GrpcException)
             {

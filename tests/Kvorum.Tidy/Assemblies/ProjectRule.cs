@@ -36,6 +36,7 @@ internal sealed record ProjectRule(
         new("Kvorum.Client", "Kvorum.Client",
             ["Kvorum.Protocol", "Kvorum.Retries"], ["Google.Protobuf", "Microsoft.Extensions.Logging.Abstractions"]),
         new("Kvorum.Client.AspNetCore", "Kvorum.Client.AspNetCore", ["Kvorum.Client"], []),
+        new("Kvorum.DistributedLock", "Kvorum.DistributedLock", ["Kvorum.Client"], ["DistributedLock.Core"]),
         new("Kvorum.Server", "Kvorum.Server",
             ["Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Protocol"],
             [

@@ -1,0 +1,66 @@
+using System.Xml;
+using System.Xml.Linq;
+using Microsoft.AspNetCore.DataProtection.Repositories;
+
+namespace Kvorum.Client;
+
+/// <summary>Stores Data Protection's keys and revocations, each as XML at <c>NAME/GUID</c>.</summary>
+/// <remarks>The contract is synchronous. Data Protection caches the key ring, and calls again after a failure.</remarks>
+internal sealed class KeyRingRepository(KvorumClient client, string name) : IDeletableXmlRepository
+{
+    private readonly Bytes _prefix = $"{name}/";
+
+    public IReadOnlyCollection<XElement> GetAllElements() => [.. Read().Select(stored => stored.Element)];
+
+    /// <param name="friendlyName">Unused, because it need not be unique.</param>
+    public void StoreElement(XElement element, string friendlyName)
+    {
+        ArgumentNullException.ThrowIfNull(element);
+        var xml = element.ToString(SaveOptions.DisableFormatting);
+        Task.Run(() => client.PutAsync($"{name}/{Guid.NewGuid():N}", xml)).GetAwaiter().GetResult();
+    }
+
+    public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
+    {
+        ArgumentNullException.ThrowIfNull(chooseElements);
+        var all = Read();
+        chooseElements(all);
+        try
+        {
+            foreach (var stored in all.Where(one => one.DeletionOrder is not null).OrderBy(one => one.DeletionOrder))
+            {
+                Task.Run(() => client.DeleteAsync(stored.Key)).GetAwaiter().GetResult();
+            }
+
+            return true;
+        }
+        catch (KvorumClientException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>An unreadable element is an error: skipping a revocation would make a revoked key valid again.</summary>
+    private static StoredElement Parse(KeyValue item)
+    {
+        try
+        {
+            using var stream = new MemoryStream(item.Value.ToArray());
+            return new StoredElement(item.Key, XElement.Load(stream));
+        }
+        catch (XmlException e)
+        {
+            throw new InvalidDataException($"Key {item.Key}: expected Data Protection's XML. {e.Message}", e);
+        }
+    }
+
+    /// <summary>Deeper keys belong to a key ring with a longer name.</summary>
+    private List<StoredElement> Read() => Task.Run(() => client.ScanAsync(KeyRange.Prefix(_prefix))
+        .Where(item => !item.Key.Span[_prefix.Length..].Contains((byte)'/'))
+        .Select(Parse).ToListAsync().AsTask()).GetAwaiter().GetResult();
+
+    private sealed record StoredElement(Bytes Key, XElement Element) : IDeletableElement
+    {
+        public int? DeletionOrder { get; set; }
+    }
+}

@@ -1,0 +1,72 @@
+using Medallion.Threading;
+
+namespace Kvorum.Client;
+
+/// <summary>A held lock, semaphore ticket, read lock or write lock. Dispose it to release. Thread-safe.</summary>
+/// <remarks>As with other DistributedLock providers, a handle that is garbage-collected is released.</remarks>
+public sealed class KvorumDistributedLockHandle : IDistributedSynchronizationHandle
+{
+    private readonly LockSession _session;
+    private readonly Ticket _ticket;
+    private int _isDisposed;
+
+    internal KvorumDistributedLockHandle(LockSession session, Ticket ticket)
+    {
+        _session = session;
+        _ticket = ticket;
+    }
+
+    ~KvorumDistributedLockHandle()
+    {
+        _ticket.SignalLoss();
+        _ = _session.LeaveAsync(_ticket);
+    }
+
+    /// <summary>
+    /// Higher than the token of every earlier holder of this lock. Send it to the protected resource, which should
+    /// reject lower tokens than it has seen. Semaphores and read locks have several valid tokens at once.
+    /// </summary>
+    public long FencingToken => _ticket.Token;
+
+    /// <summary>A condition for your own transactions that is true exactly while this handle holds.</summary>
+    public Condition IsHeld => Condition.CreateRevision(_ticket.Key, _ticket.Token);
+
+    /// <summary>
+    /// Fires when the lease was not renewed in time, which is before the cluster admits another holder unless this
+    /// process is paused. If someone deletes the key or revokes the lease, it fires when a watch reports that, and
+    /// another holder may already have entered. The first access starts that watch. Releasing does not fire it.
+    /// </summary>
+    /// <exception cref="ObjectDisposedException">The handle was released.</exception>
+    public CancellationToken HandleLostToken
+    {
+        get
+        {
+            ObjectDisposedException.ThrowIf(Volatile.Read(ref _isDisposed) != 0, this);
+            _session.Monitor(_ticket);
+            return _ticket.Lost;
+        }
+    }
+
+    /// <inheritdoc cref="DisposeAsync"/>
+    public void Dispose()
+    {
+        GC.SuppressFinalize(this);
+        ReleaseAsync().GetAwaiter().GetResult();
+    }
+
+    /// <summary>
+    /// Releases the handle. If the cluster is unavailable, this returns after the client's timeout without an error,
+    /// and the release is retried until it succeeds or the lease expires.
+    /// </summary>
+    public ValueTask DisposeAsync()
+    {
+        GC.SuppressFinalize(this);
+        return new ValueTask(ReleaseAsync());
+    }
+
+    private Task ReleaseAsync()
+    {
+        Volatile.Write(ref _isDisposed, 1);
+        return _session.LeaveAsync(_ticket);
+    }
+}

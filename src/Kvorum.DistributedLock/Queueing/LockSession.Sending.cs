@@ -1,0 +1,165 @@
+namespace Kvorum.Client;
+
+/// <content>One transaction at a time carries the steps of all queues that are due.</content>
+internal sealed partial class LockSession
+{
+    /// <summary>The default of --max-txn-ops.</summary>
+    private const int StepsMax = 128;
+
+    /// <summary>A delete, a put and a list, which also fits a lower limit.</summary>
+    private const int IsolatedStepsMax = 3;
+
+    private readonly Queue<TicketQueue> _due = [];
+    private bool _isSending;
+
+    /// <summary>Follows every change of a queue, under the lock.</summary>
+    private void Schedule(TicketQueue queue)
+    {
+        if (queue.IsScheduled)
+        {
+            return;
+        }
+
+        if (queue.IsDue)
+        {
+            queue.IsScheduled = true;
+            _due.Enqueue(queue);
+            if (!_isSending)
+            {
+                _isSending = true;
+                Detach(SendAllAsync);
+            }
+        }
+        else if (queue.IsEmpty && _queues.GetValueOrDefault(queue.Prefix) == queue)
+        {
+            _queues.Remove(queue.Prefix);
+            if (_queues.Count == 0)
+            {
+                _idle?.Change(_ttl, Timeout.InfiniteTimeSpan);
+            }
+        }
+    }
+
+    private void Reschedule(TicketQueue queue)
+    {
+        queue.IsScheduled = false;
+        Schedule(queue);
+    }
+
+    private async Task SendAllAsync()
+    {
+        while (true)
+        {
+            lock (_gate)
+            {
+                if (_due.Count == 0)
+                {
+                    _isSending = false;
+                    return;
+                }
+            }
+
+            List<TicketQueue> batch = [];
+            try
+            {
+                await SendAsync(batch).ConfigureAwait(false);
+            }
+            catch (Exception e)
+            {
+                OnFailed(batch, e);
+            }
+
+            await Task.Yield(); // The callers that were just woken get into the next transaction.
+        }
+    }
+
+    private async Task SendAsync(List<TicketQueue> batch)
+    {
+        var (lease, fence) = await PrepareAsync().ConfigureAwait(false);
+        List<Step> steps = [];
+        lock (_gate)
+        {
+            if (lease != _lease)
+            {
+                return;
+            }
+
+            Fill(batch, steps, lease.Id);
+        }
+
+        var result = steps.Count == 0 ? null : await _client.CommitAsync(
+            new Transaction().If(fence).Then([.. steps])).ConfigureAwait(false);
+        if (lease.Left == TimeSpan.Zero)
+        {
+            Lose(lease); // After a pause of this process, the response can arrive before the lease's timer fires.
+        }
+
+        lock (_gate)
+        {
+            _fence = result is { Succeeded: false } ? null : _fence;
+            foreach (var queue in batch)
+            {
+                // The response to a retry has no steps if it was too large for the cluster to keep.
+                if (result is { Succeeded: true, Steps.Count: > 0 } && lease == _lease)
+                {
+                    queue.OnCommitted(result);
+                }
+                else
+                {
+                    queue.OnNotCommitted(mayBeApplied: true);
+                }
+
+                Reschedule(queue);
+            }
+        }
+    }
+
+    private void Fill(List<TicketQueue> batch, List<Step> steps, long leaseId)
+    {
+        while (StepsMax - steps.Count >= 2 && _due.TryPeek(out var next)
+            && (batch.Count == 0 || !(next.IsIsolated || batch[0].IsIsolated)))
+        {
+            batch.Add(_due.Dequeue());
+            next.AddSteps(steps, next.IsIsolated ? IsolatedStepsMax : StepsMax - steps.Count, _owner, leaseId);
+        }
+    }
+
+    /// <param name="batch">Empty if the lease or the fence could not be set up.</param>
+    private void OnFailed(List<TicketQueue> batch, Exception failure)
+    {
+        var isUnknown = failure is KvorumOutcomeUnknownException;
+        var isFinal = !isUnknown && failure is not KvorumUnavailableException;
+        lock (_gate)
+        {
+            _fence = isUnknown ? null : _fence;
+            batch.ForEach(queue => queue.OnNotCommitted(isUnknown));
+            if (failure is KvorumRefusedException && batch is [{ IsIsolated: false }, ..])
+            {
+                batch.ForEach(queue => queue.IsIsolated = true);
+                batch.ForEach(Reschedule);
+                return;
+            }
+
+            if (batch.Count == 0 || !isFinal)
+            {
+                batch.AddRange(_due);
+                _due.Clear();
+            }
+
+            var reported = isFinal ? failure : new KvorumUnavailableException(
+                "The cluster was unavailable until the timeout; nothing is held, and it is safe to retry.", failure);
+            batch.ForEach(queue => queue.Fail(reported, isFinal));
+            batch.FindAll(queue => !queue.IsDue).ForEach(Reschedule);
+            batch.RemoveAll(queue => !queue.IsScheduled);
+        }
+
+        Detach(async () =>
+        {
+            await Task.Delay(RetryPause).ConfigureAwait(false);
+            lock (_gate)
+            {
+                batch.ForEach(Reschedule);
+            }
+        });
+    }
+}

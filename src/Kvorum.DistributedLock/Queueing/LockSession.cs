@@ -1,0 +1,133 @@
+using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
+
+namespace Kvorum.Client;
+
+/// <summary>All locks of one client with the same options. They share a lease and transactions. Thread-safe.</summary>
+internal sealed partial class LockSession
+{
+    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500);
+
+    private static readonly ConditionalWeakTable<KvorumClient, ConcurrentDictionary<(string, TimeSpan), LockSession>>
+        Sessions = [];
+
+    private readonly KvorumClient _client;
+    private readonly TimeSpan _ttl;
+    private readonly Lock _gate = new();
+    private readonly Dictionary<string, TicketQueue> _queues = new(StringComparer.Ordinal);
+
+    private LockSession(KvorumClient client, string keyPrefix, TimeSpan ttl)
+    {
+        _client = client;
+        _ttl = ttl;
+        KeyPrefix = keyPrefix;
+    }
+
+    public string KeyPrefix { get; }
+
+    public static LockSession Of(KvorumClient client, string keyPrefix, TimeSpan ttl) =>
+        Sessions.GetOrCreateValue(client).GetOrAdd((keyPrefix, ttl), _ => new LockSession(client, keyPrefix, ttl));
+
+    public Ticket Enqueue(Admission admission, bool isTimedOut)
+    {
+        lock (_gate)
+        {
+            if (!_queues.TryGetValue(admission.Prefix, out var queue))
+            {
+                _queues[admission.Prefix] = queue = new TicketQueue(this, admission.Prefix);
+            }
+
+            var ticket = new Ticket(admission, queue);
+            queue.Add(ticket);
+            if (isTimedOut)
+            {
+                queue.TimeOut(ticket);
+            }
+
+            Schedule(queue);
+            return ticket;
+        }
+    }
+
+    public void TimeOut(Ticket ticket)
+    {
+        lock (_gate)
+        {
+            if (!ticket.Admitted.Task.IsCompleted)
+            {
+                ticket.Queue.TimeOut(ticket);
+                Schedule(ticket.Queue);
+            }
+        }
+    }
+
+    /// <summary>Releases a holder or withdraws a waiter. Never fails, and may be repeated.</summary>
+    public Task LeaveAsync(Ticket ticket)
+    {
+        lock (_gate)
+        {
+            var left = ticket.Queue.LeaveAsync(ticket);
+            Schedule(ticket.Queue);
+            return left;
+        }
+    }
+
+    /// <summary>Makes a holder notice when its key is deleted.</summary>
+    public void Monitor(Ticket holder)
+    {
+        lock (_gate)
+        {
+            holder.Queue.Monitor(holder);
+        }
+    }
+
+    /// <summary>Lists the ticket's queue again after the next delete in a range. Called under the lock.</summary>
+    public void Watch(Ticket ticket, KeyRange range, long fromRevision)
+    {
+        var stop = (ticket.Watch = new CancellationTokenSource()).Token;
+        Detach(async () =>
+        {
+            var isDeleted = await WaitForDeleteAsync(range, fromRevision, stop).ConfigureAwait(false);
+            lock (_gate)
+            {
+                if (stop.IsCancellationRequested)
+                {
+                    return;
+                }
+
+                if (isDeleted && ticket.IsHolder)
+                {
+                    ticket.SignalLoss();
+                }
+
+                ticket.Watch = null;
+                ticket.Queue.MarkStale();
+                Schedule(ticket.Queue);
+            }
+        });
+    }
+
+    /// <summary>Runs work outside the lock, and outside the trace of whichever caller caused it.</summary>
+    private static void Detach(Func<Task> work) =>
+        ThreadPool.UnsafeQueueUserWorkItem(static work => _ = work(), work, preferLocal: false);
+
+    /// <returns>False if the watch ended without seeing one.</returns>
+    private async Task<bool> WaitForDeleteAsync(KeyRange range, long fromRevision, CancellationToken stop)
+    {
+        try
+        {
+            var watch = _client.Watch(range, new WatchOptions { FromRevision = fromRevision, SkipsPuts = true });
+            return await watch.AnyAsync(stop).ConfigureAwait(false);
+        }
+        catch (KvorumCompactedException)
+        {
+            return false;
+        }
+        catch (Exception)
+        {
+            // The next list reports a lasting cause, such as a closed client. Otherwise this amounts to polling.
+            await Task.Delay(RetryPause, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return false;
+        }
+    }
+}

@@ -1,0 +1,60 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace Kvorum.Client;
+
+/// <summary>One acquisition, from the request to the release. Guarded by its session's lock.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and its token outlives the ticket.")]
+internal sealed class Ticket
+{
+    private readonly CancellationTokenSource _lost = new();
+
+    public Ticket(Admission admission, TicketQueue queue)
+    {
+        Admission = admission;
+        Queue = queue;
+        Node = new LinkedListNode<Ticket>(this);
+    }
+
+    public Admission Admission { get; }
+
+    public TicketQueue Queue { get; }
+
+    /// <summary>Its position among the waiters that have no key yet.</summary>
+    public LinkedListNode<Ticket> Node { get; }
+
+    /// <summary>False after a timeout.</summary>
+    public TaskCompletionSource<bool> Admitted { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Set when it leaves; completes when its key is deleted or an attempt to delete it has failed.</summary>
+    public TaskCompletionSource? Left { get; set; }
+
+    public CancellationToken Lost => _lost.Token;
+
+    public Bytes Key { get; set; }
+
+    /// <summary>The revision that created its key; 0 until the put is confirmed.</summary>
+    public long Token { get; set; }
+
+    /// <summary>The last revision at which its key was listed.</summary>
+    public long SeenRevision { get; set; }
+
+    /// <summary>A put of its key was applied or has an unknown outcome.</summary>
+    public bool MayHaveKey { get; set; }
+
+    public bool IsHolder { get; set; }
+
+    /// <summary>The holder has asked for <see cref="Lost"/>.</summary>
+    public bool IsMonitored { get; set; }
+
+    /// <summary>Ends its running watch, if any.</summary>
+    public CancellationTokenSource? Watch { get; set; }
+
+    /// <summary>The token is cancelled on return. Callbacks run on the thread pool, so none delays another loss.</summary>
+    public void SignalLoss() => _ = _lost.CancelAsync();
+
+    public void StopWatching()
+    {
+        _ = Watch?.CancelAsync();
+        Watch = null;
+    }
+}

@@ -1,0 +1,276 @@
+namespace Kvorum.Client;
+
+/// <summary>
+/// One session's share of the queue for one name (docs/formats.md, "Lock keys"). Guarded by the session's lock.
+/// </summary>
+/// <remarks>
+/// Only holders and the first waiter have keys; the other waiters queue in memory. Between callers of one session, a
+/// hand-over is therefore one transaction, which deletes one key, puts the next and lists the queue. Every admission
+/// follows from such a list: watches only say when to list again.
+/// </remarks>
+internal sealed class TicketQueue(LockSession session, string prefix)
+{
+    private const char ReaderMark = 'r';
+    private const char ExclusiveMark = 'x';
+
+    private static readonly ListOptions KeysOnly = new() { IsKeysOnly = true };
+
+    private readonly KeyRange _range = KeyRange.Prefix(prefix);
+    private readonly LinkedList<Ticket> _waiters = [];
+    private readonly Dictionary<Bytes, Ticket> _byKey = [];
+    private readonly List<Ticket> _leaving = [];
+    private readonly List<Ticket> _timedOut = [];
+
+    /// <summary>The waiter that has a key, or is getting one.</summary>
+    private Ticket? _first;
+
+    private int _exclusiveHolders;
+    private bool _isStale;
+    private Request _sent;
+
+    public string Prefix => prefix;
+
+    public bool IsEmpty => _byKey.Count == 0 && _waiters.Count == 0;
+
+    /// <summary>It has something to send.</summary>
+    public bool IsDue => !IsEmpty
+        && (_isStale || _leaving.Count > 0 || _timedOut.Count > 0 || _first is { Token: 0 } || CanAdvance);
+
+    /// <summary>It waits for a transaction, is in one, or pauses after a failed one.</summary>
+    public bool IsScheduled { get; set; }
+
+    /// <summary>Its last transaction was refused, perhaps because of another queue in it.</summary>
+    public bool IsIsolated { get; set; }
+
+    /// <summary>A waiter behind this session's own holders needs no key until one of them leaves.</summary>
+    private bool CanAdvance => _first is null && _waiters.First?.Value.Admission is { } next
+        && (next.IsReader || _exclusiveHolders < next.HoldersMax);
+
+    public void Add(Ticket ticket) => _waiters.AddLast(ticket.Node);
+
+    /// <summary>The next list decides, so that a timeout of zero still gets one attempt.</summary>
+    public void TimeOut(Ticket ticket) => _timedOut.Add(ticket);
+
+    public void MarkStale() => _isStale = true;
+
+    public Task LeaveAsync(Ticket ticket)
+    {
+        if (ticket.Left is null)
+        {
+            ticket.Left = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            ticket.Admitted.TrySetResult(false);
+            if (HasKey(ticket))
+            {
+                Withdraw(ticket);
+                _leaving.Add(ticket);
+            }
+            else
+            {
+                ticket.Node.List?.Remove(ticket.Node);
+                ticket.Left.SetResult();
+            }
+        }
+
+        return ticket.Left.Task;
+    }
+
+    public void Monitor(Ticket holder)
+    {
+        holder.IsMonitored = true;
+        if (holder is { IsHolder: true, Watch: null })
+        {
+            session.Watch(holder, KeyRange.Of(holder.Key), holder.SeenRevision + 1);
+        }
+    }
+
+    /// <summary>Adds at most <paramref name="room"/> steps, which is at least 2. All of them may be repeated.</summary>
+    public void AddSteps(List<Step> steps, int room, string owner, long leaseId)
+    {
+        // One put per transaction, because the revision is the token. Its key must differ from those being deleted.
+        if (CanAdvance)
+        {
+            _first = _waiters.First!.Value; // CanAdvance saw it.
+            _waiters.RemoveFirst();
+            AssignKey(_first, owner);
+        }
+
+        var joining = _first is { Token: 0 } ? _first : null;
+        var deletes = Math.Min(_leaving.Count, room - (joining is null ? 1 : 2));
+        for (var i = 0; i < deletes; i++)
+        {
+            steps.Add(Step.Delete(_leaving[i].Key));
+        }
+
+        if (joining is not null)
+        {
+            steps.Add(Step.Put(joining.Key, default, leaseId));
+        }
+
+        var lists = _isStale || _first is not null || _timedOut.Count > 0;
+        var timedOut = deletes == _leaving.Count ? _timedOut.Count : 0;
+        _sent = new Request(deletes, joining, lists ? steps.Count : null, timedOut);
+        _isStale = false;
+        if (lists)
+        {
+            steps.Add(Step.List(_range, KeysOnly));
+        }
+    }
+
+    public void OnCommitted(TransactionResult result)
+    {
+        var sent = _sent;
+        (_sent, IsIsolated) = (default, false);
+        sent.Joining?.MayHaveKey = true;
+        for (var i = 0; i < sent.Deletes; i++)
+        {
+            _byKey.Remove(_leaving[i].Key);
+            _leaving[i].Left?.TrySetResult();
+        }
+
+        _leaving.RemoveRange(0, sent.Deletes);
+        if (sent.ListStep is not { } step)
+        {
+            return;
+        }
+
+        Confirm(result.Steps[step].Items, result.Revision, sent.Joining);
+        if (_first is { Token: > 0 } first)
+        {
+            Decide(first, result.Steps[step].Items);
+        }
+
+        if (!CanAdvance)
+        {
+            _timedOut[..sent.TimedOut].ForEach(ticket => ticket.Admitted.TrySetResult(false));
+        }
+
+        _timedOut.RemoveAll(ticket => ticket.Admitted.Task.IsCompleted);
+    }
+
+    /// <summary>Its steps will be sent again.</summary>
+    public void OnNotCommitted(bool mayBeApplied)
+    {
+        _sent.Joining?.MayHaveKey |= mayBeApplied;
+        _isStale |= _sent.ListStep is not null;
+        _sent = default;
+    }
+
+    /// <summary>Ends the waits that cannot go on. Keys that may exist are still deleted later.</summary>
+    /// <param name="isFinal">Retrying will not help, so waiters with time left fail, too.</param>
+    public void Fail(Exception failure, bool isFinal)
+    {
+        Ticket?[] failed = isFinal ? [_first, .. _waiters] : [.. _timedOut];
+        _timedOut.Clear();
+        foreach (var ticket in failed)
+        {
+            if (ticket?.Admitted.TrySetException(failure) is true)
+            {
+                _ = LeaveAsync(ticket);
+            }
+        }
+
+        _leaving.ForEach(ticket => ticket.Left?.TrySetResult());
+        _leaving.RemoveAll(ticket => !ticket.MayHaveKey && _byKey.Remove(ticket.Key));
+    }
+
+    /// <summary>The lease has ended and takes all keys with it.</summary>
+    public void Reset()
+    {
+        foreach (var ticket in _byKey.Values)
+        {
+            Evict(ticket);
+            ticket.Left?.TrySetResult();
+        }
+
+        _leaving.Clear();
+        _sent = default;
+    }
+
+    private bool HasKey(Ticket ticket) => _byKey.GetValueOrDefault(ticket.Key) == ticket;
+
+    /// <summary>Keys are reused, because every list would scan the tombstones of unique ones.</summary>
+    private void AssignKey(Ticket ticket, string owner)
+    {
+        var slot = 0;
+        do
+        {
+            ticket.Key = $"{prefix}{owner}-{slot++}{(ticket.Admission.IsReader ? ReaderMark : ExclusiveMark)}";
+        }
+        while (!_byKey.TryAdd(ticket.Key, ticket));
+    }
+
+    /// <summary>Takes the new ticket's token, and evicts tickets whose keys someone else has deleted.</summary>
+    private void Confirm(IReadOnlyList<KeyValue> listed, long revision, Ticket? joined)
+    {
+        foreach (var item in listed)
+        {
+            if (_byKey.TryGetValue(item.Key, out var own) && (own == joined || own.Token == item.CreateRevision))
+            {
+                (own.Token, own.SeenRevision) = (item.CreateRevision, revision);
+            }
+        }
+
+        foreach (var ticket in _byKey.Values)
+        {
+            if (ticket.Left is null && ticket.SeenRevision != revision)
+            {
+                Evict(ticket);
+            }
+            else if (ticket.IsMonitored)
+            {
+                Monitor(ticket);
+            }
+        }
+    }
+
+    private void Decide(Ticket first, IReadOnlyList<KeyValue> listed)
+    {
+        var ahead = listed.Where(item => item.CreateRevision < first.Token && item.LeaseId != 0
+            && !(first.Admission.IsReader && item.Key.Span[^1] == ReaderMark)).ToList();
+        if (ahead.Count < first.Admission.HoldersMax)
+        {
+            Withdraw(first);
+            first.IsHolder = true;
+            _exclusiveHolders += first.Admission.IsReader ? 0 : 1;
+            first.Admitted.TrySetResult(true);
+        }
+        else if (first.Watch is null)
+        {
+            // Watching only the predecessor makes a release wake one session. A semaphore's holders leave in any order.
+            var last = ahead.MaxBy(item => item.CreateRevision)!; // HoldersMax is at least 1.
+            session.Watch(
+                first, first.Admission.HoldersMax == 1 ? KeyRange.Of(last.Key) : _range, first.SeenRevision + 1);
+        }
+    }
+
+    /// <summary>Its key is gone: a holder has lost, and a waiter starts again.</summary>
+    private void Evict(Ticket ticket)
+    {
+        _byKey.Remove(ticket.Key);
+        if (ticket.IsHolder)
+        {
+            ticket.SignalLoss();
+        }
+        else if (ticket == _first)
+        {
+            (ticket.Token, ticket.MayHaveKey) = (0, false);
+            _waiters.AddFirst(ticket.Node);
+        }
+
+        Withdraw(ticket);
+    }
+
+    /// <summary>Ends its role as a holder or as the first waiter.</summary>
+    private void Withdraw(Ticket ticket)
+    {
+        ticket.StopWatching();
+        _first = ticket == _first ? null : _first;
+        _exclusiveHolders -= ticket is { IsHolder: true, Admission.IsReader: false } ? 1 : 0;
+        ticket.IsHolder = false;
+    }
+
+    /// <summary>This queue's part of the transaction in flight.</summary>
+    /// <param name="Deletes">How many of the leaving tickets it deletes.</param>
+    /// <param name="TimedOut">How many of the timed-out tickets its list decides.</param>
+    private readonly record struct Request(int Deletes, Ticket? Joining, int? ListStep, int TimedOut);
+}

@@ -1,0 +1,20 @@
+using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Etcd;
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server.Grpc;
+
+/// <summary>Names size and limit to Kvorum's clients. etcd's clients compare the message, so theirs is unchanged.</summary>
+internal static class OversizedRequest
+{
+    public static Exception Explain(Exception failure, HttpRequest request, int limit) =>
+        request.Headers.ContainsKey(KvorumMetadata.Hints)
+        && request.ContentLength - GrpcFraming.HeaderBytes is { } size && size > limit
+        && failure is BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge }
+            or GrpcException { Code: GrpcStatusCode.InvalidArgument or GrpcStatusCode.ResourceExhausted }
+            ? new GrpcException(
+                GrpcStatusCode.InvalidArgument,
+                $"{EtcdErrors.RequestTooLarge().Detail}: expected at most {limit} bytes (--max-request-bytes), "
+                + $"found {size}")
+            : failure;
+}

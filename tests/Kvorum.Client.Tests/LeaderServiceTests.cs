@@ -1,0 +1,142 @@
+using System.Collections.Concurrent;
+using Kvorum.SystemTests.Running;
+using Microsoft.AspNetCore.DataProtection;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+
+namespace Kvorum.Client.Tests;
+
+[Collection(ClusterCollection.Name)]
+public sealed class LeaderServiceTests(ClusterFixture nodes)
+{
+    private static readonly TimeSpan Long = TimeSpan.FromHours(1);
+
+    private readonly KvorumClient _client = nodes.Client;
+    private readonly string _name = $"job-{Guid.NewGuid():N}";
+    private readonly ConcurrentQueue<string> _events = [];
+
+    [Fact]
+    public async Task The_service_runs_on_one_instance_and_moves_after_it_has_stopped_there()
+    {
+        using var one = await StartAsync("one", nodes.Client.Options, Long);
+        await EventsAreAsync("one starts");
+        using var two = await StartAsync("two", nodes.Client.Options, Long);
+        await CandidatesAsync(2);
+
+        await one.StopAsync();
+        await EventsAreAsync("one starts", "one stops", "two starts");
+
+        await _client.DeleteAsync(Assert.Single(await CandidatesAsync(1)).Key);
+        await EventsAreAsync("one starts", "one stops", "two starts", "two stops", "two starts");
+        await two.StopAsync();
+        await CandidatesAsync(0);
+    }
+
+    [Fact]
+    public async Task A_service_that_throws_resigns_and_stops_its_host()
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Services.AddKvorumClient(nodes.Client.Options)
+            .AddKvorumLeaderService(_name, (_, leadership) => new FailingJob(leadership, $"{_name}/token"), Long);
+        using var host = builder.Build();
+
+        await host.StartAsync();
+        await host.WaitForShutdownAsync().WaitAsync(Wait.Usual);
+
+        Assert.NotNull(await _client.GetAsync($"{_name}/token"));
+        await CandidatesAsync(0);
+    }
+
+    [Fact]
+    public void Wrong_arguments_are_named()
+    {
+        var services = new ServiceCollection().AddKvorumLeaderService<Job>("a").AddKvorumLeaderService<Job>("a/b");
+
+        Assert.Throws<ArgumentException>("name", () => services.AddKvorumLeaderService<Job>("a"));
+        Assert.Throws<ArgumentOutOfRangeException>("ttl", () => services.AddKvorumLeaderService<Job>("c", -Long));
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task The_service_stops_on_an_instance_that_is_cut_off_and_then_moves()
+    {
+        using var link = new FrozenLink((await nodes.Cluster.LeaderAsync()).ClientUrl);
+        var far = nodes.Client.Options with { Endpoints = [link.Url] };
+        using var one = await StartAsync("one", far, TimeSpan.FromSeconds(3));
+        await EventsAreAsync("one starts");
+
+        link.Freeze();
+        using var two = await StartAsync("two", nodes.Client.Options, Long);
+
+        await EventsAreAsync("one starts", "one stops", "two starts");
+        link.Thaw();
+        await CandidatesAsync(2);
+        await one.StopAsync();
+        await two.StopAsync();
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task An_instance_starts_without_the_cluster_is_unhealthy_and_recovers()
+    {
+        using var link = new FrozenLink((await nodes.Cluster.LeaderAsync()).ClientUrl);
+        link.Freeze();
+        var far = nodes.Client.Options with { Endpoints = [link.Url], Timeout = TimeSpan.FromSeconds(1) };
+        using var host = await StartAsync("one", far, TimeSpan.FromSeconds(10), services =>
+            services.AddDataProtection().PersistKeysToKvorum(_name).Services.AddHealthChecks().AddKvorum());
+        var health = host.Services.GetRequiredService<HealthCheckService>();
+        Assert.Equal(HealthStatus.Unhealthy, (await health.CheckHealthAsync()).Status);
+        Assert.Empty(_events);
+
+        link.Thaw();
+
+        await Wait.UntilAsync("the service", Wait.Usual, () => !_events.IsEmpty);
+        await Wait.UntilAsync("health and a key ring", Wait.Usual, async () =>
+            (await health.CheckHealthAsync()).Status is HealthStatus.Healthy
+            && Record.Exception(() => host.Services.GetDataProtector("test").Protect("secret")) is null);
+        await host.StopAsync();
+    }
+
+    private async Task<IHost> StartAsync(
+        string instance, KvorumClientOptions client, TimeSpan ttl, Action<IServiceCollection>? more = null)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Services.AddScoped<Action<string>>(_ => what => _events.Enqueue($"{instance} {what}"))
+            .AddKvorumClient(client).AddKvorumLeaderService<Job>(_name, ttl);
+        more?.Invoke(builder.Services);
+        var host = builder.Build();
+        await host.StartAsync();
+        return host;
+    }
+
+    private async Task EventsAreAsync(params string[] expected)
+    {
+        await Wait.UntilAsync(expected[^1], Wait.Usual, () => _events.Count >= expected.Length);
+        Assert.Equal(expected, _events);
+    }
+
+    private Task<IReadOnlyList<KeyValue>> CandidatesAsync(int count) =>
+        Wait.ForAsync($"{count} candidates", Wait.Usual, async () =>
+            (await _client.ListAsync(KeyRange.Prefix($"leader-services/{_name}/"))).Items is var found
+                && found.Count == count ? found : null);
+
+    private sealed class Job(Action<string> record) : BackgroundService
+    {
+        protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+        {
+            record("starts");
+            await Task.Delay(Timeout.Infinite, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            record("stops");
+        }
+    }
+
+    private sealed class FailingJob(Leadership leadership, string key) : BackgroundService
+    {
+        protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+        {
+            await leadership.PutAsync(key, $"{leadership.Token}", cancel: stoppingToken);
+            throw new InvalidOperationException("The job fails on purpose.");
+        }
+    }
+}
