@@ -18,7 +18,8 @@ public sealed partial class KvorumNode
 
     /// <summary>This node may lag, and a new cluster raises its version just after its first election.</summary>
     private async Task<CommandResult> ProposeOnceSupportedAsync(
-        Command command, int version, string feature, TimeSpan timeout, CancellationToken cancel)
+        Command command, ProposalTimeline? timeline, int version, string feature, TimeSpan timeout,
+        CancellationToken cancel)
     {
         var start = _time.GetTimestamp();
         await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
@@ -27,7 +28,8 @@ public sealed partial class KvorumNode
             .WaitAsync(cancel).ConfigureAwait(false);
         var current = Status with { ClusterVersion = _recovery.Machine.ClusterVersion };
         current.RequireClusterVersion(version, feature);
-        return await ProposeAsync(command, timeout - _time.GetElapsedTime(start), cancel).ConfigureAwait(false);
+        return await ProposeAsync(command, timeline, timeout - _time.GetElapsedTime(start), cancel)
+            .ConfigureAwait(false);
     }
 
     /// <summary>A retry skips the permission check, but rows that its session did not keep are a new read.</summary>

@@ -8,7 +8,12 @@ public sealed partial class KvorumNode
     private readonly ProposalGate _proposalGate;
     private int _waitingAtGate;
 
-    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel)
+    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
+        ProposeAsync(command, timeline: null, timeout, cancel);
+
+    /// <summary>As <see cref="IKvorum.ProposeAsync"/>, and notes when the command reaches each stage.</summary>
+    public Task<CommandResult> ProposeAsync(
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         var isLarge = CommandValidation.Check(command) is not null;
         if (isLarge && CommandValidation.Check(command, _options.Limits) is { } problem)
@@ -24,7 +29,7 @@ public sealed partial class KvorumNode
         if ((isLarge || command is MigrationCommand) && _recovery.Machine.ClusterVersion < ClusterVersion.Migration)
         {
             var feature = isLarge ? "A request above 1.5 MiB or 128 operations" : "A migration";
-            return ProposeOnceSupportedAsync(command, ClusterVersion.Migration, feature, timeout, cancel);
+            return ProposeOnceSupportedAsync(command, timeline, ClusterVersion.Migration, feature, timeout, cancel);
         }
 
         if (!SupportsAuth)
@@ -32,7 +37,7 @@ public sealed partial class KvorumNode
             if (command is AuthChange or TokenChange)
             {
                 return ProposeOnceSupportedAsync(
-                    command, ClusterVersion.Authentication, "Authentication", timeout, cancel);
+                    command, timeline, ClusterVersion.Authentication, "Authentication", timeout, cancel);
             }
 
             // Older builds cannot decode a sender. If this node lags and authentication is on, applying refuses it.
@@ -42,14 +47,15 @@ public sealed partial class KvorumNode
         if (!CommandCost.ReturnsDeletedRange(command) && CostOf(command) is var cost
             && _proposalGate.HasSessionRoom(command, cost) && _proposalGate.TryAdmit(command, cost) is CommandStatus.Ok)
         {
-            return SubmitAsync(command, cost, timeout, cancel);
+            return SubmitAsync(command, cost, timeline, timeout, cancel);
         }
 
-        return ProposeOrRefuseAsync(command, timeout, cancel);
+        return ProposeOrRefuseAsync(command, timeline, timeout, cancel);
     }
 
     /// <summary>Decides on the current state: a node that lags would refuse, or admit, by one that is gone.</summary>
-    private async Task<CommandResult> ProposeOrRefuseAsync(Command command, TimeSpan timeout, CancellationToken cancel)
+    private async Task<CommandResult> ProposeOrRefuseAsync(
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         var start = _time.GetTimestamp();
         await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
@@ -65,7 +71,7 @@ public sealed partial class KvorumNode
             if (_proposalGate.TryAdmit(command, cost) is { } status)
             {
                 return status is CommandStatus.Ok
-                    ? await SubmitAsync(command, cost, Left(), cancel).ConfigureAwait(false)
+                    ? await SubmitAsync(command, cost, timeline, Left(), cancel).ConfigureAwait(false)
                     : new CommandResult(status, Revision);
             }
 
@@ -73,7 +79,7 @@ public sealed partial class KvorumNode
         }
 
         // A retry is owed the result of its first attempt, and adds nothing to the state.
-        return await SubmitAsync(command, default, Left(), cancel).ConfigureAwait(false);
+        return await SubmitAsync(command, default, timeline, Left(), cancel).ConfigureAwait(false);
 
         TimeSpan Left() => timeout - _time.GetElapsedTime(start);
     }
@@ -122,12 +128,13 @@ public sealed partial class KvorumNode
     }
 
     private Task<CommandResult> SubmitAsync(
-        Command command, CommandCost cost, TimeSpan timeout, CancellationToken cancel)
+        Command command, CommandCost cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         TaskCompletionSource<CommandResult> pending;
         try
         {
-            pending = _proposals.Submit(command, DeadlineTick(timeout), _time.GetTimestamp(), MayRereadRows(command));
+            pending = _proposals.Submit(
+                command, DeadlineTick(timeout), _time.GetTimestamp(), MayRereadRows(command), timeline);
         }
         catch when (ProposalGate.IsReserved(cost))
         {

@@ -19,4 +19,17 @@ internal static partial class Log
 
     [LoggerMessage(3020, LogLevel.Warning, "Cannot notify systemd at {Socket}: {Reason}")]
     public static partial void NotifyFailed(this ILogger log, string socket, string reason);
+
+    [LoggerMessage(3030, LogLevel.Information, "Exporting traces to {Collector} ({Protocol})")]
+    public static partial void ExportingTraces(this ILogger log, string collector, string protocol);
+
+    [LoggerMessage(3031, LogLevel.Warning, "Traces are not exported: {Reason}")]
+    public static partial void TracesNotExported(this ILogger log, string reason);
+
+    [LoggerMessage(3032, LogLevel.Warning,
+        "Cannot export traces to {Collector}; spans are dropped. Check the collector and OTEL_EXPORTER_OTLP_PROTOCOL")]
+    public static partial void TraceExportFailed(this ILogger log, string collector);
+
+    [LoggerMessage(3033, LogLevel.Information, "Exporting traces to {Collector} again")]
+    public static partial void TraceExportResumed(this ILogger log, string collector);
 }

@@ -72,7 +72,7 @@ internal static class EtcdFlagTable
         new(Ignored, "enable-pprof [experimental-]enable-distributed-tracing "
             + "[experimental-]distributed-tracing-address=TEXT [experimental-]distributed-tracing-service-name=TEXT "
             + "[experimental-]distributed-tracing-instance-id=TEXT [experimental-]distributed-tracing-sampling-rate=N",
-            "Kvorum exports neither Go profiles nor traces."),
+            "There are no Go profiles; for traces, set OTEL_EXPORTER_OTLP_ENDPOINT."),
         new(Ignored, "enable-v2 experimental-enable-v2v3=TEXT "
             + "v2-deprecation=TEXT proxy-failure-wait=N proxy-refresh-interval=N proxy-dial-timeout=N "
             + "proxy-write-timeout=N proxy-read-timeout=N", "There is no v2 API."),

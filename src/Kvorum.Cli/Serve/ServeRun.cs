@@ -33,6 +33,8 @@ internal static class ServeRun
             log.SettingWarning(warning);
         }
 
+        using var traces = TraceExport.Start(settings.Name, log);
+
         // 'up' keeps our stdin open, and reads what we write to stdout: nothing else goes there.
         var options = settings.ToServerOptions(exitWhenStdinCloses ? Console.Out.WriteLine : null);
         var systemd = new SystemdNotifier(

@@ -16,8 +16,6 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
     private static readonly byte[] OpeningBody = MessageBody.Frame(new Protocol.Etcd.TxnRequest());
 
-    private static readonly ActivitySource Activities = new("Kvorum.Client");
-
     private readonly WriteSessions _sessions = new();
 
     private readonly CancellationTokenSource _closing = new();
@@ -108,12 +106,12 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
         var limit = timeout ?? options.Timeout;
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(limit, TimeSpan.Zero, nameof(timeout));
-        using var activity = Activities.StartActivity(method.Name, ActivityKind.Client);
-        activity?.SetTag("rpc.system", "grpc").SetTag("rpc.service", method.Service).SetTag("rpc.method", method.Name);
+        using var span = CallSpans.Start(method.Service, method.Name);
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, Closing);
         var call = new Call(method.Name, isWrite, limit, Time.GetTimestamp(), end.Token)
         {
             IsLocal = request is Protocol.Etcd.RangeRequest { Serializable: true },
+            Span = span,
         };
         try
         {
@@ -129,13 +127,15 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         }
         catch (OperationCanceledException) when (Closing.IsCancellationRequested && !cancel.IsCancellationRequested)
         {
-            throw new ObjectDisposedException(
+            var disposed = new ObjectDisposedException(
                 nameof(KvorumClient),
                 $"{method.Name}: the client was disposed; a pending write may have been applied.");
+            span?.Fail(disposed);
+            throw disposed;
         }
         catch (Exception e)
         {
-            activity?.SetStatus(ActivityStatusCode.Error, e.Message);
+            span?.Fail(e);
             throw;
         }
     }
@@ -149,6 +149,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         var opening = new Call(call.Name, isWrite: false, call.Limit, call.BeganAt, call.Cancel)
         {
             Stamp = SessionStamp.New(),
+            Span = call.Span,
         };
         await RunAsync(opening, EtcdMethods.Txn, OpeningBody).ConfigureAwait(false);
         return opening.Stamp.Value.Next();
@@ -170,6 +171,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             }
 
             string? leader = null;
+            call.Span?.SetServer(endpoint.Url);
             var attempt = await Login.AttemptAsync(endpoint, LimitOf(call, step), call.IsLocal, (token, left) =>
                 endpoint.AskAsync(method, body, call.Stamp, token, left, url => leader = url, call.Cancel), call.Cancel)
                 .ConfigureAwait(false);
@@ -277,6 +279,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         Logger.AttemptFailed(call.Endpoints[endpoint].Name, call.Name, problem);
         Pool.Failed(call.Endpoints[endpoint]);
         call.Failed(endpoint, outcome, problem);
+        call.Span?.CountFailedAttempt();
     }
 
     /// <summary>One call on its way from endpoint to endpoint.</summary>
@@ -292,6 +295,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
         /// <summary>One node can serve it without a quorum.</summary>
         public bool IsLocal { get; init; }
+
+        public Activity? Span { get; init; }
 
         /// <summary>For all attempts together.</summary>
         public TimeSpan Limit => limit;

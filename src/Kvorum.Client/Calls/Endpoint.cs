@@ -204,6 +204,7 @@ internal sealed class Endpoint : IDisposable
             request.Headers.TryAddWithoutValidation("Authorization", authorization);
         }
 
+        CallSpans.Propagate(request);
         var response = await (_isEtcd ? _etcdHttp : _http).SendAsync(request, cancel).ConfigureAwait(false);
         (_certificateHint, _diagnose) = ("", null);
         return response;

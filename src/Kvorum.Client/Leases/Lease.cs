@@ -138,6 +138,7 @@ public sealed class Lease : IAsyncDisposable
 
     private async Task RenewAsync(CancellationToken stop)
     {
+        Activity.Current = null; // Or the trace that granted the lease would grow for as long as it lives.
         var pause = Shorter(Ttl / RenewalsPerTtl);
         while (!Lost.IsCancellationRequested)
         {

@@ -288,6 +288,7 @@ internal sealed class Replica
         var effects = _raft.Step(input);
         _observer?.Stepped(_raft, input, effects);
         _events?.Stepped(_raft, input, effects);
+        _proposals.Stepped(_raft, input, effects);
         GiveUpVote(effects);
         _outbox.Send(effects.Send);
         _roundTrips?.OnSent(effects.Send);

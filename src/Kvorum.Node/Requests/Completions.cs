@@ -20,6 +20,7 @@ internal sealed class Completions(
     public void Complete(PendingProposal waiter, in CommandResult result)
     {
         Record(metrics.Writes, waiter.AskedAt);
+        waiter.Timeline?.AppliedAt = waiter.Timeline.Now;
         Next().Add(waiter, result, null);
     }
 

@@ -19,6 +19,9 @@ internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : Tas
     /// <summary>The command, if it may be a retry whose first result was too large for its session to keep.</summary>
     public Command? Retryable { get; init; }
 
+    /// <summary>Null unless it is traced.</summary>
+    public ProposalTimeline? Timeline { get; init; }
+
     public bool IsDone => Task.IsCompleted;
 }
 

@@ -23,6 +23,7 @@ internal sealed class Proposals(
     private readonly Completions _applierCompletions = newCompletions();
     private readonly LinkedList<ProposalBatch> _held = new();
     private readonly List<ForwardedBatch> _forwarded = [];
+    private readonly ProposalTimer _timer = new();
     private ulong _lastRequestId = lastRequestId;
     private ProposalBatch? _current;
     private bool _hasGivenUp;
@@ -31,14 +32,24 @@ internal sealed class Proposals(
     /// <summary>A large batch found no room in this turn: small ones, such as lease renewals, overtake it.</summary>
     private bool _isLargeRefused;
 
+    /// <summary>Until a command has come with a timeline, steps are not observed.</summary>
+    private volatile bool _isTimed;
+
     /// <summary>Any thread; wake the replica afterwards. Cancelling the result ends the wait.</summary>
     /// <exception cref="KvorumException">The queue is full, or the node has stopped.</exception>
     public TaskCompletionSource<CommandResult> Submit(
-        Command command, long deadlineTick, long askedAt = 0, bool mayRereadRows = true)
+        Command command, long deadlineTick, long askedAt = 0, bool mayRereadRows = true,
+        ProposalTimeline? timeline = null)
     {
+        if (timeline is not null && !_isTimed)
+        {
+            _isTimed = true;
+        }
+
         var waiter = new PendingProposal(deadlineTick, askedAt)
         {
             Retryable = mayRereadRows && command.Session is not null && CommandCost.NeedsView(command) ? command : null,
+            Timeline = timeline,
         };
         _queue.Add(command, waiter);
         return waiter;
@@ -115,6 +126,15 @@ internal sealed class Proposals(
         }
 
         return new Propose(_current.Commands.AsMemory(0, _current.Count), ++_lastRequestId);
+    }
+
+    /// <summary>A step is over; none of its effects is carried out yet.</summary>
+    public void Stepped(RaftNode raft, Input input, Effects effects)
+    {
+        if (_isTimed)
+        {
+            _timer.Stepped(raft, input, effects, _current);
+        }
     }
 
     /// <summary>Something may still be on its way to the leader, also when its caller waits no more.</summary>

@@ -57,6 +57,7 @@ internal sealed class GrpcHost
 
         var (method, counters) = found;
         counters.CountStarted();
+        var span = method.IsTraced ? RequestSpans.StartGrpc(http, method.Path[1..], _context.Options.Name) : null;
         HintAtLeader(http);
         var code = GrpcStatusCode.Ok;
         GrpcCall? call = null;
@@ -102,6 +103,7 @@ internal sealed class GrpcHost
         {
             call?.Dispose();
             counters.CountHandled(code, call);
+            span?.EndGrpc(code);
         }
     }
 

@@ -31,6 +31,9 @@ internal abstract class GrpcMethod(string service, string name)
     /// <summary>It may take longer than a request does: it ends when the server stops.</summary>
     public virtual bool MayLast => IsStreaming;
 
+    /// <summary>Streams may never end, and health checks would drown the other spans.</summary>
+    public bool IsTraced => Spans.IsOn && !IsStreaming && Service != "grpc.health.v1.Health";
+
     /// <summary>The share of the memory budget that admits its calls.</summary>
     public MemoryUse Use => _protectedUse ?? (MayLast ? MemoryUse.Streams : MemoryUse.Requests);
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Kvorum.Node;
 using Kvorum.Server.Dashboard;
 using Kvorum.Server.Lab;
@@ -54,6 +55,7 @@ internal sealed class RestApi
     public async Task HandleAsync(HttpContext http)
     {
         ProblemWriter.ForbidSniffing(http.Response);
+        var span = Spans.IsOn ? StartSpan(http) : null;
         try
         {
             using var request = new ClientRequest(_gate, http, FrontEnd.Http, MemoryUse.Requests);
@@ -89,7 +91,20 @@ internal sealed class RestApi
             await ProblemWriter.WriteAsync(http, Problem.Internal, "Unexpected failure; see the node's log.")
                 .ConfigureAwait(false);
         }
+        finally
+        {
+            span?.EndHttp(http);
+        }
     }
+
+    /// <summary>The dashboard, the lab and the status pages are polled, and would drown the other spans.</summary>
+    private Activity? StartSpan(HttpContext http) =>
+        RequestTarget.TryParse(http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget, out var target)
+        && RestRoute.Match(target.Path) is { } route
+        && (route == RestRoute.Keys || route == RestRoute.ShortForm
+            || route.Template.StartsWith("/v1/", StringComparison.Ordinal))
+            ? RequestSpans.StartHttp(http, route.Template, _gate.Status.Name)
+            : null;
 
     private Task RouteAsync(HttpContext http, ClientRequest request)
     {

@@ -78,9 +78,9 @@ internal partial class ClientRequest : IDisposable
         CommandResult result;
         try
         {
-            result = await Node.ProposeAsync(
-                identity is null ? command : command with { Identity = identity }, EnterNode(KeyOf(command)), Cancel)
-                .ConfigureAwait(false);
+            result = await WriteSpans.ProposeAsync(
+                Node, identity is null ? command : command with { Identity = identity }, EnterNode(KeyOf(command)),
+                Cancel).ConfigureAwait(false);
         }
         catch (Exception e) when (IsAudited(command))
         {

@@ -5,7 +5,8 @@ namespace Kvorum.Server;
 
 /// <summary>The node for a caller in this process: every operation passes the <see cref="RequestGate"/>.</summary>
 /// <param name="gate">Throws while an embedded node has not started.</param>
-internal sealed class GatedKvorum(Func<RequestGate> gate) : IKvorum
+/// <param name="hasSpans">False for the server's own background work.</param>
+internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) : IKvorum
 {
     public NodeStatus Status => gate().Status;
 
@@ -16,38 +17,33 @@ internal sealed class GatedKvorum(Func<RequestGate> gate) : IKvorum
 
     private IKvorum Running => gate().RunningNode;
 
+    private bool IsTraced => hasSpans && Spans.IsOn;
+
     public AuthState Auth => gate().Auth;
 
     public bool IsAuthKnown => gate().IsAuthKnown;
 
     public Migration? Migration => Running.Migration;
 
-    /// <summary>Code in this process is trusted, unless its command names a user.</summary>
-    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel)
-    {
-        return command.Identity is not null ? Running.ProposeAsync(command, timeout, cancel)
-            : Auth.IsEnabled ? AsTrustedAsync()
-            : RetryIfEnabledAsync(Running.ProposeAsync(command, timeout, cancel));
-
-        Task<CommandResult> AsTrustedAsync() =>
-            Running.ProposeAsync(command with { Identity = AuthIdentity.Trusted }, timeout, cancel);
-
-        async Task<CommandResult> RetryIfEnabledAsync(Task<CommandResult> anonymous) =>
-            await anonymous.ConfigureAwait(false) is { Status: not CommandStatus.UserEmpty } result
-                ? result
-                : await AsTrustedAsync().ConfigureAwait(false);
-    }
+    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) => IsTraced
+        ? LocalSpans.RunAsync(command.Kind.ToString(), Status, (self: this, command, timeout, cancel), static call =>
+            call.self.SubmitAsync(call.command, call.timeout, call.cancel))
+        : SubmitAsync(command, timeout, cancel);
 
     public Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) =>
         Running.AreLeasedKeysReadableAsync(user, cancel);
 
     public Task<RangeResult> ReadAsync(
-        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel) =>
-        Running.ReadAsync(query, consistency, timeout, cancel);
+        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel) => IsTraced
+        ? LocalSpans.RunAsync("Range", Status, (self: this, query, consistency, timeout, cancel), static call =>
+            call.self.Running.ReadAsync(call.query, call.consistency, call.timeout, call.cancel))
+        : Running.ReadAsync(query, consistency, timeout, cancel);
 
     public Task<CommandResult> ReadAsync(
-        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel) =>
-        Running.ReadAsync(txn, consistency, timeout, cancel);
+        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel) => IsTraced
+        ? LocalSpans.RunAsync("Txn", Status, (self: this, txn, consistency, timeout, cancel), static call =>
+            call.self.Running.ReadAsync(call.txn, call.consistency, call.timeout, call.cancel))
+        : Running.ReadAsync(txn, consistency, timeout, cancel);
 
     public Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel) => Running.HashAsync(query, cancel);
 
@@ -79,4 +75,20 @@ internal sealed class GatedKvorum(Func<RequestGate> gate) : IKvorum
 
     public Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel) =>
         Running.FinalizeUpgradeAsync(timeout, cancel);
+
+    /// <summary>Code in this process is trusted, unless its command names a user.</summary>
+    private Task<CommandResult> SubmitAsync(Command command, TimeSpan timeout, CancellationToken cancel)
+    {
+        return command.Identity is not null ? WriteSpans.ProposeAsync(Running, command, timeout, cancel)
+            : Auth.IsEnabled ? AsTrustedAsync()
+            : RetryIfEnabledAsync(WriteSpans.ProposeAsync(Running, command, timeout, cancel));
+
+        Task<CommandResult> AsTrustedAsync() =>
+            WriteSpans.ProposeAsync(Running, command with { Identity = AuthIdentity.Trusted }, timeout, cancel);
+
+        async Task<CommandResult> RetryIfEnabledAsync(Task<CommandResult> anonymous) =>
+            await anonymous.ConfigureAwait(false) is { Status: not CommandStatus.UserEmpty } result
+                ? result
+                : await AsTrustedAsync().ConfigureAwait(false);
+    }
 }

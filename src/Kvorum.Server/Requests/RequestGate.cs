@@ -71,5 +71,5 @@ internal sealed class RequestGate
     public void Open(IKvorum restarted) =>
         (_authBeforeRestart, _node, _closedBecause) = (IsAuthKnown ? Auth : null, restarted, null);
 
-    public IKvorum ForServer() => new GatedKvorum(() => this);
+    public IKvorum ForServer() => new GatedKvorum(() => this, hasSpans: false);
 }

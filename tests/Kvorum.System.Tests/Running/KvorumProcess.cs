@@ -118,8 +118,9 @@ public sealed partial class KvorumProcess : IDisposable
         }
     }
 
-    private static bool IsForeign(string variable) => variable.StartsWith("KVORUM_", StringComparison.Ordinal)
-        && !variable.StartsWith("KVORUM_ENGINE", StringComparison.Ordinal);
+    private static bool IsForeign(string variable) => variable.StartsWith("OTEL_", StringComparison.Ordinal)
+        || (variable.StartsWith("KVORUM_", StringComparison.Ordinal)
+            && !variable.StartsWith("KVORUM_ENGINE", StringComparison.Ordinal));
 
     public static bool IsIgnored(int signal)
     {

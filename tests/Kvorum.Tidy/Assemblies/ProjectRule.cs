@@ -50,7 +50,7 @@ internal sealed record ProjectRule(
                 "Kvorum.Server", "Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Client", "Kvorum.Retries",
                 "Kvorum.Protocol", "Kvorum.Simulator", "Kvorum.RocksDb",
             ],
-            ["System.CommandLine", "Spectre.Console", "YamlDotNet"]),
+            ["System.CommandLine", "Spectre.Console", "YamlDotNet", "OpenTelemetry.Exporter.OpenTelemetryProtocol"]),
     ];
 
     /// <summary>

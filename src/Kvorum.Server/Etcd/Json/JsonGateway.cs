@@ -113,6 +113,7 @@ internal sealed class JsonGateway
         }
 
         counters.CountStarted();
+        var span = method.IsTraced ? RequestSpans.StartHttp(http, http.Request.Path, _context.Options.Name) : null;
         var code = GrpcStatusCode.Ok;
         GrpcCall? call = null;
         try
@@ -150,6 +151,7 @@ internal sealed class JsonGateway
         {
             call?.Dispose();
             counters.CountHandled(code, call);
+            span?.EndHttp(http);
         }
     }
 

@@ -1,0 +1,55 @@
+using System.Diagnostics;
+using Kvorum.Protocol.Grpc;
+
+namespace Kvorum.Client;
+
+/// <summary>
+/// The span of a call with all its attempts, by OpenTelemetry's database conventions. It holds no keys, values or
+/// credentials.
+/// </summary>
+internal static class CallSpans
+{
+    private static readonly ActivitySource Source = new("Kvorum.Client");
+
+    /// <summary>The span's name and the rpc attributes are released, and stay beside the database attributes.</summary>
+    public static Activity? Start(string service, string method) => Source.HasListeners()
+        ? Source.StartActivity(
+            method, ActivityKind.Client, default(ActivityContext),
+            [
+                new("db.system.name", "kvorum"), new("db.operation.name", method),
+                new("rpc.system", "grpc"), new("rpc.service", service), new("rpc.method", method),
+            ])
+        : null;
+
+    /// <summary>The last attempt's endpoint stays.</summary>
+    public static void SetServer(this Activity span, Uri url) =>
+        span.SetTag("server.address", url.IdnHost).SetTag("server.port", url.Port);
+
+    public static void CountFailedAttempt(this Activity span) =>
+        span.SetTag("kvorum.failed_attempts", (span.GetTagItem("kvorum.failed_attempts") as int? ?? 0) + 1);
+
+    public static void Fail(this Activity span, Exception error)
+    {
+        var code = error is KvorumCompactedException
+            ? nameof(GrpcStatusCode.OutOfRange)
+            : (error as KvorumRefusedException)?.Reason;
+        span.SetStatus(ActivityStatusCode.Error, error.Message)
+            .SetTag("db.response.status_code", code).SetTag("error.type", code ?? error.GetType().FullName);
+    }
+
+    /// <summary>
+    /// Sends the call's span, or else a recorded span of the program, as W3C Trace Context. Baggage is the program's
+    /// own data, and stays behind.
+    /// </summary>
+    public static void Propagate(HttpRequestMessage request)
+    {
+        if (Activity.Current is { IdFormat: ActivityIdFormat.W3C } span && (span.Recorded || span.Source == Source))
+        {
+            request.Headers.TryAddWithoutValidation(TraceHeaders.Parent, span.Id);
+            if (TraceHeaders.StateOrNull(span.TraceStateString) is { } state)
+            {
+                request.Headers.TryAddWithoutValidation(TraceHeaders.State, state);
+            }
+        }
+    }
+}

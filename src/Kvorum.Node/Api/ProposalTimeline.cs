@@ -1,0 +1,37 @@
+namespace Kvorum.Node;
+
+/// <summary>
+/// When one proposal reached each stage on the node that took it, for tracing. The node fills it in; read it once the
+/// proposal's task has ended. Times are timestamps of <paramref name="time"/>, and 0 for a stage that was not reached.
+/// </summary>
+public sealed class ProposalTimeline(TimeProvider time)
+{
+    /// <summary>It was appended to the leader's log, or forwarded to the leader.</summary>
+    public long ProposedAt { get; internal set; }
+
+    /// <summary>The leader that it was forwarded to; null on the leader itself.</summary>
+    public ulong? ForwardedTo { get; internal set; }
+
+    /// <summary>This node learned its place in the log.</summary>
+    public long PlacedAt { get; internal set; }
+
+    public ulong Term { get; internal set; }
+
+    public ulong Index { get; internal set; }
+
+    /// <summary>It entered this node's log.</summary>
+    public long AppendedAt { get; internal set; }
+
+    /// <summary>It was durable on this node; 0 if the other nodes committed it first.</summary>
+    public long SyncedAt { get; internal set; }
+
+    /// <summary>On the leader: the followers that had it on disk by the commit, and when they said so.</summary>
+    public IReadOnlyList<(ulong Node, long At)> Acknowledgements { get; internal set; } = [];
+
+    /// <summary>This node learned that its index was committed.</summary>
+    public long CommittedAt { get; internal set; }
+
+    public long AppliedAt { get; internal set; }
+
+    internal long Now => time.GetTimestamp();
+}

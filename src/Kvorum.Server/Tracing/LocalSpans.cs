@@ -1,0 +1,26 @@
+using System.Diagnostics;
+using Kvorum.Node;
+
+namespace Kvorum.Server;
+
+/// <summary>The span of a call to an embedded node, by OpenTelemetry's database conventions.</summary>
+internal static class LocalSpans
+{
+    /// <param name="arguments">Not captured by the call, because a closure is allocated even with tracing off.</param>
+    public static async Task<TResult> RunAsync<TArguments, TResult>(
+        string operation, NodeStatus node, TArguments arguments, Func<TArguments, Task<TResult>> call)
+    {
+        using var span = Spans.Start(
+            operation, ActivityKind.Internal, remote: default,
+            [new("db.system.name", "kvorum"), new("db.operation.name", operation), new("kvorum.node", node.Name)]);
+        try
+        {
+            return await call(arguments).ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            span?.Fail(e.GetType().FullName);
+            throw;
+        }
+    }
+}

@@ -1,0 +1,49 @@
+using System.Diagnostics;
+using Kvorum.Protocol.Grpc;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// The source of a node's spans. They hold no keys, values, credentials or error messages, only fixed names and
+/// numbers, so their size is bounded too.
+/// </summary>
+internal static class Spans
+{
+    public const string SourceName = "Kvorum.Server";
+
+    private const string HostRequest = "Microsoft.AspNetCore.Hosting.HttpRequestIn";
+
+    public static ActivitySource Source { get; } = new(SourceName, ServerVersion.Text);
+
+    /// <summary>While this is false, a request pays for nothing but this check.</summary>
+    public static bool IsOn => Source.HasListeners();
+
+    /// <summary>
+    /// Starts a span below the current one, else below <paramref name="remote"/>, else as a new trace. Call it from an
+    /// async method, whose end restores <see cref="Activity.Current"/>.
+    /// </summary>
+    public static Activity? Start(
+        string name, ActivityKind kind, ActivityContext remote, params KeyValuePair<string, object?>[] tags)
+    {
+        // ASP.NET Core creates this activity for its log even if nobody traces it. As a parent it would be missing from
+        // the trace, or would switch sampling off.
+        if (Activity.Current is { OperationName: HostRequest, Source.Name: "" } untraced)
+        {
+            remote = remote == default ? ParseContext(untraced.ParentId, untraced.TraceStateString) : remote;
+            Activity.Current = null;
+        }
+
+        return Activity.Current is null
+            ? Source.StartActivity(name, kind, remote, tags)
+            : Source.StartActivity(name, ActivityKind.Internal, default(ActivityContext), tags);
+    }
+
+    /// <summary>Reads W3C Trace Context headers, and ignores whichever is malformed.</summary>
+    public static ActivityContext ParseContext(string? parent, string? state) =>
+        ActivityContext.TryParse(parent, TraceHeaders.StateOrNull(state), isRemote: true, out var context)
+            ? context
+            : default;
+
+    public static void Fail(this Activity span, string? errorType) =>
+        span.SetStatus(ActivityStatusCode.Error).SetTag("error.type", errorType);
+}

@@ -1,0 +1,99 @@
+using System.Diagnostics;
+using Kvorum.Kv;
+using Kvorum.Node;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// The stages of one write, as children of the current span. They are created afterwards from the node's timestamps, so
+/// that no listener runs on a replica's thread.
+/// </summary>
+internal sealed class WriteSpans
+{
+    private static readonly TimeProvider Time = TimeProvider.System;
+
+    private readonly DateTimeOffset _start = Time.GetUtcNow();
+    private readonly long _startedAt = Time.GetTimestamp();
+    private readonly ProposalTimeline _timeline = new(Time);
+
+    /// <summary>Proposes a command, with spans if it belongs to a request that this node is recording.</summary>
+    public static Task<CommandResult> ProposeAsync(
+        IKvorum node, Command command, TimeSpan timeout, CancellationToken cancel) =>
+        Spans.IsOn && Activity.Current is { IsAllDataRequested: true } current && current.Source == Spans.Source
+            && node is KvorumNode traced
+            ? new WriteSpans().RunAsync(traced, command, timeout, cancel)
+            : node.ProposeAsync(command, timeout, cancel);
+
+    private async Task<CommandResult> RunAsync(
+        KvorumNode node, Command command, TimeSpan timeout, CancellationToken cancel)
+    {
+        CommandResult result;
+        try
+        {
+            result = await node.ProposeAsync(command, _timeline, timeout, cancel).ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            AddQueueAndReplication(node.Status, e.GetType().FullName);
+            throw;
+        }
+
+        AddQueueAndReplication(node.Status, errorType: null);
+        using var apply = Start("apply", _timeline.CommittedAt, _timeline.AppliedAt);
+        apply?.SetTag("kvorum.revision", result.Revision).SetTag("kvorum.result", result.Status.ToString());
+        return result;
+    }
+
+    /// <summary>A write that fails ends in the stage that it had reached.</summary>
+    private void AddQueueAndReplication(NodeStatus status, string? errorType)
+    {
+        var (proposedAt, now) = (_timeline.ProposedAt, Time.GetTimestamp());
+        if (proposedAt != 0)
+        {
+            Start("queue", _startedAt, proposedAt)?.Stop();
+        }
+
+        using var last = proposedAt == 0
+            ? Start("queue", _startedAt, now)
+            : Start("replicate", proposedAt, errorType is null ? _timeline.CommittedAt : now);
+        if (last is null)
+        {
+            return;
+        }
+
+        if (errorType is not null)
+        {
+            last.Fail(errorType);
+        }
+
+        if (_timeline.PlacedAt != 0)
+        {
+            last.SetTag("kvorum.raft.term", (long)_timeline.Term).SetTag("kvorum.raft.index", (long)_timeline.Index);
+        }
+
+        if (_timeline.ForwardedTo is { } leader)
+        {
+            var placedAt = _timeline.PlacedAt != 0 ? _timeline.PlacedAt : now;
+            Start("forward", proposedAt, placedAt)?.SetTag("kvorum.peer", NameOf(leader, status)).Stop();
+        }
+
+        Start("sync", _timeline.AppendedAt, _timeline.SyncedAt)?.Stop();
+        foreach (var (follower, at) in _timeline.Acknowledgements)
+        {
+            Start("append", _timeline.AppendedAt, at)?.SetTag("kvorum.peer", NameOf(follower, status)).Stop();
+        }
+    }
+
+    /// <returns>Null for a stage that was not completed.</returns>
+    private Activity? Start(string name, long from, long to) => from == 0 || to == 0
+        ? null
+        : Spans.Source.StartActivity(name, ActivityKind.Internal, default(ActivityContext), startTime: TimeOf(from))
+            ?.SetEndTime(TimeOf(to).UtcDateTime);
+
+    private DateTimeOffset TimeOf(long timestamp) => _start + Time.GetElapsedTime(_startedAt, timestamp);
+
+    private static string NameOf(ulong node, NodeStatus status) =>
+        status.Members.FirstOrDefault(member => member.Node == node).Address is { Name: [_, ..] name }
+            ? name
+            : $"{node:x}";
+}
