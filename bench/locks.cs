@@ -40,7 +40,11 @@ var ports = FreePorts(9);
 try
 {
     (string Name, IDistributedLockProvider[] Clients)[] stores =
-        [("Redis", await StartRedisAsync()), ("1 node", await StartKvorumAsync(1)), ("3 nodes", await StartKvorumAsync(3))];
+    [
+        ("Redis", await StartRedisAsync()),
+        ("1 node", await StartKvorumAsync(1)),
+        ("3 nodes", await StartKvorumAsync(3)),
+    ];
     Console.WriteLine($"| {Callers} callers | store | acquisitions/s, median (range) | longest wait |");
     Console.WriteLine("| --- | --- | ---: | ---: |");
     foreach (var (locks, clients) in ((int, int)[])[(Callers, 1), (1, 1), (1, ClientsMax)])
@@ -81,6 +85,8 @@ static Queue<int> FreePorts(int count)
     return free;
 }
 
+string Url() => $"http://127.0.0.1:{ports.Dequeue()}";
+
 void Start(string program, string arguments) => processes.Add(Process.Start(
     new ProcessStartInfo(program, arguments) { WorkingDirectory = directory, RedirectStandardOutput = true })
     ?? throw new InvalidOperationException($"{program} did not start."));
@@ -99,13 +105,12 @@ async Task<IDistributedLockProvider[]> StartRedisAsync()
 
 async Task<IDistributedLockProvider[]> StartKvorumAsync(int count)
 {
-    var nodes = Enumerable.Range(1, count).Select(n => (
-        Name: $"n{n}of{count}", Client: $"http://127.0.0.1:{ports.Dequeue()}", Peer: $"http://127.0.0.1:{ports.Dequeue()}"))
-        .ToList();
+    var nodes = Enumerable.Range(1, count).Select(n => (Name: $"n{n}of{count}", Client: Url(), Peer: Url())).ToList();
+    var members = string.Join(',', nodes.Select(node => $"{node.Name}={node.Peer}"));
     nodes.ForEach(node => Start(
         Path.GetFullPath(args[0]),
         $"serve --name {node.Name} --data-dir {node.Name} --log-level error --listen-client-urls {node.Client} "
-        + $"--listen-peer-urls {node.Peer} --initial-cluster {string.Join(',', nodes.Select(n => $"{n.Name}={n.Peer}"))}"));
+        + $"--listen-peer-urls {node.Peer} --initial-cluster {members}"));
     return await Task.WhenAll(Enumerable.Range(0, ClientsMax).Select(async Task<IDistributedLockProvider> (_) =>
     {
         var client = new KvorumClient(string.Join(',', nodes.Select(node => node.Client)));

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.DataProtection.Repositories;
 namespace Kvorum.Client;
 
 /// <summary>Stores Data Protection's keys and revocations, each as XML at <c>NAME/GUID</c>.</summary>
-/// <remarks>The contract is synchronous. Data Protection caches the key ring, and calls again after a failure.</remarks>
+/// <remarks>The contract is synchronous. Data Protection caches the key ring, and retries after a failure.</remarks>
 internal sealed class KeyRingRepository(KvorumClient client, string name) : IDeletableXmlRepository
 {
     private readonly Bytes _prefix = $"{name}/";
@@ -40,7 +40,7 @@ internal sealed class KeyRingRepository(KvorumClient client, string name) : IDel
         }
     }
 
-    /// <summary>An unreadable element is an error: skipping a revocation would make a revoked key valid again.</summary>
+    /// <summary>An unreadable element is an error: skipping a revocation would make its key valid again.</summary>
     private static StoredElement Parse(KeyValue item)
     {
         try

@@ -29,7 +29,7 @@ public static class KvorumLeaderServices
             name, (provider, _) => ActivatorUtilities.CreateInstance<TService>(provider), ttl);
 
     /// <inheritdoc cref="AddKvorumLeaderService{TService}"/>
-    /// <param name="create">Creates the service for one term. Its leadership offers fenced writes and the token.</param>
+    /// <param name="create">Creates the service for one term. Its leadership offers fenced writes.</param>
     public static IServiceCollection AddKvorumLeaderService(
         this IServiceCollection services, string name, Func<IServiceProvider, Leadership, IHostedService> create,
         TimeSpan? ttl = null)

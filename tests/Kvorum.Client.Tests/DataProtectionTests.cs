@@ -36,7 +36,7 @@ public sealed class DataProtectionTests(ClusterFixture nodes)
     {
         await using var one = Services("revoked");
         var secret = one.GetDataProtector("test").Protect("secret");
-        var keys = (IDeletableKeyManager)one.GetRequiredService<IKeyManager>();
+        var keys = (XmlKeyManager)one.GetRequiredService<IKeyManager>();
         var revoked = Assert.Single(keys.GetAllKeys()).KeyId;
         keys.RevokeKey(revoked);
 
@@ -60,8 +60,7 @@ public sealed class DataProtectionTests(ClusterFixture nodes)
         await using var app = builder.Build();
 
         Assert.Equal("Timeout", (await Assert.ThrowsAnyAsync<ArgumentException>(() => app.StartAsync())).ParamName);
-        Assert.Equal(
-            "Timeout", Assert.ThrowsAny<ArgumentException>(() => new ServiceCollection().AddKvorumClient(wrong)).ParamName);
+        Assert.Throws<ArgumentOutOfRangeException>("Timeout", () => new ServiceCollection().AddKvorumClient(wrong));
         Assert.Throws<ArgumentException>("name", () => Services(" "));
     }
 

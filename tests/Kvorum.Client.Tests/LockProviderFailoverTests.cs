@@ -71,7 +71,7 @@ public sealed class LockProviderFailoverTests
     });
 
     [Fact]
-    public Task Acquisitions_wait_for_a_cluster_to_start_and_survive_its_leader() => Cluster.RunAsync(3, async cluster =>
+    public Task Callers_wait_for_a_cluster_to_start_and_survive_its_leader() => Cluster.RunAsync(3, async cluster =>
     {
         Array.ForEach([.. cluster.Nodes], node => node.Kill());
         using var one = ClusterFixture.Connect(cluster, TimeSpan.FromSeconds(1));

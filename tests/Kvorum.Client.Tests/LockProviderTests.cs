@@ -151,7 +151,8 @@ public sealed class LockProviderTests : IDisposable
         first.Dispose();
         var writer = await writing.WaitAsync(Wait.Usual);
 
-        var reading = Task.WhenAll(_mine.AcquireReadLockAsync("rw").AsTask(), other.AcquireReadLockAsync("rw").AsTask());
+        var reading = Task.WhenAll(
+            _mine.AcquireReadLockAsync("rw").AsTask(), other.AcquireReadLockAsync("rw").AsTask());
         Assert.Null(_mine.TryAcquireWriteLock("rw"));
         Assert.False(reading.IsCompleted);
         writer.Dispose();

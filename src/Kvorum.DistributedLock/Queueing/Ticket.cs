@@ -49,7 +49,7 @@ internal sealed class Ticket
     /// <summary>Ends its running watch, if any.</summary>
     public CancellationTokenSource? Watch { get; set; }
 
-    /// <summary>The token is cancelled on return. Callbacks run on the thread pool, so none delays another loss.</summary>
+    /// <summary>Cancels the token now. Callbacks run on the thread pool, so none delays another loss.</summary>
     public void SignalLoss() => _ = _lost.CancelAsync();
 
     public void StopWatching()

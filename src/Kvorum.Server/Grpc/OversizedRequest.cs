@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Grpc;
 
-/// <summary>Names size and limit to Kvorum's clients. etcd's clients compare the message, so theirs is unchanged.</summary>
+/// <summary>Names size and limit to Kvorum's clients. Others get etcd's message, which they compare.</summary>
 internal static class OversizedRequest
 {
     public static Exception Explain(Exception failure, HttpRequest request, int limit) =>
