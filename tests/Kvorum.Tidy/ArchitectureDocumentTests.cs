@@ -63,7 +63,9 @@ public sealed partial class ArchitectureDocumentTests
         Findings.MustBeEmpty([.. findings], "Kvorum.slnx lists every project, or nobody builds it:");
     }
 
-    private static IEnumerable<string> Projects() => Repository.Files("*.csproj");
+    /// <summary>Without the Aspire sample, whose orchestrator is large and differs between platforms.</summary>
+    private static IEnumerable<string> Projects() =>
+        Repository.Files("*.csproj").Where(path => !path.StartsWith("samples/AspireShop/", StringComparison.Ordinal));
 
     private static IEnumerable<(string Project, string Section)> Sections()
     {

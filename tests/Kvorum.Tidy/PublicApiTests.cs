@@ -13,6 +13,7 @@ public sealed class PublicApiTests
 
     public static TheoryData<string> Projects { get; } =
     [
+        "Kvorum.Aspire.Client", "Kvorum.Aspire.Hosting",
         "Kvorum.Raft", "Kvorum.Kv", "Kvorum.Node", "Kvorum.Server", "Kvorum.Client", "Kvorum.Testing",
         "Kvorum.Client.AspNetCore", "Kvorum.DistributedLock",
     ];

@@ -45,6 +45,9 @@ internal sealed record ProjectRule(
             ]),
         new("Kvorum.Orleans", "Kvorum.Orleans", ["Kvorum.Client"], ["Microsoft.Orleans.Reminders"]),
         new("Kvorum.Testing", "Kvorum.Testing", ["Kvorum.Server", "Kvorum.Node"], []),
+        new("Kvorum.Aspire.Hosting", "Kvorum.Aspire.Hosting", ["Kvorum.Cli"], ["Aspire.Hosting"]),
+        new("Kvorum.Aspire.Client", "Kvorum.Aspire.Client", ["Kvorum.Client"],
+            ["Microsoft.Extensions.Diagnostics.HealthChecks", "OpenTelemetry.Extensions.Hosting"]),
         new("Kvorum.Cli", "kvorum",
             [
                 "Kvorum.Server", "Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Client", "Kvorum.Retries",

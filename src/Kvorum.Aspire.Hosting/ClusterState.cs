@@ -1,0 +1,49 @@
+using Aspire.Hosting.ApplicationModel;
+
+namespace Kvorum.Aspire.Hosting;
+
+/// <summary>Derives the cluster's state and dashboard link from its nodes, since it has no process itself.</summary>
+internal static class ClusterState
+{
+    /// <summary>Returns when the AppHost stops.</summary>
+    public static async Task FollowAsync(KvorumResource cluster, InitializeResourceEvent start, CancellationToken stop)
+    {
+        var states = cluster.Nodes.ToDictionary(node => node, string? (_) => null);
+        (string State, KvorumNodeResource? Linked) shown = (KnownResourceStates.Starting, null);
+        var hasStarted = false;
+        await foreach (var change in start.Notifications.WatchAsync(stop).ConfigureAwait(false))
+        {
+            if (change.Resource is not KvorumNodeResource node || !states.ContainsKey(node))
+            {
+                continue;
+            }
+
+            states[node] = change.Snapshot.State?.Text;
+            var running = cluster.Nodes.FirstOrDefault(node => states[node] == KnownResourceStates.Running);
+            var state = running is not null ? KnownResourceStates.Running
+                : states.Values.All(KnownResourceStates.TerminalStates.Contains) ? KnownResourceStates.Exited
+                : KnownResourceStates.Starting;
+            if (shown == (state, running))
+            {
+                continue;
+            }
+
+            if (running is not null && !hasStarted)
+            {
+                hasStarted = true;
+                await start.Eventing.PublishAsync(new ConnectionStringAvailableEvent(cluster, start.Services), stop)
+                    .ConfigureAwait(false);
+            }
+
+            shown = (state, running);
+            await start.Notifications.PublishUpdateAsync(cluster, snapshot => snapshot with
+            {
+                State = state,
+                Urls = running is null ? [] : [DashboardOf(running)],
+            }).ConfigureAwait(false);
+        }
+    }
+
+    private static UrlSnapshot DashboardOf(KvorumNodeResource node) =>
+        new("dashboard", node.ClientEndpoint.Url, IsInternal: false) { DisplayProperties = new("Dashboard") };
+}
