@@ -12,11 +12,21 @@ public sealed partial class ExampleTests(PackageFeed feed)
     private static readonly string[] NodePages =
         ["docs/guide/embedding.md", "src/Kvorum.Server/README.md", "src/Kvorum.Testing/README.md"];
 
+    private static readonly string[] ClientUsings = ["using Kvorum.Client;"];
+
     private static readonly string[] NodeUsings =
     [
         "using Kvorum.Node;", "using Kvorum.Server;", "using Kvorum.Testing;",
         "using Microsoft.AspNetCore.Server.Kestrel.Core;",
     ];
+
+    /// <summary>The frameworks that users of the integrations already have.</summary>
+    private const string Frameworks = """
+        <PackageReference Include="Aspire.Hosting.Orleans" Version="13.6.5" />
+        <PackageReference Include="Microsoft.Extensions.Caching.Hybrid" Version="10.0.0" />
+        <PackageReference Include="Microsoft.Orleans.Server" Version="10.4.2" />
+        <PackageReference Include="Nerdbank.MessagePack" Version="1.3.88" />
+        """;
 
     [Fact]
     public async Task Every_example_compiles()
@@ -37,6 +47,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
               </PropertyGroup>
               <ItemGroup>
                 {string.Join("\n    ", packages)}
+                {Frameworks}
               </ItemGroup>
             </Project>
             """);
@@ -62,8 +73,10 @@ public sealed partial class ExampleTests(PackageFeed feed)
     private static string Wrap(string page, int number, string example)
     {
         var lines = example.Split('\n');
+        var isAppHost = example.Contains("builder.AddProject<", StringComparison.Ordinal);
         var usings = lines.Where(line => Using().IsMatch(line))
-            .Concat(NodePages.Contains(page) ? NodeUsings : ["using Kvorum.Client;"]).Distinct();
+            .Concat(isAppHost ? ["using Aspire.Hosting;"] : NodePages.Contains(page) ? NodeUsings : ClientUsings)
+            .Distinct();
         var rest = lines.Where(line => !Using().IsMatch(line)).ToList();
         var types = rest.FindIndex(line => Declaration().IsMatch(line));
         types = types < 0 ? rest.Count : types;
@@ -74,7 +87,8 @@ public sealed partial class ExampleTests(PackageFeed feed)
 
         var text = new StringBuilder();
         text.AppendJoin('\n', usings).Append('\n');
-        text.Append($"namespace Example{number}\n{{\ninternal sealed class Example : Given\n{{\n");
+        var given = isAppHost ? "GivenAppHost" : "Given";
+        text.Append($"namespace Example{number}\n{{\ninternal sealed class Example : {given}\n{{\n");
         text.Append("internal static async Task RunAsync()\n{\n");
         text.Append($"#line 1 \"{page} (example {number})\"\n").AppendJoin('\n', rest.Take(types));
         text.Append("\n}\n}\n").AppendJoin('\n', rest.Skip(types)).Append("\n}\n");

@@ -1,3 +1,5 @@
+using System.Xml.Linq;
+
 namespace Kvorum.Package.Tests;
 
 /// <summary>All packages, made with the README's command in a fresh clone.</summary>
@@ -6,7 +8,14 @@ public sealed class PackageFeed : IAsyncLifetime
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("kvorum-packages-");
 
     /// <summary>Those that a program can refer to.</summary>
-    public static string[] Ids { get; } = ["Kvorum.Client", "Kvorum.Client.AspNetCore", "Kvorum", "Kvorum.Testing"];
+    public static string[] Ids { get; } =
+    [
+        .. from folder in Directory.GetDirectories($"{Repository.Root}/src").Order(StringComparer.Ordinal)
+           from file in Directory.GetFiles(folder, "*.csproj")
+           let project = XDocument.Load(file)
+           where !project.Descendants("IsPackable").Any() && !project.Descendants("PackAsTool").Any()
+           select project.Descendants("PackageId").SingleOrDefault()?.Value ?? new DirectoryInfo(folder).Name,
+    ];
 
     public static string UsersCache { get; } = Environment.GetEnvironmentVariable("NUGET_PACKAGES")
         ?? $"{Environment.GetFolderPath(Environment.SpecialFolder.UserProfile)}/.nuget/packages";
@@ -16,7 +25,7 @@ public sealed class PackageFeed : IAsyncLifetime
 
     public string Version { get; private set; } = "";
 
-    private string Feed => $"{Clone}/out/nuget/kvorum-packages";
+    public string Feed => $"{Clone}/out/nuget/kvorum-packages";
 
     public async ValueTask InitializeAsync()
     {

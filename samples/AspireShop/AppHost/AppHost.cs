@@ -1,0 +1,25 @@
+using Microsoft.Extensions.Configuration;
+
+var builder = DistributedApplication.CreateBuilder(args);
+
+var kv = builder.AddKvorum("kv", nodes: 3);
+
+var orleans = builder.AddOrleans("shop")
+    .WithServiceId("shop") // Grain state belongs to the service id, which is otherwise new in every run.
+    .WithClustering(kv)
+    .WithGrainStorage("Default", kv)
+    .WithReminders(kv);
+
+var silo = builder.AddProject<Projects.Silo>("silo")
+    .WithReference(orleans)
+    .WaitFor(kv)
+    .WithReplicas(2);
+
+builder.AddProject<Projects.Web>("web")
+    .WithHttpEndpoint(builder.Configuration.GetValue("port", 5080))
+    .WithHttpHealthCheck("/health")
+    .WithReference(orleans.AsClient())
+    .WithReference(kv)
+    .WaitFor(silo);
+
+builder.Build().Run();

@@ -1,0 +1,113 @@
+using System.IO.Compression;
+using System.Reflection.PortableExecutable;
+using System.Xml.Linq;
+using Kvorum.SystemTests.Running;
+
+namespace Kvorum.Package.Tests;
+
+/// <summary>What the packages contain and depend on.</summary>
+[Collection(PackageCollection.Name)]
+public sealed class ContentTests(PackageFeed feed)
+{
+    public static TheoryData<string> Packages => [.. PackageFeed.Ids, "Kvorum.Tool"];
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public void Pack_makes_exactly_the_packages_that_the_installation_guide_lists()
+    {
+        var ids = PackageFeed.Ids.Append("Kvorum.Tool").ToList();
+        var guide = File.ReadAllText($"{Repository.Root}/docs/guide/install.md");
+
+        Assert.Equal(ids.Select(feed.FileOf).Order(), Directory.GetFiles(feed.Feed).Order());
+        Assert.All(ids, id => Assert.Contains($"`{id}`", guide, StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [Trait("Campaign", "sample")]
+    [MemberData(nameof(Packages))]
+    public void A_package_has_a_readme_xml_docs_and_symbols(string id)
+    {
+        using var package = ZipFile.OpenRead(feed.FileOf(id));
+        var assemblies = package.Entries.Where(entry =>
+            entry.Name.StartsWith("Kvorum", StringComparison.OrdinalIgnoreCase)
+            && entry.Name.EndsWith(".dll", StringComparison.Ordinal)).ToList();
+
+        Assert.Equal("README.md", Assert.Single(Manifest(id, "readme")).Value);
+        Assert.NotNull(package.GetEntry("README.md"));
+        Assert.NotEmpty(assemblies);
+        Assert.All(assemblies, assembly =>
+        {
+            using var image = new PEReader(Read(assembly));
+            Assert.Contains(
+                image.ReadDebugDirectory(), part => part.Type == DebugDirectoryEntryType.EmbeddedPortablePdb);
+            if (assembly.FullName.StartsWith("lib/", StringComparison.Ordinal))
+            {
+                var docs = package.GetEntry(Path.ChangeExtension(assembly.FullName, "xml"));
+                Assert.NotEmpty(XDocument.Load(Read(Assert.IsType<ZipArchiveEntry>(docs))).Descendants("summary"));
+            }
+        });
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public void The_client_depends_on_no_framework()
+    {
+        Assert.Empty(Manifest("Kvorum.Client", "frameworkReference"));
+        Assert.Empty(Manifest("Kvorum.Aspire.Client", "frameworkReference"));
+        Assert.Equal(
+            ["Google.Protobuf", "Microsoft.Extensions.Logging.Abstractions"],
+            Manifest("Kvorum.Client", "dependency").Select(dependency => (string?)dependency.Attribute("id")));
+    }
+
+    /// <summary>Every CI run also covers most of the client natively: the released program is built on it.</summary>
+    [Fact]
+    [Trait("Campaign", "long")]
+    public async Task The_client_compiles_ahead_of_time_without_warnings_and_works()
+    {
+        Assert.SkipUnless(File.Exists("/usr/bin/gcc") || File.Exists("/usr/bin/clang"), "It needs gcc or clang.");
+        var folder = feed.NewFolder("native");
+        await Tool.DotnetAsync(folder, "new", "console", "--aot", "--no-restore");
+        await Tool.DotnetAsync(folder, "add", "package", "Kvorum.Aspire.Client", "--version", feed.Version);
+        await Tool.DotnetAsync(folder, "add", "package", "Microsoft.Extensions.Hosting", "--version", "10.0.14");
+        await File.WriteAllTextAsync($"{folder}/Program.cs", """
+            using System.Text.Json.Serialization;
+            using Kvorum.Client;
+            using Microsoft.Extensions.DependencyInjection;
+            using Microsoft.Extensions.Hosting;
+
+            var builder = Host.CreateEmptyApplicationBuilder(new() { Args = args });
+            builder.AddKvorumClient("kv");
+            using var host = builder.Build();
+            await host.StartAsync();
+            var client = host.Services.GetRequiredService<KvorumClient>();
+            await using var prices = await DistributedDictionary<Price>.OpenAsync(client, "prices", Json.Default.Price);
+            await prices.AddOrUpdateAsync("tea", new Price(7), price => price);
+            Console.Write((await client.GetAsync("prices/tea"))?.Text);
+
+            record Price(int Amount);
+
+            [JsonSerializable(typeof(Price))]
+            partial class Json : JsonSerializerContext;
+            """);
+        await Tool.DotnetAsync(folder, "publish", "-o", "out", "-warnaserror", "-p:UseSharedCompilation=false");
+
+        await Cluster.RunAsync(1, async cluster => Assert.Equal("""{"Amount":7}""", await Tool.RunAsync(
+            $"{folder}/out/native", folder, "--ConnectionStrings:kv", $"{cluster.Nodes[0].ClientUrl};Timeout=60s")));
+    }
+
+    private static MemoryStream Read(ZipArchiveEntry entry)
+    {
+        var copy = new MemoryStream();
+        using var content = entry.Open();
+        content.CopyTo(copy);
+        copy.Position = 0;
+        return copy;
+    }
+
+    private List<XElement> Manifest(string id, string element)
+    {
+        using var package = ZipFile.OpenRead(feed.FileOf(id));
+        var manifest = XDocument.Load(Read(package.Entries.Single(entry => entry.FullName == $"{id}.nuspec")));
+        return [.. manifest.Descendants().Where(found => found.Name.LocalName == element)];
+    }
+}
