@@ -17,7 +17,6 @@ internal sealed class ProviderConnection : IDisposable
     private static readonly TimeSpan StartPause = TimeSpan.FromMilliseconds(250);
 
     private readonly KvorumProviderOptions _options;
-    private readonly KvorumClient _client;
     private readonly bool _ownsClient;
     private readonly ILogger _logger;
     private readonly string _provider;
@@ -38,11 +37,13 @@ internal sealed class ProviderConnection : IDisposable
         var loggers = services.GetRequiredService<ILoggerFactory>();
         _logger = loggers.CreateLogger("Kvorum.Orleans");
         _ownsClient = options.ClientOptions is not null;
-        _client = options.ClientOptions is { } own
+        Client = options.ClientOptions is { } own
             ? Create(own.Loggers is NullLoggerFactory ? own with { Loggers = loggers } : own)
             : options.Client ?? services.GetService<KvorumClient>() ?? throw Invalid(
                 "ClientOptions, Client: expected one of them or a registered KvorumClient, found none.");
     }
+
+    public KvorumClient Client { get; }
 
     /// <summary>The prefix of all keys of this Orleans service.</summary>
     public KeyPath Root { get; }
@@ -55,7 +56,7 @@ internal sealed class ProviderConnection : IDisposable
         {
             try
             {
-                await _client.GetAsync(path.Prefix, cancel: cancel).ConfigureAwait(false);
+                await Client.GetAsync(path.Prefix, cancel: cancel).ConfigureAwait(false);
                 return;
             }
             catch (KvorumUnavailableException e) when (Stopwatch.GetElapsedTime(startedAt) < _options.StartTimeout)
@@ -78,14 +79,14 @@ internal sealed class ProviderConnection : IDisposable
     }
 
     public Task<KeyValue?> GetAsync(Bytes key, CancellationToken cancel) =>
-        TranslateAsync(_client.GetAsync(key, cancel: cancel), key);
+        TranslateAsync(Client.GetAsync(key, cancel: cancel), key);
 
     /// <param name="key">Named in errors.</param>
     public Task<TransactionResult> CommitAsync(Bytes key, Transaction transaction, CancellationToken cancel) =>
-        TranslateAsync(_client.CommitAsync(transaction, cancel: cancel), key);
+        TranslateAsync(Client.CommitAsync(transaction, cancel: cancel), key);
 
     public Task DeleteAsync(KeyPath path, CancellationToken cancel) =>
-        TranslateAsync(_client.DeleteAsync(path.Range, cancel: cancel), path.Prefix);
+        TranslateAsync(Client.DeleteAsync(path.Range, cancel: cancel), path.Prefix);
 
     /// <summary>Reads a range page by page, all at one revision.</summary>
     public Task<List<KeyValue>> ScanAsync(KeyRange range, CancellationToken cancel) =>
@@ -95,9 +96,12 @@ internal sealed class ProviderConnection : IDisposable
     {
         if (_ownsClient)
         {
-            _client.Dispose();
+            Client.Dispose();
         }
     }
+
+    public static KvorumProviderException Translate(KvorumClientException failure, Bytes key) =>
+        new($"Kvorum key {Show(key)}: {failure.Message}", failure.IsSafeToRetry);
 
     /// <summary>A key for a message.</summary>
     public static string Show(Bytes key) => key.ToString() is { Length: > KeyCharactersShown } text
@@ -112,7 +116,7 @@ internal sealed class ProviderConnection : IDisposable
         }
         catch (KvorumClientException e)
         {
-            throw new KvorumProviderException($"Kvorum key {Show(key)}: {e.Message}", e.IsSafeToRetry);
+            throw Translate(e, key);
         }
     }
 
@@ -122,7 +126,7 @@ internal sealed class ProviderConnection : IDisposable
         {
             try
             {
-                return await _client.ScanAsync(range, cancel: cancel).ToListAsync(cancel).ConfigureAwait(false);
+                return await Client.ScanAsync(range, cancel: cancel).ToListAsync(cancel).ConfigureAwait(false);
             }
             catch (KvorumCompactedException) when (attempt < ScanAttemptsMax)
             {

@@ -16,7 +16,7 @@ internal sealed class ProviderSettings(IConfigurationSection section, IServicePr
     {
         try
         {
-            return new KvorumClientOptions { Endpoints = KvorumClientOptions.ParseEndpoints(text) };
+            return KvorumClientOptions.Parse(text);
         }
         catch (ArgumentException e)
         {

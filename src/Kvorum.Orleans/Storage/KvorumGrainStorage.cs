@@ -24,6 +24,7 @@ internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<
     private readonly string _name;
     private readonly IActivatorProvider _activators;
     private readonly ProviderConnection _connection;
+    private readonly WriteBatcher _writes;
     private readonly KeyPath _states;
 
     public KvorumGrainStorage(IServiceProvider services, KvorumStorageOptions options, string name)
@@ -32,6 +33,7 @@ internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<
         _name = name;
         _activators = services.GetRequiredService<IActivatorProvider>();
         _connection = new ProviderConnection(services, options, name);
+        _writes = new WriteBatcher(_connection.Client);
         _states = _connection.Root.Append("state");
     }
 
@@ -54,16 +56,6 @@ internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<
     {
         var key = KeyOf(stateName, grainId);
         var value = _options.GrainStorageSerializer.Serialize(grainState.State).ToMemory();
-        var limit = _options.RequestBytesMax - (2 * key.Length) - EnvelopeBytes;
-        if (value.Length > limit)
-        {
-            throw new KvorumProviderException(
-                $"The state {ProviderConnection.Show(key)} is too large: expected at most {Math.Max(limit, 0)} bytes, "
-                + $"found {value.Length}; nothing was changed. The limit is RequestBytesMax "
-                + $"({_options.RequestBytesMax}) less the key; raise it together with the nodes' --max-request-bytes.",
-                isSafeToRetry: true);
-        }
-
         grainState.ETag = await ChangeAsync(key, grainState.ETag, value, cancellationToken).ConfigureAwait(false);
         grainState.RecordExists = true;
     }
@@ -96,18 +88,40 @@ internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<
     /// <summary>Writes a value, or deletes the key for null, and returns the new ETag.</summary>
     private async Task<string?> ChangeAsync(Bytes key, string? eTag, Bytes? value, CancellationToken cancel)
     {
+        var valueBytes = value?.Length ?? 0;
+        var requestBytes = valueBytes + (2 * key.Length) + EnvelopeBytes;
+        if (requestBytes > _options.RequestBytesMax)
+        {
+            throw TooLarge(key, valueBytes, requestBytes, $"RequestBytesMax is {_options.RequestBytesMax}");
+        }
+
         var change = new Transaction()
             .If(ETags.Matches(key, eTag))
             .Then(value is { } bytes ? Step.Put(key, bytes) : Step.Delete(key));
-        var result = await _connection.CommitAsync(key, change, cancel).ConfigureAwait(false);
-        if (!result.Succeeded)
+        try
         {
-            throw new InconsistentStateException(
-                $"The state {ProviderConnection.Show(key)} of provider '{_name}' changed after it was read; "
-                + "nothing was written.",
-                storedEtag: "unknown", currentEtag: eTag);
+            var result = await _writes.CommitAsync(key, change, requestBytes, cancel).ConfigureAwait(false);
+            return !result.Succeeded ? throw Conflict(key, eTag) : value is null ? null : ETags.Of(result.Revision);
         }
-
-        return value is null ? null : ETags.Of(result.Revision);
+        catch (KvorumRefusedException e) when (e.Message.Contains("is too large", StringComparison.Ordinal))
+        {
+            // As in etcd, a node's refusal does not name its limit.
+            var limit = $"the node accepts less than RequestBytesMax ({_options.RequestBytesMax})";
+            throw TooLarge(key, valueBytes, requestBytes, limit);
+        }
+        catch (KvorumClientException e)
+        {
+            throw ProviderConnection.Translate(e, key);
+        }
     }
+
+    private InconsistentStateException Conflict(Bytes key, string? eTag) => new(
+        $"The state {ProviderConnection.Show(key)} of provider '{_name}' has another ETag; nothing was written.",
+        storedEtag: "unknown", currentEtag: eTag);
+
+    private static KvorumProviderException TooLarge(Bytes key, int valueBytes, int requestBytes, string limit) => new(
+        $"The state {ProviderConnection.Show(key)} is too large: it has {valueBytes} bytes, {requestBytes} with its "
+        + $"key, and {limit}. Nothing was changed. Split the state, or raise the nodes' --max-request-bytes and set "
+        + "RequestBytesMax to the same value.",
+        isSafeToRetry: true);
 }

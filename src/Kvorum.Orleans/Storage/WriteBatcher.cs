@@ -1,0 +1,127 @@
+using System.Diagnostics;
+using Kvorum.Client;
+
+namespace Kvorum.Orleans;
+
+/// <summary>
+/// Sends concurrent writes as one request of nested transactions, each of which succeeds or fails by itself. A request
+/// costs client and node far more than a write in it. There is no timer: writes collect only while others are in
+/// flight, and at most one batch waits.
+/// </summary>
+internal sealed class WriteBatcher(KvorumClient client)
+{
+    private const int InFlightMax = 2;
+
+    /// <summary>Half of a node's default <c>--max-txn-ops</c>, which the nested transactions share.</summary>
+    private const int BatchWritesMax = 64;
+    private const int BatchBytesMax = 128 * 1024;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<Bytes, Write> _waiting = [];
+    private int _waitingBytes;
+    private int _inFlight;
+
+    /// <summary>Commits a transaction that changes only <paramref name="key"/>.</summary>
+    /// <param name="bytes">The transaction's size.</param>
+    public Task<TransactionResult> CommitAsync(Bytes key, Transaction change, int bytes, CancellationToken cancel)
+    {
+        cancel.ThrowIfCancellationRequested();
+
+        // A request belongs to one trace, so a sampled write needs its own.
+        var isAlone = Activity.Current is { Recorded: true } || bytes > BatchBytesMax;
+        return !isAlone && TryAdd(key, change, bytes) is { } added
+            ? added.WaitAsync(cancel)
+            : client.CommitAsync(change, cancel: cancel);
+    }
+
+    /// <returns>Null if the key is in the batch already: a transaction may write a key once.</returns>
+    private Task<TransactionResult>? TryAdd(Bytes key, Transaction change, int bytes)
+    {
+        var write = new Write(change);
+        Write[] batch;
+        lock (_lock)
+        {
+            if (!_waiting.TryAdd(key, write))
+            {
+                return null;
+            }
+
+            _waitingBytes += bytes;
+            batch = Take();
+        }
+
+        Send(batch);
+        return write.Task;
+    }
+
+    /// <summary>The waiting writes if they are due, else none. Needs the lock.</summary>
+    private Write[] Take()
+    {
+        var isFull = _waiting.Count >= BatchWritesMax || _waitingBytes >= BatchBytesMax;
+        if (_waiting.Count == 0 || (_inFlight >= InFlightMax && !isFull))
+        {
+            return [];
+        }
+
+        Write[] batch = [.. _waiting.Values];
+        _waiting.Clear();
+        _waitingBytes = 0;
+        _inFlight++;
+        return batch;
+    }
+
+    private void Send(Write[] batch)
+    {
+        if (batch.Length > 0)
+        {
+            _ = SendAsync(batch);
+        }
+    }
+
+    private async Task SendAsync(Write[] batch)
+    {
+        await CompleteAsync(batch).ConfigureAwait(false);
+        lock (_lock)
+        {
+            _inFlight--;
+            batch = Take();
+        }
+
+        Send(batch);
+    }
+
+    /// <summary>Gives every write its result or exception, and never throws.</summary>
+    private async Task CompleteAsync(Write[] batch)
+    {
+        try
+        {
+            if (batch is [var only])
+            {
+                only.SetResult(await client.CommitAsync(only.Change).ConfigureAwait(false));
+                return;
+            }
+
+            var all = new Transaction().Then([.. batch.Select(write => Step.Run(write.Change))]);
+            var steps = (await client.CommitAsync(all).ConfigureAwait(false)).Steps;
+            for (var i = 0; i < batch.Length; i++)
+            {
+                batch[i].SetResult(steps[i].Inner ?? throw new UnreachableException("A nested result is missing."));
+            }
+        }
+        catch (KvorumRefusedException) when (batch.Length > 1)
+        {
+            // Nothing changed. The cause may be a single write, or a node's limit that only the batch exceeds.
+            await Task.WhenAll(batch.Select(write => CompleteAsync([write]))).ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            Array.ForEach(batch, write => write.TrySetException(e));
+        }
+    }
+
+    private sealed class Write(Transaction change)
+        : TaskCompletionSource<TransactionResult>(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public Transaction Change => change;
+    }
+}
