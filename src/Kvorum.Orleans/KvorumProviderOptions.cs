@@ -1,5 +1,4 @@
 using Kvorum.Client;
-using Orleans;
 using Orleans.Storage;
 
 namespace Kvorum.Orleans;

@@ -2,8 +2,6 @@ using Kvorum.Orleans;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
-using Orleans;
-using Orleans.Hosting;
 using Orleans.Providers;
 
 [assembly: RegisterProvider(ProviderSettings.ProviderType, "Clustering", "Silo", typeof(ClusteringBuilder))]

@@ -1,8 +1,6 @@
 using Kvorum.Client;
 using Microsoft.Extensions.Options;
-using Orleans;
 using Orleans.Configuration;
-using Orleans.Runtime;
 
 namespace Kvorum.Orleans;
 

@@ -1,6 +1,4 @@
 using Kvorum.Client;
-using Orleans;
-using Orleans.Runtime;
 
 namespace Kvorum.Orleans;
 

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Net;
 using System.Text;
 using Kvorum.Client;
-using Orleans.Runtime;
 
 namespace Kvorum.Orleans;
 

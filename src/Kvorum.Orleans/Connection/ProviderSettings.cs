@@ -1,7 +1,6 @@
 using Kvorum.Client;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Runtime;
 using Orleans.Storage;
 
 namespace Kvorum.Orleans;

@@ -1,5 +1,3 @@
-using Orleans;
-
 namespace Kvorum.Orleans;
 
 /// <summary>Fails startup on wrong options. Creating a connection checks them and sends nothing.</summary>

@@ -2,8 +2,6 @@ using System.Globalization;
 using System.Text;
 using Kvorum.Client;
 using Microsoft.Extensions.Options;
-using Orleans;
-using Orleans.Runtime;
 
 namespace Kvorum.Orleans;
 
