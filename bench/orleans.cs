@@ -60,7 +60,8 @@ try
     }
 
     var ratio = 0.0;
-    Console.WriteLine("| Callers | Store | Writes/s | Range | p50 | p99 |\n|---:|---|---:|---:|---:|---:|");
+    Console.WriteLine("| Callers | Store | Writes/s | Range | p50 | p99 | CPU per write |");
+    Console.WriteLine("|---:|---|---:|---:|---:|---:|---:|");
     foreach (var callers in (int[])[1, CallersMax])
     {
         var turns = stores.Select(_ => new List<Turn>()).ToArray();
@@ -144,9 +145,13 @@ static int[] FreePorts(int count)
     return free;
 }
 
-static async Task<Turn> RunAsync(ICounter[] grains, TimeSpan duration)
+// Of the silo and all servers, of which only one store is busy.
+double CpuMicroseconds() => Environment.CpuUsage.TotalTime.TotalMicroseconds
+    + processes.Sum(server => server.TotalProcessorTime.TotalMicroseconds);
+
+async Task<Turn> RunAsync(ICounter[] grains, TimeSpan duration)
 {
-    var clock = Stopwatch.StartNew();
+    var (cpuBefore, clock) = (CpuMicroseconds(), Stopwatch.StartNew());
     var byCaller = await Task.WhenAll(grains.Select(async grain =>
     {
         var latencies = new List<double>();
@@ -158,9 +163,10 @@ static async Task<Turn> RunAsync(ICounter[] grains, TimeSpan duration)
 
         return latencies;
     }));
-    var seconds = clock.Elapsed.TotalSeconds;
+    var (seconds, cpu) = (clock.Elapsed.TotalSeconds, CpuMicroseconds() - cpuBefore);
     var all = byCaller.SelectMany(latencies => latencies).Order().ToArray();
-    return new Turn(all.Length, all.Length / seconds, all[all.Length / 2], all[(int)(all.Length * 0.99)]);
+    return new Turn(
+        all.Length, all.Length / seconds, all[all.Length / 2], all[(int)(all.Length * 0.99)], cpu / all.Length);
 }
 
 static double Report(int callers, string store, List<Turn> turns)
@@ -168,11 +174,11 @@ static double Report(int callers, string store, List<Turn> turns)
     var sorted = turns.OrderBy(turn => turn.Rate).ToArray();
     var median = sorted[sorted.Length / 2];
     Console.WriteLine($"| {callers} | {store} | {median.Rate:N0} | {sorted[0].Rate:N0}–{sorted[^1].Rate:N0} "
-        + $"| {median.P50:F2} ms | {median.P99:F2} ms |");
+        + $"| {median.P50:F2} ms | {median.P99:F2} ms | {median.Cpu:N0} µs |");
     return median.Rate;
 }
 
-internal sealed record Turn(int Count, double Rate, double P50, double P99);
+internal sealed record Turn(int Count, double Rate, double P50, double P99, double Cpu);
 
 internal interface ICounter : IGrainWithIntegerKey
 {
@@ -181,10 +187,13 @@ internal interface ICounter : IGrainWithIntegerKey
     Task<long> ReadAsync();
 }
 
+[GenerateSerializer]
 internal sealed class CounterState
 {
+    [Id(0)]
     public long Count { get; set; }
 
+    [Id(1)]
     public string Text { get; set; } = new('x', 200);
 }
 
