@@ -22,7 +22,9 @@ internal static class ApiSurface
     public static string Of(Assembly assembly)
     {
         var text = new StringBuilder();
-        foreach (var type in assembly.GetExportedTypes().OrderBy(NameOf, StringComparer.Ordinal))
+        var written = assembly.GetExportedTypes()
+            .Where(type => type.Namespace?.Split('.')[0] != "OrleansCodeGen"); // Orleans' generated serializers.
+        foreach (var type in written.OrderBy(NameOf, StringComparer.Ordinal))
         {
             text.Append(Declaration(type)).Append('\n');
             var members = type.IsEnum
