@@ -10,7 +10,8 @@
 //
 // Needs 'redis-server' in the PATH. 64 callers acquire and release in a loop, with each provider's default options. The
 // stores take turns, after one round that warms up. Redis's waiters sleep for 10 to 800 ms between attempts while the
-// last holder acquires again, so the table also gives the longest wait.
+// last holder acquires again, so the table also gives the longest wait. Redis takes two write commands per acquisition;
+// Kvorum's write transactions are counted by revision.
 using System.Diagnostics;
 using System.Globalization;
 using System.Net;
@@ -45,11 +46,11 @@ try
         ("1 node", await StartKvorumAsync(1)),
         ("3 nodes", await StartKvorumAsync(3)),
     ];
-    Console.WriteLine($"| {Callers} callers | store | acquisitions/s, median (range) | longest wait |");
-    Console.WriteLine("| --- | --- | ---: | ---: |");
+    Console.WriteLine($"| {Callers} callers | store | acquisitions/s, median (range) | longest wait | transactions each |");
+    Console.WriteLine("| --- | --- | ---: | ---: | ---: |");
     foreach (var (locks, clients) in ((int, int)[])[(Callers, 1), (1, 1), (1, ClientsMax)])
     {
-        var turns = stores.Select(_ => new List<(double Rate, double WaitMs)>()).ToArray();
+        var turns = stores.Select(_ => new List<(double Rate, double WaitMs, double? Writes)>()).ToArray();
         for (var round = 0; round <= rounds; round++)
         {
             foreach (var (index, store) in stores.Index())
@@ -63,7 +64,7 @@ try
             var rates = all[1..].Select(one => one.Rate).Order().ToList();
             Console.WriteLine(
                 $"| {locks} lock(s), {clients} client(s) | {store.Name} | {rates[rates.Count / 2]:N0} "
-                + $"({rates[0]:N0} to {rates[^1]:N0}) | {all[1..].Max(one => one.WaitMs):N0} ms |");
+                + $"({rates[0]:N0} to {rates[^1]:N0}) | {all[1..].Max(one => one.WaitMs):N0} ms | {all[^1].Writes:N2} |");
         }
     }
 
@@ -120,9 +121,10 @@ async Task<IDistributedLockProvider[]> StartKvorumAsync(int count)
 }
 
 // A wait that lasts until the end of the turn counts with its length so far.
-async Task<(double Rate, double WaitMs)> TurnAsync(IDistributedLockProvider[] clients, int locks)
+async Task<(double Rate, double WaitMs, double? Writes)> TurnAsync(IDistributedLockProvider[] clients, int locks)
 {
     var inside = new int[locks];
+    var firstRevision = await RevisionAsync(clients[0]);
     var clock = Stopwatch.StartNew();
     var callers = await Task.WhenAll(Enumerable.Range(0, Callers).Select(caller => Task.Run(async () =>
     {
@@ -144,5 +146,13 @@ async Task<(double Rate, double WaitMs)> TurnAsync(IDistributedLockProvider[] cl
 
         return (count, longest);
     })));
-    return (callers.Sum(one => one.count) / turn.TotalSeconds, callers.Max(one => one.longest).TotalMilliseconds);
+    double total = callers.Sum(one => one.count);
+    var writes = await RevisionAsync(clients[0]) - firstRevision;
+    return (total / turn.TotalSeconds, callers.Max(one => one.longest).TotalMilliseconds, writes / total);
+}
+
+static async Task<long?> RevisionAsync(IDistributedLockProvider client)
+{
+    await using var held = await client.AcquireLockAsync("revision");
+    return (held as KvorumDistributedLockHandle)?.FencingToken;
 }

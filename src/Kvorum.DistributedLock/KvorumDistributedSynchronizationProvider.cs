@@ -12,6 +12,7 @@ namespace Kvorum.Client;
 /// While the cluster is unavailable, an acquisition retries until its timeout has passed and its last request has
 /// failed, and then throws <see cref="KvorumUnavailableException"/>. A missing permission or a full store throws
 /// <see cref="KvorumRefusedException"/> at once. In both cases nothing is held, and it is safe to retry.
+/// A cancelled or timed-out caller first removes its key, which can take the client's timeout during an outage.
 /// </para>
 /// </remarks>
 /// <param name="client">Must stay open while locks are held.</param>

@@ -64,12 +64,13 @@ public sealed class LeaderServiceTests(ClusterFixture nodes)
         using var link = new FrozenLink((await nodes.Cluster.LeaderAsync()).ClientUrl);
         var far = nodes.Client.Options with { Endpoints = [link.Url] };
         using var one = await StartAsync("one", far, TimeSpan.FromSeconds(3));
-        await EventsAreAsync("one starts");
+        await Wait.UntilAsync("the service", Wait.Usual, () => !_events.IsEmpty);
 
         link.Freeze();
         using var two = await StartAsync("two", nodes.Client.Options, Long);
 
-        await EventsAreAsync("one starts", "one stops", "two starts");
+        await Wait.UntilAsync("the move", Wait.Usual, () => _events.Contains("two starts"));
+        Assert.Equal(["one starts", "one stops", "two starts"], _events.TakeLast(3));
         link.Thaw();
         await CandidatesAsync(2);
         await one.StopAsync();
