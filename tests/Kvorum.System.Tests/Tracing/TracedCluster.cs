@@ -46,6 +46,7 @@ public sealed class TracedCluster : IAsyncLifetime
 
         _provider = Sdk.CreateTracerProviderBuilder()
             .AddSource("Shop", "Kvorum.*")
+            .SetSampler(new ParentBasedSampler(new OwnTraces()))
             .ConfigureResource(resource => resource.AddService("shop"))
             .AddOtlpExporter(options =>
             {
@@ -63,5 +64,12 @@ public sealed class TracedCluster : IAsyncLifetime
         _provider?.Dispose();
         Cluster.Dispose();
         await Receiver.DisposeAsync();
+    }
+
+    /// <summary>Other tests run in this process, and their calls could fill the export queue.</summary>
+    private sealed class OwnTraces : Sampler
+    {
+        public override SamplingResult ShouldSample(in SamplingParameters samplingParameters) =>
+            new(samplingParameters.Name is "checkout" or "LeaseKeepAlive");
     }
 }
