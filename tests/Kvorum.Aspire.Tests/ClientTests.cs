@@ -17,12 +17,12 @@ public sealed class ClientTests
     private const string Section = "Aspire:Kvorum:Client";
 
     [Fact]
-    public async Task A_cluster_that_is_down_at_start_is_unhealthy_and_then_serves_a_user_over_tls()
+    public async Task A_cluster_that_is_down_at_start_is_unhealthy_and_then_serves_a_user_over_mutual_tls()
     {
         using var directory = new TemporaryDirectory();
         var (certificate, key) = WriteCertificate(directory);
         var port = FreePorts.Block(2);
-        var secure = $"Endpoints=127.0.0.1:{port};CaCert={certificate}";
+        var secure = $"Endpoints=127.0.0.1:{port};CaCert={certificate};Cert={certificate};Key={key}";
         var builder = Builder(
             ("ConnectionStrings:kv", $"{secure};User=root;Password='se;cret';Timeout=60s"),
             ("ConnectionStrings:guest", $"{secure};Timeout=500ms"));
@@ -39,7 +39,7 @@ public sealed class ClientTests
         using var node = KvorumProcess.Start(
             "serve", "--exit-when-stdin-closes", "--data-dir", directory.At("data"), "--bcrypt-cost", "4",
             "--listen-client-urls", $"https://127.0.0.1:{port}", "--listen-peer-urls", $"http://127.0.0.1:{port + 1}",
-            "--cert-file", certificate, "--key-file", key);
+            "--cert-file", certificate, "--key-file", key, "--trusted-ca-file", certificate, "--client-cert-auth");
         await earlyPut;
         await client.Auth.AddUserAsync("root", "se;cret");
         await client.Auth.GrantRoleAsync("root", "root");

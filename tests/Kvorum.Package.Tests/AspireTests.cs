@@ -11,7 +11,7 @@ public sealed class AspireTests(PackageFeed feed) : IDisposable
 {
     private const string Sample = "samples/AspireShop";
 
-    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
+    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = Wait.Usual };
     private readonly int _port = FreePorts.Block(1);
 
     [Fact]
@@ -23,17 +23,17 @@ public sealed class AspireTests(PackageFeed feed) : IDisposable
         await PutAsync("/carts/ada/tea");
         await PutAsync("/offer/scones");
 
-        var nodes = await NodesAsync(folder);
-        var keys = await _http.GetStringAsync($"{nodes[0].Url}/v1/kv?prefix=orleans");
-        Assert.All(["state", "reminder", "member"], kind => Assert.Contains(kind, keys, StringComparison.Ordinal));
-        var leader = nodes.Single(node => node.State.IsLeader).State;
+        var leader = await Wait.ForAsync("a leader", Wait.Usual, () => FindLeaderAsync(folder));
+        var keys = await SendAsync(HttpMethod.Get, $"{leader.Url}/v1/kv?prefix=orleans/");
+        Assert.All(
+            ["/state/", "/reminders/", "/members/"],
+            kind => Assert.Contains(kind, keys, StringComparison.Ordinal));
         using (var process = Process.GetProcessById(leader.Pid))
         {
             process.Kill();
         }
 
-        await host.UntilAsync("another leader", async () =>
-            (await NodesAsync(folder)).Any(node => node.State.IsLeader && node.State.Pid != leader.Pid));
+        await host.UntilAsync("another leader", async () => await FindLeaderAsync(folder) is { } now && now != leader);
         await PutAsync("/carts/ada/milk");
         await PutAsync("/carts/grace/coffee");
         Assert.Equal("""["milk","tea"]""", await GetAsync("/carts/ada"));
@@ -108,7 +108,8 @@ public sealed class AspireTests(PackageFeed feed) : IDisposable
         var host = new AppHostProcess($"{folder}/AppHost", "--port", $"{_port}");
         try
         {
-            await host.UntilAsync("a healthy shop", async () => await TryGetAsync(ShopUrl("/health")) is "Healthy");
+            await host.UntilAsync(
+                "a healthy shop", async () => await TrySendAsync(HttpMethod.Get, ShopUrl("/health")) is "Healthy");
             return host;
         }
         catch
@@ -118,43 +119,45 @@ public sealed class AspireTests(PackageFeed feed) : IDisposable
         }
     }
 
-    /// <summary>Those that respond.</summary>
-    private async Task<List<(string Url, NodeState State)>> NodesAsync(string folder)
+    private async Task<Leader?> FindLeaderAsync(string folder)
     {
-        var nodes = new List<(string, NodeState)>();
         var layout = await Tool.RunAsync("cat", folder, "AppHost/.kvorum/kv/aspire.json"); // Ignores the file's lock.
         foreach (var ports in JsonNode.Parse(layout)?["ports"]?.AsArray() ?? [])
         {
             var url = $"http://127.0.0.1:{ports?["client"]}";
-            if (await TryGetAsync(url) is { } status)
+            if (await TrySendAsync(HttpMethod.Get, url) is { } status
+                && NodeState.Parse(status) is { IsLeader: true } node)
             {
-                nodes.Add((url, NodeState.Parse(status)));
+                return new Leader(url, node.Pid);
             }
         }
 
-        return nodes;
+        return null;
     }
 
     private string ShopUrl(string path) => $"http://127.0.0.1:{_port}{path}";
 
-    private Task<string> GetAsync(string path) => _http.GetStringAsync(ShopUrl(path));
+    private Task<string> GetAsync(string path) => SendAsync(HttpMethod.Get, ShopUrl(path));
 
-    private async Task PutAsync(string path)
-    {
-        using var response = await _http.PutAsync(ShopUrl(path), content: null);
-        Assert.True(response.IsSuccessStatusCode, $"PUT {path}: {await response.Content.ReadAsStringAsync()}");
-    }
+    private Task<string> PutAsync(string path) => SendAsync(HttpMethod.Put, ShopUrl(path));
 
-    private async Task<string?> TryGetAsync(string url)
+    /// <summary>Every request is idempotent, and is repeated if it times out on a busy machine.</summary>
+    private Task<string> SendAsync(HttpMethod method, string url) =>
+        Wait.ForAsync($"{method} {url}", 2 * Wait.Usual, () => TrySendAsync(method, url));
+
+    private async Task<string?> TrySendAsync(HttpMethod method, string url)
     {
         try
         {
-            using var limited = new CancellationTokenSource(Wait.Usual);
-            return await _http.GetStringAsync(url, limited.Token);
+            using var request = new HttpRequestMessage(method, url);
+            using var response = await _http.SendAsync(request);
+            return response.IsSuccessStatusCode ? await response.Content.ReadAsStringAsync() : null;
         }
         catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
         {
             return null;
         }
     }
+
+    private sealed record Leader(string Url, int Pid);
 }

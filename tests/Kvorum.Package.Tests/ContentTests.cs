@@ -59,6 +59,11 @@ public sealed class ContentTests(PackageFeed feed)
             Manifest("Kvorum.Client", "dependency").Select(dependency => (string?)dependency.Attribute("id")));
     }
 
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public void The_hosting_package_depends_only_on_aspire() => Assert.Equal(
+        "Aspire.Hosting", (string?)Assert.Single(Manifest("Kvorum.Aspire.Hosting", "dependency")).Attribute("id"));
+
     /// <summary>Every CI run also covers most of the client natively: the released program is built on it.</summary>
     [Fact]
     [Trait("Campaign", "long")]

@@ -66,6 +66,17 @@ public sealed partial class ExampleTests(PackageFeed feed)
         await Tool.DotnetAsync(folder, "build");
     }
 
+    [Theory]
+    [InlineData("builder.AddKvorum(\"kv\"")]
+    [InlineData("builder.AddKvorumClient(")]
+    [InlineData("UseKvorumClustering(")]
+    [InlineData("KvorumDistributedSynchronizationProvider(")]
+    [InlineData("PersistKeysToKvorum(")]
+    [InlineData("AddKvorumLeaderService<")]
+    [InlineData("AddSource(\"Kvorum.*\")")]
+    public void Every_integration_is_among_the_compiled_examples(string call) => Assert.Contains(
+        call, string.Concat(Repository.Examples("docs/guide/integrations.md")), StringComparison.Ordinal);
+
     /// <summary>
     /// Statements become a method; using directives go in front of it, types behind it, where a program has them as
     /// well.
