@@ -139,6 +139,18 @@ test('a user with one prefix sees only its keys, until the password changes', as
   await page.getByText('Your session has ended').waitFor();
 });
 
+test('a login form whose node has stopped responding logs in through another member', async () => {
+  process.kill(cluster.pids[0] as number, 'SIGSTOP');
+  try {
+    await logIn('root');
+    await page.getByText(/Connected through n[23]/).waitFor();
+  } finally {
+    process.kill(cluster.pids[0] as number, 'SIGCONT');
+  }
+  await page.evaluate(() => sessionStorage.clear());
+  await page.reload();
+});
+
 test('the page continues through another member in the same view, even with an invalid token', async () => {
   await logIn('root');
   await link('Lab').click();
@@ -146,8 +158,8 @@ test('the page continues through another member in the same view, even with an i
   // The page cannot notice the logout before its node dies.
   const expired = await token();
   process.kill(cluster.pids[0] as number, 'SIGSTOP');
-  await page.route('**/dashboard/info', async (route) => {
-    await until('the end of the token', async () => (await fetch(route.request().url().replace(url(''), url('', 1)), { headers: { Authorization: expired } })).status === 401);
+  await page.route('**/dashboard/stream', async (route) => {
+    await until('the end of the token', async () => (await fetch(route.request().url().replace('stream', 'info'), { headers: { Authorization: expired } })).status === 401);
     await route.continue().catch(() => {});
   });
   await until('the logout', async () => [200, 204, 401].includes((await fetch(url('/v1/auth/logout', 1), { method: 'POST', headers: { Authorization: expired } })).status));

@@ -10,7 +10,11 @@ const nodes = Number(process.env.KVORUM_NODES ?? 5);
 const writes = Number(process.env.KVORUM_WRITES ?? 1000);
 const spanMs = 1000 * Number(process.env.KVORUM_SECONDS ?? 15);
 const warmUpMs = 5000;
-const rounds = 7;
+const rounds = Number(process.env.KVORUM_ROUNDS ?? 7);
+/** The numbers of open pages that are compared with none. */
+const pageCounts = (process.env.KVORUM_PAGES ?? '1,10').split(',').map(Number);
+/** A JIT-compiled program needs 20 s. */
+const compileMs = 1000 * Number(process.env.KVORUM_WARMUP ?? 20);
 
 interface Usage { at: number; script: number; page: number; all: number; heap: number }
 
@@ -87,10 +91,10 @@ const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 test('what open pages cost the node that serves them, and the others', async () => {
   const cluster = await startCluster(nodes);
   const load = write(cluster.urls.at(-1) as string);
-  const counts = [0, 1, 10];
+  const counts = [0, ...pageCounts];
   const shares = counts.map(() => ({ own: [] as number[], others: [] as number[] }));
   try {
-    await pause(4 * warmUpMs); // Until what is called often is compiled well.
+    await pause(compileMs);
     // By turns, so that whatever else the machine does meets all of them.
     for (let round = 0; round < rounds; round++) {
       for (const [index, count] of counts.entries()) {
@@ -133,10 +137,14 @@ test('what each view costs the browser', async () => {
   }
 });
 
-test.each(['SIGKILL', 'SIGSTOP'] as const)('how long failover takes after %s, with login', async (signal) => {
+// The page's node is the leader, which is the worst case: an invalid token is rejected only after the election.
+test.each([
+  ['SIGKILL', 'valid'], ['SIGSTOP', 'valid'], ['SIGKILL', 'expired'], ['SIGSTOP', 'expired'],
+] as const)('failover after %s, with a token that is %s', async (signal, token) => {
   const [cluster, browser] = await Promise.all([startCluster(3), openBrowser()]);
   const [url, pid] = [cluster.urls[0] as string, cluster.pids[0] as number];
   try {
+    await until('n1 as leader', () => post(`${url}/v1/leader`, { to: 'n1' }));
     await until('the root user', () => post(`${url}/v3/auth/user/add`, { name: 'root', password: 'secret' }));
     await post(`${url}/v3/auth/user/grant`, { user: 'root', role: 'root' });
     await post(`${url}/v3/auth/enable`);
@@ -145,10 +153,16 @@ test.each(['SIGKILL', 'SIGSTOP'] as const)('how long failover takes after %s, wi
     await page.getByLabel('Password').fill('secret');
     await page.getByRole('button', { name: 'Log in' }).click();
     await page.getByText('Writes are available').waitFor();
+    if (token === 'expired') {
+      // The page must not learn of the logout from its own node.
+      const authorization = await page.evaluate(() => Object.values(sessionStorage).join());
+      await page.route(`${url}/**`, (route) => route.request().url().endsWith('/cluster') ? route.continue() : route.abort());
+      await fetch(`${url}/v1/auth/logout`, { method: 'POST', headers: { authorization } });
+    }
     const start = performance.now();
     process.kill(pid, signal);
     await page.waitForFunction(() => /^(?!Connecting).*Connected through/.test(document.querySelector('.verdict')?.textContent ?? ''));
-    console.log(`${signal}: events from another member after ${(performance.now() - start).toFixed(0)} ms`);
+    console.log(`${signal}, ${token} token: events from another member after ${(performance.now() - start).toFixed(0)} ms`);
   } finally {
     if (signal === 'SIGSTOP') process.kill(pid, 'SIGCONT');
     await browser.close();

@@ -1,6 +1,6 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { costOf, keep, openBrowser, openPage, startCluster, until, type Cluster } from './page';
+import { costOf, keep, openBrowser, openPage, post, startCluster, until, type Cluster } from './page';
 
 // The data view by hand, while another client writes the same keys at another node.
 
@@ -173,6 +173,29 @@ test('a page that nobody looks at for a minute lets go of all its streams, and g
   await look(false);
   await keys.getByText('2 keys at revision').waitFor();
   await page.getByRole('button', { name: 'Watching' }).waitFor();
+  expect(errors).toEqual([]);
+});
+
+test('a large folder is searched for a substring, and jumped through', async () => {
+  const names = Array.from({ length: 6000 }, (_, index) => `many/${index % 100 === 99 ? `${index}/Tea` : index}`.replace(/\d+/, (digits) => digits.padStart(4, '0')));
+  for (let at = 0; at < names.length; at += 120) {
+    const success = names.slice(at, at + 120).map((name) => ({ request_put: { key: btoa(name) } }));
+    await until('a batch of keys', () => post(`${cluster.urls[1]}/v3/kv/txn`, { success }));
+  }
+  const { page, errors } = await openPage(browser, `${cluster.urls[0]}/#/data/many%2F`);
+  const keys = page.getByRole('region', { name: 'Keys' });
+  await keys.getByLabel('Find keys by').selectOption('Contains');
+  await keys.getByRole('searchbox').fill('tea');
+  await keys.getByText('50 found in 5,099 keys').waitFor();
+  await keep(page, 'data-search');
+  await keys.getByRole('button', { name: 'Next page' }).click();
+  await keys.getByText('10 found in 901 keys').waitFor();
+  await keys.getByRole('link', { name: /^5099\/Tea/ }).click();
+  await panelOf(page, 'many/5099/Tea').waitFor();
+  await keys.getByLabel('Find keys by').selectOption('Jump to');
+  await keys.getByText('No keys from here on').waitFor();
+  await keys.getByRole('searchbox').fill('42');
+  await keys.getByRole('listitem').first().getByText('4200').waitFor();
   expect(errors).toEqual([]);
 });
 

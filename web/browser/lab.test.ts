@@ -36,6 +36,7 @@ async function drag(page: Page, name: string, to: string): Promise<void> {
     if (!box) throw new Error(`Expected to see ${selector}.`);
     return [box.x + box.width / 2, box.y + box.height / 2] as const;
   };
+  await page.locator('.stage:not(.moving)').waitFor();
   await page.mouse.move(...await middle(`[data-node="${name}"] .body`));
   await page.mouse.down();
   await page.mouse.move(...await middle(to), { steps: 5 });
@@ -49,6 +50,7 @@ test('nodes are dragged apart; u takes back the last step, h heals', async () =>
   await drag(page, 'n5', '.island.free rect');
   await faults.getByText('Faults (1)').waitFor();
   await until('n5 alone', async () => (await groups()).join() === 'n1 n2 n3 n4 | n5');
+  await page.getByText('No majority 1 of 5').waitFor();
   await drag(page, 'n4', '[data-node="n5"] .body');
   await until('n4 beside it', async () => (await groups()).join() === 'n1 n2 n3 | n4 n5');
   await page.getByText('No majority 2 of 5').waitFor();
@@ -61,6 +63,7 @@ test('nodes are dragged apart; u takes back the last step, h heals', async () =>
   await faults.getByText('No injected faults').waitFor();
   expect(await groups()).toEqual([]);
 
+  await page.getByText('No majority').waitFor({ state: 'detached' });
   await drag(page, 'n2', '.island.free rect');
   await faults.getByText('Faults (1)').waitFor();
   await page.keyboard.press('h');

@@ -77,6 +77,7 @@ export async function openPage(
 
 export async function keep(page: Page, name: string): Promise<void> {
   mkdirSync(shots, { recursive: true });
+  await page.locator('.stage.moving').waitFor({ state: 'detached' });
   await page.screenshot({ path: join(shots, `${name}.png`), animations: 'disabled' });
 }
 

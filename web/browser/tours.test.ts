@@ -51,6 +51,7 @@ afterAll(async () => {
 const url = (path: string) => `${cluster.urls[0]}${path}`;
 const json = async <T>(address: string) => await (await fetch(address, { headers: { Accept: 'application/json' }, signal: AbortSignal.timeout(2000) })).json() as T;
 const lab = () => json<{ nodes: { name: string; url: string }[]; faults: unknown[] }>(url('/lab/status'));
+const members = async () => (await json<{ members: unknown[] }>(url('/v1/members'))).members.length;
 const voters = async () => (await json<{ members: { kind: string }[] }>(url('/v1/members'))).members.filter((one) => one.kind === 'voter').length;
 const stored = async ({ leader }: Seen, key: string) =>
   (await fetch(`${(await lab()).nodes.find((node) => node.name === leader?.id)?.url}/v1/kv/${encodeURIComponent(key)}`)).text();
@@ -203,4 +204,15 @@ test.each(tours)('$id can be finished after a reload and a heal in the middle', 
     await button(page, at === tour.steps.length - 1 ? 'Finish' : 'Next').click();
   }
   await page.getByRole('heading', { name: 'Summary' }).waitFor();
+  await button(page, 'Close').click();
+  await until('the original members', async () => await members() === 5);
+});
+
+test.each(['a reload', 'leaving'])('%s while a node is still joining does not leave it behind', async (exit) => {
+  const { page } = await openPage(browser, url('/#/lab/tour/membership/1'));
+  await button(page, 'Start a node that joins').click();
+  await page.waitForFunction(() => sessionStorage.length > 0);
+  await (exit === 'leaving' ? page.keyboard.press('Escape') : page.reload());
+  await page.waitForFunction(() => sessionStorage.length === 0);
+  expect(await members()).toBe(5);
 });

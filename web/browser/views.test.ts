@@ -111,9 +111,10 @@ test('a recording that was saved is opened again, and nothing of it is lost', as
   await page.getByRole('list', { name: 'Events' }).waitFor();
   const save = async () => {
     const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Save', exact: true }).click()]);
-    return { name: file.suggestedFilename(), mimeType: 'application/jsonl', buffer: readFileSync(await file.path()) };
+    return { name: file.suggestedFilename(), mimeType: 'application/gzip', buffer: readFileSync(await file.path()) };
   };
   const saved = await save();
+  expect(saved.name).toMatch(/^kvorum-.*\.jsonl\.gz$/);
   const leader = await until('a leader', leaderOf) as string;
   await page.getByLabel('A recording').setInputFiles(saved);
   await page.getByText('a recording of a cluster').waitFor();

@@ -1,6 +1,6 @@
 import { batch, signal } from '@preact/signals';
 import { addressOf } from './clusters/list';
-import { askAs, askJson, hasStatus, homeUrl, rootUrl } from './node';
+import { askAs, hasStatus, homeUrl, rootUrl } from './node';
 
 export interface Info {
   node: string;
@@ -31,7 +31,7 @@ export async function failOver(): Promise<boolean> {
 async function findMember(): Promise<boolean> {
   const known = info.peek();
   if (!known) return false;
-  const isGone = await askJson('dashboard/info', { timeout: ownTimeout }).then(() => false, (error) => hasStatus(error, 0, 502, 503, 504));
+  const isGone = await askAs(null, 'dashboard/cluster', { timeout: ownTimeout }).then(() => false, (error) => hasStatus(error, 0, 502, 503, 504));
   if (!isGone) return false;
   const urls = new Set([homeUrl, ...(known.failover ?? []).flatMap((url) => addressOf(url) ?? [])]);
   urls.delete(rootUrl.peek());
@@ -40,13 +40,10 @@ async function findMember(): Promise<boolean> {
   return member !== null;
 }
 
+/** Sends no credentials: a member can reject an expired token only after it has heard from a leader. */
 async function probe(url: string, known: Info): Promise<[string, Info]> {
-  const request = { root: url, timeout: memberTimeout };
-  // A member that rejects the token still names its cluster. The page logs in there only after the switch.
-  const found = await askJson<Info>('dashboard/info', request).catch(async (error) => {
-    if (!hasStatus(error, 401)) throw error;
-    return { ...known, ...await (await askAs(null, 'dashboard/cluster', request)).json() as Pick<Info, 'node' | 'cluster'> };
-  });
+  const response = await askAs(null, 'dashboard/cluster', { root: url, timeout: memberTimeout });
+  const found = await response.json() as Pick<Info, 'node' | 'cluster'>;
   if (found.cluster !== known.cluster) throw new Error(`${url} belongs to another cluster.`);
-  return [url, found];
+  return [url, { ...known, ...found }];
 }

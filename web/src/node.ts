@@ -37,7 +37,7 @@ export interface Request {
   /** Milliseconds; Infinity for a stream. */
   timeout?: number;
   signal?: AbortSignal;
-  /** The URL of another node than the one in use. Its 401 neither ends the session nor starts a login there. */
+  /** The URL of another node than the one in use, for `askAs`. */
   root?: string;
   /** Lets the request outlive the page. */
   keepalive?: boolean;
@@ -67,7 +67,7 @@ export async function ask(path: string, request: Request = {}): Promise<Response
     return await askAs(header, path, request);
   } catch (error) {
     // An unauthenticated request had no effect, so it is safe to repeat.
-    if (!hasStatus(error, 401) || request.root || !credentials || !await credentials.renew(header)) throw error;
+    if (!hasStatus(error, 401) || !credentials || !await credentials.renew(header)) throw error;
     return askAs(credentials.header(), path, request);
   }
 }

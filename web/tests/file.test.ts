@@ -1,5 +1,6 @@
+import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { NoRecording, readRecording, writeRecording } from '../src/recording/file';
+import { NoRecording, packRecording, readFile, readRecording, writeRecording } from '../src/recording/file';
 import { readLine, type RecordedEvent } from '../src/recording/format';
 
 const header = '{"kvorum":"recording","version":1,"source":"simulator","title":"seed 7"}\n';
@@ -54,6 +55,32 @@ describe('a file', () => {
   test.each([['', 'nothing'], ['{"a":1}\n', '“{"a":1}”'], ['\u0000PNG'.repeat(9), 'PNG']])('that is something else is refused in words: %j', async (text, found) => {
     await expect(read(text)).rejects.toThrow(NoRecording);
     await expect(read(text)).rejects.toThrow(found);
+  });
+});
+
+describe('a saved file', () => {
+  const events = Array.from({ length: 5000 }, (_, i) => readLine(`{"t":${i},"n":"n1","i":${i},"k":"note","text":"entry ${i}"}`) as RecordedEvent);
+  const pack = () => packRecording(events, { version: 1, source: 'cluster', title: '' });
+
+  test('is compressed, and read like an uncompressed one', async () => {
+    const [packed, plain] = [await pack(), new Blob(writeRecording(events, { version: 1, source: 'cluster', title: '' }))];
+    expect(packed.size).toBeLessThan(plain.size / 5);
+    await Promise.all([packed, plain].map(async (file) => {
+      const all: RecordedEvent[] = [];
+      expect((await readFile(file, (part) => all.push(...part))).problems).toEqual([]);
+      expect(all).toEqual(events);
+    }));
+  });
+
+  test('that is truncated is shown as far as it goes, and says so', async () => {
+    const packed = await pack();
+    const { problems } = await readFile(packed.slice(0, packed.size >> 1), () => {});
+    expect(problems).toEqual([expect.stringMatching(/^The recording is truncated or damaged\. Its first \d+ lines are shown\.$/)]);
+    await expect(readFile(packed.slice(0, 12), () => {})).rejects.toThrow('truncated or damaged');
+  });
+
+  test('is not confused with another compressed file', async () => {
+    await expect(readFile(new Blob([gzipSync('<html>')]), () => {})).rejects.toThrow('not a recording');
   });
 });
 

@@ -5,7 +5,7 @@ import type { RecordedEvent } from '../src/recording/format';
 import { Recording } from '../src/recording/recording';
 import { duration } from '../src/recording/words';
 import { Flights } from '../src/views/cluster/flight';
-import { ringLayout } from '../src/views/cluster/layout';
+import { between, ringLayout } from '../src/views/cluster/layout';
 import { logWindow, newestIndex } from '../src/views/cluster/logWindow';
 import { electionIn } from '../src/views/cluster/election';
 
@@ -116,4 +116,12 @@ describe('an election that is shown slowly', () => {
     expect(electionIn(events, 80, 99)).toBeNull();
     expect(electionIn(events, 100, 101)).toBeNull();
   });
+});
+
+test('nodes move to a new layout gradually, except new and dragged ones', () => {
+  const from = ringLayout(['n1', 'n2', 'n3'], 800, 400);
+  const to = { ...ringLayout(['n1', 'n2', 'n3', 'n4'], 800, 400), dragged: 'n3' };
+  const { places } = between(from, to, 0.5);
+  expect(places.get('n2')?.y).toBeCloseTo(((from.places.get('n2')?.y ?? NaN) + (to.places.get('n2')?.y ?? NaN)) / 2);
+  expect([places.get('n3'), places.get('n4')]).toEqual([to.places.get('n3'), to.places.get('n4')]);
 });

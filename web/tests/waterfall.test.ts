@@ -14,9 +14,20 @@ test('a forwarded write is timed from proposal to response on the node that rece
     timing('n3', { proposed: -4, synced: 26, committed: 22, done: 24 }),
   ], 7, 2, members);
   expect(waterfall?.summary).toBe('This write took 28.0 ms on n3, from proposal to response. The commit waited for the disk of n2.');
-  expect(waterfall?.rows.map((row) => row.label)).toEqual(['Client → n3 → n1', 'n1 (leader)', 'n2', 'n3', 'Majority', 'Response from n3']);
+  expect(waterfall?.rows.map((row) => row.label)).toEqual(['Client → n3', 'n3 → n1', 'n1 (leader)', 'n2', 'n3', 'Majority', 'Response from n3']);
   expect(waterfall?.rows.find((row) => row.isCritical)?.bars.map((bar) => [bar.from, bar.to])).toEqual([[0, 1], [1, 21], [21, 22]]);
-  expect([waterfall?.rows[0]?.bars[0]?.from, waterfall?.rows.at(-1)?.bars[0]?.to]).toEqual([-2, 26]);
+  expect([waterfall?.rows[1]?.bars[0]?.from, waterfall?.rows.at(-1)?.bars[0]?.to]).toEqual([-2, 26]);
+});
+
+test('a timed request adds its wait before the proposal, and its response', () => {
+  const waterfall = waterfallOf([
+    timing('n3', { arrived: -3, responded: 29 }),
+    timing('n1', { via: 'n3', synced: 1, acks: { n2: 22, n3: 30 }, committed: 22, done: 23 }),
+    timing('n3', { proposed: -4, synced: 26, committed: 22, done: 24 }),
+  ], 7, 2, members);
+  expect(waterfall?.summary).toMatch(/^This write took 32.0 ms on n3, from arrival to response\./);
+  expect(waterfall?.rows[0]).toMatchObject({ text: 'read, checked and queued in 3.0 ms', bars: [{ from: -5, to: -2 }] });
+  expect([waterfall?.from, waterfall?.rows.at(-1)?.bars[0]?.to]).toEqual([-5, 27]);
 });
 
 test('it names the copy that completed the majority', () => {

@@ -1,5 +1,6 @@
 import { computed, signal } from '@preact/signals';
-import { askAs, hasStatus, nodeUrl, Refusal, reload, setCredentials } from '../node';
+import { failOver } from '../failover';
+import { askAs, hasStatus, nodeUrl, Refusal, reload, rootUrl, setCredentials } from '../node';
 
 // There are no cookies, so a browser never attaches credentials to another site's requests. The token is kept for the
 // tab; the password stays in memory, to renew the token and to authenticate when no quorum can issue one.
@@ -45,6 +46,8 @@ export function startSession(): void {
     // Storage is disabled.
   }
   setCredentials({ header: () => header.peek(), renew });
+  // A login that waits for a dead node must not hold up the one at its successor.
+  rootUrl.subscribe(() => { renewal = null; });
   void poll();
 }
 
@@ -67,6 +70,8 @@ export async function refreshIdentity(): Promise<void> {
 }
 
 export async function logIn(name: string, password: string): Promise<void> {
+  // No stream is open while the form is shown, so nothing has noticed if the node has died.
+  await failOver();
   const granted = await authenticate({ name, password });
   login = { name, password };
   keep(granted.header);

@@ -71,7 +71,7 @@ export async function addNode(by = owner): Promise<string> {
 
 /** Takes a member away; its process ends by itself. */
 export async function removeNode(name: string): Promise<void> {
-  await ask(`v1/members/${encodeURIComponent(name)}`, { method: 'DELETE', timeout: 30_000 });
+  await ask(`v1/members/${encodeURIComponent(name)}`, { method: 'DELETE', timeout: 30_000, keepalive: true });
 }
 
 export async function toNode(name: string, action: NodeAction, by = owner, seconds?: number): Promise<void> {

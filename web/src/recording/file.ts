@@ -2,6 +2,9 @@ import { readEvent, readHeader, versionMax, type Header, type RecordedEvent } fr
 
 /** A line that is longer than this is no event; reading ends there. */
 const lineCharactersMax = 4 * 1024 * 1024;
+/** Bounds the work for a small file that expands enormously. */
+const unpackedBytesMax = 2 ** 30;
+const gzipMagic = 0x1f8b;
 /** Events are handed on in parts of this size. */
 const partEvents = 100_000;
 
@@ -14,6 +17,35 @@ export interface Reading {
 
 /** Says why a file cannot be shown at all. */
 export class NoRecording extends Error {}
+
+/** Reads a recording file, compressed with gzip or not. `progress` gets the share of it that has been read. */
+export async function readFile(file: Blob, take: (events: RecordedEvent[]) => void, progress?: (share: number) => void): Promise<Reading> {
+  const isPacked = file.size >= 2 && new DataView(await file.slice(0, 2).arrayBuffer()).getUint16(0) === gzipMagic;
+  const bytes = file.stream().pipeThrough(counter((count) => progress?.(count / file.size)));
+  if (!isPacked) return readRecording(bytes, take);
+  let unpacked = 0;
+  const reading = await readRecording(bytes.pipeThrough(new DecompressionStream('gzip')).pipeThrough(counter((count) => {
+    unpacked = count;
+    if (count > unpackedBytesMax) throw new Error('Too large.');
+  })), take);
+  return unpacked > unpackedBytesMax ? { ...reading, problems: ['The file expands to more than 1 GiB. Only its beginning is shown.'] } : reading;
+}
+
+/** A file that `readFile` reads. */
+export function packRecording(events: Iterable<RecordedEvent>, header: Header): Promise<Blob> {
+  const packed = new Blob(writeRecording(events, header)).stream().pipeThrough(new CompressionStream('gzip'));
+  return new Response(packed, { headers: { 'Content-Type': 'application/gzip' } }).blob();
+}
+
+function counter(onCount: (bytes: number) => void): TransformStream<Uint8Array<ArrayBuffer>, Uint8Array<ArrayBuffer>> {
+  let count = 0;
+  return new TransformStream({
+    transform(part, controller) {
+      onCount(count += part.length);
+      controller.enqueue(part);
+    },
+  });
+}
 
 /** Reads a recording line by line; what is readable is handed on, the rest told in words. */
 export async function readRecording(
@@ -83,8 +115,9 @@ class Lines {
   }
 
   end(rest: string, wasCutOff: boolean): Reading {
+    if (wasCutOff && !this.header) throw new NoRecording('The recording is truncated or damaged: nothing in it can be read.');
     const problems: string[] = [];
-    let isTorn = wasCutOff;
+    let isTorn = false;
     if (rest.trim() !== '') {
       // A whole last line without its end is as good as any.
       const before = this.damaged.length;
@@ -100,7 +133,8 @@ class Lines {
     if (version > versionMax) {
       problems.push(`The file has format version ${version}; this page supports version ${versionMax} and shows what it understands.`);
     }
-    if (isTorn) problems.push(`It ends in the middle of line ${this.number}: the file is truncated. Everything before that is shown.`);
+    if (wasCutOff) problems.push(`The recording is truncated or damaged. Its first ${this.number} lines are shown.`);
+    else if (isTorn) problems.push(`It ends in the middle of line ${this.number}: the file is truncated. Everything before that is shown.`);
     if (this.tooLong) problems.push(`Line ${this.number + 1} is longer than 4 MiB. Everything before it is shown.`);
     if (this.damaged.length > 0) {
       const first = this.damaged[0];

@@ -162,6 +162,9 @@ export interface TimingEvent extends Base {
   done?: number;
   /** On the leader only. */
   acks?: Record<string, number>;
+  /** A separate event has only these two: when the client's request arrived and was answered, relative to `proposed`. */
+  arrived?: number;
+  responded?: number;
 }
 
 export type RecordedEvent =
@@ -214,6 +217,7 @@ const optional: Record<string, Shape> = {
   event: 'string', level: 'string', nodes: 'names', owner: 'string', until: 'number', seen: 'number', why: 'string',
   client: 'string', answer: 'string', amount: 'number',
   via: 'string', proposed: 'number', synced: 'number', committed: 'number', done: 'number', acks: 'object',
+  arrived: 'number', responded: 'number',
 };
 
 function has(value: unknown, shape: Shape): boolean {

@@ -39,7 +39,8 @@ export function nearestTimed(timings: readonly TimingEvent[], index: number): Ti
 
 /** Null without the leader's timing. */
 export function waterfallOf(all: readonly TimingEvent[], index: number, term: number, members: readonly string[]): Waterfall | null {
-  const timings = all.filter((one) => one.index === index && one.term === term);
+  const events = all.filter((one) => one.index === index && one.term === term);
+  const timings = events.filter((one) => one.arrived == null);
   const leader = timings.find((one) => one.acks);
   if (!leader) return null;
   const acks = new Map(Object.entries(leader.acks ?? {}).filter(([, at]) => Number.isFinite(at)));
@@ -53,7 +54,7 @@ export function waterfallOf(all: readonly TimingEvent[], index: number, term: nu
   const rows: Row[] = copies.map((copy) => ({ ...copy.row, isCritical: copy === critical }));
   let summary = 'The leader did not see this entry committed.';
   if (committed !== undefined) {
-    const client = clientRows(leader, committed, timings, acks);
+    const client = clientRows(leader, committed, timings, acks, events.find((one) => one.arrived != null));
     rows.unshift(...client.before);
     rows.push({ label: 'Majority', bars: [{ kind: 'wait', from: 0, to: committed }], text: `committed after ${ms(committed)}` }, ...client.after);
     summary = `${client.summary} ${critical ? `The commit waited for ${critical.cause}.` : ''}`.trim();
@@ -91,23 +92,30 @@ function followerCopy(label: string, ack: number | undefined, synced: number | u
 }
 
 /** The way from the node that took the request to the leader, and back. */
-function clientRows(leader: TimingEvent, committed: number, timings: readonly TimingEvent[], acks: Map<string, number>) {
+function clientRows(leader: TimingEvent, committed: number, timings: readonly TimingEvent[], acks: Map<string, number>, request?: TimingEvent) {
   const origin = leader.via ? timings.find((one) => one.n === leader.via) : leader;
   if (origin?.proposed == null || origin.done == null) {
     const summary = leader.via ? `${leader.via} forwarded this write, but its own timing is missing.` : `${leader.n} committed this entry in ${ms(committed)}.`;
     return { before: [], after: [], summary };
   }
-  const { n, proposed, done, synced } = origin;
+  const { n, proposed, synced } = origin;
+  const done = request?.responded == null ? origin.done : proposed + request.responded;
   const way = ((acks.get(n) ?? 0) - (synced ?? 0)) / 2;
   // Where the origin's append lies on the axis: the request precedes the leader's append, and the response follows the commit.
   const offset = origin === leader ? 0 : Math.min(-proposed, Math.max(way, committed - done));
   const [start, end] = [offset + proposed, Math.max(committed, offset + done)];
   const about = origin === leader ? '' : 'about ';
-  const before: Row = origin === leader
-    ? { label: `Client → ${n}`, bars: [{ kind: 'network', from: 0, to: 0 }], text: 'proposed on the leader' }
-    : { label: `Client → ${n} → ${leader.n}`, bars: [{ kind: 'network', from: start, to: 0 }], text: `forwarded in about ${ms(-start)}` };
-  const after: Row = { label: `Response from ${n}`, bars: [{ kind: 'apply', from: committed, to: end }], text: `applied ${about}${ms(end - committed)} later` };
-  return { before: [before], after: [after], summary: `This write took ${ms(done - proposed)} on ${n}, from proposal to response.` };
+  const waited = request?.arrived == null ? null : -request.arrived;
+  const before: Row[] = [waited === null
+    ? { label: `Client → ${n}`, bars: [], text: 'arrival not timed' }
+    : { label: `Client → ${n}`, bars: [{ kind: 'network', from: start - waited, to: start }], text: `read, checked and queued in ${ms(waited)}` }];
+  if (origin !== leader) before.push({ label: `${n} → ${leader.n}`, bars: [{ kind: 'network', from: start, to: 0 }], text: `forwarded in about ${ms(-start)}` });
+  const after: Row = {
+    label: `Response from ${n}`, bars: [{ kind: 'apply', from: committed, to: end }],
+    text: `${waited === null ? 'applied' : 'sent'} ${about}${ms(end - committed)} later`,
+  };
+  const summary = `This write took ${ms((waited ?? 0) + done - proposed)} on ${n}, from ${waited === null ? 'proposal' : 'arrival'} to response.`;
+  return { before, after: [after], summary };
 }
 
 function ms(value: number): string {

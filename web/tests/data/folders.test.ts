@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { keyOfText } from '../../src/views/data/bytes';
-import { behind, flatPage, levelRow, stepsOf, type KeyRow } from '../../src/views/data/folders';
+import { behind, flatPage, isMatch, levelRow, stepsOf, type KeyRow } from '../../src/views/data/folders';
 
 describe('a level of the tree', () => {
   it('has keys and folders as the node tells, whatever their bytes are', () => {
@@ -28,4 +28,10 @@ it('the way to a prefix ends at its last slash', () => {
   expect(stepsOf('a/b/fi')).toEqual({ steps: ['a/', 'a/b/'], filter: 'fi' });
   expect(stepsOf('a//')).toEqual({ steps: ['a/', 'a//'], filter: '' });
   expect(stepsOf('')).toEqual({ steps: [], filter: '' });
+});
+
+it.each([
+  ['a/Größe', 'GRÖ', true], ['a/cafe\u0301', 'café', true], ['a/x.y', '.', true], ['a/xy', '.', false], ['a/x', 'a', false],
+])('a search in a/ of %s for %s is %s', (key, contains, isFound) => {
+  expect(isMatch({ prefix: 'a/', contains }, keyOfText(key))).toBe(isFound);
 });

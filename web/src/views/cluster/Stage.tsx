@@ -5,6 +5,7 @@ import type { MessageEvent } from '../../recording/format';
 import { linkTroubles } from '../../recording/faults';
 import { isDark } from '../../theme';
 import { Flights } from './flight';
+import { useGlide } from './glide';
 import { byName, onLink, ringLayout, type Layout } from './layout';
 import { LinkView } from './LinkView';
 import { NodeView } from './NodeView';
@@ -45,7 +46,8 @@ export function Stage({ state, player, selected, onSelect, arrange = ringLayout,
   const size = useSize(box);
   const nodes = useMemo(() => state.present.sort((a, b) => byName(a.name, b.name)), [state]);
   const names = nodes.map((node) => node.name).join('\n');
-  const layout = useMemo(() => arrange(names ? names.split('\n') : [], size.width, size.height), [names, size, arrange]);
+  const target = useMemo(() => arrange(names ? names.split('\n') : [], size.width, size.height), [names, size, arrange]);
+  const layout = useGlide(target);
   const drawn = useFrames(canvas, player, state, layout);
   const troubles = linkTroubles(state);
 
@@ -65,7 +67,7 @@ export function Stage({ state, player, selected, onSelect, arrange = ringLayout,
   const isTroubled = ([a, b]: readonly [NodeState, NodeState]) => Number(troubles.has(`${a.name}>${b.name}`) || troubles.has(`${b.name}>${a.name}`));
   pairs.sort((one, other) => isTroubled(one) - isTroubled(other));
   return (
-    <div class="stage" ref={box} onClick={pick} onPointerOver={showHint}>
+    <div class={layout === target ? 'stage' : 'stage moving'} ref={box} onClick={pick} onPointerOver={showHint}>
       <svg width={size.width} height={size.height} aria-hidden="true">
         {below?.(layout)}
         {pairs.map(([a, b]) => (

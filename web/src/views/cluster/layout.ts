@@ -12,6 +12,8 @@ export interface Layout {
   /** Radius of a node. */
   radius: number;
   places: Map<string, Place>;
+  /** The node that follows the pointer. */
+  dragged?: string;
 }
 
 const collator = new Intl.Collator('en', { numeric: true });
@@ -38,6 +40,16 @@ export function ringLayout(names: readonly string[], width: number, height: numb
     places.set(name, { x, y, side: isNarrow && index > 0 ? 'below' : Math.cos(angle) < -0.01 ? 'left' : 'right', isTop: index === 0 });
   });
   return { width, height, radius, places };
+}
+
+/** A layout on the way to another one, with `share` from 0 to 1. New and dragged nodes are in their places at once. */
+export function between(from: Layout, to: Layout, share: number): Layout {
+  const mix = (a: number, b: number) => a + (b - a) * share;
+  const places = new Map([...to.places].map(([name, place]) => {
+    const old = name === to.dragged ? undefined : from.places.get(name);
+    return [name, old ? { ...place, x: mix(old.x, place.x), y: mix(old.y, place.y) } : place];
+  }));
+  return { ...to, radius: mix(from.radius, to.radius), places };
 }
 
 /** A point on the way from a to b, between the borders of both nodes; each direction keeps to its own side. */

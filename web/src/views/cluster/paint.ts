@@ -100,7 +100,7 @@ export function drawMessage(context: CanvasRenderingContext2D, colors: Palette, 
       return;
     case 'snapshot':
       context.fillStyle = colors.entries;
-      context.rect(x - 6, y - 6, 12, 12);
+      for (const offset of [-7, -2, 3]) context.rect(x - 7, y + offset, 14, 3);
       context.fill();
       return;
     default:

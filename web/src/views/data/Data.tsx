@@ -5,11 +5,12 @@ import { rootUrl } from '../../node';
 import { go, href } from '../../route';
 import { connection } from '../../stream';
 import { Button, Dialog, Empty } from '../../ui/parts';
-import { fromRoute, toRoute, type Key } from './bytes';
+import { fromRoute, keyOfText, toRoute, type Key } from './bytes';
 import { rowKeyOf, withChange, type Change } from './changes';
 import { ChangeFeed, glimpsed } from './ChangeFeed';
 import './data.css';
 import { Editor } from './Editor';
+import type { Search } from './Filter';
 import { KeyPanel } from './KeyPanel';
 import { ListPanel, Way } from './ListPanel';
 import { list, type Listing, type Place } from './store';
@@ -27,13 +28,14 @@ export function Data({ rest }: { rest: string[] }) {
   const [isWatching, setWatching] = useState(false);
   const setCreating = (isOpen: boolean) => { isCreating.value = isOpen; };
   useEffect(() => () => setCreating(false), []);
-  const pages = usePages(prefix, hasFolders);
+  const [search, setSearch] = useSearch(prefix);
+  const pages = usePages(prefix, hasFolders, search);
   const view = useListing(pages.place);
   const watch = useWatch(isWatching && connection.value.is !== 'asleep', pages.place, view, selected);
   const open = (key: Key) => go('data', [toRoute(prefix), toRoute(key)]);
   const close = () => go('data', prefix ? [toRoute(prefix)] : []);
   useKeys('Data', [
-    { key: '/', text: 'Key prefix…', run: () => document.getElementById('data-filter')?.focus() },
+    { key: '/', text: 'Find keys', run: () => document.getElementById('data-filter')?.focus() },
     { key: 'n', text: 'New key', run: () => setCreating(true) },
     { key: 'w', text: 'Start or stop watching', run: () => setWatching(!isWatching) },
     { key: 'Backspace', text: 'Up one folder', run: () => { location.hash = href('data', toRoute(above(prefix))); } },
@@ -48,7 +50,8 @@ export function Data({ rest }: { rest: string[] }) {
       </div>
       <ListPanel
         prefix={prefix} hasFolders={hasFolders} {...view} selected={selected} lit={watch.lit} page={pages.number}
-        onPrefix={(next) => go('data', next ? [toRoute(next)] : [], true)} onFolders={setFolders} onLook={view.look}
+        search={search} onSearch={setSearch} onPrefix={(next) => go('data', next ? [toRoute(next)] : [], true)}
+        onFolders={setFolders} onLook={view.look}
         onNext={() => pages.forward(view.listing?.next ?? null)} onBack={pages.back}
       />
       {selected !== null
@@ -75,13 +78,24 @@ function above(prefix: Key): Key {
   return prefix.slice(0, prefix.slice(0, -1).lastIndexOf('/') + 1);
 }
 
+/** A search ends when its folder is left. */
+function useSearch(prefix: Key): [Search | null, (search: Search | null) => void] {
+  const [search, setSearch] = useState<Search | null>(null);
+  const isCurrent = search?.folder === prefix;
+  useEffect(() => { if (!isCurrent) setSearch(null); }, [prefix]);
+  return [isCurrent ? search : null, setSearch];
+}
+
 /** Where the page begins that is shown, and where those before it began. */
-function usePages(prefix: Key, hasFolders: boolean) {
+function usePages(prefix: Key, wantsFolders: boolean, search: Search | null) {
+  const contains = search?.mode === 'contains' ? search.text : '';
+  const first = search?.mode === 'jump' ? prefix + keyOfText(search.text) : prefix;
+  const hasFolders = wantsFolders && !contains;
   const [starts, setStarts] = useState<{ of: string; from: Key[] }>({ of: '', from: [] });
-  const of = `${hasFolders}${prefix}`;
+  const of = JSON.stringify([hasFolders, prefix, first, contains]);
   const from = starts.of === of ? starts.from : [];
-  const start = from.at(-1) ?? prefix;
-  const place = useMemo<Place>(() => ({ prefix, hasFolders, from: start, at: 0 }), [prefix, hasFolders, start]);
+  const start = from.at(-1) ?? first;
+  const place = useMemo<Place>(() => ({ prefix, hasFolders, from: start, at: 0, contains }), [prefix, hasFolders, start, contains]);
   return {
     place,
     number: from.length + 1,

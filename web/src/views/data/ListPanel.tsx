@@ -1,12 +1,13 @@
 import type { TargetedKeyboardEvent } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { isAdmin } from '../../auth/session';
 import { count } from '../../recording/words';
 import { href } from '../../route';
 import { Icon } from '../../ui/icons';
 import { Button, Empty } from '../../ui/parts';
 import { sayError } from '../../ui/toast';
-import { keyOfText, nameOf, textOf, toRoute, type Key } from './bytes';
+import { nameOf, toRoute, type Key } from './bytes';
+import { Filter, type Search } from './Filter';
 import { folderKeysMax, stepsOf, type Row } from './folders';
 import { KeyName } from './KeyName';
 import { countKeys, type Listing } from './store';
@@ -24,6 +25,8 @@ export interface ListPanelProps {
   lit: ReadonlyMap<Key, number>;
   /** Number of the page, from 1. */
   page: number;
+  search: Search | null;
+  onSearch: (search: Search | null) => void;
   onPrefix: (prefix: Key) => void;
   onFolders: (hasFolders: boolean) => void;
   onNext: () => void;
@@ -37,12 +40,12 @@ export function ListPanel(props: ListPanelProps) {
   return (
     <section class="panel list-panel" aria-label="Keys" aria-busy={isLoading}>
       <div class="filter">
-        <Filter key={folder} prefix={prefix} folder={folder} onPrefix={props.onPrefix} />
+        <Filter key={folder} prefix={prefix} folder={folder} onPrefix={props.onPrefix} onSearch={props.onSearch} />
         <Button look="quiet" pressed={props.hasFolders} label="Group keys into folders at their slashes" icon="folder" onClick={() => props.onFolders(!props.hasFolders)} />
         <Button look="quiet" icon="refresh" label="Refresh" onClick={props.onLook} />
       </div>
       {trouble && <TroubleNote trouble={trouble}><Button onClick={props.onLook}>Refresh</Button></TroubleNote>}
-      {listing && (listing.rows.length > 0 ? <Rows {...props} listing={listing} folder={folder} /> : <Nothing prefix={prefix} />)}
+      {listing && (listing.rows.length > 0 ? <Rows {...props} listing={listing} folder={folder} /> : <Nothing prefix={prefix} search={props.search} listing={listing} />)}
       {!listing && !trouble && <p class="faint">Reading…</p>}
       {listing && (
         <footer>
@@ -64,6 +67,9 @@ export function ListPanel(props: ListPanelProps) {
 function Total({ listing, prefix }: { listing: Listing; prefix: Key }) {
   const [total, setTotal] = useState<number | null>(null);
   const revision = listing.told ?? listing.revision;
+  if (listing.searched !== undefined) {
+    return <span class="small soft">{count(listing.rows.length)} found in {keys(listing.searched)} at revision {count(revision)}</span>;
+  }
   const isPartial = listing.isMore && total === null;
   return (
     <>
@@ -92,28 +98,6 @@ export function Way({ prefix }: { prefix: Key }) {
         </>
       ))}
     </nav>
-  );
-}
-
-const typingPause = 200;
-
-/** What the keys begin with, behind the folder. With a slash in it the folder becomes part of the way. */
-function Filter({ prefix, folder, onPrefix }: { prefix: Key; folder: Key; onPrefix: (prefix: Key) => void }) {
-  const rest = prefix.slice(folder.length);
-  const [text, setText] = useState(textOf(rest) ?? nameOf(rest));
-  const timer = useRef(0);
-  useEffect(() => () => clearTimeout(timer.current), []);
-  return (
-    <input
-      class="input" id="data-filter" type="search" placeholder="Key prefix…" aria-label="Key prefix" value={text}
-      spellcheck={false} autocomplete="off" autocapitalize="off"
-      onInput={(event) => {
-        const typed = event.currentTarget.value;
-        setText(typed);
-        clearTimeout(timer.current);
-        timer.current = window.setTimeout(() => onPrefix(folder + keyOfText(typed)), typingPause);
-      }}
-    />
   );
 }
 
@@ -171,7 +155,11 @@ function RowInside({ row, folder }: { row: Row; folder: Key }) {
   );
 }
 
-function Nothing({ prefix }: { prefix: Key }) {
+function Nothing({ prefix, search, listing }: { prefix: Key; search: Search | null; listing: Listing }) {
+  if (listing.searched !== undefined) {
+    return <Empty title={listing.next === null ? 'No matching keys' : 'No matches so far'}>{listing.next !== null && <p>The next page continues the search.</p>}</Empty>;
+  }
+  if (search?.text) return <Empty title="No keys from here on"><p class="cut"><bdi>{search.text}</bdi></p></Empty>;
   if (!isAdmin.value) return <Empty title="No readable keys here"><p>Only keys that <a href={href('users')}>your roles</a> can read are listed.</p></Empty>;
   return (
     <Empty title={prefix ? 'No keys with this prefix' : 'The store is empty'}>

@@ -1,5 +1,5 @@
 import { fromBase64, type Key } from './bytes';
-import type { Row } from './folders';
+import { isMatch, type Row } from './folders';
 import type { Listing, Place } from './store';
 
 /** What a watcher is told of a key. */
@@ -59,7 +59,7 @@ const watchedRowsMax = 100;
 /** A page after a change. */
 export function withChange(before: Listing, place: Place, change: Change): Listing {
   const { key } = change;
-  if (!key.startsWith(place.prefix) || change.revision <= before.revision) return before;
+  if (!key.startsWith(place.prefix) || !isMatch(place, key) || change.revision <= before.revision) return before;
   const listing = { ...before, told: change.revision };
   const isNew = !change.isDelete && change.version === 1;
   const count = listing.count + (isNew ? 1 : change.isDelete ? -1 : 0);

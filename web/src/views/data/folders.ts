@@ -1,4 +1,4 @@
-import { endOfPrefix, fromBase64, keyOfText, type Key } from './bytes';
+import { endOfPrefix, fromBase64, keyOfText, textOf, type Key } from './bytes';
 
 /** What the store says of a key without its value. */
 export interface KeyRow {
@@ -34,6 +34,14 @@ export function levelRow(item: LevelItem): Row {
 
 function keyIn(text: string, encoding: string): Key {
   return encoding === 'base64' ? fromBase64(text) : keyOfText(text);
+}
+
+/** Whether a key belongs to the results of a search, which ignores case and Unicode composition. */
+export function isMatch({ prefix, contains = '' }: { prefix: Key; contains?: string }, key: Key): boolean {
+  if (contains === '') return true;
+  const name = key.slice(prefix.length);
+  const text = /[\x80-\xff]/.test(name) ? textOf(name) ?? name : name;
+  return text.normalize().toLowerCase().includes(contains.normalize().toLowerCase());
 }
 
 /** Where a page goes on behind a row; null when nothing can come after it. */

@@ -1,13 +1,17 @@
 import { isAdmin } from '../../auth/session';
 import { ask, askJson, Refusal } from '../../node';
 import { bytesOf, endOfPrefix, fromBase64, toBase64, toBase64Url, type Key } from './bytes';
-import { behind, flatPage, folderKeysMax, levelRow, type KeyRow, type LevelItem, type Page } from './folders';
+import { behind, flatPage, folderKeysMax, isMatch, levelRow, type KeyRow, type LevelItem, type Page, type Row } from './folders';
 import { problemOf } from './trouble';
 
 // Reads go through etcd's JSON interface: it begins at any key and tells of leases. Writes go to /v1/kv, which says what
 // became of them; where a key has a lease, a transaction keeps it.
 
 export const rowsMax = 50;
+/** One page of a search reads at most 100,000 keys, in responses of at most 4 MiB. */
+const searchBatch = 5000;
+const searchRequestsMax = 20;
+
 /** Bytes of keys and values are base64 in JSON, long numbers are strings. */
 interface WireRow {
   key: string;
@@ -61,6 +65,8 @@ export interface Listing extends Page {
   count: number;
   /** There are more than these: what is not shown is not counted. */
   isMore: boolean;
+  /** How many keys a search has examined for this page. */
+  searched?: number;
 }
 
 export interface Place {
@@ -70,17 +76,20 @@ export interface Place {
   hasFolders: boolean;
   /** As it was then; 0 for now. */
   at: number;
+  /** Lists only keys that contain this text behind the prefix. */
+  contains?: string;
 }
 
 /** One page of a prefix, all of it at one revision. Nothing is loaded that is not on it. */
 export function list(place: Place, signal?: AbortSignal): Promise<Listing> {
+  if (place.contains) return search(place, signal);
   // etcd's API refuses a range that is only partly readable; /v1/kv returns the readable part.
   return place.hasFolders || !isAdmin.peek() ? listLevel(place, signal) : listAll(place, signal);
 }
 
 async function listLevel({ prefix, from, at, hasFolders }: Place, signal?: AbortSignal): Promise<Listing> {
   const query = `${hasFolders ? 'delimiter=/&' : ''}keysOnly&limit=${rowsMax}&prefix=${percent(prefix)}&from=${percent(from)}${at > 0 ? `&at=${at}` : ''}`;
-  const answer = await askJson<{ revision: number; items: LevelItem[]; next: string | null }>(`v1/kv?${query}`, { signal, timeout: readTimeout });
+  const answer = await listPage(query, signal);
   const rows = answer.items.map(levelRow);
   const last = rows.at(-1);
   const next = answer.next !== null && last ? behind(last) : null;
@@ -89,6 +98,33 @@ async function listLevel({ prefix, from, at, hasFolders }: Place, signal?: Abort
     rows, next, revision: answer.revision, count: counts.reduce((sum, one) => sum + one, 0),
     isMore: next !== null || from > prefix || counts.some((one) => one >= folderKeysMax),
   };
+}
+
+/** The store has no index of substrings, so the names are read in order. The next page continues where this one stops. */
+async function search(place: Place, signal?: AbortSignal): Promise<Listing> {
+  const rows: Row[] = [];
+  let position = `from=${percent(place.from)}`;
+  let searched = 0;
+  for (let request = 1; ; request++) {
+    const { revision, items, next } = await listPage(`keysOnly&limit=${searchBatch}&prefix=${percent(place.prefix)}&${position}`, signal);
+    const page = (from: Key | null): Listing => ({ rows, next: from, revision, count: rows.length, isMore: false, searched });
+    const batch = items.map(levelRow);
+    for (const row of batch) {
+      if (isMatch(place, row.key)) {
+        if (rows.length === rowsMax) return page(row.key);
+        rows.push(row);
+      }
+      searched++;
+    }
+    const last = batch.at(-1);
+    if (next === null || !last) return page(null);
+    if (request === searchRequestsMax) return page(behind(last));
+    position = `cursor=${encodeURIComponent(next)}`;
+  }
+}
+
+function listPage(query: string, signal?: AbortSignal): Promise<{ revision: number; items: LevelItem[]; next: string | null }> {
+  return askJson(`v1/kv?${query}`, { signal, timeout: readTimeout });
 }
 
 /** Reads every key under the prefix, which listing a folder avoids. */

@@ -37,7 +37,7 @@ export function Board({ state, player, selected, onSelect, canBreak, children }:
     layout.current = made;
     const held = drag && made.places.get(drag.name);
     if (!drag || !held) return made;
-    return { ...made, places: new Map(made.places).set(drag.name, { ...held, x: drag.x, y: drag.y }) };
+    return { ...made, dragged: drag.name, places: new Map(made.places).set(drag.name, { ...held, x: drag.x, y: drag.y }) };
   }, [key, drag, canBreak]);
 
   const put = (name: string, to: number) => putInto(groups, name, to);

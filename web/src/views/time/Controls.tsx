@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { Button } from '../../ui/parts';
+import { sayError } from '../../ui/toast';
 import { paces, paceText, type TimePlayer } from './player';
 import { saveFile, source } from './source';
 
@@ -26,7 +27,7 @@ export function Controls({ player, clock, onPlay, onNow, onPace, onStep, onStart
       </label>
       {children}
       <span class="push" />
-      <Button look="quiet" icon="save" onClick={() => saveFile(source.value)}>Save</Button>
+      <Button look="quiet" icon="save" onClick={() => void saveFile(source.value).catch(sayError)}>Save</Button>
       <Button look="quiet" icon="open" onClick={onOpen}>Open a file</Button>
     </div>
   );

@@ -194,7 +194,7 @@ export function Time({ rest }: { rest: string[] }) {
         {isReading.value && <p class="small faint" role="status">{isReading.value}</p>}
         <Timeline lanes={lanes} view={view} now={player.shown} clock={clock} onSeek={seek} onZoom={zoomBy} />
         <input
-          ref={input} type="file" accept=".jsonl,.json,.txt" hidden aria-label="A recording"
+          ref={input} type="file" accept=".gz,.jsonl,.json,.txt" hidden aria-label="A recording"
           onChange={(event) => {
             const file = event.currentTarget.files?.[0];
             event.currentTarget.value = '';

@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import { recall, recent } from '../../live';
-import { readRecording, writeRecording } from '../../recording/file';
+import { packRecording, readFile } from '../../recording/file';
 import { versionMax, type Header } from '../../recording/format';
 import { Recording } from '../../recording/recording';
 import { count } from '../../recording/words';
@@ -60,8 +60,8 @@ export async function openFile(file: File): Promise<void> {
   const recording = new Recording();
   isReading.value = `Reading ${file.name}`;
   try {
-    const { header, problems, events } = await readRecording(file.stream(), (part) => recording.add(part), (bytes) => {
-      isReading.value = `Reading ${file.name}: ${Math.round((100 * bytes) / Math.max(1, file.size))} %`;
+    const { header, problems, events } = await readFile(file, (part) => recording.add(part), (share) => {
+      isReading.value = `Reading ${file.name}: ${Math.round(100 * share)} %`;
     });
     if (events === 0) throw new Error(`${file.name} has a header but no event that can be read.`);
     if (recording.dropped > 0) {
@@ -77,11 +77,11 @@ export function closeFile(): void {
   source.value = { ...live };
 }
 
-export function saveFile({ recording, header, name }: Source): void {
-  const blob = new Blob(writeRecording(recording, { ...header, version: versionMax }), { type: 'application/jsonl' });
+export async function saveFile({ recording, header, name }: Source): Promise<void> {
+  const blob = await packRecording(recording, { ...header, version: versionMax });
   const link = document.createElement('a');
   link.href = URL.createObjectURL(blob);
-  link.download = name || `kvorum-${new Date().toISOString().slice(0, 19).replace(/:/g, '-')}.jsonl`;
+  link.download = `${name.replace(/\.gz$/i, '') || `kvorum-${new Date().toISOString().slice(0, 19).replace(/:/g, '-')}.jsonl`}.gz`;
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
 }

@@ -217,7 +217,7 @@ export const snapshot: Tour = {
         question: ({ cast }) => `Can ${cast.followers[0]} catch up from log entries alone?`,
         isYes: ({ events }) => !events.some((event) => event.k === 'note' && event.text.startsWith('installed the snapshot')),
       },
-      look: ({ cast }) => `Dots that travel to ${cast.followers[0]} are entries, and squares are chunks of a snapshot.`,
+      look: ({ cast }) => `Dots that travel to ${cast.followers[0]} are entries, and stripes are chunks of a snapshot.`,
       focus: ({ cast, state }) => state.nodes.get(cast.followers[0] as string)?.start,
       button: ({ cast }) => `Start ${cast.followers[0]} again`,
       act: (hands) => hands.heal(),

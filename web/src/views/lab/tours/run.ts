@@ -1,5 +1,5 @@
 import { signal } from '@preact/signals';
-import { addNode, breakIt, endFault, healAll, labStatus, partition as split, removeNode, toNode, type FaultRequest, type NodeAction } from '../../../lab/actions';
+import { breakIt, endFault, healAll, labStatus, partition as split, removeNode, toNode, type FaultRequest, type NodeAction } from '../../../lab/actions';
 import { send, type Answer } from '../../../lab/requests';
 import { cluster, clusterNow, info } from '../../../live';
 import { ask } from '../../../node';
@@ -12,6 +12,7 @@ import { remember } from '../Ask';
 import type { Fate } from '../tally';
 import { startWriter, stopWriter, writer, writerKey, writerRests } from '../writer';
 import { tours } from './all';
+import { abandonJoiner, addJoiner, noteMembers, removeJoiner } from './joiner';
 import { castOf, isTelling, isWhole, resultOf, troubleOf, type Hands, type Result, type Situation, type Tour } from './tour';
 
 /** What the tour's card shows. */
@@ -92,6 +93,7 @@ class Run {
       for (const event of events) if (isTelling(event)) this.events.push(event);
       if (this.events.length > eventsMax) this.events.splice(0, this.events.length - eventsMax);
       this.checkFaults();
+      noteMembers(cluster.peek().members);
     });
     shown.value = { tour, at: 0, reached: 0, results: [], phase: 'preparing', running: null, text: 'Waiting for a healthy cluster…', command: '', isLate: false, situation: null };
   }
@@ -100,7 +102,9 @@ class Run {
   async begin(): Promise<boolean> {
     const status = await labStatus();
     if (status.faults.length > 0 || !isWhole(cluster.peek())) await healAll();
-    if (!await this.until(() => isWhole(cluster.peek()), wholeMax)) {
+    const left = await removeJoiner();
+    const isReady = () => isWhole(cluster.peek()) && cluster.peek().members.every((member) => member.name !== left);
+    if (!await this.until(isReady, wholeMax)) {
       return this.fail(`The tour needs a healthy cluster, but ${troubleOf(cluster.peek()) || 'it recovered too late'}.`);
     }
     const here = info.peek()?.node ?? '';
@@ -193,6 +197,7 @@ class Run {
   /** The page is closing: there is no time to wait for responses. */
   abandon(): void {
     for (const { faultId } of this.ends) if (faultId) endFault(faultId).catch(() => {});
+    abandonJoiner();
   }
 
   private hold(at: number): void {
@@ -316,8 +321,9 @@ class Run {
     },
     join: async () => {
       if (!this.situation?.cast.hasOwner) return this.show({ command: joinLine(cluster.peek()) });
-      const name = await addNode(owner);
-      this.ends.push({ kind: 'join', end: async () => { if (isMember(name)) await removeNode(name); } });
+      const adding = addJoiner(owner);
+      this.ends.push({ kind: 'join', end: () => adding.then(removeJoiner, () => {}) });
+      await adding;
     },
     remove: removeNode,
     whole: async () => { await this.until(() => isWhole(cluster.peek()), wholeMax); },
@@ -330,10 +336,6 @@ class Run {
 /** It may have ended by itself meanwhile. */
 async function endIfThere(id: string): Promise<void> {
   if (cluster.peek().faults.get(id)?.ended == null) await endFault(id);
-}
-
-function isMember(name: string): boolean {
-  return cluster.peek().members.some((member) => member.name === name);
 }
 
 function fillKey(lane: number): string {
