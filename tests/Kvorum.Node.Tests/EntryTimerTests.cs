@@ -102,6 +102,7 @@ public sealed class EntryTimerTests
         Assert.NotEqual(0, reads);
         Replicate();
         Assert.Equal(reads, _clock.Reads);
+        Assert.Equal(0UL, _recording.TimingStride);
     }
 
     [Fact]
@@ -117,6 +118,7 @@ public sealed class EntryTimerTests
         var indexes = Timings().ConvertAll(timing => timing.GetProperty("index").GetInt32());
         Assert.InRange(indexes.Count, EntryTimer.PerSecondMax + 20, 3 * EntryTimer.PerSecondMax);
         Assert.All(indexes.Skip(EntryTimer.PerSecondMax), index => Assert.Equal(0, index % 64));
+        Assert.Equal(64UL, _recording.TimingStride);
     }
 
     private static Propose Proposal(ulong id) => new(new ReadOnlyMemory<byte>[] { new byte[] { 1 } }, id);

@@ -69,7 +69,7 @@ test('a write through a follower is followed to each disk and back', async () =>
   await fetch(`${cluster.urls[Number(follower?.slice(1)) - 1]}/v1/kv/%3Cb%3Efollowed`, { method: 'PUT', body: 'x' });
   await page.locator('.entry.committed', { hasText: '<b>followed' }).first().click();
   const dialog = page.getByRole('dialog');
-  await dialog.getByText(new RegExp(`took [\\d.]+ ms on ${follower}, .* waited for`)).waitFor();
+  await dialog.getByText(new RegExp(`took [\\d.]+ ms on ${follower}, from arrival to response.* waited for`)).waitFor();
   await dialog.getByText('put <b>followed').waitFor();
   await until('three disks', async () => await dialog.locator('.track .disk').count() === 3);
   await keep(page, 'follow-write');

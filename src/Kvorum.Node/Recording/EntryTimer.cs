@@ -33,7 +33,9 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
     private long _windowStart = recording.Time.GetTimestamp();
     private ulong _appendedInWindow;
     private int _startedInWindow;
-    private ulong _stride = 1;
+
+    /// <summary>Indexes divisible by this are timed.</summary>
+    public ulong Stride { get; private set; } = 1;
 
     public void Stepped(RaftNode raft, Input input, Effects effects)
     {
@@ -109,7 +111,7 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
         for (var i = 0; i < effects.Append.Count && _startedInWindow < PerSecondMax && _pending.Count < PendingMax; i++)
         {
             var entry = effects.Append[i].Id;
-            if (entry.Index.Value % _stride == 0)
+            if (entry.Index.Value % Stride == 0)
             {
                 _startedInWindow++;
                 _pending.Add(new Timing(entry, effects.Write, now, raft.Role is Role.Leader)
@@ -142,7 +144,7 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
     {
         if (_time.GetElapsedTime(_windowStart, now) >= Window)
         {
-            _stride = BitOperations.RoundUpToPowerOf2(1 + (_appendedInWindow * 3 / 2 / PerSecondMax));
+            Stride = BitOperations.RoundUpToPowerOf2(1 + (_appendedInWindow * 3 / 2 / PerSecondMax));
             (_windowStart, _appendedInWindow, _startedInWindow) = (now, 0, 0);
         }
     }

@@ -84,6 +84,9 @@ public sealed class Recording
         }
     }
 
+    /// <summary>Entries whose index is a multiple of this are timed; 0 while nobody reads the recording.</summary>
+    public ulong TimingStride { get; internal set; }
+
     /// <summary>Adds an event of the host's.</summary>
     /// <param name="kind">Small letters and "-".</param>
     /// <param name="write">Adds fields to the open object that has t, n, i and k already.</param>

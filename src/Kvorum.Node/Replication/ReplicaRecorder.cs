@@ -158,6 +158,8 @@ internal sealed class ReplicaRecorder
         {
             _timer = null;
         }
+
+        _recording.TimingStride = _timer?.Stride ?? 0;
     }
 
     private void Tell(IReadOnlyList<RaftEvent> events)

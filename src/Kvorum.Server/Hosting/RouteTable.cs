@@ -48,6 +48,7 @@ internal static class RouteTable
     {
         app.Use(next => request => CountAsync(request, next, context.Gate.Requests));
         context.Gate.SlowRequests ??= new SlowRequestLog(context, logger);
+        context.Gate.Timer ??= new RequestTimer(context.Recording);
         new Origins(context).Use(app);
         app.UseEtcd(context, logger);
     }

@@ -1,4 +1,5 @@
 using Kvorum.Kv;
+using Kvorum.Node;
 
 namespace Kvorum.Server;
 
@@ -10,6 +11,10 @@ internal partial class ClientRequest
     /// <summary>Streams and calls that wait by design are never reported as slow.</summary>
     private readonly bool _isTimed;
 
+    /// <summary>For the <see cref="RequestTimer"/>; 0 if the request is not timed.</summary>
+    private long _arrivedAt;
+
+    private ProposalTimeline? _timeline;
     private TimeSpan? _duration;
     private TimeSpan? _enteredAfter;
     private TimeSpan? _leftAfter;
@@ -55,6 +60,22 @@ internal partial class ClientRequest
 
     /// <summary>Only a large response can wait for its reader, so a small one costs no clock read.</summary>
     private void LeaveNode() => _leftAfter = Memory.HoldsResponse ? Elapsed : null;
+
+    /// <summary>A request with several writes belongs to no single entry.</summary>
+    private ProposalTimeline? StartTimeline()
+    {
+        _timeline = _arrivedAt != 0 && _timeline is null ? _gate.Timer?.Start(_arrivedAt) : null;
+        _arrivedAt = _timeline is null ? 0 : _arrivedAt;
+        return _timeline;
+    }
+
+    private void EndTimeline()
+    {
+        if (_timeline is { } timeline)
+        {
+            _gate.Timer?.End(_arrivedAt, timeline);
+        }
+    }
 
     private void ReportIfSlow()
     {

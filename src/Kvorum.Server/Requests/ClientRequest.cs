@@ -31,6 +31,7 @@ internal partial class ClientRequest : IDisposable
         _caller = new Caller(frontEnd, http.Connection.RemoteIpAddress);
         _startedAt = timeout is null ? Environment.TickCount64 : gate.Budget.Time.GetTimestamp();
         _isTimed = use is MemoryUse.Requests;
+        _arrivedAt = _isTimed ? gate.Timer?.Arrive() ?? 0 : 0;
         _credentials = Credentials.Of(http, isGateway: frontEnd is FrontEnd.Json, gate.TrustsCertificates);
         _method = http.Request.Method;
         Memory = new RequestMemory(gate.Budget, http, use);
@@ -59,6 +60,7 @@ internal partial class ClientRequest : IDisposable
         Memory.Dispose();
         AuditAdministration();
         ReportIfSlow();
+        EndTimeline();
     }
 
     /// <param name="copies">How many times their size the returned rows occupy until they are sent.</param>
@@ -80,7 +82,7 @@ internal partial class ClientRequest : IDisposable
         {
             result = await WriteSpans.ProposeAsync(
                 Node, identity is null ? command : command with { Identity = identity }, EnterNode(KeyOf(command)),
-                Cancel).ConfigureAwait(false);
+                Cancel, StartTimeline()).ConfigureAwait(false);
         }
         catch (Exception e) when (IsAudited(command))
         {

@@ -55,6 +55,8 @@ internal sealed class RequestGate
 
     public SlowRequestLog? SlowRequests { get; set; }
 
+    public RequestTimer? Timer { get; set; }
+
     public RequestCounters Requests { get; } = new();
 
     public Grpc.GrpcCounters GrpcCalls { get; } = new();

@@ -8,21 +8,22 @@ namespace Kvorum.Server;
 /// The stages of one write, as children of the current span. They are created afterwards from the node's timestamps, so
 /// that no listener runs on a replica's thread.
 /// </summary>
-internal sealed class WriteSpans
+internal sealed class WriteSpans(ProposalTimeline? shared)
 {
     private static readonly TimeProvider Time = TimeProvider.System;
 
     private readonly DateTimeOffset _start = Time.GetUtcNow();
     private readonly long _startedAt = Time.GetTimestamp();
-    private readonly ProposalTimeline _timeline = new(Time);
+    private readonly ProposalTimeline _timeline = shared ?? new(Time);
 
     /// <summary>Proposes a command, with spans if it belongs to a request that this node is recording.</summary>
+    /// <param name="timeline">Filled in with or without spans.</param>
     public static Task<CommandResult> ProposeAsync(
-        IKvorum node, Command command, TimeSpan timeout, CancellationToken cancel) =>
-        Spans.IsOn && Activity.Current is { IsAllDataRequested: true } current && current.Source == Spans.Source
-            && node is KvorumNode traced
-            ? new WriteSpans().RunAsync(traced, command, timeout, cancel)
-            : node.ProposeAsync(command, timeout, cancel);
+        IKvorum node, Command command, TimeSpan timeout, CancellationToken cancel, ProposalTimeline? timeline = null) =>
+        node is not KvorumNode own ? node.ProposeAsync(command, timeout, cancel)
+        : Spans.IsOn && Activity.Current is { IsAllDataRequested: true } current && current.Source == Spans.Source
+            ? new WriteSpans(timeline).RunAsync(own, command, timeout, cancel)
+            : own.ProposeAsync(command, timeline, timeout, cancel);
 
     private async Task<CommandResult> RunAsync(
         KvorumNode node, Command command, TimeSpan timeout, CancellationToken cancel)

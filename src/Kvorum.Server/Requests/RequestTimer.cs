@@ -1,0 +1,56 @@
+using Kvorum.Node;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// Adds a write's arrival and response to the timings of its log entry (docs/formats.md, Recordings), while the node
+/// times entries for an open dashboard. Thread-safe.
+/// </summary>
+internal sealed class RequestTimer(Recording recording)
+{
+    /// <summary>More than the node times: a write learns only afterwards whether its entry is sampled.</summary>
+    private const int PerSecondMax = 200;
+
+    private static readonly TimeProvider Time = TimeProvider.System;
+
+    private long _second;
+    private int _started;
+
+    /// <returns>A timestamp, or 0 while nothing is timed.</returns>
+    public long Arrive() => recording.TimingStride == 0 ? 0 : Time.GetTimestamp();
+
+    /// <returns>Null if the write is not timed.</returns>
+    public ProposalTimeline? Start(long arrivedAt)
+    {
+        var second = arrivedAt / Time.TimestampFrequency;
+        if (second > _second)
+        {
+            (_second, _started) = (second, 0); // A race admits a few more.
+        }
+
+        return _started < PerSecondMax && Interlocked.Increment(ref _started) <= PerSecondMax
+            ? new ProposalTimeline(Time)
+            : null;
+    }
+
+    /// <summary>The response has been written.</summary>
+    public void End(long arrivedAt, ProposalTimeline timeline)
+    {
+        var (now, stride) = (Time.GetTimestamp(), recording.TimingStride);
+        if (timeline.AppliedAt == 0 || timeline.PlacedAt == 0 || stride == 0 || timeline.Index % stride != 0)
+        {
+            return;
+        }
+
+        recording.Add("timing", json =>
+        {
+            json.WriteNumber("index"u8, timeline.Index);
+            json.WriteNumber("term"u8, timeline.Term);
+            json.WriteNumber("arrived"u8, SinceProposal(arrivedAt));
+            json.WriteNumber("responded"u8, SinceProposal(now));
+        });
+
+        decimal SinceProposal(long at) =>
+            Time.GetElapsedTime(timeline.ProposedAt, at).Ticks / TimeSpan.TicksPerMicrosecond / 1000m;
+    }
+}
