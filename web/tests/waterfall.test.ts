@@ -28,6 +28,7 @@ test('a timed request adds its wait before the proposal, and its response', () =
   expect(waterfall?.summary).toMatch(/^This write took 32.0 ms on n3, from arrival to response\./);
   expect(waterfall?.rows[0]).toMatchObject({ text: 'read, checked and queued in 3.0 ms', bars: [{ from: -5, to: -2 }] });
   expect([waterfall?.from, waterfall?.rows.at(-1)?.bars[0]?.to]).toEqual([-5, 27]);
+  expect(summaryOf(timing('n1', { arrived: -900, responded: 4 }), timing('n1', { proposed: 0, committed: 2, done: 3, acks: {} }))).toContain('before it was proposed');
 });
 
 test('it names the copy that completed the majority', () => {

@@ -115,7 +115,7 @@ function clientRows(leader: TimingEvent, committed: number, timings: readonly Ti
     text: `${waited === null ? 'applied' : 'sent'} ${about}${ms(end - committed)} later`,
   };
   const summary = `This write took ${ms((waited ?? 0) + done - proposed)} on ${n}, from ${waited === null ? 'proposal' : 'arrival'} to response.`;
-  return { before, after: [after], summary };
+  return { before, after: [after], summary: (waited ?? 0) > done - proposed ? `${summary} Most of that passed before it was proposed.` : summary };
 }
 
 function ms(value: number): string {

@@ -139,7 +139,7 @@ function Islands({ layout, state, drag }: { layout: IslandLayout; state: Cluster
             {!isFree && isSplit && (
               <text x={one.x + 12} y={one.y + 19} class={hasMajority ? 'majority' : ''}>
                 {hasMajority ? 'Majority' : 'No majority'}
-                <tspan> {count} of {voters.length}</tspan>
+                <tspan {...layout.isTall && { x: one.x + 12, dy: 15 }}> {count} of {voters.length}</tspan>
               </text>
             )}
           </g>

@@ -48,12 +48,16 @@ export interface Island {
 
 export interface IslandLayout extends Layout {
   islands: readonly Island[];
+  /** The groups are one below the other. */
+  isTall: boolean;
 }
 
 const gap = 10;
 const freeWidth = 104;
 const freeHeight = 56;
 const narrow = 520;
+/** On a phone, a group's label has a column of its own. */
+const labelWidth = 84;
 
 /**
  * Groups side by side, each a small ring; on a phone one below the other. While there are fewer than `groupsMax`, a free
@@ -83,7 +87,8 @@ export function islandLayout(groups: Groups, groupsMax: number, width: number, h
   };
   groups.forEach((group, index) => {
     const one = island((room * (weights[index] as number)) / sum, group);
-    const ring = isTall ? rowLayout(group, one) : ringLayout(group, one.width, one.height - 14);
+    const isRow = isTall && (groups.length > 1 || group.length > 5);
+    const ring = isRow ? rowLayout(group, one, groups.length > 1 ? labelWidth : 0) : ringLayout(group, one.width, one.height - (isTall ? 0 : 14));
     radius = Math.min(radius, ring.radius);
     const share = group.length === 1 ? aloneHeights[alone++ % aloneHeights.length] as number : group.length === 2 ? 0.5 + (pairs++ % 2) / 2 : 1;
     for (const [name, place] of ring.places) {
@@ -92,7 +97,7 @@ export function islandLayout(groups: Groups, groupsMax: number, width: number, h
     }
   });
   if (hasFree) island(free, []);
-  return { width, height, radius: Number.isFinite(radius) ? radius : 22, places, islands };
+  return { width, height, radius: Number.isFinite(radius) ? radius : 22, places, islands, isTall };
 }
 
 /** Where nodes that are alone stand, as a share of the height. */
@@ -111,18 +116,19 @@ function apart(y: number, count: number, height: number, radius: number, share: 
 }
 
 /** On a phone a group is a row, of two lines when it is long. */
-function rowLayout(names: readonly string[], island: Island): Layout {
+function rowLayout(names: readonly string[], island: Island, indent: number): Layout {
   const radius = 20;
   const rows = names.length > 3 && island.height > 170 ? 2 : 1;
+  const isAlone = names.length === 1;
   const perRow = Math.ceil(names.length / rows);
   const places = new Map<string, Place>();
   [...names].sort(byName).forEach((name, index) => {
     const row = Math.floor(index / perRow);
     const inRow = Math.min(perRow, names.length - row * perRow);
     places.set(name, {
-      x: (island.width * ((index % perRow) + 0.5)) / inRow,
-      y: (island.height * (row + 0.5)) / rows - 10,
-      side: 'below',
+      x: indent + ((island.width - indent) * ((index % perRow) + (isAlone ? 0.35 : 0.5))) / inRow,
+      y: (island.height * (row + 0.5)) / rows - (isAlone ? 0 : 15),
+      side: isAlone ? 'right' : 'below',
     });
   });
   return { width: island.width, height: island.height, radius, places };

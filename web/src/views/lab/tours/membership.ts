@@ -53,7 +53,8 @@ export const membership: Tour = {
       look: () => 'The membership entries in the logs.',
       button: (situation) => `Remove ${newcomer(situation) ?? 'it'}`,
       act: (hands, situation) => hands.remove(newcomer(situation) ?? ''),
-      until: ({ cast, state }) => voters(state).length === cast.names.length && state.present.length === cast.names.length && state.leader !== null,
+      until: ({ cast, state }) => voters(state).length === cast.names.length && state.present.length === cast.names.length
+        && state.leader !== null && state.leader.commit === state.leader.last,
       done: (situation) => `${situation.cast.names.length} nodes are voters again. ${electionNote(situation)}`,
       help: 'A change needs a leader and a majority. Press the button again.',
     },
