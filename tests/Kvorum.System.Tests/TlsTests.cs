@@ -52,6 +52,7 @@ public sealed class TlsTests
         using var untrusting = await KvorumProcess.RunAsync(["put", "a", "c", "--endpoints", url]);
         Assert.Equal(4, untrusting.ExitCode); // Refused before anything was sent.
         Assert.Contains("which this system does not trust", untrusting.Errors, StringComparison.Ordinal);
+        Assert.Contains("--cacert FILE", untrusting.Errors, StringComparison.Ordinal);
 
         node.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await node.WaitForExitAsync(Wait.Usual));

@@ -29,6 +29,8 @@ internal static class ErrorText
         KvorumUnavailableException when error.Message.Contains(Refused, StringComparison.Ordinal) =>
             $"{Environment.NewLine}{StartOrName}{Environment.NewLine}To wait for a node that is starting, pass "
             + "--timeout, such as --timeout 30s.",
+        KvorumUnavailableException when error.Message.Contains("system does not trust", StringComparison.Ordinal) =>
+            $"{Environment.NewLine}Pass the certificate of the cluster's CA with --cacert FILE.",
         _ => "",
     };
 }
