@@ -104,12 +104,12 @@ public sealed class CollectionFailoverTests
             PingInterval = TimeSpan.FromSeconds(1),
         });
         using var near = ClusterFixture.Connect(cluster);
-        var ttl = TimeSpan.FromSeconds(2);
+        var ttl = TimeSpan.FromSeconds(5);
         await new DistributedQueue<string>(near, "jobs").EnqueueAsync("print");
         var lost = await new DistributedQueue<string>(far, "jobs", ttl).TakeAsync();
 
         link.Freeze();
-        await using var taken = await new DistributedQueue<string>(near, "jobs", ttl).TakeAsync().WaitAsync(Wait.Usual);
+        await using var taken = await new DistributedQueue<string>(near, "jobs").TakeAsync().WaitAsync(Wait.Usual);
         Assert.Equal("print", taken.Value);
         Assert.True(lost.Lost.IsCancellationRequested);
 

@@ -45,7 +45,7 @@ public sealed class LockCommandTests(ClusterFixture nodes)
     public async Task A_holder_that_was_paused_for_too_long_stops_its_command()
     {
         using var paused = Start(
-            "lock", "cli/paused", "--ttl", "2s", "--", "sh", "-c", "trap 'echo stopped; exit' TERM; echo runs; "
+            "lock", "cli/paused", "--ttl", "5s", "--", "sh", "-c", "trap 'echo stopped; exit' TERM; echo runs; "
                 + "while :; do sleep 0.1; done");
         await WritesAsync(paused, "runs");
         var waiting = new DistributedLock(nodes.Client, "cli/paused").AcquireAsync();

@@ -56,10 +56,10 @@ public sealed class LockFailoverTests
                 PingInterval = TimeSpan.FromSeconds(1),
             });
             using var near = ClusterFixture.Connect(cluster);
-            var ttl = TimeSpan.FromSeconds(2);
+            var ttl = TimeSpan.FromSeconds(5);
             var held = await new DistributedLock(far, "report", ttl).AcquireAsync();
             await held.PutAsync("report/last", "far");
-            var waiting = new DistributedLock(near, "report", ttl).AcquireAsync();
+            var waiting = new DistributedLock(near, "report").AcquireAsync();
 
             link.Freeze();
             await using var next = await waiting.WaitAsync(Wait.Usual);

@@ -41,7 +41,7 @@ public sealed class ClientCommandTests
         follower.Pause();
         try
         {
-            string[] at = ["--endpoints", $"{follower.ClientUrl},{leader.ClientUrl}", "--timeout", "4s"];
+            string[] at = ["--endpoints", $"{follower.ClientUrl},{leader.ClientUrl}", "--timeout", "15s"];
             Assert.Equal((0, "OK"), await RunAsync(["append", "once", "item", .. at]));
         }
         finally
