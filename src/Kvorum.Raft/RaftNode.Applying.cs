@@ -8,7 +8,13 @@ public sealed partial class RaftNode
     /// </summary>
     internal const int ApplyingEntriesMax = 16_384;
 
-    /// <summary>The payload size of each such entry, oldest first.</summary>
+    /// <summary>
+    /// The cache of entries that no peer waits for, in case the leader changes. A larger one would keep every entry
+    /// alive until the garbage collector has promoted it.
+    /// </summary>
+    internal const int UnneededBytesMax = 512 * 1024;
+
+    /// <summary>The payload size of each entry that is being applied, oldest first.</summary>
     private readonly Queue<int> _applying = new();
 
     private long _applyingBytes;
@@ -93,6 +99,12 @@ public sealed partial class RaftNode
         }
 
         _log.Trim(settled, _options.CacheBytesMax);
+        foreach (var peer in _lead?.Peers ?? [])
+        {
+            settled = LogIndex.Min(settled, peer.Match);
+        }
+
+        _log.Trim(settled, UnneededBytesMax);
     }
 
     private LeaderState NewLead(PeerProgress[] progress, LogIndex termStart)

@@ -40,6 +40,24 @@ public sealed class LogMemoryTests
         Assert.InRange(handedOut, 1, 3);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_leader_caches_an_applied_entry_only_while_a_peer_lacks_it(bool isLacked)
+    {
+        var node = SettledLeader(options: Small);
+        node.Step(new Persisted(node.Step(new Propose(new ReadOnlyMemory<byte>[] { Large }, 1)).Write));
+        node.Step(new Receive(Messages.Accept(2, 1, node.LastEntry.Index.Value)));
+        if (!isLacked)
+        {
+            node.Step(new Receive(Messages.Accept(3, 1, node.LastEntry.Index.Value)));
+        }
+
+        node.Step(new Applied(node.LastEntry.Index));
+
+        Assert.Equal(isLacked, node.LogMemoryBytes >= MiB);
+    }
+
     [Fact]
     public void A_tail_that_is_only_on_disk_is_replaced_and_what_was_read_of_it_is_not_applied()
     {
