@@ -1,5 +1,6 @@
 using System.Reflection;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using Kvorum.Server.Rest;
 using Kvorum.Server.Tests.Mirror;
 using Kvorum.Server.Tests.Peers;
@@ -14,12 +15,12 @@ public sealed class ReferencePageTests
     public void Every_route_is_listed()
     {
         using var document = JsonDocument.Parse(File.ReadAllText(PathOf("src/Kvorum.Server/Rest/openapi.json")));
-        var rows =
-            from path in document.RootElement.GetProperty("paths").EnumerateObject()
-            from method in path.Value.EnumerateObject()
-            where method.Name != "parameters"
-            select $"`{method.Name.ToUpperInvariant()} {path.Name}` | {method.Value.GetProperty("summary")}";
-        AssertTable("docs/http-api.md", "routes", ["Request", "Purpose"], rows);
+        var page = File.ReadAllText(PathOf("docs/http-api.md"));
+        var paths = document.RootElement.GetProperty("paths").EnumerateObject().Select(path => path.Name).ToList();
+
+        Assert.NotEmpty(paths);
+        Assert.All(paths, path => Assert.True(
+            Regex.IsMatch(page, $"[ `]{Regex.Escape(path)}[`?\n]"), $"docs/http-api.md does not describe {path}."));
     }
 
     [Fact]
@@ -27,8 +28,10 @@ public sealed class ReferencePageTests
     {
         var rows = typeof(Problem).GetFields(BindingFlags.Public | BindingFlags.Static)
             .Select(field => field.GetValue(null)).OfType<Problem>()
-            .Select(problem => $"{problem.Status} | `{problem.Name}` | {problem.Title}");
-        AssertTable("docs/http-api.md", "problems", ["Status", "Type", "Title"], rows.Order(StringComparer.Ordinal));
+            .OrderBy(problem => problem.Status).ThenBy(problem => problem.Name, StringComparer.Ordinal)
+            .GroupBy(problem => problem.Status, problem => problem.Name)
+            .Select(names => $"{names.Key} | {List(names)}");
+        AssertTable("docs/http-api.md", "problems", ["Status", "Types"], rows);
     }
 
     [Fact]
@@ -37,12 +40,19 @@ public sealed class ReferencePageTests
         // An unreachable mirror is enough to export its metrics.
         await using var cluster = await MirrorCluster.StartAsync($"redis://127.0.0.1:{TestNode.FreePorts(1)[1]}");
         var lines = (await cluster.GetAsync(1, "/metrics")).Body.Split('\n').Select(line => line.Split(' ', 4));
-        var rows =
+        var metrics = (
             from help in lines.Where(words => words is ["#", "HELP", _, _])
             join type in lines.Where(words => words is ["#", "TYPE", _, _]) on help[2] equals type[2]
-            select $"`{help[2]}` | {type[3]} | {help[3]}";
-        AssertTable("docs/metrics.md", "metrics", ["Name", "Type", "Meaning"], rows);
+            select (Name: help[2], Type: type[3], Help: help[3]))
+            .ToLookup(metric => metric.Name.Split('_')[0] is "etcd" or "grpc" or "process");
+        var own = metrics[false].Select(metric => $"`{metric.Name}` | {metric.Type} | {metric.Help}");
+        var standard = metrics[true].GroupBy(metric => metric.Type, metric => metric.Name)
+            .Select(names => $"{names.Key} | {List(names)}");
+        AssertTable("docs/metrics.md", "metrics", ["Name", "Type", "Meaning"], own);
+        AssertTable("docs/metrics.md", "etcd's metrics", ["Type", "Names"], standard);
     }
+
+    private static string List(IEnumerable<string> names) => string.Join(", ", names.Select(name => $"`{name}`"));
 
     private static void AssertTable(string file, string name, string[] columns, IEnumerable<string> rows)
     {

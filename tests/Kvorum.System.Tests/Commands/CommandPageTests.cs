@@ -14,17 +14,17 @@ public sealed partial class CommandPageTests
     [Fact]
     public void The_manual_lists_every_command_and_option()
     {
-        var options = _commands
-            .SelectMany(command => command.Options.Where(IsListed), (command, option) => (command, option))
-            .GroupBy(use => $"`{Usage(use.option)}` | {Cell(Meaning(use.option))}", use => use.command)
-            .Select(group => (Users: Users([.. group]), Row: group.Key))
-            .GroupBy(option => option.Users)
-            .SelectMany(group => group.Select((option, i) => $"| {(i == 0 ? group.Key : "")} | {option.Row} |"));
+        var common = _commands.SelectMany(command => command.Options).CountBy(Row)
+            .Where(row => row.Value > _commands.Length / 2).Select(row => row.Key).ToList();
+        var commands =
+            from top in CommandLine.Root().Subcommands.Where(command => !command.Hidden)
+            let options = Leaves(top).SelectMany(command => command.Options)
+                .Where(option => IsListed(option) && !common.Contains(Row(option))).Select(Usage)
+            select $"| {List(Leaves(top).Select(Usage))} | {Cell(top.Description)} | {List(options)} |";
         string[] lines =
         [
-            "", "| Command | Purpose |", "|---|---|",
-            .. _commands.Select(command => $"| `{Usage(command)}` | {Cell(command.Description)} |"),
-            "", "| Commands | Option | Meaning |", "|---|---|---|", .. options, "", "",
+            "", "| Command | Purpose | Options |", "|---|---|---|", .. commands,
+            "", "| Option of most commands | Meaning |", "|---|---|", .. common, "", "",
         ];
 
         GeneratedPage.AssertCurrent(
@@ -70,8 +70,10 @@ public sealed partial class CommandPageTests
 
     private static string Cell(string? text) => (text ?? "").Replace("|", "\\|", StringComparison.Ordinal);
 
-    private string Users(Command[] users) =>
-        users.Length > _commands.Length / 2 ? "most" : string.Join(", ", users.Select(user => $"`{Name(user)}`"));
+    private static string Row(Option option) => $"| `{Usage(option)}` | {Cell(Meaning(option))} |";
+
+    private static string List(IEnumerable<string> items) =>
+        string.Join(", ", items.Distinct().Select(item => $"`{item}`"));
 
     [GeneratedRegex("(?<=kvorum )[^#<>|]*")]
     private static partial Regex Arguments();
