@@ -46,7 +46,7 @@ try
         ("1 node", await StartKvorumAsync(1)),
         ("3 nodes", await StartKvorumAsync(3)),
     ];
-    Console.WriteLine($"| {Callers} callers | store | acquisitions/s, median (range) | longest wait | transactions each |");
+    Console.WriteLine($"| {Callers} callers | store | acquisitions/s (range) | longest wait | writes each |");
     Console.WriteLine("| --- | --- | ---: | ---: | ---: |");
     foreach (var (locks, clients) in ((int, int)[])[(Callers, 1), (1, 1), (1, ClientsMax)])
     {
@@ -64,7 +64,8 @@ try
             var rates = all[1..].Select(one => one.Rate).Order().ToList();
             Console.WriteLine(
                 $"| {locks} lock(s), {clients} client(s) | {store.Name} | {rates[rates.Count / 2]:N0} "
-                + $"({rates[0]:N0} to {rates[^1]:N0}) | {all[1..].Max(one => one.WaitMs):N0} ms | {all[^1].Writes:N2} |");
+                + $"({rates[0]:N0} to {rates[^1]:N0}) | {all[1..].Max(one => one.WaitMs):N0} ms "
+                + $"| {all[^1].Writes:N2} |");
         }
     }
 
