@@ -6,7 +6,7 @@ namespace Kvorum.SystemTests.Running;
 /// <summary>Ports nobody listens on, from a range outside the one the system gives to clients.</summary>
 public static class FreePorts
 {
-    private const int RangePorts = 3_000;
+    private const int RangePorts = 2_000;
 
     /// <summary>Its UDP port claims a range for this process: test projects run side by side.</summary>
     private static readonly UdpClient Claim = ClaimRange(20_000);
