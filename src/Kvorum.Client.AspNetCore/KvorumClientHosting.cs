@@ -21,16 +21,26 @@ public static class KvorumClientHosting
     /// Makes one <see cref="KvorumClient"/> for the whole program; it logs where the program logs. A program that has
     /// one already keeps it.
     /// </summary>
-    /// <param name="endpoints">Client URLs of nodes with commas between, such as <c>http://host:2379</c>.</param>
+    /// <param name="endpoints">
+    /// Client URLs separated by commas, such as <c>http://host:2379</c>, or a
+    /// <see cref="KvorumClientOptions.Parse">connection string</see>.
+    /// </param>
     public static IServiceCollection AddKvorumClient(this IServiceCollection services, string endpoints) =>
-        services.AddKvorumClient(
-            new KvorumClientOptions { Endpoints = KvorumClientOptions.ParseEndpoints(endpoints) });
+        services.AddKvorumClient(ClusterAddress.Parse(endpoints));
 
-    /// <summary>The same with more to say.</summary>
+    /// <summary>The same with options. Wrong ones fail the host's start, unless another client is in effect.</summary>
     public static IServiceCollection AddKvorumClient(this IServiceCollection services, KvorumClientOptions options)
     {
-        new KvorumClient(options).Dispose(); // Checks the options now, without connecting.
-        return services.AddKvorumClient(_ => options);
+        var earlier = ClientOf(services);
+        var own = ClientOf(services.AddKvorumClient(_ => options));
+        services.AddOptions<StartCheck>().ValidateOnStart().Configure<IServiceProvider>((_, provider) =>
+        {
+            if (earlier is null && ClientOf(services) == own)
+            {
+                provider.GetRequiredService<KvorumClient>(); // Validates the options without connecting.
+            }
+        });
+        return services;
     }
 
     /// <summary>The same with options that are made when the client is first asked for.</summary>
@@ -89,7 +99,10 @@ public static class KvorumClientHosting
     /// Reads settings from the cluster and follows them: <c>shop/Logging/LogLevel/Default</c> with prefix <c>shop</c>
     /// is <c>Logging:LogLevel:Default</c>, a moment after it was written.
     /// </summary>
-    /// <param name="endpoints">Client URLs of nodes with commas between, such as <c>http://host:2379</c>.</param>
+    /// <param name="endpoints">
+    /// Client URLs separated by commas, such as <c>http://host:2379</c>, or a
+    /// <see cref="KvorumClientOptions.Parse">connection string</see>.
+    /// </param>
     /// <param name="prefix">The settings stand below <c>prefix/</c>, each value as plain text.</param>
     /// <param name="optional">
     /// When no node answers in time, begin without these settings and take them as soon as one does; else that is an
@@ -97,8 +110,7 @@ public static class KvorumClientHosting
     /// </param>
     public static IConfigurationBuilder AddKvorum(
         this IConfigurationBuilder builder, string endpoints, string prefix, bool optional = false) =>
-        builder.AddKvorum(
-            new KvorumClientOptions { Endpoints = KvorumClientOptions.ParseEndpoints(endpoints) }, prefix, optional);
+        builder.AddKvorum(ClusterAddress.Parse(endpoints), prefix, optional);
 
     /// <summary>The same with more to say.</summary>
     /// <param name="client">Its timeout is how long the program waits for the settings when it starts.</param>
@@ -110,4 +122,9 @@ public static class KvorumClientHosting
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         return builder.Add(new ClusterSettingsSource(client, prefix, optional));
     }
+
+    private static ServiceDescriptor? ClientOf(IServiceCollection services) =>
+        services.LastOrDefault(service => service.ServiceType == typeof(KvorumClient) && !service.IsKeyedService);
+
+    private sealed class StartCheck;
 }

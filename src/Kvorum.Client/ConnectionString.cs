@@ -12,9 +12,6 @@ internal sealed class ConnectionString
     private const string Malformed =
         "Expected Key=Value pairs separated by semicolons. Quote a value that contains a semicolon.";
 
-    private static readonly string[] Keys =
-        ["Endpoints", "User", "Password", "Tls", "CaCert", "Cert", "Key", "Timeout", "PingInterval"];
-
     private readonly DbConnectionStringBuilder _values = [];
 
     private ConnectionString(string text)
@@ -35,11 +32,19 @@ internal sealed class ConnectionString
             throw new ArgumentException(Malformed, e);
         }
 
-        if (_values.Keys.Cast<string>().Except(Keys, StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } key)
+        var keys = ClusterAddress.Keys;
+        if (_values.Keys.Cast<string>().Except(keys, StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } key)
         {
-            throw new ArgumentException(key.Contains(';') // It starts with the rest of a value, such as a password.
-                ? Malformed
-                : $"Unknown key '{key}'; expected one of {string.Join(", ", Keys)}.");
+            var expected = $"expected one of {string.Join(", ", keys)}";
+            var beforePassword = text.IndexOf("Password", StringComparison.OrdinalIgnoreCase) is >= 0 and var at
+                ? text[..(at + "Password".Length)]
+                : text;
+
+            // Any other key may be the rest of a password.
+            throw new ArgumentException(
+                key.Contains(';') ? Malformed
+                : beforePassword.Contains(key, StringComparison.OrdinalIgnoreCase) ? $"Unknown key '{key}'; {expected}."
+                : $"Unknown key after Password; {expected}. Quote a value that contains a semicolon.");
         }
     }
 
@@ -65,6 +70,14 @@ internal sealed class ConnectionString
 
     private string? Find(string key) => _values.TryGetValue(key, out var value) ? (string)value : null;
 
+    /// <summary>For values that errors quote: after a wrong separator, they include the following settings.</summary>
+    private string? FindQuotable(string key, bool isPath = false) =>
+        Find(key) is var text && text is not null && text.Contains('=') && !(isPath && File.Exists(text))
+            ? throw new ArgumentException(
+                $"{key}: expected {(isPath ? "an existing file" : "one value")}, found text with '='. Separate "
+                + "settings with semicolons.")
+            : text;
+
     private IReadOnlyList<Uri> ReadEndpoints(bool hasTls)
     {
         // Checked first, because other errors quote the endpoint, and this one may contain a password.
@@ -83,10 +96,11 @@ internal sealed class ConnectionString
 
     private SslClientAuthenticationOptions? ReadTls()
     {
-        var (authority, certificate, key) = (Find("CaCert"), Find("Cert"), Find("Key"));
+        var authority = FindQuotable("CaCert", isPath: true);
+        var (certificate, key) = (FindQuotable("Cert", isPath: true), FindQuotable("Key", isPath: true));
         var hasFiles = (authority ?? certificate ?? key) is not null;
         var isOn = hasFiles;
-        if (Find("Tls") is { } text && !bool.TryParse(text, out isOn))
+        if (FindQuotable("Tls") is { } text && !bool.TryParse(text, out isOn))
         {
             throw new ArgumentException($"Tls: expected true or false, found '{text}'.");
         }
@@ -106,7 +120,7 @@ internal sealed class ConnectionString
 
     private TimeSpan? ReadDuration(string key, TimeSpan min)
     {
-        if (Find(key) is not { } text)
+        if (FindQuotable(key) is not { } text)
         {
             return null;
         }

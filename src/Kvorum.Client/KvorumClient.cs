@@ -27,10 +27,13 @@ public sealed partial class KvorumClient : IDisposable
     private readonly KvorumClientOptions _options;
     private readonly Caller _caller;
 
-    /// <param name="endpoints">Client URLs of nodes with commas between, such as <c>http://host:2379</c>.</param>
-    /// <exception cref="ArgumentException">One of them is no URL.</exception>
+    /// <param name="endpoints">
+    /// Client URLs separated by commas, such as <c>http://host:2379</c>, or a
+    /// <see cref="KvorumClientOptions.Parse">connection string</see>.
+    /// </param>
+    /// <exception cref="ArgumentException">A URL or setting is wrong.</exception>
     public KvorumClient(string endpoints)
-        : this(new KvorumClientOptions { Endpoints = KvorumClientOptions.ParseEndpoints(endpoints) })
+        : this(ClusterAddress.Parse(endpoints))
     {
     }
 

@@ -1,3 +1,6 @@
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+
 namespace Kvorum.Client.Tests;
 
 public sealed class ConnectionStringTests
@@ -48,6 +51,13 @@ public sealed class ConnectionStringTests
     [InlineData("a:1;Password=secret", "User, Password:")]
     [InlineData("a:1;User=me;Password=top;secret", "Quote a value")]
     [InlineData("a:1;User=me;Password=top;secret;Timeout=5", "Quote a value")]
+    [InlineData("a:1;User=me;Password=top;secret=1", "Quote a value")]
+    [InlineData("a:1;Tls=true,User=me,Password=secret", "Tls: expected one value")]
+    [InlineData("a:1;Timeout=5s Password=secret", "Timeout: expected one value")]
+    [InlineData("a:1;PingInterval=5s,Password=secret", "PingInterval: expected one value")]
+    [InlineData("a:1;CaCert=ca.crt,Password=secret", "CaCert: expected an existing file")]
+    [InlineData("a:1;Cert=my.crt,Password=secret", "Cert: expected an existing file")]
+    [InlineData("a:1;Cert=my.crt;Key=my.key,Password=secret", "Key: expected an existing file")]
     [InlineData("a:1;Tls=yes", "Tls: expected true or false")]
     [InlineData("a:1;Tls=false;CaCert=ca.crt", "Tls: expected true")]
     [InlineData("a:1;CaCert=missing.crt", "CaCert:")]
@@ -65,4 +75,31 @@ public sealed class ConnectionStringTests
         Assert.Contains(expected, error.Message, StringComparison.Ordinal);
         Assert.DoesNotContain("secret", error.ToString(), StringComparison.Ordinal);
     }
+
+    [Theory]
+    [InlineData("Endpoints=a:1", null)]
+    [InlineData("a:1;User=me;Password=secret", "secret")]
+    [InlineData("a:1; user = me; password = se@cret", "se@cret")]
+    [InlineData("\"a:1\",'a:1'", null)]
+    [InlineData("http://me:ignored@a:1/?b=c;d=e", null)]
+    public void Every_string_overload_takes_endpoints_or_a_connection_string(string text, string? password)
+    {
+        using var client = new KvorumClient(text);
+        using var services = new ServiceCollection().AddKvorumClient(text).BuildServiceProvider();
+
+        Assert.All([client.Options, services.GetRequiredService<KvorumClient>().Options], options =>
+            Assert.Equal(("a:1", password), (options.Endpoints[0].Authority, options.Password)));
+        Assert.Single(new ConfigurationBuilder().AddKvorum(text, "shop").Sources);
+    }
+
+    [Theory]
+    [InlineData("a:1;Pasword=secret")]
+    [InlineData("a:1,User=me,Password=secret")]
+    public void No_string_overload_quotes_the_password(string text) => Assert.All<Func<object>>(
+        [
+            () => new KvorumClient(text),
+            () => new ServiceCollection().AddKvorumClient(text),
+            () => new ConfigurationBuilder().AddKvorum(text, "shop"),
+        ],
+        call => Assert.DoesNotContain("secret", $"{Assert.Throws<ArgumentException>(call)}", StringComparison.Ordinal));
 }

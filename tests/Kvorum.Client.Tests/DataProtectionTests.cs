@@ -60,7 +60,6 @@ public sealed class DataProtectionTests(ClusterFixture nodes)
         await using var app = builder.Build();
 
         Assert.Equal("Timeout", (await Assert.ThrowsAnyAsync<ArgumentException>(() => app.StartAsync())).ParamName);
-        Assert.Throws<ArgumentOutOfRangeException>("Timeout", () => new ServiceCollection().AddKvorumClient(wrong));
         Assert.Throws<ArgumentException>("name", () => Services(" "));
     }
 
