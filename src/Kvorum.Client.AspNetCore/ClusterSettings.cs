@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
 
@@ -82,6 +83,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
 
     private async Task FollowAsync()
     {
+        Activity.Current = null; // This outlives the trace that loaded the settings.
         try
         {
             var settings = _settings ??= await OpenWhenThereAsync().ConfigureAwait(false);

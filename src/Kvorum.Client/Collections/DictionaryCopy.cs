@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace Kvorum.Client;
 
 /// <summary>
@@ -79,6 +81,7 @@ internal sealed class DictionaryCopy<TValue>
     /// <summary>Takes in every change until told to stop. Nothing but the end of the client ends it before.</summary>
     public async Task FollowAsync(CancellationToken stop)
     {
+        Activity.Current = null; // This outlives the trace that opened the dictionary.
         var isLost = false;
         while (!stop.IsCancellationRequested)
         {

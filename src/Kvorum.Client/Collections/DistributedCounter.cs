@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Globalization;
 
 namespace Kvorum.Client;
@@ -121,6 +122,8 @@ public sealed class DistributedCounter
             {
                 additions.ForEach(addition => addition.Done.TrySetException(e));
             }
+
+            Activity.Current = null; // Later batches belong to other callers than the one that started this loop.
         }
     }
 
