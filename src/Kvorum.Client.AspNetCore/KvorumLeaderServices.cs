@@ -14,8 +14,10 @@ public static class KvorumLeaderServices
     /// <remarks>
     /// When the instance loses the cluster, the service is told to stop before another instance is elected, unless
     /// the process is paused. While the cluster is unavailable, the application runs without the service. A service
-    /// that throws resigns, and <see cref="HostOptions.BackgroundServiceExceptionBehavior"/> applies; one that returns
-    /// keeps the leadership, so that it does not run again elsewhere.
+    /// that returns keeps the leadership, so that it does not run again elsewhere. One that throws resigns. After
+    /// <see cref="KvorumUnavailableException"/>, <see cref="KvorumOutcomeUnknownException"/> or the end of its term,
+    /// the instance campaigns again. Otherwise <see cref="HostOptions.BackgroundServiceExceptionBehavior"/> applies,
+    /// as it does if the client's user has no access to the election at startup.
     /// </remarks>
     /// <param name="name">The same on all instances, and different for each service in the cluster.</param>
     /// <param name="ttl">

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -19,25 +20,17 @@ internal sealed class LeaderService(
 
     private readonly TimeSpan _stopTimeout = provider.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
 
+    private bool _hasHadAccess;
+
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        Activity.Current = null; // This outlives the trace that started the host.
         while (!stoppingToken.IsCancellationRequested)
         {
-            // The service has stopped before this resigns, so an orderly hand-over has no overlap.
-            await using var leadership = await CampaignAsync(stoppingToken).ConfigureAwait(false);
-            using var term = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, leadership.Lost);
-            _logger.TermStarted(name, leadership.Token);
-            try
+            if (!await TryLeadAsync(stoppingToken).ConfigureAwait(false))
             {
-                await RunTermAsync(leadership, term.Token).ConfigureAwait(false);
+                await Task.Delay(RetryPause, stoppingToken).ConfigureAwait(false);
             }
-            catch (Exception e) when (
-                term.IsCancellationRequested && e is OperationCanceledException or KvorumClientException)
-            {
-                // The service noticed the end of its term.
-            }
-
-            _logger.TermEnded(name);
         }
     }
 
@@ -53,12 +46,66 @@ internal sealed class LeaderService(
         }
     }
 
+    /// <returns>False if the service failed in a way that the application survives.</returns>
+    private async Task<bool> TryLeadAsync(CancellationToken stop)
+    {
+        // The service has stopped before this resigns, so an orderly hand-over has no overlap.
+        await using var leadership = await CampaignAsync(stop).ConfigureAwait(false);
+        using var term = CancellationTokenSource.CreateLinkedTokenSource(stop, leadership.Lost);
+        _logger.TermStarted(name, leadership.Token);
+        try
+        {
+            await RunTermAsync(leadership, term.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (term.IsCancellationRequested)
+        {
+            // The service noticed the end of its term.
+        }
+        catch (Exception e) when (
+            term.IsCancellationRequested || e is KvorumUnavailableException or KvorumOutcomeUnknownException)
+        {
+            // In an outage, the service's own calls time out before its lease does.
+            _logger.TermFailed(e, name);
+            return false;
+        }
+
+        _logger.TermEnded(name);
+        return true;
+    }
+
+    /// <summary>
+    /// Fails if the user may not read and write the election's keys. A campaign cannot tell: it may have waited for
+    /// days, and a permission that is revoked later must not stop every standby instance.
+    /// </summary>
+    private async Task RequireAccessAsync(CancellationToken stop)
+    {
+        var prefix = $"leader-services/{name}/";
+        var noChange = new Transaction().If(Condition.Missing(prefix)).Then(Step.Delete(prefix));
+        try
+        {
+            await provider.GetRequiredService<KvorumClient>().CommitAsync(noChange, cancel: stop).ConfigureAwait(false);
+        }
+        catch (KvorumRefusedException e) when (e.Reason is "Unauthenticated" or "PermissionDenied")
+        {
+            throw new InvalidOperationException(
+                $"Leader service '{name}': expected a User and Password that may read and write the prefix "
+                + $"'{prefix}'. {e.Message}",
+                e);
+        }
+    }
+
     private async Task<Leadership> CampaignAsync(CancellationToken stop)
     {
         while (true)
         {
             try
             {
+                if (!_hasHadAccess)
+                {
+                    await RequireAccessAsync(stop).ConfigureAwait(false);
+                    _hasHadAccess = true;
+                }
+
                 return await _election.CampaignAsync($"{Environment.MachineName}:{Environment.ProcessId}", stop)
                     .ConfigureAwait(false);
             }

@@ -31,4 +31,7 @@ internal static partial class Log
 
     [LoggerMessage(4187, LogLevel.Warning, "Cannot campaign for the service {Name}; will retry: {Problem}")]
     public static partial void CampaignFailed(this ILogger logger, string name, string problem);
+
+    [LoggerMessage(4188, LogLevel.Warning, "The service {Name} failed, and this instance no longer runs it.")]
+    public static partial void TermFailed(this ILogger logger, Exception failure, string name);
 }

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
 
 namespace Kvorum.Client.Tests;
 
@@ -88,6 +89,26 @@ public sealed class AuthTests : IAsyncLifetime
         settings.AddKvorum(_alice.Options, "shop");
         Assert.Equal("1", settings["count"]);
         Assert.True(await _root.SaveSnapshotAsync(Stream.Null) > 1);
+    }
+
+    [Fact]
+    public async Task A_leader_service_without_access_stops_its_host_and_names_the_prefix()
+    {
+        await _root.Auth.GrantPermissionAsync("shop", PermissionType.Read, KeyRange.Prefix("leader-services/"));
+        await _root.Auth.EnableAsync();
+        foreach (var options in new[] { _alice.Options, _alice.Options with { User = null, Password = null } })
+        {
+            var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+            builder.Services.AddKvorumClient(options)
+                .AddKvorumLeaderService("billing", (_, _) => throw new NotSupportedException());
+            using var host = builder.Build();
+
+            await host.StartAsync();
+            await host.WaitForShutdownAsync().WaitAsync(Wait.Usual);
+
+            var service = host.Services.GetServices<IHostedService>().OfType<BackgroundService>().Single();
+            Assert.Matches("User.*'leader-services/billing/'", service.ExecuteTask?.Exception?.Message);
+        }
     }
 
     public async ValueTask InitializeAsync()

@@ -49,6 +49,38 @@ public sealed class LeaderServiceTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task An_outage_or_a_failure_after_the_term_leads_to_a_new_term()
+    {
+        Func<Leadership, CancellationToken, Task>[] terms =
+        [
+            (_, _) => throw new KvorumUnavailableException("On purpose."),
+            (_, _) => throw new KvorumOutcomeUnknownException("On purpose."),
+            async (leadership, stop) =>
+            {
+                await _client.DeleteAsync(leadership.Key);
+                await Task.Delay(Timeout.Infinite, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                throw new InvalidOperationException("On purpose.");
+            },
+        ];
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Services.AddKvorumClient(nodes.Client.Options);
+        foreach (var (i, term) in terms.Index())
+        {
+            var count = 0;
+            builder.Services.AddKvorumLeaderService(
+                $"{_name}-{i}",
+                (_, leader) => count++ == 0 ? new Scripted(stop => term(leader, stop)) : new Job(_events.Enqueue),
+                Long);
+        }
+
+        using var host = builder.Build();
+        await host.StartAsync();
+
+        await EventsAreAsync("starts", "starts", "starts");
+        await host.StopAsync();
+    }
+
+    [Fact]
     public void Wrong_arguments_are_named()
     {
         var services = new ServiceCollection().AddKvorumLeaderService<Job>("a").AddKvorumLeaderService<Job>("a/b");
@@ -130,6 +162,11 @@ public sealed class LeaderServiceTests(ClusterFixture nodes)
             await Task.Delay(Timeout.Infinite, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             record("stops");
         }
+    }
+
+    private sealed class Scripted(Func<CancellationToken, Task> run) : BackgroundService
+    {
+        protected override Task ExecuteAsync(CancellationToken stoppingToken) => run(stoppingToken);
     }
 
     private sealed class FailingJob(Leadership leadership, string key) : BackgroundService
