@@ -126,6 +126,25 @@ public sealed class LockProviderFailoverTests
         Assert.Equal(0, await client.CountAsync(LockKeys));
     }, "--max-request-bytes", "4096", "--max-txn-ops", "4");
 
+    [Fact]
+    public Task A_release_deletes_its_key_when_the_next_put_is_refused() => Cluster.RunAsync(1, async cluster =>
+    {
+        await cluster.LeaderAsync();
+        using var client = ClusterFixture.Connect(cluster);
+        var shared = Provider(client, TimeSpan.FromHours(1)).CreateLock("a");
+        var held = await shared.AcquireAsync();
+        var waiting = shared.AcquireAsync().AsTask();
+        using var http = new HttpClient();
+        using var alarm = new StringContent("""{"action":"ACTIVATE","alarm":"NOSPACE","memberID":"1"}""");
+        using var raised = await http.PostAsync(new Uri($"{cluster.Nodes[0].ClientUrl}/v3/maintenance/alarm"), alarm);
+        raised.EnsureSuccessStatusCode();
+
+        await held.DisposeAsync();
+
+        Assert.Equal(0, await client.CountAsync(LockKeys));
+        await Assert.ThrowsAsync<KvorumRefusedException>(() => waiting.WaitAsync(Wait.Usual));
+    });
+
     private static KvorumDistributedSynchronizationProvider Provider(KvorumClient client, TimeSpan expiry) =>
         new(client, options => options.Expiry(expiry));
 }

@@ -29,8 +29,8 @@ public sealed class DistributedLock
 
     /// <param name="name">Holders and waiters have keys below <c>NAME/</c>.</param>
     /// <param name="ttl">
-    /// How long a holder that died keeps the others out, and how long a living one may be paused or cut off without
-    /// losing the lock. Default <see cref="DefaultTtl"/>; in whole seconds, rounded up.
+    /// How long a holder that died keeps the others out. A living one may be paused or cut off for about two thirds of
+    /// it. Default <see cref="DefaultTtl"/>; in whole seconds, rounded up.
     /// </param>
     public DistributedLock(KvorumClient client, string name, TimeSpan? ttl = null)
     {

@@ -20,7 +20,7 @@ public sealed class DistributedSemaphore
     /// <param name="name">Holders and waiters have keys below <c>NAME/</c>; a name that no lock has.</param>
     /// <param name="holdersMax">How many hold it at a time, from 1 on; the same for all that use it.</param>
     /// <param name="ttl">
-    /// How long a holder that died keeps its place, and how long a living one may be paused or cut off without losing
+    /// How long a holder that died keeps its place. A living one may be paused or cut off for about two thirds of
     /// it. Default <see cref="DistributedLock.DefaultTtl"/>; in whole seconds, rounded up.
     /// </param>
     public DistributedSemaphore(KvorumClient client, string name, int holdersMax, TimeSpan? ttl = null)

@@ -27,7 +27,7 @@ public sealed class LeaderElection
 
     /// <param name="name">Candidates have keys below <c>NAME/</c>; a name that no lock has.</param>
     /// <param name="ttl">
-    /// How long a leader that died is not replaced, and how long a living one may be paused or cut off and still lead.
+    /// How long a leader that died is not replaced. A living one may be paused or cut off for about two thirds of it.
     /// Default <see cref="DistributedLock.DefaultTtl"/>; in whole seconds, rounded up.
     /// </param>
     public LeaderElection(KvorumClient client, string name, TimeSpan? ttl = null)

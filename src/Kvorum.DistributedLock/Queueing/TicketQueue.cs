@@ -86,6 +86,14 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     /// <summary>Adds at most <paramref name="room"/> steps, which is at least 2. All of them may be repeated.</summary>
     public void AddSteps(List<Step> steps, int room, string owner, long leaseId)
     {
+        if (IsIsolated && _leaving.Count > 0)
+        {
+            // A refused put, as under the NOSPACE alarm, must not keep a release from happening.
+            _sent = new Request(Math.Min(_leaving.Count, room), Joining: null, ListStep: null, TimedOut: 0);
+            steps.AddRange(_leaving.Take(room).Select(ticket => Step.Delete(ticket.Key)));
+            return;
+        }
+
         // One put per transaction, because the revision is the token. Its key must differ from those being deleted.
         if (CanAdvance)
         {
