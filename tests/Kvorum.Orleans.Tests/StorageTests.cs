@@ -148,6 +148,31 @@ public sealed class StorageTests(NodeFixture node)
     }
 
     [Fact]
+    public async Task A_write_that_is_cancelled_while_it_waits_does_not_undo_a_clear()
+    {
+        using var link = new FrozenLink(node.Url);
+        using var host = node.Silo(more: silo => silo.AddKvorumGrainStorage("p", options =>
+            (options.ClientOptions, options.DeleteStateOnClear) = (Hosts.OptionsFor($"{link.Url}"), true)));
+        var storage = host.Storage("p");
+        var state = new GrainState<Journal>(JournalOf("cancelled"));
+        using var cancel = new CancellationTokenSource();
+        link.Freeze();
+        Task[] inFlight = [WriteAsync("a"), WriteAsync("b")];
+        var cancelled = storage.WriteStateAsync("s", Grain, state, cancel.Token);
+        var sameBatch = WriteAsync("c");
+
+        await cancel.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled);
+        var clear = storage.ClearStateAsync("s", Grain, state);
+        link.Thaw();
+        await Task.WhenAll([.. inFlight, sameBatch, clear]);
+
+        Assert.False((await ReadAsync(storage, Grain)).RecordExists);
+
+        Task WriteAsync(string name) => storage.WriteStateAsync(name, Grain, new GrainState<Journal>(new()));
+    }
+
+    [Fact]
     public async Task A_node_with_lower_limits_takes_what_fits_and_the_rest_is_named()
     {
         using var cluster = Cluster.Start(1, null, "--max-txn-ops", "2", "--max-request-bytes", "4096");
@@ -160,7 +185,7 @@ public sealed class StorageTests(NodeFixture node)
             Record.ExceptionAsync(() => host.Storage("p").WriteStateAsync($"{n}", Grain, state)).AsTask()));
 
         Assert.Same(failures[9], Assert.Single(failures.OfType<Exception>()));
-        Assert.Matches("5000 bytes.*--max-request-bytes", failures[9]?.Message);
+        Assert.Matches("5000 bytes.*at most 4096 bytes.*--max-request-bytes", failures[9]?.Message);
     }
 
     [Fact]

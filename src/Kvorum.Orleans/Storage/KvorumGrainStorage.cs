@@ -7,8 +7,9 @@ namespace Kvorum.Orleans;
 
 /// <summary>
 /// One key per state, <c>state/TYPE/KEY/NAME</c>, whose value is the serializer's output. A write is one conditional
-/// transaction. If its outcome is unknown, the grain keeps its old ETag: of that write and the grain's next one, at
-/// most one is applied.
+/// transaction. If its outcome is unknown, or it is cancelled after being sent, the grain keeps its old ETag: of that
+/// write and the grain's next one, at most one is applied. The exception is a first write followed by a clear with
+/// <c>DeleteStateOnClear</c>: deleting a missing key changes nothing, so that write may still be applied.
 /// </summary>
 internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
@@ -103,9 +104,8 @@ internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<
         }
         catch (KvorumRefusedException e) when (e.Message.Contains("is too large", StringComparison.Ordinal))
         {
-            // As in etcd, a node's refusal does not name its limit.
             var limit = $"the node accepts less than RequestBytesMax ({_options.RequestBytesMax})";
-            throw TooLarge(key, valueBytes, requestBytes, limit);
+            throw TooLarge(key, valueBytes, requestBytes, $"{limit}. {e.Message.TrimEnd('.')}");
         }
         catch (KvorumClientException e)
         {

@@ -29,15 +29,14 @@ internal sealed class WriteBatcher(KvorumClient client)
 
         // A request belongs to one trace, so a sampled write needs its own.
         var isAlone = Activity.Current is { Recorded: true } || bytes > BatchBytesMax;
-        return !isAlone && TryAdd(key, change, bytes) is { } added
+        return !isAlone && TryAdd(key, new Write(change, cancel), bytes) is { } added
             ? added.WaitAsync(cancel)
             : client.CommitAsync(change, cancel: cancel);
     }
 
     /// <returns>Null if the key is in the batch already: a transaction may write a key once.</returns>
-    private Task<TransactionResult>? TryAdd(Bytes key, Transaction change, int bytes)
+    private Task<TransactionResult>? TryAdd(Bytes key, Write write, int bytes)
     {
-        var write = new Write(change);
         Write[] batch;
         lock (_lock)
         {
@@ -81,6 +80,7 @@ internal sealed class WriteBatcher(KvorumClient client)
     private async Task SendAsync(Write[] batch)
     {
         await CompleteAsync(batch).ConfigureAwait(false);
+        Activity.Current = null; // The next batch belongs to other callers.
         lock (_lock)
         {
             _inFlight--;
@@ -90,9 +90,16 @@ internal sealed class WriteBatcher(KvorumClient client)
         Send(batch);
     }
 
-    /// <summary>Gives every write its result or exception, and never throws.</summary>
+    /// <summary>Gives every write that is still awaited its result or exception, and never throws.</summary>
     private async Task CompleteAsync(Write[] batch)
     {
+        // The caller of a cancelled write has moved on, and its next change may have been applied already.
+        batch = Array.FindAll(batch, write => !write.IsCancelled);
+        if (batch.Length == 0)
+        {
+            return;
+        }
+
         try
         {
             if (batch is [var only])
@@ -119,9 +126,11 @@ internal sealed class WriteBatcher(KvorumClient client)
         }
     }
 
-    private sealed class Write(Transaction change)
+    private sealed class Write(Transaction change, CancellationToken cancel)
         : TaskCompletionSource<TransactionResult>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public Transaction Change => change;
+
+        public bool IsCancelled => cancel.IsCancellationRequested;
     }
 }
