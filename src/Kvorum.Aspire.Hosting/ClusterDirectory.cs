@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
@@ -24,6 +25,9 @@ internal sealed class ClusterDirectory : IDisposable
     private const int FreePortMin = 10_000;
     private const int FreePortMax = 19_999;
 
+    private static readonly TimeSpan StopWaitDefault = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan StopPollInterval = TimeSpan.FromMilliseconds(100);
+
     /// <summary>Chosen by this process, whose nodes may not be listening yet.</summary>
     private static readonly HashSet<int> Reserved = [];
 
@@ -33,13 +37,15 @@ internal sealed class ClusterDirectory : IDisposable
     private readonly int _founders;
     private readonly bool _isEstablished;
 
+    /// <param name="stopWait">How long the nodes of an earlier run may take to stop.</param>
     /// <exception cref="InvalidOperationException">The cluster cannot start; the message names the setting.</exception>
-    public ClusterDirectory(string path, int nodes, int? port)
+    public ClusterDirectory(string path, int nodes, int? port, TimeSpan? stopWait = null)
     {
         _path = path;
         _file = OpenLocked(path);
         try
         {
+            WaitForOldNodes(stopWait ?? StopWaitDefault);
             int[] stored = [.. Enumerable.Range(0, NodesMax).Where(HasData)];
             if (stored is [.., var last] && last >= nodes)
             {
@@ -119,6 +125,37 @@ internal sealed class ClusterDirectory : IDisposable
         }
     }
 
+    private static bool IsLocked(string path)
+    {
+        try
+        {
+            File.Open(path, FileMode.Open, FileAccess.Read, FileShare.None).Dispose();
+            return false;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return e is IOException and not (FileNotFoundException or DirectoryNotFoundException);
+        }
+    }
+
+    /// <summary>The nodes of a killed AppHost keep their locks and ports until its orchestrator stops them.</summary>
+    private void WaitForOldNodes(TimeSpan limit)
+    {
+        var startedAt = Stopwatch.GetTimestamp();
+        var locks = Enumerable.Range(0, NodesMax).Select(index => Path.Combine(_path, NameOf(index), "lock"));
+        while (locks.FirstOrDefault(IsLocked) is { } held)
+        {
+            if (Stopwatch.GetElapsedTime(startedAt) >= limit)
+            {
+                throw new InvalidOperationException(
+                    $"WithDataDirectory: a node of an earlier run still holds '{held}' after {limit.TotalSeconds} s. "
+                    + "Stop that process, or choose another directory.");
+            }
+
+            Thread.Sleep(StopPollInterval);
+        }
+    }
+
     private string[] MembershipFlags(int index)
     {
         if (HasData(index))
@@ -132,7 +169,9 @@ internal sealed class ClusterDirectory : IDisposable
         }
 
         // A founder that lost its data must ask for the cluster's id, which came from the first run's ports.
-        return [.. InitialCluster(_founders), "--initial-cluster-state", _isEstablished ? "existing" : "new"];
+        return _isEstablished
+            ? [.. InitialCluster(Ports.Count), "--initial-cluster-state", "existing"]
+            : [.. InitialCluster(_founders), "--initial-cluster-state", "new"];
     }
 
     private string[] InitialCluster(int count) =>

@@ -19,11 +19,31 @@ public sealed class ClusterDirectoryTests : IDisposable
         await RunAsync(1, client => client.PutAsync("colour", "red"));
         await RunAsync(3, HasColourAsync);
 
+        foreach (var founderOrJoiner in (string[])["n1", "n2"])
+        {
+            Directory.Delete(Path.Combine(Data, founderOrJoiner), recursive: true);
+            await RunAsync(3, HasColourAsync);
+        }
+
         File.WriteAllText(Path.Combine(Data, ClusterDirectory.FileName), "{ damaged");
         await RunAsync(3, HasColourAsync);
+    }
 
-        Directory.Delete(Path.Combine(Data, "n1"), recursive: true);
-        await RunAsync(3, HasColourAsync);
+    [Fact]
+    public async Task A_run_waits_for_the_nodes_of_a_killed_one_and_keeps_their_ports()
+    {
+        using var killed = new ClusterDirectory(Data, 1, port: null);
+        using var node = KvorumProcess.Start(["serve", "--exit-when-stdin-closes", .. killed.Flags(0)]);
+        using var client = Connect(killed.Ports);
+        await client.PutAsync("colour", "red");
+        killed.Dispose();
+
+        var error = Assert.Throws<InvalidOperationException>(() => new ClusterDirectory(Data, 1, null, TimeSpan.Zero));
+        var next = Task.Run(() => PortsOf(1, port: null));
+        node.Kill();
+
+        Assert.Contains(Path.Combine(Data, "n1", "lock"), error.Message, StringComparison.Ordinal);
+        Assert.Equal(killed.Ports, await next);
     }
 
     [Fact]
