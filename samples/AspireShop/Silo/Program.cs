@@ -5,5 +5,6 @@ using OpenTelemetry;
 var builder = Host.CreateApplicationBuilder(args);
 builder.AddKeyedKvorumClient("kv");
 builder.UseOrleans(); // The AppHost selects Kvorum for clustering, grain storage and reminders.
-builder.Services.AddOpenTelemetry().UseOtlpExporter().WithTracing(tracing => tracing.AddSource("Microsoft.Orleans.*"));
+builder.Services.AddOpenTelemetry().UseOtlpExporter()
+    .WithTracing(tracing => tracing.AddSource("Microsoft.Orleans.Application"));
 builder.Build().Run();

@@ -8,7 +8,7 @@ builder.AddKvorumClient("kv");
 builder.AddKeyedKvorumClient("kv"); // Orleans looks its client up by the resource's name.
 builder.UseOrleansClient();
 builder.Services.AddOpenTelemetry().UseOtlpExporter()
-    .WithTracing(tracing => tracing.AddAspNetCoreInstrumentation().AddSource("Microsoft.Orleans.*"));
+    .WithTracing(tracing => tracing.AddAspNetCoreInstrumentation().AddSource("Microsoft.Orleans.Application"));
 
 var app = builder.Build();
 app.MapHealthChecks("/health");
