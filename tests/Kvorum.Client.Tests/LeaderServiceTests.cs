@@ -57,7 +57,7 @@ public sealed class LeaderServiceTests(ClusterFixture nodes)
             (_, _) => throw new KvorumOutcomeUnknownException("On purpose."),
             async (leadership, stop) =>
             {
-                await _client.DeleteAsync(leadership.Key);
+                await _client.DeleteAsync(leadership.Key, cancel: CancellationToken.None);
                 await Task.Delay(Timeout.Infinite, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 throw new InvalidOperationException("On purpose.");
             },
