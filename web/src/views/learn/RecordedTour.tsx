@@ -7,6 +7,7 @@ import { LogTable } from '../cluster/LogTable';
 import type { Selection } from '../cluster/Stage';
 import { StageTitle } from '../cluster/StageNotes';
 import { AnswerList } from '../lab/Ask';
+import type { Situation } from '../lab/tours/tour';
 import { Board } from '../lab/Board';
 import { served } from '../lab/served';
 import { resultOf } from '../lab/tours/tour';
@@ -79,7 +80,7 @@ export function RecordedTour({ loaded: { take, recording, scenes }, at }: { load
                   result={isDone ? resultOf(scene.step, scene.end) : undefined}
                 />
                 {isPlaying && <div class="row"><p class="under-way">Playing…</p><Button look="quiet" onClick={finish}>Skip</Button></div>}
-                {isDone && <AnswerList clock={simulatedTime} answers={scene.end.answers.map((answer) => ({ answer, words: served(answer, scene.end.state) }))} />}
+                {isDone && <AnswerList clock={simulatedTime} answers={responsesOf(scene.end)} />}
               </>
             )}
           </TourFrame>
@@ -121,4 +122,9 @@ function Onward({ take }: { take: Take }) {
   const next = takes[takes.indexOf(take) + 1];
   if (!next) return null;
   return <p>Next: <a href={href('learn', next.id, '1')}>{next.hasBug ? 'the same faults without the safeguard' : next.tour.title}</a>.</p>;
+}
+
+/** How a request was served is inferred from Raft's rules, which a seeded bug breaks. */
+function responsesOf({ answers, state, hasBug }: Situation) {
+  return answers.map((answer) => ({ answer, words: { ...served(answer, state), ...(hasBug && { how: '' }) } }));
 }
