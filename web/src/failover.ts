@@ -30,7 +30,8 @@ export async function failOver(): Promise<boolean> {
 
 async function findMember(): Promise<boolean> {
   const known = info.peek();
-  if (!known) return false;
+  // Without the cluster's id, a member cannot be told from a stranger.
+  if (!known?.cluster) return false;
   const isGone = await askAs(null, 'dashboard/cluster', { timeout: ownTimeout }).then(() => false, (error) => hasStatus(error, 0, 502, 503, 504));
   if (!isGone) return false;
   const urls = new Set([homeUrl, ...(known.failover ?? []).flatMap((url) => addressOf(url) ?? [])]);

@@ -79,6 +79,11 @@ describe('a saved file', () => {
     await expect(readFile(packed.slice(0, 12), () => {})).rejects.toThrow('truncated or damaged');
   });
 
+  test('with countless damaged lines is not read to its end', async () => {
+    const { problems } = await readFile(new Blob([gzipSync(header + 'x\n'.repeat(1_000_000))]), () => {});
+    expect(problems).toEqual(['1000 lines are damaged and were skipped; the first is line 2.', 'Reading stopped at line 1001.']);
+  });
+
   test('is not confused with another compressed file', async () => {
     await expect(readFile(new Blob([gzipSync('<html>')]), () => {})).rejects.toThrow('not a recording');
   });

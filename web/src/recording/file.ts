@@ -4,6 +4,8 @@ import { readEvent, readHeader, versionMax, type Header, type RecordedEvent } fr
 const lineCharactersMax = 4 * 1024 * 1024;
 /** Bounds the work for a small file that expands enormously. */
 const unpackedBytesMax = 2 ** 30;
+/** Reading ends after this many lines that are not JSON: a small compressed file can hold millions. */
+const damagedLinesMax = 1000;
 const gzipMagic = 0x1f8b;
 /** Events are handed on in parts of this size. */
 const partEvents = 100_000;
@@ -71,9 +73,9 @@ export async function readRecording(
     rest = texts.pop() ?? '';
     for (const text of texts) lines.add(text);
     progress?.(count);
-    if (rest.length > lineCharactersMax) {
+    if (lines.isHopeless || rest.length > lineCharactersMax) {
       if (!lines.header) throw lines.none(rest);
-      lines.tooLong = true;
+      lines.tooLong = !lines.isHopeless;
       await reader.cancel();
       rest = '';
       break;
@@ -94,7 +96,12 @@ class Lines {
 
   constructor(private readonly take: (events: RecordedEvent[]) => void) {}
 
+  get isHopeless(): boolean {
+    return this.damaged.length >= damagedLinesMax;
+  }
+
   add(text: string): void {
+    if (this.isHopeless) return;
     this.number++;
     if (text.trim() === '') return;
     if (!this.header) {
@@ -133,7 +140,7 @@ class Lines {
     if (version > versionMax) {
       problems.push(`The file has format version ${version}; this page supports version ${versionMax} and shows what it understands.`);
     }
-    if (wasCutOff) problems.push(`The recording is truncated or damaged. Its first ${this.number} lines are shown.`);
+    if (wasCutOff) problems.push(`The recording is truncated or damaged. Its first ${this.number - Number(isTorn)} lines are shown.`);
     else if (isTorn) problems.push(`It ends in the middle of line ${this.number}: the file is truncated. Everything before that is shown.`);
     if (this.tooLong) problems.push(`Line ${this.number + 1} is longer than 4 MiB. Everything before it is shown.`);
     if (this.damaged.length > 0) {
@@ -141,6 +148,7 @@ class Lines {
       problems.push(this.damaged.length === 1 ? `Line ${first} is damaged and was skipped.`
         : `${this.damaged.length} lines are damaged and were skipped; the first is line ${first}.`);
     }
+    if (this.isHopeless) problems.push(`Reading stopped at line ${this.number}.`);
     if (this.unknown > 0) problems.push(`${this.unknown} events of an unknown kind were skipped.`);
     return { header: this.header, events: this.total, problems };
   }
