@@ -65,6 +65,30 @@ test('a tour plays from disk, checks a prediction, survives a reload and ends wi
   expect(errors).toEqual([]);
 });
 
+test('on a phone the next step begins below the ring, and its title agrees with the picture', async () => {
+  const { page } = await openPage(browser, url('learn/figure-8/3'), { ...phone, isPhone: true });
+  const play = async () => {
+    await page.locator('.tour .page .button.main').click();
+    await page.getByRole('button', { name: 'Skip' }).or(page.locator('.tour .result')).evaluate((element: HTMLElement) => element.click());
+    await page.locator('.tour .result').waitFor();
+  };
+  await play();
+  expect(await page.locator('.stage-title').textContent()).toMatch(/^n1 leads in term.* 2 entries committed$/);
+  expect(await page.locator('.upto').first().textContent()).toBe('?');
+  expect(await page.locator('tr', { hasText: 'n1' }).locator('.entry.committed').count()).toBeGreaterThan(0);
+  await page.evaluate(() => scrollTo(0, document.body.scrollHeight));
+  await page.keyboard.press('ArrowRight');
+  const heading = await page.getByRole('heading', { name: 'The other entry wins' }).boundingBox();
+  const ring = await page.locator('.ring').boundingBox();
+  expect(heading?.y).toBeGreaterThanOrEqual((ring?.y ?? NaN) + (ring?.height ?? NaN));
+  await keep(page, 'learn-next-step');
+
+  await page.goto(url('learn/double-vote-unsafe/3'));
+  await page.getByRole('heading', { name: 'n4 asks for the same term' }).waitFor();
+  await play();
+  expect(await page.locator('.stage-title').textContent()).toMatch(/^n2 and n4 lead in term/);
+});
+
 test.each([
   ['kvorumTours = {"tour-election.jsonl.gz": "H4sIAAAA"};', 'The recording of this tour is damaged'],
   ['kvorumTours = {"tour-elec', 'kvorum-tours.js is missing or damaged'],

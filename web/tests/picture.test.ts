@@ -3,6 +3,7 @@ import { ClusterState } from '../src/recording/cluster';
 import { linkTroubles } from '../src/recording/faults';
 import type { RecordedEvent } from '../src/recording/format';
 import { Recording } from '../src/recording/recording';
+import { entriesBehind } from '../src/recording/series';
 import { duration } from '../src/recording/words';
 import { Flights } from '../src/views/cluster/flight';
 import { between, ringLayout } from '../src/views/cluster/layout';
@@ -124,4 +125,14 @@ test('nodes move to a new layout gradually, except new and dragged ones', () => 
   const { places } = between(from, to, 0.5);
   expect(places.get('n2')?.y).toBeCloseTo(((from.places.get('n2')?.y ?? NaN) + (to.places.get('n2')?.y ?? NaN)) / 2);
   expect([places.get('n3'), places.get('n4')]).toEqual([to.places.get('n3'), to.places.get('n4')]);
+});
+
+test('a restarted leader has an unknown commit index, not one of zero', () => {
+  const state = new ClusterState();
+  const tell = (n: string, role: 'leader' | 'follower', commit: number) => state.apply({ t: 1, i: 0, n, k: 'state', role, term: 2, commit, last: 2 });
+  tell('n1', 'leader', 0);
+  expect(state.committed).toBeNull();
+  tell('n2', 'follower', 1);
+  expect(state.committed).toBe(1);
+  expect(entriesBehind('n2', state)).toBeUndefined();
 });

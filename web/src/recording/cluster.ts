@@ -129,6 +129,12 @@ export class ClusterState {
     return leader;
   }
 
+  /** The highest commit index of a reachable node, which a new leader may not know yet. Null if none knows its own. */
+  get committed(): number | null {
+    const known = [...this.nodes.values()].filter((node) => node.up && knowsCommit(node));
+    return known.length > 0 ? known.reduce((highest, node) => Math.max(highest, node.commit), 0) : null;
+  }
+
   /** Who belongs to the cluster, as the node knows that has committed most. */
   get members(): readonly Member[] {
     let best: NodeState | null = null;
@@ -211,6 +217,11 @@ function isRunningOutside(node: NodeState, t: number): boolean {
 /** Whether a node runs at time t, as far as it or the others tell. */
 export function isRunning(node: NodeState, t: number): boolean {
   return node.up && node.role !== 'stopped' && (node.told !== null || (node.seen !== null && t - node.seen < silenceMax));
+}
+
+/** The commit index is not stored: after a restart it reads 0 until a leader has established it. */
+export function knowsCommit(node: NodeState): boolean {
+  return node.commit > 0 || (node.told !== null && node.last === 0);
 }
 
 export function unknownNode(name: string): NodeState {

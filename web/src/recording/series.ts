@@ -1,4 +1,4 @@
-import { ClusterState, type NodeState } from './cluster';
+import { knowsCommit, ClusterState, type NodeState } from './cluster';
 import type { MetricsEvent, Percentiles, RecordedEvent } from './format';
 import type { Recording } from './recording';
 
@@ -171,7 +171,7 @@ function valuesOf(event: MetricsEvent, before: MetricsEvent | undefined, behind:
 export function entriesBehind(name: string, state: ClusterState): number | undefined {
   const node = state.nodes.get(name);
   const { leader } = state;
-  if (!node || !leader || leader === node || leader.told === null) return undefined;
+  if (!node || !leader || leader === node || leader.told === null || !knowsCommit(leader)) return undefined;
   const peer = leader.peers?.[name];
   // A new leader knows nothing of a follower that has not answered it yet.
   if (!peer || peer.match === 0) return Math.max(0, leader.commit - node.applied);

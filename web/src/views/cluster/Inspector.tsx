@@ -3,7 +3,7 @@ import { isAdmin } from '../../auth/session';
 import { linkTo } from '../../clusters/Clusters';
 import type { NodeAction } from '../../lab/actions';
 import { info } from '../../live';
-import type { ClusterState, NodeState } from '../../recording/cluster';
+import { knowsCommit, type ClusterState, type NodeState } from '../../recording/cluster';
 import type { MessageEvent } from '../../recording/format';
 import { linkTroubles, nodeFaults } from '../../recording/faults';
 import { count, duration, purpose, roleWords } from '../../recording/words';
@@ -73,7 +73,7 @@ function NodeFields({ node, state, clock }: { node: NodeState; state: ClusterSta
     ['Term', count(node.term)],
     ['Voted for', node.vote ?? 'nobody'],
     ['Leader', node.leader ?? 'unknown'],
-    ['Committed', count(node.commit)],
+    ['Committed', knowsCommit(node) ? count(node.commit) : 'unknown'],
     ['Applied', count(node.applied)],
     ['Log', node.last > node.start ? `${count(node.start + 1)} to ${count(node.last)}` : 'empty'],
   ];

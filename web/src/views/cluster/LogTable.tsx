@@ -1,5 +1,5 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { ClusterState } from '../../recording/cluster';
+import { knowsCommit, type ClusterState } from '../../recording/cluster';
 import type { LogCell } from '../../recording/format';
 import type { Recording } from '../../recording/recording';
 import { count } from '../../recording/words';
@@ -114,7 +114,9 @@ function Row({ row, former, onSelect, onFollow }: {
         <button type="button" onClick={() => onSelect?.(node.name)}>
           <span class={`dot ${node.up ? node.role : 'away'}`} />
           <span class="who">{node.name}</span>
-          <span class="upto" title="Commit index, plus uncommitted entries">{count(node.commit)}{node.last > node.commit && <i> +{count(node.last - node.commit)}</i>}</span>
+          {knowsCommit(node)
+            ? <span class="upto" title="Commit index, plus uncommitted entries">{count(node.commit)}{node.last > node.commit && <i> +{count(node.last - node.commit)}</i>}</span>
+            : <span class="upto" title="Its commit index is not known yet">?</span>}
         </button>
       </th>
       {row.cells.map((cell, column) => (

@@ -11,14 +11,16 @@ import type { LivePlayer } from './player';
  */
 export function StageTitle({ state, calm = state }: { state: ClusterState; calm?: ClusterState }) {
   const leader = state.leader;
-  const committed = calm.leader?.commit ?? leader?.commit ?? 0;
+  const committed = calm.committed ?? state.committed;
   const nodes = state.present;
   const running = nodes.filter((node) => isRunning(node, state.t)).length;
+  // Only a seeded bug gives a term several leaders.
+  const leaders = nodes.filter((node) => node.up && node.role === 'leader' && node.term === leader?.term).map((node) => node.name);
   if (nodes.length === 0) return <p class="stage-title"><b>No node has reported its state yet</b></p>;
   return (
     <p class="stage-title">
-      {leader ? <><b>{leader.name}</b> leads in <Terms text="term" /> {leader.term}</> : <b>No leader</b>}
-      <span class="faint"> · {running} of {nodes.length} nodes up{leader && ` · ${count(committed)} ${committed === 1 ? 'entry' : 'entries'} committed`}</span>
+      {leader ? <>{leaders.length > 1 ? <><b>{leaders.join(' and ')}</b> lead</> : <><b>{leader.name}</b> leads</>} in <Terms text="term" /> {leader.term}</> : <b>No leader</b>}
+      <span class="faint"> · {running} of {nodes.length} nodes up{leader && committed !== null && ` · ${count(committed)} ${committed === 1 ? 'entry' : 'entries'} committed`}</span>
     </p>
   );
 }

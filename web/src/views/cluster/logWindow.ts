@@ -1,4 +1,4 @@
-import type { ClusterState, NodeState } from '../../recording/cluster';
+import { knowsCommit, type ClusterState, type NodeState } from '../../recording/cluster';
 import type { LogCell } from '../../recording/format';
 import { byName } from './layout';
 
@@ -53,7 +53,8 @@ export function logWindow(state: ClusterState, count: number, edge: number): Log
 
 function cellOf(node: NodeState, index: number, own: Map<number, LogCell>, committed: Map<number, LogCell>): Cell {
   if (index > node.last) return { index, kind: 'none', term: 0, text: '' };
-  const isCommitted = index <= node.commit;
+  const isCommittedElsewhere = own.has(index) && own.get(index)?.[1] === committed.get(index)?.[1];
+  const isCommitted = knowsCommit(node) ? index <= node.commit : isCommittedElsewhere;
   const known = own.get(index) ?? (isCommitted ? committed.get(index) : undefined);
   const [, term, text] = known ?? [0, 0, ''];
   if (index <= node.start) return { index, kind: 'snapshot', term, text };

@@ -1,5 +1,5 @@
 import { cluster, info } from '../../live';
-import type { NodeState } from '../../recording/cluster';
+import { knowsCommit, type NodeState } from '../../recording/cluster';
 import { duration, roleHints } from '../../recording/words';
 import { Badge, Table, type Column } from '../../ui/parts';
 import { byName } from '../cluster/layout';
@@ -27,7 +27,7 @@ export function NodeTable() {
     { title: 'Role', cell: role },
     { title: 'Version', cell: (node) => typeof node.metrics?.version === 'string' ? node.metrics.version : unknown },
     { title: 'Uptime', isNumber: true, cell: metric('uptime_seconds', (seconds) => duration(seconds * 1000)) },
-    { title: 'Lag', isNumber: true, cell: (node) => leader && node.up && node.told !== null ? entries(leader.commit - node.applied) : unknown },
+    { title: 'Lag', isNumber: true, cell: (node) => leader && knowsCommit(leader) && node.up && node.told !== null ? entries(leader.commit - node.applied) : unknown },
     { title: 'Free disk', isNumber: true, cell: metric('disk_free_bytes', (bytes) => say(bytes, 'bytes')) },
   ];
   return (

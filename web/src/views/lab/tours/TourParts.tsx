@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { useKeys } from '../../../keys';
 import { Button } from '../../../ui/parts';
 import { Terms } from '../../../ui/Terms';
@@ -35,6 +35,7 @@ export function TourFrame({ tour, at, reached, linkTo, exitLink, onAct, onRestar
     { key: 'Escape', text: 'Leave the tour', run: leave },
   ]);
   useEffect(() => () => { guesses.value = {}; }, [tour]);
+  const page = useStartOfStep(at);
   return (
     <article class="tour" aria-label={`Tour: ${tour.title}`}>
       <header>
@@ -51,7 +52,7 @@ export function TourFrame({ tour, at, reached, linkTo, exitLink, onAct, onRestar
           </li>
         ))}
       </ol>
-      <div class="page" aria-live="polite" tabIndex={0} role="group" aria-label="Step">{children}</div>
+      <div ref={page} class="page" aria-live="polite" tabIndex={0} role="group" aria-label="Step">{children}</div>
       <footer>
         <Button icon="back" disabled={at === 0} onClick={() => turn(at - 1)}>Back</Button>
         <span class="small faint">{at < last ? `${at + 1} of ${last}` : 'Summary'}</span>
@@ -61,6 +62,19 @@ export function TourFrame({ tour, at, reached, linkTo, exitLink, onAct, onRestar
       </footer>
     </article>
   );
+}
+
+/** A new step is read from its heading, which the last step's scroll position can leave under the sticky ring. */
+function useStartOfStep(at: number) {
+  const page = useRef<HTMLDivElement>(null);
+  const shown = useRef(at);
+  useLayoutEffect(() => {
+    if (shown.current === at) return;
+    shown.current = at;
+    page.current?.scrollTo(0, 0);
+    page.current?.previousElementSibling?.scrollIntoView({ block: 'nearest' });
+  }, [at]);
+  return page;
 }
 
 export function StepText({ step, at, situation, result, onAct, onReplay }: {
