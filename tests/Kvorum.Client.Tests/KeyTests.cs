@@ -23,6 +23,16 @@ public sealed class KeyTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task Https_to_a_node_without_tls_is_named()
+    {
+        using var wrong = new KvorumClient(nodes.Cluster.Nodes[0].ClientUrl.Replace("http:", "https:"));
+
+        var error = await Assert.ThrowsAsync<KvorumUnavailableException>(() => wrong.GetAsync("key/a"));
+
+        Assert.Contains("connect with http://", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_range_is_listed_in_pages_scanned_whole_and_counted()
     {
         const int Keys = 2_500; // More than two pages of a scan.

@@ -276,7 +276,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
     private void Failed(Call call, int endpoint, AttemptOutcome outcome, string problem)
     {
-        Logger.AttemptFailed(call.Endpoints[endpoint].Name, call.Name, problem);
+        Logger.AttemptFailed(call.Endpoints[endpoint].Name, call.Name, problem.TrimEnd('.'));
         Pool.Failed(call.Endpoints[endpoint]);
         call.Failed(endpoint, outcome, problem);
         call.Span?.CountFailedAttempt();

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
 
@@ -162,7 +163,10 @@ internal sealed class Endpoint : IDisposable
     }
 
     /// <summary>What an exception of the framework's HTTP client is about.</summary>
-    public static string ReasonOf(HttpRequestException e) => e.GetBaseException().Message;
+    public static string ReasonOf(HttpRequestException e) =>
+        e.GetBaseException() is AuthenticationException tls && tls.Message.Contains("frame", StringComparison.Ordinal)
+            ? "the response is not TLS. If the node has no certificate, connect with http://"
+            : e.GetBaseException().Message;
 
     private HttpMessageInvoker NewInvoker(KvorumClientOptions options, TimeSpan pingDelay) =>
         new(new SocketsHttpHandler
