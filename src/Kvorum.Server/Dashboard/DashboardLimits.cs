@@ -27,8 +27,8 @@ internal static class DashboardLimits
     /// <summary>Written to a page before it must have read some of it.</summary>
     public const int FlushBytes = 64 * 1024;
 
-    /// <summary>Events are sent this often, many at a time.</summary>
-    public static readonly TimeSpan FlushInterval = TimeSpan.FromMilliseconds(50);
+    /// <summary>Events are sent this often, many at a time: waking threads is most of what a page costs.</summary>
+    public static readonly TimeSpan FlushInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>After this long without events a stream says that it is there.</summary>
     public static readonly TimeSpan QuietMax = TimeSpan.FromMilliseconds(500);
