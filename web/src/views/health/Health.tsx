@@ -203,7 +203,7 @@ function overview(figure: Figure, nodes: readonly string[], values: readonly (nu
   const [lowest, highest] = [say(range.lowest, figure.unit), say(range.highest, figure.unit)];
   const known = values.filter((value) => value !== null).length;
   if (lowest === highest && known > 1) return `${highest} on each of ${known} nodes`;
-  return `${known > 1 ? 'Highest: ' : ''}${highest} on ${nodes[values.indexOf(range.highest)]}`;
+  return `${known > 1 ? 'Highest now: ' : ''}${highest} on ${nodes[values.indexOf(range.highest)]}`;
 }
 
 export function whyNone(figure: Figure, frame: Frame, node: string): string {

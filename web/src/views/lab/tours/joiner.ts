@@ -15,6 +15,8 @@ interface Joiner {
   name: string;
   startedAt: number;
   hasJoined: boolean;
+  /** Tells it from a later member of the same name. */
+  id?: string;
 }
 
 let joiner = stored();
@@ -25,18 +27,20 @@ export async function addJoiner(owner: string): Promise<void> {
 }
 
 export function noteMembers(members: readonly { name: string }[]): void {
-  if (joiner && !joiner.hasJoined && members.some((member) => member.name === joiner?.name)) keep({ ...joiner, hasJoined: true });
+  if (joiner && !joiner.hasJoined && members.some((member) => member.name === joiner?.name)) {
+    keep({ ...joiner, hasJoined: true });
+    isMember().catch(() => {}); // Notes its id.
+  }
 }
 
 /** Removes it from the cluster, first waiting for it to join if it is still starting. Returns its name. */
 export async function removeJoiner(): Promise<string | undefined> {
-  const removed = joiner?.name;
+  let removed: string | undefined;
   const deadline = Date.now() + joinMax + removeMax;
   while (joiner) {
     const { name, startedAt, hasJoined } = joiner;
-    const { members } = await askJson<{ members: { name: string }[] }>('v1/members');
-    noteMembers(members);
-    if (members.some((member) => member.name === name)) {
+    if (await isMember()) {
+      removed = name;
       // It is refused while another change, such as its promotion, is in progress.
       await removeNode(name).catch((error: unknown) => { if (Date.now() > deadline) throw error; });
     } else if (hasJoined || Date.now() > startedAt + joinMax) {
@@ -51,6 +55,13 @@ export async function removeJoiner(): Promise<string | undefined> {
 /** The page is closing: there is time for one request. */
 export function abandonJoiner(): void {
   if (joiner?.hasJoined) removeNode(joiner.name).catch(() => {});
+}
+
+async function isMember(): Promise<boolean> {
+  const { members } = await askJson<{ members: { name: string; id: string }[] }>('v1/members');
+  const found = members.find(({ name, id }) => name === joiner?.name && id === (joiner.id ?? id));
+  if (found && joiner) keep({ ...joiner, hasJoined: true, id: found.id });
+  return found !== undefined;
 }
 
 function stored(): Joiner | null {
