@@ -1,5 +1,7 @@
 using System.Net;
+using System.Net.Http.Json;
 using System.Net.Sockets;
+using System.Text.Json;
 using Kvorum.Aspire.Hosting;
 using Kvorum.Client;
 using Kvorum.SystemTests.Running;
@@ -127,6 +129,7 @@ public sealed class ClusterDirectoryTests : IDisposable
             index => KvorumProcess.Start(["serve", "--exit-when-stdin-closes", .. directory.Flags(index)]))];
         try
         {
+            using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
             using var cluster = Connect(directory.Ports);
             await Wait.UntilAsync($"{count} voters at their ports", 2 * Wait.Usual, async () =>
                 (await cluster.ListMembersAsync()).Count(member => !member.IsLearner
@@ -135,6 +138,11 @@ public sealed class ClusterDirectoryTests : IDisposable
             {
                 using var client = Connect([ports]);
                 await call(client);
+
+                // Until a deleted node is readmitted, deleting another one would lose the quorum.
+                await Wait.UntilAsync("its vote", Wait.Usual, async () =>
+                    (await http.GetFromJsonAsync<JsonElement>($"http://127.0.0.1:{ports.Client}/admin/status"))
+                    .GetProperty("may_vote").GetBoolean());
             }
         }
         catch (Exception e)
