@@ -141,8 +141,8 @@ public sealed class ClusterDirectoryTests : IDisposable
 
                 // Until a deleted node is readmitted, deleting another one would lose the quorum.
                 await Wait.UntilAsync("its vote", Wait.Usual, async () =>
-                    (await http.GetFromJsonAsync<JsonElement>($"http://127.0.0.1:{ports.Client}/admin/status"))
-                    .GetProperty("may_vote").GetBoolean());
+                    (await http.GetFromJsonAsync<JsonElement>($"http://127.0.0.1:{ports.Client}/"))
+                    .GetProperty("status").GetProperty("may_vote").GetBoolean());
             }
         }
         catch (Exception e)
