@@ -15,12 +15,19 @@ public sealed class ReferencePageTests
     public void Every_route_is_listed()
     {
         using var document = JsonDocument.Parse(File.ReadAllText(PathOf("src/Kvorum.Server/Rest/openapi.json")));
-        var page = File.ReadAllText(PathOf("docs/http-api.md"));
-        var paths = document.RootElement.GetProperty("paths").EnumerateObject().Select(path => path.Name).ToList();
+        var sections = File.ReadAllText(PathOf("docs/http-api.md")).Split("\n## ");
+        var routes = (
+            from path in document.RootElement.GetProperty("paths").EnumerateObject()
+            from method in path.Value.EnumerateObject()
+            where method.Name != "parameters"
+            select (Method: method.Name.ToUpperInvariant(), Path: path.Name)).ToList();
 
-        Assert.NotEmpty(paths);
-        Assert.All(paths, path => Assert.True(
-            Regex.IsMatch(page, $"[ `]{Regex.Escape(path)}[`?\n]"), $"docs/http-api.md does not describe {path}."));
+        // A path without a method means GET.
+        Assert.NotEmpty(routes);
+        Assert.All(routes, route => Assert.True(
+            sections.Any(section => Regex.IsMatch(section, $"[ `]{Regex.Escape(route.Path)}[`?\n]")
+                && (route.Method == "GET" || section.Contains(route.Method, StringComparison.Ordinal))),
+            $"No section of docs/http-api.md describes {route.Method} {route.Path}."));
     }
 
     [Fact]
