@@ -21,6 +21,9 @@ internal sealed class MemoryNetwork
 
     public bool CarriesVersions { get; set; } = true;
 
+    /// <summary>Every hello was sent before its speaker was fenced, as happens when two handshakes overlap.</summary>
+    public bool DelaysHellos { get; set; }
+
     public ITransport PortOf(ulong node) => new Port(this, node);
 
     /// <summary>Cuts all links of a node, in both directions; both ends notice.</summary>
@@ -135,7 +138,9 @@ internal sealed class MemoryNetwork
         return true;
     }
 
-    private PeerHello Carry(PeerHello hello) => CarriesVersions ? hello : hello with { Versions = default };
+    private PeerHello Carry(PeerHello hello) => !CarriesVersions ? hello with { Versions = default }
+        : DelaysHellos ? hello with { Versions = hello.Versions with { Required = Kv.ClusterVersion.Initial } }
+        : hello;
 
     /// <summary>Closes the links between two nodes, and tells both.</summary>
     private void Drop(ulong one, ulong other)

@@ -130,6 +130,23 @@ public sealed class UpgradeTests
         Assert.All(cluster.Nodes, node => Assert.Equal(ClusterVersion.Initial, node.Status.RequiredVersion));
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task A_cluster_starts_and_grows_when_hellos_announce_outdated_fences(int size)
+    {
+        await using var cluster = new TestCluster(size) { Network = { DelaysHellos = true } };
+        for (var node = 1UL; node <= (ulong)size; node++)
+        {
+            cluster.Start(node);
+        }
+
+        await FinalizedAsync(cluster);
+        await AddAsync(cluster, 4);
+        cluster.Join(4);
+        await cluster.VotesAsync(4);
+    }
+
     [Fact]
     public void A_fence_notice_keeps_its_bytes()
     {

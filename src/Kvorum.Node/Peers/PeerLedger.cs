@@ -27,6 +27,9 @@ internal sealed class PeerLedger(
 
     public NodeNames Names => names;
 
+    /// <summary>The nodes that the transport connects to. Replica's thread.</summary>
+    public ReadOnlySpan<ulong> Reachable => _reachable;
+
     /// <summary>What peers are known to have promised.</summary>
     public PromiseBook Promises { get; } = new();
 

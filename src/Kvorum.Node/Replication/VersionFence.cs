@@ -134,15 +134,18 @@ internal sealed class VersionFence
     }
 
     /// <summary>Advances both phases. Replica's thread.</summary>
+    /// <param name="reachable">
+    /// The transport's peers. They include a joiner's contacts: it has no members until the leader knows its fence.
+    /// </param>
     /// <returns>The command to propose, if any.</returns>
-    public SetClusterVersion? Turn(RaftNode raft, long now)
+    public SetClusterVersion? Turn(RaftNode raft, ReadOnlySpan<ulong> reachable, long now)
     {
         if (_hasNews || now >= _turnAt)
         {
             _hasNews = false;
             _turnAt = now + _options.HeartbeatTicks;
             TryFence(Math.Max(Volatile.Read(ref _target), Math.Min(_machine.ClusterVersion, Own.Supported)));
-            Spread(raft, now);
+            Spread(raft, reachable, now);
         }
 
         var version = Own.Required;
@@ -204,16 +207,16 @@ internal sealed class VersionFence
         }
     }
 
-    private void Spread(RaftNode raft, long now)
+    private void Spread(RaftNode raft, ReadOnlySpan<ulong> reachable, long now)
     {
         var version = Own.Required;
         List<(ulong Node, FenceNotice? Notice)>? work = null;
         lock (_lock)
         {
             _unmet = raft.LastEntry.Term == NodeRecovery.InitialTerm ? _unmet : null;
-            for (var i = 0; i < raft.Reachable.Count && version > ClusterVersion.Initial; i++)
+            for (var i = 0; i < reachable.Length && version > ClusterVersion.Initial; i++)
             {
-                var node = raft.Reachable[i].Node.Value;
+                var node = reachable[i];
                 if (!_peers.TryGetValue(node, out var peer))
                 {
                     continue;
