@@ -1,6 +1,6 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { accessibilityViolations, keep, openBrowser, openPage, post, startCluster, until, type Cluster } from './page';
+import { accessibilityViolations, keep, openBrowser, openPage, post, startCluster, until, withTourText, type Cluster } from './page';
 
 interface Status { id: string; leader: string | null; state: string; term: number; state_hash: string; state_hash_index: number; keys: number }
 
@@ -142,7 +142,7 @@ test('a step of a tour that is over can be played again', async () => {
   const tour = page.getByRole('article', { name: /^Tour/ });
   for (const again of [true, false]) {
     await tour.locator('.page button.main').click();
-    await tour.locator('.result').waitFor();
+    await tour.locator('.result').waitFor().catch(withTourText(page));
     if (again) await tour.getByRole('button', { name: 'Play this step again' }).click();
   }
   expect(errors).toEqual([]);

@@ -139,6 +139,57 @@ test('a tour recovers from being healed and reloaded, and closing its tab ends i
   await until('the end of the partition', async () => (await labStatus()).faults.length === 0);
 });
 
+/** Sends the page's first matching request to the node, and holds the response back. Resolves to a function that delivers it. */
+async function holdResponse(page: Page, path: string, send: () => Promise<unknown>): Promise<() => Promise<void>> {
+  let deliver: (() => Promise<void>) | undefined;
+  await page.route(url(path), async (route) => {
+    const response = await route.fetch();
+    deliver = () => route.fulfill({ response });
+  }, { times: 1 });
+  await send();
+  return until(`a request to ${path}`, async () => deliver);
+}
+
+test('a tour that is left while it injects a fault ends that fault, and does nothing more', async () => {
+  const { page, errors } = await openPage(browser, url('/#/lab/tour/replication/1'));
+  const writes: string[] = [];
+  page.on('request', (request) => { if (/lab\/requests|v1\/kv/.test(request.url())) writes.push(request.url()); });
+  const deliver = await holdResponse(page, '/lab/faults', () => page.getByRole('button', { name: /= teal/ }).click());
+  await page.keyboard.press('Escape');
+  await page.getByRole('tabpanel', { name: 'Tours' }).waitFor();
+  expect((await labStatus()).faults).toHaveLength(1);
+  await deliver();
+  await page.getByRole('region', { name: 'Faults' }).getByText('No injected faults').waitFor();
+  await until('the end of the fault', async () => (await labStatus()).faults.length === 0);
+  expect(writes).toEqual([]);
+  expect(errors).toEqual([]);
+});
+
+test('a list of faults that arrives late does not end a newer fault', async () => {
+  const { page, errors } = await openPage(browser, 'about:blank');
+  const faults = page.getByRole('region', { name: 'Faults' });
+  const deliver = await holdResponse(page, '/lab/status', () => page.goto(url('/#/lab')));
+  await lab('faults', { kind: 'delay', from: ['n2'], to: ['n3'], amount: 10 });
+  await faults.getByText('Faults (1)').waitFor();
+  await deliver();
+  await lab('faults', { kind: 'delay', from: ['n3'], to: ['n2'], amount: 10 });
+  await faults.getByText('n3 → n2').waitFor();
+  expect(await faults.getByText('Faults (2)').count()).toBe(1);
+  expect(errors).toEqual([]);
+});
+
+test('a tour waits until the page has caught up with the current term', async () => {
+  const { page } = await openPage(browser, 'about:blank');
+  const { term } = await (await fetch(url('/v1/leader'))).json() as { term: number };
+  // To the page this looks like an election whose events have not arrived yet.
+  await page.route(url('/v1/leader'), (route) => route.fulfill({ json: { term: term + 1 } }));
+  await page.goto(url('/#/lab/tour/election/1'));
+  await page.getByText('Writes are available').waitFor();
+  await page.getByText('5 of 5 nodes up').waitFor();
+  const { leader } = await until('a new leader', () => post(url('/v1/leader')));
+  expect(await page.locator('.tour .result').textContent()).toContain(`${leader} is the leader`);
+});
+
 /** The browser itself tells of each refusal, and of what it did not get. A write that was late is refused when it is repeated. */
 const own = (errors: string[]) => errors.filter((error) => !/status of (412|50\d)|net::ERR_/.test(error));
 

@@ -75,6 +75,11 @@ export async function openPage(
   return { page, errors };
 }
 
+/** Adds what the tour shows to the error of a wait. */
+export function withTourText(page: Page): (cause: unknown) => Promise<never> {
+  return async (cause) => { throw new Error(`The tour shows: ${await page.locator('.tour .page').allInnerTexts()}`, { cause }); };
+}
+
 export async function keep(page: Page, name: string): Promise<void> {
   mkdirSync(shots, { recursive: true });
   await page.locator('.stage.moving').waitFor({ state: 'detached' });

@@ -2,7 +2,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { tours } from '../src/views/lab/tours/all';
 import { answers } from '../tests/claims';
-import { accessibilityViolations, keep, openBrowser, openPage, patience, post, startCluster, until, type Cluster } from './page';
+import { accessibilityViolations, keep, openBrowser, openPage, patience, post, startCluster, until, withTourText, type Cluster } from './page';
 import { phone } from './phone';
 
 // Every tour on a real cluster, with each step's result compared with what the nodes report themselves.
@@ -132,7 +132,7 @@ async function runStep(page: Page, tour: typeof tours[number], at: number): Prom
   const step = tour.steps[at];
   await page.getByRole('heading', { name: step?.title }).waitFor();
   if (step?.button) await page.locator('.tour .page .button.main').click();
-  return await page.locator('.tour .result').textContent() ?? '';
+  return await page.locator('.tour .result').textContent().catch(withTourText(page)) ?? '';
 }
 
 async function keepAll(page: Page, name: string): Promise<void> {
@@ -189,15 +189,14 @@ const faulty: Record<string, number> = { election: 3, replication: 2, 'leader-cr
 test.each(tours)('$id can be finished after a reload and a heal in the middle', async (tour) => {
   const middle = faulty[tour.id] ?? tour.steps.length - 1;
   const { page } = await openPage(browser, url(`/#/lab/tour/${tour.id}/${middle + 1}`));
-  const arrive = (when: string) => page.getByRole('heading', { name: tour.steps[middle]?.title }).waitFor({ timeout: 2 * patience })
-    .catch(async (cause) => { throw new Error(`${when} the tour shows: ${await page.locator('.tour .page').textContent()}`, { cause }); });
-  await arrive('At first');
+  const arrive = () => page.getByRole('heading', { name: tour.steps[middle]?.title }).waitFor({ timeout: 2 * patience }).catch(withTourText(page));
+  await arrive();
   await page.reload();
-  await arrive('After the reload');
+  await arrive();
   if (tour.id in faulty) {
     await page.getByRole('button', { name: 'Heal all' }).click();
     await button(page, 'Replay the tour up to this step').click();
-    await arrive('After the replay');
+    await arrive();
   }
   for (let at = middle; at < tour.steps.length; at++) {
     await runStep(page, tour, at);

@@ -114,8 +114,9 @@ export async function recall(progress?: (bytes: number) => void): Promise<string
 
 /** The stream begins with the newest events; a fault may be older and still last, or have ended while nobody listened. */
 async function askFaults(): Promise<void> {
+  const before = state.activeFaults; // A fault that begins during the request may be missing from the response.
   const { faults } = await labStatus();
-  const ended = state.activeFaults.filter((known) => !faults.some((fault) => fault.id === known.id));
+  const ended = before.filter((known) => !faults.some((fault) => fault.id === known.id));
   take([
     ...faults.map(eventOf),
     ...ended.map((fault): RecordedEvent => ({ k: 'healed', id: fault.id, n: fault.n, t: state.t, i: 0 })),

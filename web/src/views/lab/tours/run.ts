@@ -2,7 +2,7 @@ import { signal } from '@preact/signals';
 import { breakIt, endFault, healAll, labStatus, partition as split, removeNode, toNode, type FaultRequest, type NodeAction } from '../../../lab/actions';
 import { send, type Answer } from '../../../lab/requests';
 import { cluster, clusterNow, info } from '../../../live';
-import { ask } from '../../../node';
+import { ask, askJson } from '../../../node';
 import type { ClusterState } from '../../../recording/cluster';
 import type { RecordedEvent } from '../../../recording/format';
 import { timeOfDay } from '../../../recording/words';
@@ -85,6 +85,7 @@ class Run {
   private isWriting = false;
   /** What it wrote. */
   private readonly keys = new Set<string>();
+  private readonly inFlight = new Set<Promise<unknown>>();
   private readonly unlisten: () => void;
   isOver = false;
 
@@ -101,9 +102,13 @@ class Run {
   /** Brings the cluster to where the tour begins. */
   async begin(): Promise<boolean> {
     const status = await labStatus();
+    if (this.isOver) return false;
     if (status.faults.length > 0 || !isWhole(cluster.peek())) await healAll();
     const left = await removeJoiner();
-    const isReady = () => isWhole(cluster.peek()) && cluster.peek().members.every((member) => member.name !== left);
+    // A new page first replays the last 30 s, in which another node may have been the leader.
+    const { term } = await askJson<{ term: number }>('v1/leader');
+    const isReady = () => isWhole(cluster.peek()) && (cluster.peek().leader?.term ?? 0) >= term
+      && cluster.peek().members.every((member) => member.name !== left);
     if (!await this.until(isReady, wholeMax)) {
       return this.fail(`The tour needs a healthy cluster, but ${troubleOf(cluster.peek()) || 'it recovered too late'}.`);
     }
@@ -190,6 +195,8 @@ class Run {
     this.unlisten();
     release();
     if (this.isWriting) stopWriter();
+    await this.heal().catch(sayError); // First, because a fault may be delaying the requests.
+    await Promise.allSettled(this.inFlight);
     await this.heal().catch(sayError);
     await this.forget().catch(sayError);
   }
@@ -279,24 +286,33 @@ class Run {
     }
   }
 
+  /** Lets `end` undo a request that is in flight. Once the tour is over it never resolves, so that the step stops. */
+  private async track<T>(request: () => Promise<T>): Promise<T> {
+    if (this.isOver) return new Promise(() => {});
+    const sent = request();
+    this.inFlight.add(sent);
+    const result = await sent.finally(() => this.inFlight.delete(sent));
+    return this.isOver ? new Promise(() => {}) : result;
+  }
+
   private readonly hands: Hands = {
-    fault: async (request: FaultRequest) => {
+    fault: (request: FaultRequest) => this.track(async () => {
       const fault = await breakIt({ ...request, owner, seconds: request.seconds ?? faultSeconds });
       this.ends.push({ kind: request.kind, faultId: fault.id, end: () => endIfThere(fault.id) });
-    },
-    partition: async (groups) => {
+    }),
+    partition: (groups) => this.track(async () => {
       // A partition replaces the previous one.
       this.ends = this.ends.filter((one) => one.kind !== 'partition');
       const fault = await split(groups.map((group) => [...group]), faultSeconds, owner);
       this.ends.push({ kind: 'partition', faultId: fault.id, end: () => endIfThere(fault.id) });
-    },
-    node: async (name: string, action: NodeAction) => {
+    }),
+    node: (name: string, action: NodeAction) => this.track(async () => {
       const back = ({ stop: 'start', pause: 'resume', kill: 'restart' } as const)[action as 'stop'];
       await toNode(name, action, owner, back && faultSeconds);
       if (back) this.ends.push({ kind: action, node: name, end: () => toNode(name, back, owner) });
-    },
-    heal: (kind) => this.heal(kind),
-    ask: async (node, method, key, value) => {
+    }),
+    heal: (kind) => this.track(() => this.heal(kind)),
+    ask: (node, method, key, value) => this.track(async () => {
       if (value !== undefined) this.keys.add(key);
       const { attempt } = this;
       const answer = await send({ node, method, key, ...(value !== undefined && { value }) });
@@ -305,7 +321,7 @@ class Run {
       remember(answer);
       this.answers = [...this.answers, answer];
       return answer;
-    },
+    }),
     write: (nodes) => {
       startWriter(nodes, 20);
       for (const node of nodes) this.keys.add(writerKey(node));
@@ -314,10 +330,10 @@ class Run {
     fill: (node, entriesMax, isEnough) => {
       for (let lane = 0; lane < fillAtOnce; lane++) this.keys.add(fillKey(lane));
       const { attempt } = this;
-      return fill(node, entriesMax, (entries) => {
+      return this.track(() => fill(node, entriesMax, (entries) => {
         if (entries % 10 === 0) this.show({ text: `Writing: ${entries * fillBytes / 1024} KiB so far…` });
         return this.isOver || attempt !== this.attempt || isEnough();
-      });
+      }));
     },
     join: async () => {
       if (!this.situation?.cast.hasOwner) return this.show({ command: joinLine(cluster.peek()) });
@@ -359,6 +375,8 @@ export function joinLine(state: ClusterState): string {
 }
 
 let current: Run | null = null;
+/** Resolves when all earlier tours have cleaned up. */
+let ended: Promise<unknown> = Promise.resolve();
 
 window.addEventListener('pagehide', () => current?.abandon());
 
@@ -366,11 +384,11 @@ window.addEventListener('pagehide', () => current?.abandon());
 export async function openTour(id: string, at: number): Promise<void> {
   const tour = tours.find((one) => one.id === id);
   if (!tour) return;
-  if (current?.tour !== tour || current.isOver) {
-    const old = current;
+  if (current?.tour !== tour) {
+    const left = leaveTour();
     const run = current = new Run(tour);
     try {
-      await old?.end();
+      await left;
       if (!await run.begin()) return;
     } catch (error) {
       const view = shown.peek();
@@ -388,15 +406,15 @@ export function doStep(): void {
 
 /** Heals what the tour did, and deletes what it wrote. */
 export async function leaveTour(): Promise<void> {
-  const old = current;
+  ended = Promise.allSettled([ended, current?.end()]);
   current = null;
   shown.value = null;
-  await old?.end();
+  await ended;
 }
 
 /** Begins anew; what comes before the step happens by itself. */
 export async function restartTour(at = 0): Promise<void> {
   const tour = current?.tour;
-  await leaveTour();
+  void leaveTour();
   if (tour) await openTour(tour.id, at);
 }
