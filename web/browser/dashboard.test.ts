@@ -141,7 +141,7 @@ test('a step of a tour that is over can be played again', async () => {
   const { page, errors } = await openPage(browser, url(0, '/#/lab/tour/replication/2'));
   const tour = page.getByRole('article', { name: /^Tour/ });
   for (const again of [true, false]) {
-    await tour.locator('.page button.main').click();
+    await tour.getByRole('button', { name: /and write three times$/ }).click().catch(withTourText(page));
     await tour.locator('.result').waitFor().catch(withTourText(page));
     if (again) await tour.getByRole('button', { name: 'Play this step again' }).click();
   }

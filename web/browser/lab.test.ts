@@ -165,6 +165,20 @@ test('a tour that is left while it injects a fault ends that fault, and does not
   expect(errors).toEqual([]);
 });
 
+test('a step of a tour completes although one of its writes fails', async () => {
+  const { page } = await openPage(browser, url('/#/lab/tour/replication/2'));
+  let hasFailed = false;
+  await page.route(/lab\/requests|v1\/kv/, (route) => {
+    if (hasFailed || !route.request().postData()?.includes('navy')) return route.continue();
+    hasFailed = true;
+    return route.abort();
+  });
+  await page.getByRole('button', { name: /and write three times$/ }).click();
+  expect(await page.locator('.tour .result').textContent()).toContain('All three are committed');
+  expect(await page.locator('.predict .outcome').textContent()).toBe('Yes.');
+  expect(hasFailed).toBe(true);
+});
+
 test('a list of faults that arrives late does not end a newer fault', async () => {
   const { page, errors } = await openPage(browser, 'about:blank');
   const faults = page.getByRole('region', { name: 'Faults' });
@@ -183,10 +197,10 @@ test('a tour waits until the page has caught up with the current term', async ()
   const { term } = await (await fetch(url('/v1/leader'))).json() as { term: number };
   // To the page this looks like an election whose events have not arrived yet.
   await page.route(url('/v1/leader'), (route) => route.fulfill({ json: { term: term + 1 } }));
-  await page.goto(url('/#/lab/tour/election/1'));
-  await page.getByText('Writes are available').waitFor();
+  await Promise.all([page.waitForResponse(url('/v1/leader')), page.goto(url('/#/lab/tour/election/1'))]);
   await page.getByText('5 of 5 nodes up').waitFor();
-  const { leader } = await until('a new leader', () => post(url('/v1/leader')));
+  expect(await page.locator('.tour .page').textContent()).toBe('Waiting for a healthy cluster…');
+  const { leader } = await post(url('/v1/leader'));
   expect(await page.locator('.tour .result').textContent()).toContain(`${leader} is the leader`);
 });
 

@@ -1,9 +1,11 @@
 import { isRunning } from '../../../recording/cluster';
 import type { LogCell } from '../../../recording/format';
 import { count, duration } from '../../../recording/words';
-import { electionNote, isSuccess, isWhole, list, successor, type Situation, type Tour } from './tour';
+import { electionNote, isSuccess, isWhole, list, successor, type Hands, type Situation, type Tour } from './tour';
 
 const slowness = 500;
+const attemptsMax = 5;
+const retryPause = 300;
 
 export const replication: Tour = {
   id: 'replication',
@@ -27,7 +29,7 @@ export const replication: Tour = {
       button: () => 'Write tour/colour = teal',
       act: async (hands, { cast }) => {
         await hands.fault({ kind: 'delay', from: [cast.leader], to: [...cast.followers], amount: slowness });
-        await hands.ask(cast.leader, 'put', 'tour/colour', 'teal');
+        await askWithRetries(hands, cast.leader, 'put', 'tour/colour', 'teal');
       },
       until: (situation) => isSuccess(situation.answers.at(-1)) && isCommittedOn(situation, situation.cast.names),
       done: ({ cast, answers }) => `Once ${cast.quorum} of ${cast.names.length} nodes had it on disk, it was committed. Only then did the client get its response, after ${duration(answers.at(-1)?.ms ?? 0)}.`,
@@ -40,7 +42,7 @@ export const replication: Tour = {
       ],
       predict: {
         question: ({ cast }) => `Will writes succeed while ${cast.followers[0]} is down?`,
-        isYes: ({ answers }) => answers.every(isSuccess),
+        isYes: ({ answers }) => isSuccess(answers.at(-1)),
       },
       look: ({ cast }) => `The log of ${cast.followers[0]} falls behind the others.`,
       button: ({ cast }) => `Stop ${cast.followers[0]} and write three times`,
@@ -48,11 +50,11 @@ export const replication: Tour = {
         await hands.node(cast.followers[0] as string, 'stop');
         await hands.heal('delay');
         await hands.wait(slowness); // Delayed messages are still in flight.
-        for (const value of ['amber', 'navy', 'plum']) await hands.ask(cast.leader, 'put', 'tour/colour', value);
+        for (const value of ['amber', 'navy', 'plum']) await askWithRetries(hands, cast.leader, 'put', 'tour/colour', value);
       },
       until: (situation) => situation.answers.filter(isSuccess).length >= 3
         && isCommittedOn(situation, situation.cast.names.filter((name) => name !== situation.cast.followers[0])),
-      done: ({ cast, answers }) => `All three are committed, each within ${duration(Math.max(...answers.map((answer) => answer.ms)))}. A majority of ${cast.quorum} is enough; ${cast.followers[0]} does not have them.`,
+      done: ({ cast, answers }) => `All three are committed, each within ${duration(Math.max(...answers.filter(isSuccess).map((answer) => answer.ms)))}. A majority of ${cast.quorum} is enough; ${cast.followers[0]} does not have them.`,
       help: 'Another node may be down too. “Heal all” restarts it.',
     },
     {
@@ -76,7 +78,7 @@ export const replication: Tour = {
       ],
       look: () => 'The response appears below.',
       button: ({ cast }) => `Read tour/colour on ${cast.followers[0]}`,
-      act: async (hands, { cast }) => { await hands.ask(cast.followers[0] as string, 'get', 'tour/colour'); },
+      act: (hands, { cast }) => askWithRetries(hands, cast.followers[0] as string, 'get', 'tour/colour'),
       until: ({ answers }) => answers.at(-1)?.status === 200,
       done: ({ answers }) => `The read returned ${answers.at(-1)?.value}, the latest value.`,
       help: 'Reads need a majority too. Check that all nodes are up.',
@@ -141,7 +143,7 @@ export const crash: Tour = {
       look: () => 'The writer counts up from 1. Compare the value with its last acknowledged number.',
       button: ({ state }) => `Read the last value on ${state.leader?.name ?? 'the leader'}`,
       act: async (hands, { cast, state }) => {
-        await hands.ask(state.leader?.name ?? (cast.followers[0] as string), 'get', `lab/writer/${cast.followers.at(-1)}`);
+        await askWithRetries(hands, state.leader?.name ?? (cast.followers[0] as string), 'get', `lab/writer/${cast.followers.at(-1)}`);
       },
       until: ({ answers }) => answers.at(-1)?.status === 200,
       done: ({ answers, acknowledged }) => {
@@ -275,7 +277,7 @@ export const partition: Tour = {
       ],
       look: ({ cast }) => `The logs of ${list(cast.majority)} get an entry in the colour of the new term.`,
       button: ({ cast }) => `Write tour/colour = teal to ${cast.majority[0]}`,
-      act: async (hands, { cast }) => { await hands.ask(cast.majority[0] as string, 'put', 'tour/colour', 'teal'); },
+      act: (hands, { cast }) => askWithRetries(hands, cast.majority[0] as string, 'put', 'tour/colour', 'teal'),
       until: (situation) => isSuccess(situation.answers.at(-1)) && isCommittedOn(situation, situation.cast.majority),
       done: ({ answers }) => `The write was committed in ${duration(answers.at(-1)?.ms ?? 0)}, despite the partition.`,
       help: 'Check that the majority has a leader, then press the button again.',
@@ -321,13 +323,18 @@ export const partition: Tour = {
       ],
       look: () => 'The response appears below.',
       button: ({ cast }) => `Read tour/colour on ${cast.leader}`,
-      act: async (hands, { cast }) => { await hands.ask(cast.leader, 'get', 'tour/colour'); },
+      act: (hands, { cast }) => askWithRetries(hands, cast.leader, 'get', 'tour/colour'),
       until: ({ answers }) => answers.at(-1)?.status === 200,
       done: ({ answers }) => `The read returned ${answers.at(-1)?.value}. Every client sees one history, whichever node it asks.`,
       help: 'Reads need a leader. Wait a moment and press the button again.',
     },
   ],
 };
+
+/** For a request that the step needs to succeed. One can fail at any time, and a get or a put of the same value is safe to repeat. */
+async function askWithRetries(hands: Hands, ...request: Parameters<Hands['ask']>): Promise<void> {
+  for (let attempt = 1; !isSuccess(await hands.ask(...request)) && attempt < attemptsMax; attempt++) await hands.wait(retryPause);
+}
 
 /** A response can arrive before the nodes have reported the step's entries. */
 function isCommittedOn({ state, before, answers }: Situation, names: readonly string[]): boolean {

@@ -96,15 +96,15 @@ class Run {
       this.checkFaults();
       noteMembers(cluster.peek().members);
     });
+    window.addEventListener('pagehide', this.abandon);
     shown.value = { tour, at: 0, reached: 0, results: [], phase: 'preparing', running: null, text: 'Waiting for a healthy cluster…', command: '', isLate: false, situation: null };
   }
 
   /** Brings the cluster to where the tour begins. */
   async begin(): Promise<boolean> {
     const status = await labStatus();
-    if (this.isOver) return false;
-    if (status.faults.length > 0 || !isWhole(cluster.peek())) await healAll();
-    const left = await removeJoiner();
+    if (status.faults.length > 0 || !isWhole(cluster.peek())) await this.track(healAll);
+    const left = await this.track(removeJoiner);
     // A new page first replays the last 30 s, in which another node may have been the leader.
     const { term } = await askJson<{ term: number }>('v1/leader');
     const isReady = () => isWhole(cluster.peek()) && (cluster.peek().leader?.term ?? 0) >= term
@@ -115,7 +115,7 @@ class Run {
     const here = info.peek()?.node ?? '';
     if (this.tour.isLeaderElsewhere && cluster.peek().leader?.name === here) {
       const to = castOf(cluster.peek(), here, status.owner)?.followers[0];
-      await ask('v1/leader', { method: 'POST', body: { to } });
+      await this.track(() => ask('v1/leader', { method: 'POST', body: { to } }));
       await this.until(() => isWhole(cluster.peek()) && cluster.peek().leader?.name !== here, wholeMax);
     }
     const state = cluster.peek();
@@ -199,13 +199,14 @@ class Run {
     await Promise.allSettled(this.inFlight);
     await this.heal().catch(sayError);
     await this.forget().catch(sayError);
+    window.removeEventListener('pagehide', this.abandon);
   }
 
   /** The page is closing: there is no time to wait for responses. */
-  abandon(): void {
+  private readonly abandon = (): void => {
     for (const { faultId } of this.ends) if (faultId) endFault(faultId).catch(() => {});
     abandonJoiner();
-  }
+  };
 
   private hold(at: number): void {
     const moment = this.moments[at];
@@ -286,13 +287,14 @@ class Run {
     }
   }
 
-  /** Lets `end` undo a request that is in flight. Once the tour is over it never resolves, so that the step stops. */
+  /** Lets `end` undo a request that is in flight. Never resolves once its step was cancelled, which stops the step. */
   private async track<T>(request: () => Promise<T>): Promise<T> {
     if (this.isOver) return new Promise(() => {});
+    const { attempt } = this;
     const sent = request();
     this.inFlight.add(sent);
     const result = await sent.finally(() => this.inFlight.delete(sent));
-    return this.isOver ? new Promise(() => {}) : result;
+    return this.isOver || attempt !== this.attempt ? new Promise(() => {}) : result;
   }
 
   private readonly hands: Hands = {
@@ -343,7 +345,7 @@ class Run {
     },
     remove: removeNode,
     whole: async () => { await this.until(() => isWhole(cluster.peek()), wholeMax); },
-    wait: (time) => new Promise((resolve) => setTimeout(resolve, time)),
+    wait: (time) => this.track(() => new Promise((resolve) => setTimeout(resolve, time))),
     until: async (isSo) => { await this.until(() => isSo(cluster.peek()), stepMax); },
     now: () => cluster.peek(),
   };
@@ -377,8 +379,6 @@ export function joinLine(state: ClusterState): string {
 let current: Run | null = null;
 /** Resolves when all earlier tours have cleaned up. */
 let ended: Promise<unknown> = Promise.resolve();
-
-window.addEventListener('pagehide', () => current?.abandon());
 
 /** Opens a tour at a step, and leaves the one before. */
 export async function openTour(id: string, at: number): Promise<void> {
