@@ -284,15 +284,22 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             return;
         }
 
+        var term = Status.Term;
         Post(new TransferLeadership());
         try
         {
-            await _board.WaitForAsync(static status => status.Role is not NodeRole.Leader).WaitAsync(max).ConfigureAwait(false);
+            await _board.WaitForAsync(status => status.Role is not NodeRole.Leader && !IsElecting(status))
+                .WaitAsync(max).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
             // Nobody could take over in time; the others elect one when the connections break.
         }
+
+        // A follower that loses its connection to this node starts an election, which would disrupt the successor's.
+        bool IsElecting(NodeStatus status) => status.Leader is null && status.Term > term
+            && 2 * status.Members.Count(member => member is { IsVoter: true, IsConnected: true })
+            > status.Members.Count(member => member.IsVoter);
     }
 
     private Action Guarded(Action turn) => () =>
