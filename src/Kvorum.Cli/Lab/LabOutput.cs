@@ -97,8 +97,9 @@ internal static class LabOutput
         var nodes = Terminal.Table("NAME", "STATE", "ROLE", "TERM", "COMMITTED", "PID", "CLIENT URL");
         foreach (var node in view.Nodes)
         {
-            var colour = new Style(node.State == "up" ? Color.Green : node.State == "down" ? Color.Red : Color.Yellow);
-            nodes.AddRow(CellsOf(node, reports).Select((cell, i) => i == 1 ? new Text(cell, colour) : new Text(cell)));
+            var cells = CellsOf(node, reports);
+            var colour = new Style(cells[1] == "up" ? Color.Green : cells[1] == "down" ? Color.Red : Color.Yellow);
+            nodes.AddRow(cells.Select((cell, i) => i == 1 ? new Text(cell, colour) : new Text(cell)));
         }
 
         Terminal.Output().Write(nodes);
@@ -130,7 +131,7 @@ internal static class LabOutput
         return
         [
             node.Name,
-            node.State,
+            node.State == "down" && report is not null ? "no lab" : node.State,
             report?.State.ToLowerInvariant() ?? "-",
             report is null ? "-" : report.Term.ToString(CultureInfo.InvariantCulture),
             report is null ? "-" : report.CommitIndex.ToString(CultureInfo.InvariantCulture),

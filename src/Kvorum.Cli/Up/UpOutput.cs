@@ -92,7 +92,8 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
     /// <param name="other">A node that can be asked for it; null when all have ended.</param>
     public void EndedInLab(LocalNode node, LocalNode? other)
     {
-        Console.Error.WriteLine($"{node.Name} (pid {node.Pid}) exited: {node.HowItEnded}. Log: {node.LogPath}");
+        var how = node.WasRemoved ? "it was removed from the cluster" : node.HowItEnded;
+        Console.Error.WriteLine($"{node.Name} (pid {node.Pid}) exited: {how}. Log: {node.LogPath}");
         if (!node.WasRemoved && other is not null)
         {
             Console.Error.WriteLine(_hints.Line("Restart it:", other, "lab", "restart", node.Name));
