@@ -197,6 +197,7 @@ public sealed class ReplicaRecorderTests
         Assert.Equal("lease granted", Words(new LeaseGrant(1, 60)));
         var put = new TxnOperation { Put = new Put(Bytes("a"), Bytes("b")) };
         Assert.Equal("transaction of 3", Words(new Txn([], [put, put with { }, put with { }], [])));
+        Assert.Equal("conditional put a", Words(new Txn([new Compare(Bytes("a"), default, default)], [put], [])));
 
         Assert.Equal("new leader's first entry", Words(EntryKind.NoOp, default));
         Assert.Equal("unknown to this version", Words(EntryKind.Command, new byte[] { 99 }));

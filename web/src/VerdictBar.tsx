@@ -13,7 +13,7 @@ const verdict = computed((): Verdict => {
   const now = connection.value;
   if (now.is === 'open') return verdictOf(cluster.value);
   if (now.is !== 'lost') return { level: 'unknown', text: 'Connecting to the cluster' };
-  return { level: 'unknown', text: `Unknown since ${timeOfDay(now.since)}: ${info.value?.node ?? 'the node'} is not responding` };
+  return { level: 'unknown', text: `Unknown since ${timeOfDay(now.since)}: ${info.value?.node ?? 'the node'} is not responding, and no other node was reached` };
 });
 
 // The verdict is a new object ten times a second; these change only when it reads differently.
@@ -27,13 +27,13 @@ export function VerdictBar() {
   const level = verdictLevel.value;
   const { view, rest } = route.value;
   const isLost = connection.value.is === 'lost';
-  const mayShowPast = view === 'time' || view === 'learn' || (view === 'lab' && rest[0] === 'tour');
+  const mayShowPast = view === 'time' || (view === 'lab' && rest[0] === 'tour');
   const others = info.value?.nodes.filter((node) => node.name !== info.value?.node && node.url).sort((a, b) => byName(a.name, b.name)) ?? [];
   return (
     <div class={`verdict ${level}`} role="status">
       <Icon name={icons[level]} />
-      <strong title={verdictText.value}>{mayShowPast && 'Live · '}{verdictText.value}</strong>
-      {isLost ? others.map((node) => <a key={node.name} href={linkTo(node.url)}>Open {node.name}</a>)
+      <strong title={verdictText.value}>{view === 'learn' ? 'Your cluster · ' : mayShowPast && 'Live · '}{verdictText.value}</strong>
+      {isLost ? others.map((node) => <a key={node.name} href={linkTo(node.url)}>Try {node.name}</a>)
         : view !== 'health' && <a href={href('health')}>{level === 'error' || level === 'warning' ? 'What to do' : 'Details'}</a>}
       {!isLost && rootUrl.value !== homeUrl && (
         <a class="push" href={rootUrl.value + href(view, ...rest)} title="The node that served this page stopped responding. Use this link instead of reloading.">

@@ -15,7 +15,8 @@ export function Welcome() {
     <section class="panel welcome" aria-label="Welcome">
       <p>
         <strong>Kvorum {info.value?.version.split('+')[0]}</strong> is a replicated key-value store. Its nodes use the Raft algorithm to
-        elect a leader and agree on every write, so it keeps working while a majority of them is up.
+        elect a leader and agree on every write, so it keeps working while a majority of them is up. The manual is in <code>docs/</code> in
+        the source tree.
       </p>
       <div class="row">
         <Button look="main" icon="play" onClick={watchElection}>Watch an election</Button>

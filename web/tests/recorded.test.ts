@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { timingsOf, waterfallOf } from '../src/recording/waterfall';
+import { isConsistent } from '../src/views/lab/tours/tour';
 import { readTake } from '../src/views/learn/load';
 import { fileOf, takes, type Take } from '../src/views/learn/scenes';
 import { expectClaims, expectSafety } from './claims';
@@ -20,6 +21,7 @@ test.each(takes)('$id shows what it claims, and no step plays longer than 15 s',
   const loaded = await read(take);
   expectClaims(loaded);
   expectSafety(loaded);
+  expect(loaded.scenes.filter((scene) => !isConsistent(scene.end.state)).map((scene) => scene.step.title)).toEqual([]);
 });
 
 const election = takeOf('election');

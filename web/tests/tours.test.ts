@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { ClusterState } from '../src/recording/cluster';
 import type { RecordedEvent } from '../src/recording/format';
 import { tours } from '../src/views/lab/tours/all';
-import { castOf, isWhole, list, successor, troubleOf, type Situation } from '../src/views/lab/tours/tour';
+import { castOf, isConsistent, isWhole, list, successor, troubleOf, type Situation } from '../src/views/lab/tours/tour';
 
 function clusterOf(count: number, leader: string, term = 4): ClusterState {
   const state = new ClusterState();
@@ -48,6 +48,16 @@ describe('what is seen', () => {
     expect(troubleOf(state)).toBe('a fault is active: cuts n1 → n2');
     state.apply({ k: 'reach', n: 'n4', t: 3, i: 9, up: false });
     expect(troubleOf(state)).toBe('n4 is not responding');
+  });
+
+  test('a moment at which a follower has reported more than its leader is not shown', () => {
+    const state = clusterOf(3, 'n1');
+    const report = (n: string, fields: object) => { state.apply({ k: 'state', n, t: 2, i: 9, ...fields }); return isConsistent(state); };
+    expect(report('n3', { last: 10, log: [[10, 3, 'put from an earlier term']] })).toBe(true);
+    expect(report('n2', { last: 10, log: [[10, 4, 'put a']] })).toBe(false);
+    expect(report('n1', { last: 10 })).toBe(true);
+    expect(report('n2', { commit: 10 })).toBe(false);
+    expect(report('n1', { commit: 10 })).toBe(true);
   });
 
   test('a new leader counts only in a newer term', () => {

@@ -26,13 +26,14 @@ test.each<[string, string, object[]]>([
   ['error', 'NOSPACE', [found('error', 'NOSPACE')]],
   ['unknown', 'no majority confirms', [down('n2'), down('n3')]],
   ['unknown', 'no majority confirms', [down('n1')]],
+  ['unknown', 'checking', [found('warning', '3 voters'), { k: 'state', n: 'n1', members: members.slice(0, 2) }]],
   ['unknown', 'checking', [down('n3'), found('error', 'outdated'), { ...down('n3'), up: true }]],
 ])('the verdict is %s: %s', (level, text, events) => {
   expect(verdictOf(after(events))).toEqual({ level, text: expect.stringContaining(text) });
 });
 
 test('a removed node leaves the picture and the verdict', () => {
-  const state = after([{ k: 'metrics', n: 'n3' }, { k: 'state', commit: 5, members: members.slice(0, 2) }]);
+  const state = after([{ k: 'metrics', n: 'n3' }, { k: 'state', commit: 5, members: members.slice(0, 2) }, found('ok', 'checked')]);
   expect(state.presentNames).toEqual(['n1', 'n2']);
   expect(verdictOf(state).text).toContain('all 2 nodes');
 });

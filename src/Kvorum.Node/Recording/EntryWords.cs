@@ -69,6 +69,8 @@ internal static class EntryWords
         Put put => $"put {Key(put.Key.Span)}",
         Append append => $"append to {Key(append.Key.Span)}",
         DeleteRange delete => OfDelete(delete.Key.Span, delete.RangeEnd.Span),
+        Txn { Compares.Count: > 0, Then: [{ Put: { } put }], Else: [] or [{ Range: not null }] } =>
+            $"conditional put {Key(put.Key.Span)}",
         Txn txn => Text($"transaction of {Math.Max(txn.Then.Count, txn.Else.Count)}"),
         Compact compact => Text($"compact history to {compact.Revision}"),
         ExpireSessions => "idle client sessions expired",
@@ -128,12 +130,12 @@ internal static class EntryWords
 
         var voters = membership.Voters;
         var learners = membership.Learners;
-        var words = $"membership: {names.List(voters)}";
-        words += membership.IsJoint ? " (joint)" : "";
+        var joint = membership.IsJoint ? " (joint)" : "";
+        var words = $"membership: {names.List(voters)}{joint}";
         words += learners.Length > 0 ? $"; learners {names.List(learners)}" : "";
         return words.Length <= CharactersMax
             ? words
-            : Text($"membership: {voters.Length} voters, {learners.Length} learners");
+            : Text($"membership: {voters.Length} voters, {learners.Length} learners{joint}");
     }
 
     private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);

@@ -14,7 +14,7 @@ internal static class KeyRedaction
 {
     private const string Delete = "delete ";
 
-    private static readonly string[] Verbs = ["put ", "append to ", Delete];
+    private static readonly string[] Verbs = ["put ", "conditional put ", "append to ", Delete];
 
     public delegate bool MayRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end);
 

@@ -47,6 +47,7 @@ public sealed class DashboardAccessTests
     [Theory]
     [InlineData("put a\"log\":[é", "a\"log\":[é", "")]
     [InlineData("append to a…", "a", "b")]
+    [InlineData("conditional put a…", "a", "b")]
     [InlineData("delete a/…", "a/", "a0")]
     [InlineData(@"put a\x00z", "a", "b")]
     [InlineData("put a=value", "a", "b")]
@@ -56,7 +57,7 @@ public sealed class DashboardAccessTests
         var line = JsonSerializer.SerializeToUtf8Bytes(new { log = new[] { new object[] { 7, 1, text } } });
         Assert.Equal(line, KeyRedaction.Apply(line, applied: 7, IsNeeded).ToArray());
         var hidden = Encoding.UTF8.GetString(KeyRedaction.Apply(line, applied: 7, (_, _) => false).Span);
-        Assert.Matches("""^{"log":\[\[7,1,"(put|append to|delete) \(hidden\)"]]}$""", hidden);
+        Assert.Matches("""^{"log":\[\[7,1,"(put|conditional put|append to|delete) \(hidden\)"]]}$""", hidden);
         Assert.Equal(hidden, Encoding.UTF8.GetString(KeyRedaction.Apply(line, applied: 6, (_, _) => true).Span));
 
         bool IsNeeded(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to) =>

@@ -71,7 +71,7 @@ export class ClusterState {
   findings: readonly Finding[] = [];
   /** When the findings were made. They are out of date if that is before `changedAt`. */
   checkedAt = 0;
-  /** When a node last came, went or changed its leader. */
+  /** When a node last came, went, or changed its leader or members. */
   changedAt = 0;
   violations: readonly ViolationEvent[] = [];
   phase = '';
@@ -206,7 +206,10 @@ export class ClusterState {
 
 function outdatesFindings(event: RecordedEvent, node: NodeState | undefined): boolean {
   if (event.k === 'reach') return event.up !== (node?.up ?? true);
-  return event.k === 'state' && event.leader !== undefined && event.leader !== node?.leader;
+  if (event.k !== 'state') return false;
+  const kinds = (members: readonly Member[]) => members.map(({ name, kind }) => `${name} ${kind}`).join();
+  return (event.leader !== undefined && event.leader !== node?.leader)
+    || (event.members !== undefined && kinds(event.members) !== kinds(node?.members ?? []));
 }
 
 /** Only the simulator, whose nodes have no metrics, keeps recording a node that is not a member. */

@@ -107,7 +107,7 @@ function NodeFields({ node, state, clock }: { node: NodeState; state: ClusterSta
 
 const hidden = new Set(['t', 'n', 'i', 'k', 'from', 'm', 'term', 'skipped']);
 const fieldNames: Record<string, string> = {
-  previous: 'Previous entry', last: 'Last entry', preVote: 'Pre-vote', commit: 'Committed', match: 'Match index',
+  previous: 'Previous entry', last: 'Last entry', preVote: 'Pre-vote', readRound: 'Read round', commit: 'Committed', match: 'Match index',
 };
 
 function MessageFields({ message, clock }: { message: MessageEvent; clock: (t: number) => string }) {

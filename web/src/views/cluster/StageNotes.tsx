@@ -28,10 +28,12 @@ export function StageTitle({ state, calm = state }: { state: ClusterState; calm?
 /** The same of the cluster as it is now: while this page hears nothing of it, nobody knows who leads. */
 export function LiveTitle(props: { state: ClusterState; calm?: ClusterState }) {
   const now = connection.value;
-  if (now.is !== 'lost') return <StageTitle {...props} />;
+  // After a failover, the state is still that of the lost connection for a moment.
+  const { present } = props.state;
+  if (now.is !== 'lost' && (present.length === 0 || present.some((node) => node.up))) return <StageTitle {...props} />;
   return (
     <p class="stage-title">
-      <b>No contact with the cluster</b><span class="faint"> since {timeOfDay(now.since)}</span>
+      <b>No contact with the cluster</b>{now.is === 'lost' && <span class="faint"> since {timeOfDay(now.since)}</span>}
     </p>
   );
 }

@@ -168,7 +168,7 @@ function Card({ figure, frame, marked, looked, onLook }: CardProps) {
     <section class="panel card" aria-label={figure.title}>
       <header>
         <h2 title={figure.hint}>{figure.title}</h2>
-        {sum !== null && <span class="sum">{values.includes(null) && 'at least '}{say(sum, figure.unit)}</span>}
+        {sum !== null && (sum > 0 || !values.includes(null)) && <span class="sum">{values.includes(null) && 'at least '}{say(sum, figure.unit)}</span>}
         <span class="push" />
         {looked !== null && <span class="small faint">{timeOfDay((points.x[looked] ?? 0) * 1000)}</span>}
         {hasPercentiles && looked === null && <PercentileChoice />}

@@ -90,7 +90,7 @@ export const figure8: Tour = {
     },
     {
       title: 'The other entry wins',
-      text: () => ['Now n1 crashes again, and n5 restarts. Its last entry has a newer term than the last entries of n3 and n4.'],
+      text: () => ['Now n1 crashes again, n2 is cut off, and n5 restarts. Its last entry has a newer term than the last entries of n3 and n4.'],
       predict: { question: () => 'Can n5 be elected, although it lacks plum?', isYes: ({ state }) => leads(state, 'n5') },
       look: () => 'Plum in the log of n3.',
       button: () => 'Crash n1 and restart n5',

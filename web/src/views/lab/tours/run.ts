@@ -13,7 +13,7 @@ import type { Fate } from '../tally';
 import { startWriter, stopWriter, writer, writerKey, writerRests } from '../writer';
 import { tours } from './all';
 import { abandonJoiner, addJoiner, noteMembers, removeJoiner } from './joiner';
-import { castOf, isTelling, isWhole, resultOf, troubleOf, type Hands, type Result, type Situation, type Tour } from './tour';
+import { castOf, isConsistent, isTelling, isWhole, resultOf, troubleOf, type Hands, type Result, type Situation, type Tour } from './tour';
 
 /** What the tour's card shows. */
 export interface Shown {
@@ -164,7 +164,7 @@ class Run {
     const late = window.setTimeout(() => { if (!isOld()) this.show({ isLate: true }); }, (step.patience ?? 10) * 1000);
     try {
       await step.act?.(this.hands, this.situation);
-      const hasHappened = await this.until(() => isOld() || step.until(this.refresh()), isHurried ? stepMax : Infinity);
+      const hasHappened = await this.until(() => isOld() || (step.until(this.refresh()) && isConsistent(cluster.peek())), isHurried ? stepMax : Infinity);
       if (isOld()) return false;
       if (!hasHappened) {
         return this.fail(`“${step.title}” did not complete. ${step.help ?? ''}`);

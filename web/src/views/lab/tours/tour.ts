@@ -166,6 +166,12 @@ export function troubleOf(state: ClusterState): string {
   return strangers.length > 0 ? `${strangers.map((node) => node.name).join(', ')} ${strangers.length > 1 ? 'do' : 'does'} not follow ${leader.name} yet` : '';
 }
 
+/** Nodes report separately. While the leader's report is the older one, its followers appear to be ahead of it. */
+export function isConsistent({ leader, nodes }: ClusterState): boolean {
+  return [...nodes.values()].every((node) => node.leader !== leader?.name
+    || node.log.every(([index, term]) => term !== leader.term || index <= (index <= node.commit ? leader.commit : leader.last)));
+}
+
 /** The leader that took over, once there is one. */
 export function successor({ state, before }: Situation): string | null {
   const [old, now] = [before.leader, state.leader];
