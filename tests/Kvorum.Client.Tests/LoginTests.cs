@@ -133,6 +133,30 @@ public sealed class LoginTests : IAsyncLifetime
         Assert.Equal("t1", await login.TokenAsync(healthy, default));
     }
 
+    [Fact]
+    public async Task A_connection_that_is_reset_at_once_fails_like_any_lost_one()
+    {
+        using var listener = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
+        listener.Start();
+        _ = Task.Factory.StartNew(Reset, default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        using var client = Connect();
+        using var endpoint = new Endpoint(new Uri($"http://{listener.LocalEndpoint}"), address: null, client.Options);
+        var login = new Login(client.Options);
+
+        for (var attempt = 0; attempt < 200; attempt++)
+        {
+            await Assert.ThrowsAnyAsync<IOException>(() => login.TokenAsync(endpoint, default));
+        }
+
+        void Reset()
+        {
+            while (true)
+            {
+                listener.AcceptSocket().Close(timeout: 0); // Throws when the listener stops.
+            }
+        }
+    }
+
     [Theory]
     [InlineData("https://a", "http://b,https://b", "https://b")]
     [InlineData("http://a", "http://localhost,http://0.0.0.0,http://[::],http://b", "http://b")]

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net.Sockets;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
@@ -71,7 +72,7 @@ public sealed class ServeTests
             {
                 return NodeState.Parse(await http.GetStringAsync(new Uri($"http://127.0.0.1:{port}/")));
             }
-            catch (HttpRequestException) when (!node.HasExited)
+            catch (Exception e) when (e is HttpRequestException or SocketException && !node.HasExited)
             {
                 return null;
             }

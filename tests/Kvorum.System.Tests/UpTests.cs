@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net.Sockets;
 using System.Text.Json;
 using Kvorum.RocksDb;
 using Kvorum.SystemTests.Running;
@@ -257,7 +258,7 @@ public sealed class UpTests : IDisposable
         {
             return NodeState.Parse(await _http.GetStringAsync(new Uri($"http://127.0.0.1:{port}/"))).Pid;
         }
-        catch (HttpRequestException)
+        catch (Exception e) when (e is HttpRequestException or SocketException)
         {
             return null;
         }

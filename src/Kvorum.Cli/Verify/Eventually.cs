@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Net.Sockets;
 using Kvorum.Client;
 
 namespace Kvorum.Cli.Verify;
@@ -14,7 +15,7 @@ internal static class Eventually
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(150);
 
     public static bool IsRequestFailure(Exception e) => e is KvorumClientException or HttpRequestException
-        or OperationCanceledException { InnerException: TimeoutException };
+        or SocketException or OperationCanceledException { InnerException: TimeoutException };
 
     public static Task TrueAsync(string goal, Func<bool> condition, CancellationToken cancel) =>
         GetAsync(goal, () => Task.FromResult(condition()), cancel, isMet => isMet);

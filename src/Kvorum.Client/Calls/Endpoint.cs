@@ -306,6 +306,7 @@ internal sealed class Endpoint : IDisposable
                 await socket.ConnectAsync(_address, Url.Port, cancel).ConfigureAwait(false);
             }
 
+            _ = socket.RemoteEndPoint; // Fails after a reset. The handler reads it too, but does not wrap that error.
             return new NetworkStream(socket, ownsSocket: true);
         }
         catch

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net.Http.Headers;
+using System.Net.Sockets;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
 
@@ -103,6 +104,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
             UseProxy = false,
             UseCookies = false,
             SslOptions = TlsClient.OptionsFor(tls.Questions),
+            ConnectCallback = ConnectAsync,
         };
         credentials?.InnerHandler = sockets;
         return new HttpClient(credentials ?? sockets)
@@ -110,6 +112,22 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
             Timeout = ServerLimits.JoinAttemptTimeout,
             MaxResponseContentBufferSize = ServerLimits.JoinAnswerBytesMax,
         };
+    }
+
+    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancel)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(context.DnsEndPoint, cancel).ConfigureAwait(false);
+            _ = socket.RemoteEndPoint; // Fails after a reset. The handler reads it too, but does not wrap that error.
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
     }
 
     /// <summary>Why there was no answer: of a failed handshake, its reason.</summary>

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text;
 
 namespace Kvorum.SystemTests.Running;
@@ -95,7 +96,7 @@ public sealed class ClusterNode : IDisposable
         {
             return NodeState.Parse(await _http.GetStringAsync(new Uri($"{ClientUrl}/"), limited.Token));
         }
-        catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
+        catch (Exception e) when (e is HttpRequestException or SocketException or OperationCanceledException)
         {
             return null;
         }
@@ -123,7 +124,7 @@ public sealed class ClusterNode : IDisposable
             using var response = await _http.SendAsync(request, limited.Token);
             return ((int)response.StatusCode, await response.Content.ReadAsStringAsync(limited.Token));
         }
-        catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
+        catch (Exception e) when (e is HttpRequestException or SocketException or OperationCanceledException)
         {
             return (0, e.Message);
         }
