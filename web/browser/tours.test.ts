@@ -123,6 +123,7 @@ const drawn: Record<string, [selector: string, count: number][]> = {
   'minority-partition-4': [['.entry del:text-is("plum")', 2]],
   'split-vote-1': [['.node.candidate', 2]],
   'membership-1': [['[data-node]:not(.away)', 6]],
+  'membership-2': [['.entry b:text-is("6 voters")', 6]],
   'membership-3': [['[data-node]', 5]],
 };
 

@@ -161,11 +161,11 @@ function linesOf({ text, term }: Cell): [string, string] {
   return [`${verb} ${key.slice(0, name)}`, key.slice(name)];
 }
 
-/** The text lists the nodes ("membership: n1, n2; learners n3"), or counts them if that is too long. */
+/** The text lists the nodes ("membership: n1, n2 and n3; learners n4"), or counts them if that is too long. */
 function membersOf(text: string): string {
   if (text.includes('(joint)')) return 'joint';
-  if (/; learners|, [1-9]\d* learners/.test(text)) return '+ learner';
-  const voters = /: (\d+) voters/.exec(text)?.[1] ?? text.split(',').length;
+  if (/; learners|, [1-9]\d* learners/.test(text)) return 'learner';
+  const voters = /: (\d+) voters/.exec(text)?.[1] ?? text.split(/, | and /).length;
   return `${voters} ${voters === 1 ? 'voter' : 'voters'}`;
 }
 
