@@ -173,7 +173,12 @@ public sealed class DistributedQueue<T>
             var ahead = Volatile.Read(ref _ahead);
             if (ahead.Length == 0)
             {
-                (ahead, lookedAt) = await ReadAheadAsync(cancel).ConfigureAwait(false);
+                if (await ReadAheadAsync(cancel).ConfigureAwait(false) is not { } read)
+                {
+                    continue;
+                }
+
+                (ahead, lookedAt) = read;
                 if (ahead.Length == 0)
                 {
                     return (null, 0, lookedAt);
@@ -219,7 +224,8 @@ public sealed class DistributedQueue<T>
     }
 
     /// <summary>Reads the first items that nobody has taken.</summary>
-    private async Task<(QueuedItem[] Items, long Revision)> ReadAheadAsync(CancellationToken cancel)
+    /// <returns>Null if it must be repeated.</returns>
+    private async Task<(QueuedItem[] Items, long Revision)?> ReadAheadAsync(CancellationToken cancel)
     {
         var keysOnly = new ListOptions { IsKeysOnly = true };
         var taken = await _client.ListAsync(KeyRange.Prefix(_taken), keysOnly, cancel).ConfigureAwait(false);
@@ -245,7 +251,8 @@ public sealed class DistributedQueue<T>
             }
         }
 
-        return ([.. items], taken.Revision);
+        // If others removed all that were listed, there may be more behind them.
+        return items.Count == 0 && free.Length > 0 ? null : ([.. items], taken.Revision);
     }
 
     private Bytes TakenKeyOf(Bytes item) => $"{_taken}{item.ToString()[_items.Length..]}";
