@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Client.Tests;
@@ -35,6 +36,33 @@ public sealed class QueueTests(ClusterFixture nodes)
             .WaitAsync(Wait.Usual);
 
         Assert.Equal(Enumerable.Range(0, 40), items.Order());
+    }
+
+    [Fact]
+    public async Task A_queue_is_not_empty_because_others_removed_the_items_that_were_just_listed()
+    {
+        var queue = new DistributedQueue<int>(_client, "queue/overtaken");
+        var rival = new DistributedQueue<int>(_client, "queue/overtaken");
+        await queue.EnqueueAsync([.. Enumerable.Range(0, 40)]);
+        using var parent = new Activity("consumer").Start();
+        var transactions = 0;
+        using var listener = new ActivityListener
+        {
+            ShouldListenTo = source => source.Name == "Kvorum.Client",
+            Sample = (ref options) =>
+            {
+                // The consumer's first transaction reads the items that it has listed.
+                if (options.Name == "Txn" && options.TraceId == parent.TraceId && ++transactions == 1)
+                {
+                    Dequeue(rival, 20);
+                }
+
+                return ActivitySamplingResult.None;
+            },
+        };
+        ActivitySource.AddActivityListener(listener);
+
+        Assert.Equal((true, 20), await queue.TryDequeueAsync());
     }
 
     [Fact]
@@ -103,5 +131,13 @@ public sealed class QueueTests(ClusterFixture nodes)
 
         await producer;
         Assert.Equal(Enumerable.Range(0, 60), got.Order());
+    }
+
+    private static void Dequeue(DistributedQueue<int> queue, int count)
+    {
+        for (var i = 0; i < count; i++)
+        {
+            Task.Run(() => queue.DequeueAsync()).GetAwaiter().GetResult();
+        }
     }
 }
