@@ -45,6 +45,7 @@ internal sealed class TransportStream(IDuplexPipe transport, SemaphoreSlim turns
             var read = await transport.Input.ReadAsync(cancellationToken).ConfigureAwait(false);
             var received = read.Buffer;
             var count = (int)Math.Min(received.Length, buffer.Length);
+            var isEmpty = received.IsEmpty; // Advancing recycles the segments.
             received.Slice(0, count).CopyTo(buffer.Span);
             transport.Input.AdvanceTo(received.GetPosition(count)); // An empty buffer asks only whether something came.
             if (read.IsCanceled)
@@ -52,7 +53,7 @@ internal sealed class TransportStream(IDuplexPipe transport, SemaphoreSlim turns
                 throw new OperationCanceledException("The read was cancelled.");
             }
 
-            if (received.IsEmpty && !read.IsCompleted)
+            if (isEmpty && !read.IsCompleted)
             {
                 continue;
             }
