@@ -112,12 +112,19 @@ public sealed class LockTests(ClusterFixture nodes)
         const int Places = 3;
         var semaphore = new DistributedSemaphore(_client, "semaphore", Places);
         var (inside, most, done) = (0, 0, 0);
+        var full = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
         await Task.WhenAll(Enumerable.Range(0, 12).Select(async _ =>
         {
             await using var held = await semaphore.AcquireAsync();
             var now = Interlocked.Increment(ref inside);
             InterlockedMax(ref most, now);
+            if (now == Places)
+            {
+                full.TrySetResult();
+            }
+
+            await full.Task;
             await held.PutAsync("semaphore-guard", "x"); // Takes a while, and is refused without a place.
             Interlocked.Decrement(ref inside);
             Interlocked.Increment(ref done);

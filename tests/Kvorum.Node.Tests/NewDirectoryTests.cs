@@ -57,6 +57,7 @@ public sealed class NewDirectoryTests
         await leader.ChangeMembersAsync(
             joining, isDryRun: false, TestCluster.Patience, TestContext.Current.CancellationToken);
         await cluster.VotesAsync(4);
+        await cluster.ConvergedAsync();
         Assert.Equal("v", await TestCluster.GetAsync(cluster[4], "k", Consistency.Local));
     }
 
