@@ -68,6 +68,7 @@ public sealed class EngineTests
                 Assert.False(status == 200, $"Damaged rows were served: {rows}");
                 return !node.IsRunning;
             });
+            await node.Process.WaitForExitAsync(Wait.Usual); // Its last lines may still be in the pipe.
             Assert.Contains(damaged, node.Log, StringComparison.Ordinal);
         });
 

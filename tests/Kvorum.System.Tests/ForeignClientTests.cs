@@ -59,7 +59,8 @@ public sealed class ForeignClientTests
             paused.Pause();
             try
             {
-                var awake = cluster.Nodes.Where(node => node != paused).Select(node => node.ClientUrl).ToArray();
+                // etcdctl 3.4 gets a node's local list of members, and only the node that made a change surely has it.
+                string[] awake = [cluster.Nodes.First(node => node != paused).ClientUrl];
                 var added = await AskAsync("member", "add", "never", "--peer-urls=http://127.0.0.1:1");
                 var id = added.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]; // Padded when it is short.
                 await AskAsync("member", "update", id, "--peer-urls=http://127.0.0.1:2");

@@ -93,7 +93,7 @@ public sealed class MirrorTests : IDisposable
 
     private static async Task<string[]> MirrorPortsAsync(KvorumProcess up)
     {
-        await Wait.UntilAsync("the document", Wait.Usual, () => up.Output.EndsWith('}'));
+        await Wait.UntilAsync("the document", Wait.Usual, () => up.Output.EndsWith("\n}", StringComparison.Ordinal));
         using var document = JsonDocument.Parse(up.Output);
         return
         [

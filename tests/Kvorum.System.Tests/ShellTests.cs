@@ -24,6 +24,11 @@ public sealed class ShellTests
         await terminal.ShowsAsync("Value again inserted to greeting successfully");
         await terminal.TypeAsync("get greet\t\r");
         await terminal.ShowsAsync("Value \"again\" found in store");
+        foreach (var node in cluster.Running)
+        {
+            Assert.Equal("again", await node.GetAsync("greeting")); // A dump reads locally, and a follower may lag.
+        }
+
         await terminal.TypeAsync("dump\r");
         await terminal.ShowsAsync($"{leader.Name} did not respond");
         await terminal.ShowsAsync("1 key, the same on n");

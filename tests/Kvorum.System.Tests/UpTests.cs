@@ -51,7 +51,7 @@ public sealed class UpTests : IDisposable
     {
         var port = FreePorts.Block(30);
         using var up = Up(port, "--output", "json");
-        await Wait.UntilAsync("the document", Wait.Usual, () => up.Output.EndsWith('}'));
+        await Wait.UntilAsync("the document", Wait.Usual, () => HasDocument(up));
         using var document = JsonDocument.Parse(up.Output);
         var leader = document.RootElement.GetProperty("nodes").EnumerateArray()
             .Single(node => node.GetProperty("role").GetString() == "leader");
@@ -88,7 +88,7 @@ public sealed class UpTests : IDisposable
         var port = FreePorts.Block(50);
         using (var up = Up(port, "--output", "json"))
         {
-            await Wait.UntilAsync("the document", Wait.Usual, () => up.Output.EndsWith('}'));
+            await Wait.UntilAsync("the document", Wait.Usual, () => HasDocument(up));
             using var document = JsonDocument.Parse(up.Output);
             var join = document.RootElement.GetProperty("join_line").GetString();
             using var fourth = KvorumProcess.Start("/bin/sh", ["-c", $"exec {join}"], SmallSegments);
@@ -244,6 +244,8 @@ public sealed class UpTests : IDisposable
     }
 
     private static bool IsReady(KvorumProcess up) => up.Output.Contains("Ctrl-C stops", StringComparison.Ordinal);
+
+    private static bool HasDocument(KvorumProcess up) => up.Output.EndsWith("\n}", StringComparison.Ordinal);
 
     private KvorumProcess Up(int port, params string[] arguments)
     {
