@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text.Json;
 using Kvorum.Node;
 using Kvorum.Server.Tests.Hosting;
+using Kvorum.Server.Tests.Lab;
 
 namespace Kvorum.Server.Tests.Etcd;
 
@@ -198,10 +199,12 @@ public sealed class EtcdCtlTests : IAsyncLifetime
         Assert.Equal("", await RunAsync(1, "alarm", "disarm"));
         var added = await RunAsync(2, "member", "add", "x", "--peer-urls=http://127.0.0.1:9", "--learner");
         var id = added.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]; // Padded to 16 digits.
+        await UntilMembersAsync(4);
         Assert.Contains(
             $"{id}, unstarted, , http://127.0.0.1:9", await RunAsync(3, "member", "list"), StringComparison.Ordinal);
         await RunAsync(1, "member", "update", id, "--peer-urls=http://127.0.0.1:10");
         await RunAsync(1, "member", "remove", id);
+        await UntilMembersAsync(3);
         Assert.DoesNotContain(id, await RunAsync(3, "member", "list"), StringComparison.Ordinal);
     }
 
@@ -237,6 +240,11 @@ public sealed class EtcdCtlTests : IAsyncLifetime
         Assert.True(exit == 0, $"{string.Join(' ', arguments)}: {output}");
         return output;
     }
+
+    /// <summary>etcdctl 3.4 lists the members that the node knows, without catching up.</summary>
+    private Task UntilMembersAsync(int count) => LabCluster.WaitAsync(
+        $"{count} members on every node",
+        () => _cluster.Servers.TrueForAll(server => server.Node.Status.Members.Count == count));
 
     private async Task UntilCountAsync(string prefix, int count)
     {

@@ -92,12 +92,12 @@ public class EtcdLeaseTests(EtcdNodeFixture node)
     [Fact]
     public async Task Etcd_7_9_a_lease_that_nobody_renews_ends_with_its_keys_and_not_too_early()
     {
-        var time = TimeProvider.System;
-        var granted = time.GetTimestamp();
-        var lease = await _etcd.GrantAsync(1);
         using var watch = await _etcd.WatchAsync();
         await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("7.9") } });
         await watch.NextAsync();
+        var time = TimeProvider.System;
+        var granted = time.GetTimestamp();
+        var lease = await _etcd.GrantAsync(1);
         await _etcd.PutAsync("7.9", "x", lease.ID);
         Assert.Equal(Event.Types.EventType.Put, Assert.Single((await watch.NextAsync()).Events).Type);
         Assert.Equal(Event.Types.EventType.Delete, Assert.Single((await watch.NextAsync()).Events).Type);

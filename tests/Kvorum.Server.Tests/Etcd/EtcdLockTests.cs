@@ -14,7 +14,7 @@ public class EtcdLockTests(EtcdNodeFixture node)
     [Fact]
     public async Task Etcd_12_1_a_lock_is_a_key_with_its_lease_in_its_name()
     {
-        var lease = (await _etcd.GrantAsync(60, 0xABC12)).ID;
+        var lease = (await _etcd.GrantAsync(600, 0xABC12)).ID;
         var locked = await LockAsync("12.1", lease);
         Assert.Equal("12.1/abc12", Text(locked.Key));
         var row = Assert.Single((await _etcd.GetAsync("12.1/abc12")).Kvs);
@@ -38,10 +38,10 @@ public class EtcdLockTests(EtcdNodeFixture node)
     [Fact]
     public async Task Etcd_12_3_the_same_lease_locks_twice_and_who_gives_up_leaves_the_queue()
     {
-        var lease = (await _etcd.GrantAsync(60)).ID;
+        var lease = (await _etcd.GrantAsync(600)).ID;
         var first = await LockAsync("12.3", lease);
         Assert.Equal(first.Key, (await LockAsync("12.3", lease)).Key);
-        var other = (await _etcd.GrantAsync(60)).ID;
+        var other = (await _etcd.GrantAsync(600)).ID;
         var waiting = await _etcd.Grpc.OpenAsync("/v3lockpb.Lock/Lock", LockResponse.Parser);
         await waiting.WriteAsync(new LockRequest { Name = Bytes("12.3"), Lease = other });
         waiting.EndRequests();
@@ -64,7 +64,7 @@ public class EtcdLockTests(EtcdNodeFixture node)
         var name = $"12.5{isRevoked}";
         var leases = new[]
         {
-            (await _etcd.GrantAsync(60)).ID, (await _etcd.GrantAsync(60)).ID, (await _etcd.GrantAsync(60)).ID,
+            (await _etcd.GrantAsync(600)).ID, (await _etcd.GrantAsync(600)).ID, (await _etcd.GrantAsync(600)).ID,
         };
         var first = await LockAsync(name, leases[0]);
         var second = LockAsync(name, leases[1]);
@@ -89,9 +89,9 @@ public class EtcdLockTests(EtcdNodeFixture node)
         Assert.Equal(
             (GrpcStatusCode.Unknown, "election: no leader"),
             await FailureOfAsync(LeaderAsync()));
-        var first = await CampaignAsync("a", (await _etcd.GrantAsync(60)).ID);
+        var first = await CampaignAsync("a", (await _etcd.GrantAsync(600)).ID);
         Assert.Equal("a", Text((await observer.NextAsync()).Kv.Value));
-        var second = CampaignAsync("b", (await _etcd.GrantAsync(60)).ID);
+        var second = CampaignAsync("b", (await _etcd.GrantAsync(600)).ID);
         await UntilAsync("12.6/", 2);
         await ProclaimAsync(first.Leader, "a2");
         Assert.Equal("a2", Text((await observer.NextAsync()).Kv.Value));

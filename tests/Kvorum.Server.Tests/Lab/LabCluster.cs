@@ -33,11 +33,17 @@ internal sealed class LabCluster : IAsyncDisposable
 
         for (var node = 1; node <= nodes; node++)
         {
-            await cluster._cluster.GetUntilAsync(node, "/readyz", 200);
+            await cluster.ReadyAsync(node);
+
+            // A lab waits only briefly for a node that has not responded to it yet, and then goes on without it.
+            await cluster._cluster.GetUntilAsync(
+                node, "/lab/status", body => !body.Contains("\"up\":false", StringComparison.Ordinal));
         }
 
         return cluster;
     }
+
+    public Task ReadyAsync(int node) => _cluster.GetUntilAsync(node, "/readyz", 200);
 
     public Task<KvorumServer> StartNodeAsync(int node, LabOptions? lab = null) =>
         _cluster.StartAsync(_cluster.Options(node) with

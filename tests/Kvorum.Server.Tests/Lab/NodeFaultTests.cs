@@ -76,7 +76,7 @@ public sealed class NodeFaultTests
         await cluster.PutUntilDoneAsync(other, "color", "green");
         await cluster.HealAsync();
 
-        await LabCluster.WaitAsync("the old leader to follow", () => cluster.StatusOf(old).Leader is not null);
+        await cluster.ReadyAsync(old); // It may know the leader before it takes requests again.
         Assert.Equal("green", await cluster.ReadAsync(old, "color"));
         Assert.Null(await cluster.ReadAsync(old, "lost"));
     }

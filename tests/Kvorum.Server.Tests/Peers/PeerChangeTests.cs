@@ -78,6 +78,7 @@ public sealed class PeerChangeTests
         await using var first = await TestNode.StartAsync(1, ports);
         await using var second = await TestNode.StartAsync(2, ports);
         Assert.Equal((2UL, true), await first.NextChangeAsync());
+        Assert.Equal((1UL, true), await second.NextChangeAsync());
         first.Transport.SetPeers([Address(1, ports)]);
         Assert.Equal((2UL, false), await first.NextChangeAsync());
 

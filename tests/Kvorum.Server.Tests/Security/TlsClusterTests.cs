@@ -106,6 +106,7 @@ public sealed class TlsClusterTests : IAsyncLifetime
     public async Task A_node_that_was_away_is_found_again_and_catches_up()
     {
         await _cluster.Servers[2].StopAsync();
+        await _cluster.GetUntilAsync(1, "/readyz", 200); // It may have been the leader.
         using var client = new EtcdClient(_cluster.Url(1, "/"), TlsClient.Open(_ours.Issue("client")));
         await client.PutAsync("while", "away");
 
