@@ -32,10 +32,10 @@ public sealed class CacheTests(ClusterFixture nodes)
         var cache = Cache(program);
         var sliding = new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromSeconds(3) };
         var absolute = new DistributedCacheEntryOptions { AbsoluteExpirationRelativeToNow = TimeSpan.FromSeconds(2) };
+        var began = TimeProvider.System.GetTimestamp();
         await cache.SetAsync("asked", [1], sliding);
         await cache.SetAsync("forgotten", [1], sliding);
         await cache.SetAsync("fixed", [1], absolute);
-        var began = TimeProvider.System.GetTimestamp();
 
         await Wait.UntilAsync("the end of two entries", Wait.Usual, async () =>
         {
@@ -46,6 +46,7 @@ public sealed class CacheTests(ClusterFixture nodes)
 
         Assert.True(TimeProvider.System.GetElapsedTime(began) >= TimeSpan.FromSeconds(3));
         Assert.Equal([1], await cache.GetAsync("asked"));
+        await cache.RemoveAsync("asked"); // Or it would expire while a later test counts revisions.
     }
 
     [Fact]
@@ -64,6 +65,7 @@ public sealed class CacheTests(ClusterFixture nodes)
 
         var past = new DistributedCacheEntryOptions { AbsoluteExpiration = DateTimeOffset.UnixEpoch };
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => cache.SetAsync("past", [1], past));
+        await cache.RemoveAsync("both"); // Its key may outlive it, and expire while a later test counts revisions.
     }
 
     [Fact]

@@ -68,7 +68,7 @@ public sealed class DictionaryFailoverTests
         var newest = await client.PutAsync("d/comes", "3");
         await client.CompactAsync(newest);
         away.Start();
-        await Wait.UntilAsync("a current copy", Wait.Usual, () => copy.IsCurrent);
+        await Wait.UntilAsync("a current copy", Wait.Usual, () => copy.IsCurrent && copy.Revision >= newest);
 
         Assert.Equal(
             ["changes = 2", "comes = 3", "stays = 1"], copy.Select(item => $"{item.Key} = {item.Value}").Order());

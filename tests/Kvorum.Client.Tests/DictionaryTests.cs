@@ -124,13 +124,13 @@ public sealed class DictionaryTests(ClusterFixture nodes)
         var bobs = (await guests.ReadAsync("Bob"))?.LeaseId ?? 0;
         Assert.NotNull(await _client.FindLeaseAsync(first));
 
-        await guests.SetAsync("Ada", "leaving", TimeSpan.FromSeconds(1));
         await guests.SetAsync("Bob", "stays");
+        await guests.SetAsync("Ada", "leaving", TimeSpan.FromSeconds(1));
+        await guests.UpdateAsync("Ada", value => $"{value} soon"); // Does not give more time.
 
+        Assert.Equal("leaving soon", guests["Ada"]);
         Assert.Null(await _client.FindLeaseAsync(first));
         Assert.Null(await _client.FindLeaseAsync(bobs));
-        await guests.UpdateAsync("Ada", value => $"{value} soon"); // Does not give more time.
-        Assert.Equal("leaving soon", guests["Ada"]);
         await Wait.UntilAsync("the end of its time", Wait.Usual, () => !guests.ContainsKey("Ada"));
         Assert.Equal("stays", guests["Bob"]);
     }

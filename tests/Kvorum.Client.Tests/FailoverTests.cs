@@ -69,7 +69,7 @@ public sealed class FailoverTests
     {
         await cluster.LeaderAsync();
         using var client = ClusterFixture.Connect(cluster, TimeSpan.FromSeconds(2));
-        await client.PutAsync("a", "1");
+        await client.PutAsync("a", "1", new PutOptions { Timeout = Wait.Usual });
         await cluster.ConvergeAsync();
         cluster.Nodes[0].Kill();
         cluster.Nodes[1].Kill();

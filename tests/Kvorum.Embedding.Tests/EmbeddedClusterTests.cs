@@ -21,6 +21,7 @@ public sealed class EmbeddedClusterTests
         var leader = await programs.LeaderAsync();
         var term = programs.Kvorum(leader).Status.Term;
         await programs.StopAsync(leader);
+        await programs.LeaderAsync();
         var other = programs.Running.First();
         await programs.Kvorum(other).PutTextAsync("colour", "blue", Until.Cancel);
         Assert.Equal(term + 1, programs.Kvorum(other).Status.Term); // Handed over: nobody had to campaign twice.

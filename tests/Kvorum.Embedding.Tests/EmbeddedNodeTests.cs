@@ -154,6 +154,9 @@ public sealed class EmbeddedNodeTests
         var kvorum = programs.Kvorum(1);
         await kvorum.PutTextAsync("colour", "red", Until.Cancel);
 
+        await Until.TrueAsync(
+            "the next segment is prepared, so that only a write can fail",
+            () => Directory.GetFiles(programs.DataPath, "spare", SearchOption.AllDirectories).Length > 0);
         Directory.Delete(Path.Combine(programs.DataPath, "p1"), recursive: true); // The next file cannot be made.
         await Assert.ThrowsAsync<OutcomeUnknownException>(async () =>
         {

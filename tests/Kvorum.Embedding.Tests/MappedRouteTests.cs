@@ -5,6 +5,7 @@ using Google.Protobuf;
 using Kvorum.Embedding.Tests.Running;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Server;
+using Kvorum.SystemTests.Running;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
@@ -90,7 +91,7 @@ public sealed class MappedRouteTests
     public async Task Etcds_clients_use_the_nodes_own_port_without_settings_of_the_program()
     {
         await using var programs = new ProgramSet(1);
-        var port = Testing.FreePorts.Take(1)[0];
+        var port = FreePorts.Block(1);
         await programs.StartAsync(
             1, options => options.ClientUrls.Add(new Uri($"http://127.0.0.1:{port}")), map: _ => { });
 

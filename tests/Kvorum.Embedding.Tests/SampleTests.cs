@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using Kvorum.Embedding.Tests.Running;
-using Kvorum.Testing;
+using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Embedding.Tests;
 
@@ -14,7 +14,7 @@ public sealed class SampleTests
     public async Task One_command_starts_three_shops_that_know_each_others_prices()
     {
         var directory = Directory.CreateTempSubdirectory("kvorum-shops-");
-        var port = FirstPort();
+        var port = FreePorts.Block(13); // Three in a row, and three more ten above.
         var output = new StringBuilder();
         using var shops = Start(port, directory.FullName, output);
         try
@@ -49,19 +49,6 @@ public sealed class SampleTests
             shops.Kill(entireProcessTree: true);
             await shops.WaitForExitAsync(CancellationToken.None);
             directory.Delete(recursive: true);
-        }
-    }
-
-    /// <summary>The first of three ports in a row, with three more ten above.</summary>
-    private static int FirstPort()
-    {
-        while (true)
-        {
-            var port = FreePorts.Take(1)[0];
-            if (new[] { 1, 2, 10, 11, 12 }.All(above => FreePorts.IsFree(port + above)))
-            {
-                return port;
-            }
         }
     }
 

@@ -65,6 +65,8 @@ public sealed class TestClusterTests
         await using var cluster = await KvorumTestCluster.StartAsync(nodes: 3, cancel: Until.Cancel);
         var leader = await cluster.WaitForLeaderAsync(Until.Cancel);
 
+        await Until.TrueAsync(
+            "all are connected", () => leader.Kvorum.Status.Members.All(member => member.IsConnected));
         cluster.Disturb(new LinkFaults { LossRate = 1 });
         await Until.TrueAsync("nobody leads", () => cluster.Nodes.All(node => node.Kvorum.Status.Leader is null));
         Assert.All(leader.Kvorum.Status.Members, member => Assert.True(member.IsConnected));

@@ -359,9 +359,6 @@ public sealed class ClusterTests
     {
         await using var cluster = await TestCluster.StartAsync(3, options => options with { InboxMax = 4 });
         var leader = await cluster.LeaderAsync();
-        await TestCluster.UntilAsync(
-            "the leader has no command of its own left to queue",
-            () => leader.Status.ClusterVersion == ClusterVersion.Latest);
         foreach (var follower in cluster.Nodes.Where(node => node != leader).Select(node => node.Status.Node).ToArray())
         {
             await cluster.StopAsync(follower);

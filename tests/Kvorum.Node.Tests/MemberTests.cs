@@ -50,9 +50,10 @@ public sealed class MemberTests
             isThreeAlways &= status.IsJoint || status.Members.Count(member => member.IsVoter) == 3;
             return !status.IsJoint && status.Members.Any(member => member is { Node: 4, IsVoter: true });
         });
+        var staying = Voters(leader, without: dead);
         var plan = await ChangeAsync(leader, Replace(dead, 4));
         Assert.Null(plan.Refusal);
-        Assert.Equal(Voters(leader, without: dead).Append(4UL), plan.VotersAfter);
+        Assert.Equal(staying.Append(4UL), plan.VotersAfter);
 
         // The log is idle now: the new node is caught up and promoted all the same.
         await votes.WaitAsync(TestCluster.Patience, TestContext.Current.CancellationToken);

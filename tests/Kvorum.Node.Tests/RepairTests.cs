@@ -24,8 +24,10 @@ public sealed class RepairTests
             File.Delete(file);
         }
 
+        cluster.Network.Isolate(node); // Or its peers could end the repair before the check.
         cluster.Start(node);
         Assert.False(cluster[node].Status.MayVote);
+        cluster.Network.Heal();
         await cluster.ConvergedAsync();
         Assert.Equal("value 49", await TestCluster.GetAsync(cluster[node], "key 49", Consistency.Local));
     }
@@ -49,8 +51,10 @@ public sealed class RepairTests
         await cluster.ConvergedAsync();
         await cluster.StopAsync(node);
         Flip(Assert.Single(Directory.GetFiles(Path.Combine(cluster.PathOf(node), "snap"), "*.snap")), 60);
+        cluster.Network.Isolate(node); // Or its peers could end the repair before the check.
         cluster.Start(node);
         Assert.Contains("repairing its log", cluster[node].Status.Mending!, StringComparison.Ordinal);
+        cluster.Network.Heal();
         await TestCluster.UntilAsync("it gives up, for the leader has no such entries any more",
             () => cluster[node].Status is { Damage: not null, Mending: null });
         Assert.Contains("no whole snapshot", cluster[node].Status.Damage!, StringComparison.Ordinal);
@@ -104,8 +108,10 @@ public sealed class RepairTests
             () => leader.Stopped.WaitAsync(TestCluster.Patience, TestContext.Current.CancellationToken));
         Assert.Contains("next start repairs", error.Message, StringComparison.Ordinal);
         await cluster.StopAsync(node);
+        cluster.Network.Isolate(node); // Or its peers could end the repair before the check.
         cluster.Start(node);
         Assert.False(cluster[node].Status.MayVote);
+        cluster.Network.Heal();
         await cluster.ConvergedAsync();
         Assert.Equal(big, await TestCluster.GetAsync(cluster[node], "key 1099", Consistency.Local));
     }

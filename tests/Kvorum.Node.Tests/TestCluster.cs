@@ -41,6 +41,10 @@ internal sealed class TestCluster : IAsyncDisposable
         }
 
         await cluster.LeaderAsync();
+        var version = cluster.Nodes.Min(node => node.Status.SupportedVersion);
+        await UntilAsync(
+            "the leader's own entry for the cluster version on all nodes",
+            () => cluster.Nodes.All(node => node.Status.ClusterVersion == version));
         return cluster;
     }
 
@@ -55,6 +59,7 @@ internal sealed class TestCluster : IAsyncDisposable
         DataPath = PathOf(node),
         TickInterval = TimeSpan.FromMilliseconds(5),
         WalSegmentBytes = 1024 * 1024,
+        SlowSyncMax = Patience, // Or one slow sync of a busy machine would move the leadership.
     });
 
     /// <summary>The disks of nodes that have a special one.</summary>
@@ -133,11 +138,15 @@ internal sealed class TestCluster : IAsyncDisposable
         && _nodes[node].Status is { IsJoint: false, MayVote: true } own
         && own.Members.Any(member => member.Node == node && member.IsVoter));
 
-    /// <summary>All nodes have applied the same entries to the same effect.</summary>
+    /// <summary>All nodes have applied the same entries to the same effect; followers have synced them.</summary>
     public Task ConvergedAsync() => UntilAsync("equal applied indexes and state hashes on all nodes", () =>
     {
+        var revision = Nodes.Max(node => node.Revision); // Every status may still be from before the last write.
         var all = Nodes.Select(node => node.Status).ToArray();
+        var members = all.FirstOrDefault(status => status.Role is NodeRole.Leader)?.Members ?? [];
         return all.All(status => status.StateHashIndex == all[0].StateHashIndex && status.StateHash == all[0].StateHash
+            && status.Revision == revision
+            && members.Any(member => member.Node == status.Node && member.Match == status.LastLogIndex)
             && status.CommitIndex == all[0].CommitIndex && status.AppliedIndex == status.CommitIndex
             && status.LastLogIndex == status.CommitIndex); // Nodes that have just started agree on nothing.
     });

@@ -192,7 +192,7 @@ public sealed class UnwellDiskTests
     /// <summary>Three nodes with such disks, and the one that leads.</summary>
     private static async Task<(TestCluster Cluster, KvorumNode Leader, UnwellDisk Disk)> ThreeAsync()
     {
-        var cluster = new TestCluster(3);
+        var cluster = new TestCluster(3, options => options with { SlowSyncMax = TimeSpan.FromMilliseconds(500) });
         foreach (var id in new ulong[] { 1, 2, 3 })
         {
             cluster.Disks[id] = new UnwellDisk();

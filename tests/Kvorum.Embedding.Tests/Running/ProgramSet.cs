@@ -1,6 +1,6 @@
 using Kvorum.Node;
 using Kvorum.Server;
-using Kvorum.Testing;
+using Kvorum.SystemTests.Running;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
@@ -16,7 +16,7 @@ internal sealed class ProgramSet : IAsyncDisposable
     private readonly Dictionary<int, WebApplication> _running = [];
     private readonly HttpClient _http = new() { Timeout = Until.Patience };
 
-    public ProgramSet(int programs) => _peerPorts = FreePorts.Take(programs);
+    public ProgramSet(int programs) => _peerPorts = [.. Enumerable.Range(FreePorts.Block(programs), programs)];
 
     public string DataPath => _directory.FullName;
 
@@ -95,14 +95,15 @@ internal sealed class ProgramSet : IAsyncDisposable
         await app.DisposeAsync();
     }
 
-    /// <summary>The program whose node leads.</summary>
+    /// <summary>The program whose node all running ones follow.</summary>
     public async Task<int> LeaderAsync()
     {
         var leader = 0;
         await Until.TrueAsync("one of the programs leads", () =>
         {
             leader = _running.Keys.FirstOrDefault(program => Kvorum(program).Status.Role is NodeRole.Leader);
-            return leader != 0;
+            return leader != 0
+                && _running.Keys.All(program => Kvorum(program).Status.Leader == Kvorum(leader).Status.Node);
         });
         return leader;
     }
