@@ -1,4 +1,7 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
 using Kvorum.Raft;
+using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.Storage.Tests;
 
@@ -82,6 +85,27 @@ public sealed class FileDiskTests : IDisposable
 
         using var again = _disk.TryLock(path);
         Assert.NotNull(again);
+    }
+
+    [Fact]
+    public void A_lock_is_released_although_its_descriptor_was_copied_as_by_a_fork()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux lists descriptors in /proc.");
+        var path = _directory.Combine("lock");
+        var held = _disk.TryLock(path);
+        var link = Directory.GetFiles("/proc/self/fd").Single(entry => new FileInfo(entry).LinkTarget == path);
+        var descriptor = int.Parse(Path.GetFileName(link), CultureInfo.InvariantCulture);
+        using var copy = new SafeFileHandle(Duplicate(descriptor), ownsHandle: true);
+        Assert.False(copy.IsInvalid);
+
+        held?.Dispose();
+
+        using var again = _disk.TryLock(path);
+        Assert.NotNull(again);
+
+        [DllImport("libc", EntryPoint = "dup")]
+        [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+        static extern int Duplicate(int descriptor);
     }
 
     [Fact]

@@ -108,8 +108,7 @@ public static class PortOwner
 
             // As a node binds: connections of a former process that linger do not count.
             socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
-            socket.Bind(endpoint);
-            socket.Listen(1);
+            socket.Bind(endpoint); // No Listen: a child process that starts now would hold the port until its exec.
             return null;
         }
         catch (SocketException error)

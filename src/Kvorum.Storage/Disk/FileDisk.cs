@@ -106,7 +106,7 @@ public sealed class FileDisk : IDisk
         var result = Libc.TryLock(handle);
         if (result == 0)
         {
-            return handle;
+            return new HeldLock(handle);
         }
 
         handle.Dispose();
@@ -206,6 +206,19 @@ public sealed class FileDisk : IDisk
         catch (UnauthorizedAccessException e)
         {
             throw new IOException($"{call} {path}: {e.Message}{AccessAdvice()}", e);
+        }
+    }
+
+    /// <summary>Closing alone is not enough: a child process shares the descriptor from its fork to its exec.</summary>
+    private sealed class HeldLock(SafeFileHandle handle) : IDisposable
+    {
+        public void Dispose()
+        {
+            if (!handle.IsClosed)
+            {
+                Libc.Unlock(handle);
+                handle.Dispose();
+            }
         }
     }
 

@@ -18,6 +18,7 @@ internal static partial class Libc
     public const int ReadOnly = 30; // EROFS
 
     private const int ExclusiveWithoutWaiting = 2 | 4; // LOCK_EX | LOCK_NB, the same on both.
+    private const int Unlocked = 8; // LOCK_UN
     private const int FullSync = 51; // F_FULLFSYNC, macOS: fsync alone stops at the drive's cache there.
 
     public static bool IsUsable => OperatingSystem.IsLinux() || OperatingSystem.IsMacOS();
@@ -77,6 +78,9 @@ internal static partial class Libc
 
         return 0;
     }
+
+    /// <summary>If this fails, closing the last copy of the descriptor still releases the lock.</summary>
+    public static void Unlock(SafeFileHandle file) => _ = Lock(file, Unlocked);
 
     /// <summary>Opens a path; the caller looks at IsInvalid and the last error.</summary>
     private static SafeFileHandle Open(string path, int flags, int mode)
