@@ -11,32 +11,18 @@ public sealed partial class KvorumNode
     {
         var start = _time.GetTimestamp();
         var version = _options.SupportedVersion;
-
-        // The check needs the current membership, and the status may be a tick behind the read.
-        await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
-        var applied = _recovery.Machine.Engine.Applied.Value;
-        if (!await ReachesAsync(status => status.AppliedIndex >= applied).ConfigureAwait(false))
-        {
-            throw new ReadTimeoutException();
-        }
-
+        await ConfirmAsync(timeout, cancel).ConfigureAwait(false); // The check needs the current membership.
         if (Status.ClusterVersion < version && BeginFinalizing() is { } obstacles)
         {
             throw new ClusterVersionException($"Cannot finalize cluster version {version}. {obstacles}");
         }
 
-        if (!await ReachesAsync(status => status.ClusterVersion >= version).ConfigureAwait(false))
+        await WaitForAsync(status => status.ClusterVersion >= version || status.Role is NodeRole.Stopped
+            || _time.GetElapsedTime(start) > timeout).WaitAsync(cancel).ConfigureAwait(false);
+        if (Status.ClusterVersion < version)
         {
             throw new OutcomeUnknownException(
                 "not every member confirmed the upgrade in time. Finalization continues, and repeating it is safe");
-        }
-
-        async Task<bool> ReachesAsync(Func<NodeStatus, bool> condition)
-        {
-            await WaitForAsync(
-                status => condition(status) || status.Role is NodeRole.Stopped || _time.GetElapsedTime(start) > timeout)
-                .WaitAsync(cancel).ConfigureAwait(false);
-            return condition(Status);
         }
     }
 

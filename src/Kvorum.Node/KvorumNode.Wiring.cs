@@ -200,8 +200,7 @@ public sealed partial class KvorumNode
         _running = running;
         _mending = null;
         PrepareSegment();
-        running.FollowMembers();
-        _board.Update(raft, applier.StateHash, running.Now);
+        running.Publish();
     }
 
     private ReplicaParts PartsOf(
@@ -242,6 +241,7 @@ public sealed partial class KvorumNode
                 ? new RoundTrips(
                     _time, Metrics, Math.Max(1, interval.Ticks / _options.TickInterval.Ticks))
                 : null,
+            Board = _board,
             Recorder = _recorder,
             Metrics = Metrics,
             Logger = _logger,

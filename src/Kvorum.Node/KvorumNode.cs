@@ -55,7 +55,15 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     public PeerGate Gate { get; }
 
-    public NodeStatus Status => _board.Current;
+    public NodeStatus Status
+    {
+        get
+        {
+            // The applier raises the version, up to a tick before the replica publishes it.
+            var (status, version) = (_board.Current, _recovery.Machine.ClusterVersion);
+            return version > status.ClusterVersion ? status with { ClusterVersion = version } : status;
+        }
+    }
 
     public NodeMetrics Metrics { get; } = new();
 
@@ -231,7 +239,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
         else if (_running is { } running && (running.Turn() || _admin.HasSettled))
         {
-            _board.Update(running.Parts.Raft, running.Parts.Applier.StateHash, running.Now);
+            running.Publish();
         }
 
         _admin.Answer();

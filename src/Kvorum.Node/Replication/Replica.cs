@@ -49,6 +49,7 @@ internal sealed class Replica
     private List<Input> _inputs = [];
     private List<PendingRead> _newReads = [];
     private IReadOnlyList<MemberRecord>? _reachable;
+    private Membership _published;
     private bool _hasNews;
     private long _statusAt;
     private NodeId? _leader;
@@ -59,6 +60,7 @@ internal sealed class Replica
     {
         Parts = parts;
         _raft = parts.Raft;
+        _published = _raft.Membership;
         _replayEnd = _raft.RecoveredLogBytes > parts.Options.Memory.LogCacheBytes ? _raft.LastEntry.Index : default;
         _inbox = parts.Inbox;
         _outbox = parts.Outbox;
@@ -144,6 +146,14 @@ internal sealed class Replica
         return IsStatusDue(ticks, role != _raft.Role || leader != _raft.Leader);
     }
 
+    /// <summary>Shows the transport and the status board the current state.</summary>
+    public void Publish()
+    {
+        _published = _raft.Membership;
+        FollowMembers();
+        Parts.Board.Update(_raft, _applier.StateHash, _now);
+    }
+
     /// <summary>
     /// At once when who leads has changed, else at most once a tick: when something happened, or now and then.
     /// </summary>
@@ -184,7 +194,7 @@ internal sealed class Replica
     }
 
     /// <summary>Lets the transport and the ledger know whom to talk to, when that changed.</summary>
-    public void FollowMembers()
+    private void FollowMembers()
     {
         if (!ReferenceEquals(_reachable, _raft.Reachable))
         {
@@ -307,6 +317,12 @@ internal sealed class Replica
         for (var i = 0; i < effects.Forwarded.Count; i++)
         {
             _proposals.OnForwarded(effects.Forwarded[i]);
+        }
+
+        // Before the entry can be applied, so that the status after a linearizable read has the current members.
+        if (!ReferenceEquals(_published, _raft.Membership))
+        {
+            Publish();
         }
 
         if (effects.Apply.Count > 0)
