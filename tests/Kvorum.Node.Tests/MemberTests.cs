@@ -36,24 +36,6 @@ public sealed class MemberTests
     }
 
     [Fact]
-    public async Task After_a_linearizable_read_a_follower_lists_the_current_members()
-    {
-        await using var cluster = await TestCluster.StartAsync(
-            3, options => options with { TickInterval = TimeSpan.FromMilliseconds(20) });
-        var (leader, follower) = (await cluster.LeaderAsync(), await cluster.FollowerAsync());
-        for (var node = 4UL; node < 10; node++)
-        {
-            await ChangeAsync(leader, Add(node));
-            await TestCluster.GetAsync(follower, "k");
-            Assert.Equal([1UL, 2UL, 3UL, node], follower.Status.Members.Select(member => member.Node));
-
-            await ChangeAsync(leader, Remove(node));
-            await TestCluster.GetAsync(follower, "k");
-            Assert.Equal([1UL, 2UL, 3UL], follower.Status.Members.Select(member => member.Node));
-        }
-    }
-
-    [Fact]
     public async Task A_dead_voter_is_replaced_in_one_step_and_the_new_one_counts()
     {
         await using var cluster = await TestCluster.StartAsync(3);

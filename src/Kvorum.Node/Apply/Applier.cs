@@ -304,8 +304,6 @@ internal sealed class Applier
             Report();
             Observer?.Restored(snapshot, _machine.StateHash);
             _proposals.SettleUnknown(_machine.Applied);
-            _reads.Applied(_machine.Applied, _completions);
-            _completions.Flush();
             _metrics.SnapshotsInstalled++;
         }
 

@@ -325,6 +325,11 @@ internal sealed class Replica
             Publish();
         }
 
+        if (input is SnapshotInstalled installed)
+        {
+            _reads.OnInstalled(installed.Snapshot.LastIncluded.Index);
+        }
+
         if (effects.Apply.Count > 0)
         {
             _applier.Add(effects.Apply);

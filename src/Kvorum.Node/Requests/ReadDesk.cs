@@ -54,6 +54,13 @@ internal sealed class ReadDesk(PendingReads pending, Completions completions, No
         _isWaitingForTick = true;
     }
 
+    /// <summary>Releases the reads that waited for a snapshot, now that the replica has adopted its members.</summary>
+    public void OnInstalled(LogIndex last)
+    {
+        pending.Applied(last, completions);
+        completions.Flush();
+    }
+
     public void Expire(long tick)
     {
         _isWaitingForTick = false;
