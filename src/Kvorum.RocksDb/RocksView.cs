@@ -216,7 +216,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
             return false;
         }
 
-        row = open.Reader.Read(key.ToArray(), stored[8..].ToArray());
+        row = open.Reader.Read(key.ToArray(), LargeArray.Copy(stored[8..]));
         return true;
     }
 

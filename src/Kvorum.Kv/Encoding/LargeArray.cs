@@ -15,6 +15,8 @@ internal static class LargeArray
     public static byte[] Allocate(int length) =>
         Retry(static bytes => GC.AllocateUninitializedArray<byte>(bytes), length);
 
+    public static byte[] Zeroed(long length) => Retry(static bytes => new byte[bytes], length);
+
     /// <summary>From the shared pool.</summary>
     public static byte[] Rent(int length) => Retry(static bytes => ArrayPool<byte>.Shared.Rent(bytes), length);
 

@@ -11,7 +11,7 @@ internal static class RecordCodec
 
     public static byte[] Write(in SessionTable.Answer answer)
     {
-        var bytes = new byte[AnswerBytes + (answer.Detail?.Length ?? 0)];
+        var bytes = LargeArray.Zeroed(AnswerBytes + (answer.Detail?.Length ?? 0));
         var output = new ByteWriter(bytes);
         output.U64(answer.Fingerprint);
         output.I64(answer.Revision);
@@ -30,7 +30,7 @@ internal static class RecordCodec
         var hasDetail = (flags & SnapshotFormat.DetailFlag) != 0;
         var detail = content[AnswerBytes..];
         RecordKeeper.Check(
-            hasDetail ? ResultCodec.IsWellFormed(detail.ToArray()) : detail.IsEmpty,
+            hasDetail ? ResultCodec.IsWellFormed(LargeArray.Copy(detail)) : detail.IsEmpty,
             "a response's detail is malformed");
         return new SessionTable.Answer
         {
@@ -40,7 +40,7 @@ internal static class RecordCodec
             Count = BinaryPrimitives.ReadInt64LittleEndian(content[16..]),
             Status = (CommandStatus)content[24],
             IsDetailDropped = (flags & SnapshotFormat.DetailDroppedFlag) != 0,
-            Detail = hasDetail ? detail.ToArray() : null,
+            Detail = hasDetail ? LargeArray.Copy(detail) : null,
         };
     }
 

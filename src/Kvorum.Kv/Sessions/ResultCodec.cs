@@ -41,7 +41,7 @@ internal static class ResultCodec
             size = Size(detail);
         }
 
-        var bytes = new byte[size];
+        var bytes = LargeArray.Zeroed(size);
         var output = new ByteWriter(bytes);
         Write(detail, ref output);
         return bytes;
@@ -251,7 +251,7 @@ internal static class ResultCodec
         var version = input.I64();
         var lease = input.I64();
         var key = input.Span(keyLength).ToArray();
-        var value = input.Span(valueLength).ToArray();
+        var value = LargeArray.Copy(input.Span(valueLength));
         return new KeyValue(key, value, createRevision, modRevision, version, lease);
     }
 }

@@ -299,7 +299,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         {
             var length = BinaryPrimitives.ReadUInt32LittleEndian(Take(4));
             Check(length <= KvLimits.RecordedDetailBytesMax, "a response's detail is too long");
-            answer.Detail = Take((int)length).ToArray();
+            answer.Detail = LargeArray.Copy(Take((int)length));
             Check(ResultCodec.IsWellFormed(answer.Detail), "a response's detail is malformed");
         }
 

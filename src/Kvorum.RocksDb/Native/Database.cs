@@ -100,7 +100,7 @@ internal sealed unsafe class Database
 
         nuint length;
         var value = Native.rocksdb_pinnableslice_value(slice, &length);
-        var copy = new ReadOnlySpan<byte>(value, (int)length).ToArray();
+        var copy = LargeArray.Copy(new ReadOnlySpan<byte>(value, (int)length));
         Native.rocksdb_pinnableslice_destroy(slice);
         return copy;
     }

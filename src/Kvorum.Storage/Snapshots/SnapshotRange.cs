@@ -45,7 +45,7 @@ internal static class SnapshotRange
             }
 
             CheckFrames(file, frames, start, (headerBytes, footerAt), salt, header);
-            return frames.Slice((int)(offset - start), count).ToArray();
+            return LargeArray.Copy(frames.Slice((int)(offset - start), count));
         }
         finally
         {

@@ -213,7 +213,7 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
         var end = Math.Max(scan.End, scan.FindWritten());
         for (var offset = scan.Last?.Horizon ?? scan.End; offset < end; offset += WalWindow.Bytes)
         {
-            var part = scan.Read(offset, (int)Math.Min(WalWindow.Bytes, end - offset)).ToArray();
+            var part = LargeArray.Copy(scan.Read(offset, (int)Math.Min(WalWindow.Bytes, end - offset)).Span);
             part.AsSpan((int)Math.Clamp(scan.End - offset, 0, part.Length)).Clear();
             scan.Segment.File.Write(part, offset);
         }
