@@ -208,9 +208,11 @@ test.each<[string, (version: number) => Buffer<ArrayBuffer>]>([
   const key = `large/${name}`;
   for (const version of [1, 2]) await put(key, valueOf(version));
   const { page, errors, panel } = await open(key);
+  const note = panel.locator('.cut-note'); // A search by text would scan the whole value, on the page's clock.
+  await note.getByText('Only the beginning is shown').waitFor();
   const cost = await costOf(page, async () => {
-    await panel.getByRole('button', { name: 'Show all' }).click();
-    await panel.getByText('Only the beginning is shown').waitFor({ state: 'detached' });
+    await note.getByRole('button', { name: 'Show all' }).click();
+    await note.waitFor({ state: 'detached' });
     await panel.getByRole('tab', { name: 'History' }).click();
     await panel.getByRole('region', { name: 'What this version changed' }).waitFor();
     await keep(page, `data-${name.replaceAll(' ', '-')}`);
