@@ -208,13 +208,13 @@ test.each<[string, (version: number) => Buffer<ArrayBuffer>]>([
   const key = `large/${name}`;
   for (const version of [1, 2]) await put(key, valueOf(version));
   const { page, errors, panel } = await open(key);
-  const note = panel.locator('.cut-note'); // A search by text would scan the whole value, on the page's clock.
+  const note = panel.locator('.cut-note'); // A search by text or role would scan the whole value, on the page's clock.
   await note.getByText('Only the beginning is shown').waitFor();
   const cost = await costOf(page, async () => {
     await note.getByRole('button', { name: 'Show all' }).click();
     await note.waitFor({ state: 'detached' });
     await panel.getByRole('tab', { name: 'History' }).click();
-    await panel.getByRole('region', { name: 'What this version changed' }).waitFor();
+    await panel.locator('[role=region][aria-label="What this version changed"]').waitFor();
     await keep(page, `data-${name.replaceAll(' ', '-')}`);
     await panel.getByRole('button', { name: 'Edit' }).click();
     await panel.getByText('This value is large').waitFor();
