@@ -2,7 +2,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { accessibilityViolations, keep, openBrowser, post, patience, startCluster, until, type Cluster } from './page';
+import { accessibilityViolations, keep, openBrowser, post, patience, putKey, startCluster, until, type Cluster } from './page';
 
 // The tests build on each other, in one tab.
 
@@ -18,9 +18,9 @@ const url = (path: string, node = 0) => `${cluster.urls[node]}${path}`;
 const button = (name: string) => page.getByRole('button', { name, exact: true });
 const link = (name: string) => page.getByRole('link', { name, exact: true });
 const token = () => page.evaluate(() => Object.values(sessionStorage).join());
-const asRoot = (method: string, path: string, body?: string) => fetch(url(path), {
-  method, body, headers: { Authorization: `Basic ${Buffer.from(`root:${password}`).toString('base64')}` },
-});
+const headers = { Authorization: `Basic ${Buffer.from(`root:${password}`).toString('base64')}` };
+const asRoot = (method: string, path: string, body?: string) => fetch(url(path), { method, body, headers });
+const put = (key: string) => putKey(url(''), key, '1', headers);
 
 async function logIn(name: string, secret = password): Promise<void> {
   await page.getByLabel('User name').fill(name);
@@ -108,14 +108,14 @@ test('a token that is rejected is renewed, survives a reload, and is revoked by 
   await fetch(url('/v1/auth/logout'), { method: 'POST', headers: { authorization: first } });
   const authorization = await until('a new token', async () => await token() !== first && token());
   await page.reload();
-  await button('Log out').click();
+  await Promise.all([page.waitForEvent('load'), button('Log out').click()]);
   await button('Log in').waitFor();
   expect(await token()).toBe('');
   expect((await fetch(url('/dashboard/info'), { headers: { authorization } })).status).toBe(401);
 });
 
 test('a user with one prefix sees only its keys, until the password changes', async () => {
-  for (const key of ['payroll/boss', 'shop/tea']) await asRoot('PUT', `/v1/kv/${key}`, '1');
+  for (const key of ['payroll/boss', 'shop/tea']) await put(key);
   await logIn(user);
   await page.getByText('requires the root role').waitFor();
   await link('Cluster').click();
@@ -132,7 +132,7 @@ test('a user with one prefix sees only its keys, until the password changes', as
   await keep(page, 'one-prefix');
   await page.goto(url('/#/data/shop%2F'));
   await button('Watching').waitFor();
-  await asRoot('PUT', '/v1/kv/shop/coffee', '2');
+  await put('shop/coffee');
   await page.getByRole('region', { name: 'Changes' }).getByText('shop/coffee').waitFor();
 
   await asRoot('POST', '/v3/auth/user/changepw', JSON.stringify({ name: user, password: 'another' }));
@@ -152,6 +152,7 @@ test('a login form whose node has stopped responding logs in through another mem
 });
 
 test('the page continues through another member in the same view, even with an invalid token', async () => {
+  await put('rejoined'); // Without a quorum, a login yields no token.
   await logIn('root');
   await link('Lab').click();
   await page.getByText('3 of 3 nodes up').waitFor();

@@ -2,7 +2,8 @@ import { readFileSync } from 'node:fs';
 import { Agent, get, request } from 'node:http';
 import type { Browser, CDPSession } from 'playwright-core';
 import { test } from 'vitest';
-import { openBrowser, openPage, post, startCluster, until } from './page';
+import { largeValues, useLargeValue } from './large';
+import { openBrowser, openPage, post, putKey, startCluster, until } from './page';
 
 // What an open page costs, in percent of one core, while a cluster of KVORUM_NODES (5) takes KVORUM_WRITES (1000) writes a second:
 // `npm run cost`.
@@ -132,6 +133,23 @@ test('what each view costs the browser', async () => {
     for (const view of ['cluster', 'lab', 'time', 'data', 'health']) lines.push(`${view.padEnd(8)} ${await measure(browser, `${first}/#/${view}`)}`);
   } finally {
     console.log(`${nodes} nodes, ${load.stop().toFixed(0)} writes/s\nview         page   script      all     heap\n${lines.join('\n')}`);
+    await browser.close();
+    await cluster.stop();
+  }
+});
+
+test.each(largeValues)('what a value of 1.5 MiB costs the browser: %s', async (name, valueOf) => {
+  const [cluster, browser] = await Promise.all([startCluster(1), openBrowser()]);
+  try {
+    for (const version of [1, 2]) await putKey(cluster.urls[0] as string, 'large', valueOf(version));
+    const { page } = await openPage(browser, `${cluster.urls[0]}/#/data`);
+    const [session, whole] = [await page.context().newCDPSession(page), await browser.newBrowserCDPSession()];
+    await session.send('Performance.enable', { timeDomain: 'threadTicks' });
+    const before = await usageOf(session, whole);
+    await page.getByRole('link', { name: /^large/ }).click();
+    await useLargeValue(page.locator('.key-panel'), valueOf(3));
+    console.log(`${name}: ${((await usageOf(session, whole)).page - before.page).toFixed(1)} s of the page's CPU time`);
+  } finally {
     await browser.close();
     await cluster.stop();
   }

@@ -1,6 +1,7 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { costOf, keep, openBrowser, openPage, post, startCluster, until, type Cluster } from './page';
+import { largeValues, useLargeValue } from './large';
+import { accessibilityViolations, keep, layoutSize, openBrowser, openPage, post, putKey, startCluster, until, type Cluster } from './page';
 
 // The data view by hand, while another client writes the same keys at another node.
 
@@ -22,9 +23,7 @@ afterAll(async () => {
 
 const urlOf = (key: string) => `${cluster.urls[1]}/v1/kv/${encodeURIComponent(key)}`;
 
-async function put(key: string, value: string | Buffer<ArrayBuffer>): Promise<void> {
-  await until(`a write of ${key}`, async () => (await fetch(urlOf(key), { method: 'PUT', body: value })).ok);
-}
+const put = (key: string, value: string | Buffer<ArrayBuffer>) => putKey(cluster.urls[1] as string, key, value);
 
 async function get(key: string): Promise<string> {
   const answer = await fetch(urlOf(key));
@@ -147,6 +146,24 @@ test('what another client writes is seen as it happens, and takes nothing from w
   expect(but(errors, 412)).toEqual([]);
 });
 
+test('a change is not lost when an older listing arrives after it', async () => {
+  await put('late/first', 'one');
+  const { page, errors } = await openPage(browser, `${cluster.urls[0]}/#/data/late%2F`);
+  const keys = page.getByRole('region', { name: 'Keys' });
+  await keys.getByText('1 key at revision').waitFor();
+  await putKey(cluster.urls[0] as string, 'late/second', 'two'); // Applied on the page's node before the watch starts.
+  await page.route(/v1\/kv\?/, async (route) => {
+    const response = await route.fetch();
+    await put('late/third', 'three');
+    await keys.getByRole('link', { name: /third/ }).waitFor();
+    await route.fulfill({ response });
+  }, { times: 1 });
+  await page.keyboard.press('w');
+  await keys.getByRole('link', { name: /second/ }).waitFor();
+  expect(await keys.getByRole('listitem').count()).toBe(3);
+  expect(errors).toEqual([]);
+});
+
 test('a page that nobody looks at for a minute lets go of all its streams, and goes on when somebody does', async () => {
   await put('hidden/first', 'one');
   const { page, errors } = await openPage(browser, `${cluster.urls[0]}/#/data/hidden%2F`);
@@ -158,7 +175,7 @@ test('a page that nobody looks at for a minute lets go of all its streams, and g
   await keys.getByRole('link', { name: /first/ }).waitFor();
   await page.keyboard.press('w');
   await page.getByRole('button', { name: 'Watching' }).waitFor();
-  expect(streams.size).toBe(2);
+  await until('two streams', async () => streams.size === 2);
 
   await page.clock.install();
   const look = (isHidden: boolean) => page.evaluate((value) => {
@@ -199,30 +216,49 @@ test('a large folder is searched for a substring, and jumped through', async () 
   expect(errors).toEqual([]);
 });
 
-const valueBytesMax = 1_572_864;
+async function expectSmallLayout(page: Page): Promise<void> {
+  const { characters, elements } = await layoutSize(page);
+  expect(characters).toBeLessThan(100_000);
+  expect(elements).toBeLessThan(5000);
+}
 
-test.each<[string, (version: number) => Buffer<ArrayBuffer>]>([
-  ['bytes', (version) => Buffer.from(Uint8Array.from({ length: valueBytesMax }, (_, index) => (index * (index >> 8) + 31 * version) & 255))],
-  ['one long line', (version) => Buffer.from(`{"a":"${`${version}`.repeat(valueBytesMax - 8)}"}`)],
-])('a value of 1.5 MiB stays usable: %s', async (name, valueOf) => {
+test.each(largeValues)('a value of 1.5 MiB stays usable: %s', async (name, valueOf) => {
   const key = `large/${name}`;
   for (const version of [1, 2]) await put(key, valueOf(version));
   const { page, errors, panel } = await open(key);
-  const note = panel.locator('.cut-note'); // A search by text or role would scan the whole value, on the page's clock.
-  await note.getByText('Only the beginning is shown').waitFor();
-  const cost = await costOf(page, async () => {
-    await note.getByRole('button', { name: 'Show all' }).click();
-    await note.waitFor({ state: 'detached' });
-    await panel.getByRole('tab', { name: 'History' }).click();
-    await panel.locator('[role=region][aria-label="What this version changed"]').waitFor();
-    await keep(page, `data-${name.replaceAll(' ', '-')}`);
-    await panel.getByRole('button', { name: 'Edit' }).click();
-    await panel.getByText('This value is large').waitFor();
-    await panel.locator('input[type=file]').setInputFiles({ name: 'value', mimeType: 'application/octet-stream', buffer: valueOf(3) });
-    await panel.getByRole('button', { name: 'Save' }).click();
-    await panel.getByText('version 3').first().waitFor();
-  });
-  expect(cost).toBeLessThan(10);
+  await useLargeValue(panel, valueOf(3), () => expectSmallLayout(page));
   expect(Buffer.from(await (await fetch(urlOf(key))).arrayBuffer()).equals(valueOf(3))).toBe(true);
+  expect(errors).toEqual([]);
+});
+
+test('a change inside a long line is shown, and the rest of the line on request', async () => {
+  for (const middle of ['old', 'new']) await put('long/line', `${'a'.repeat(1000)}${middle}${'🦊'.repeat(500)}.`);
+  const { page, errors, panel } = await open('long/line');
+  await panel.getByRole('tab', { name: 'History' }).click();
+  const line = panel.locator('.diff > .new .text');
+  expect(await line.locator('mark').textContent()).toBe(`${'a'.repeat(40)}new`);
+  expect(await line.getByRole('button').allTextContents()).toEqual(['560 more characters', '600 more characters']);
+  await keep(page, 'data-long-line');
+  expect(await accessibilityViolations(page)).toEqual([]);
+  for (const name of ['560', '600']) await line.getByRole('button', { name }).click();
+  await until('the whole line', async () => await line.textContent() === `${'a'.repeat(1000)}new${'🦊'.repeat(500)}.`);
+  expect(errors).toEqual([]);
+});
+
+test('the longest keys, the deepest folders and a large response in the lab stay usable', async () => {
+  const folder = `deep/${'/'.repeat(2000)}`;
+  for (let index = 0; index < 10; index++) {
+    await until('a long key', () => post(`${cluster.urls[1]}/v3/kv/put`, { key: btoa(`${folder}${index}${'a\0'.repeat(31_000)}`) }));
+  }
+  await put('colour', 'x'.repeat(1_500_000));
+  const { page, errors } = await openPage(browser, `${cluster.urls[0]}/#/data/${encodeURIComponent(folder)}`);
+  await page.getByText('10 keys at revision').waitFor();
+  await expectSmallLayout(page);
+
+  await page.goto(`${cluster.urls[0]}/#/lab/ask`);
+  await page.getByRole('button', { name: 'Get', exact: true }).click();
+  await page.getByRole('button', { name: 'Get on n1' }).click();
+  await page.locator('.answers .read').waitFor();
+  await expectSmallLayout(page);
   expect(errors).toEqual([]);
 });

@@ -1,4 +1,5 @@
 import { spawn, type ChildProcess } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { createServer } from 'node:net';
@@ -92,21 +93,22 @@ export async function accessibilityViolations(page: Page): Promise<string[]> {
     await page.evaluate(readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'));
   }
   return page.evaluate(async () => {
+    for (const animation of document.getAnimations()) if (animation instanceof CSSTransition) animation.finish();
     const { axe } = window as unknown as { axe: { run(options: object): Promise<{ violations: { id: string; nodes: { html: string }[] }[] }> } };
     return (await axe.run({ preload: false })).violations.map((one) => `${one.id}: ${one.nodes[0]?.html}`);
   });
 }
 
-/** Seconds that the page itself computes for something: by its own clock, which a busy machine does not turn faster. */
-export async function costOf(page: Page, work: () => Promise<void>): Promise<number> {
-  const session = await page.context().newCDPSession(page);
-  await session.send('Performance.enable', { timeDomain: 'threadTicks' });
-  const spent = async () => (await session.send('Performance.getMetrics')).metrics.find((one) => one.name === 'TaskDuration')?.value ?? NaN;
-  const before = await spent();
-  await work();
-  const cost = await spent() - before;
-  await session.detach();
-  return cost;
+/** What the browser must lay out: all text and elements, but for small blocks that it lays out only in sight. */
+export function layoutSize(page: Page): Promise<{ characters: number; elements: number }> {
+  return page.evaluate(() => {
+    const charactersIn = (node: Node): number => {
+      if (!(node instanceof Element)) return node.textContent?.length ?? 0;
+      if (getComputedStyle(node).contentVisibility === 'auto' && node.textContent.length <= 20_000) return 0;
+      return [...node.childNodes].reduce((sum, child) => sum + charactersIn(child), 0);
+    };
+    return { characters: charactersIn(document.body), elements: document.body.querySelectorAll('*').length };
+  });
 }
 
 /** Sends JSON and gets some; a refusal ends the test. */
@@ -114,6 +116,12 @@ export async function post(url: string, body: object = {}): Promise<Record<strin
   const answer = await fetch(url, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
   if (!answer.ok) throw new Error(`${url}: ${answer.status} ${await answer.text()}`);
   return await answer.json() as Record<string, unknown>;
+}
+
+/** Writes a key exactly once, however many attempts that takes. */
+export async function putKey(node: string, key: string, body: string | Buffer<ArrayBuffer>, headers: Record<string, string> = {}): Promise<void> {
+  const request = { method: 'PUT', body, headers: { ...headers, 'Idempotency-Key': randomUUID() } };
+  await until(`a write of ${key.slice(0, 80)}`, async () => (await fetch(`${node}/v1/kv/${encodeURIComponent(key)}`, request)).ok);
 }
 
 /** Asks until the answer is the expected one. */

@@ -1,6 +1,6 @@
 import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { keep, openBrowser, openPage, startCluster, until, type Cluster } from './page';
+import { accessibilityViolations, keep, openBrowser, openPage, putKey, startCluster, until, type Cluster } from './page';
 
 // A cluster as people have it: without a lab.
 
@@ -19,7 +19,7 @@ afterAll(async () => {
 });
 
 test('without a lab the page asks its own node, and offers no other', async () => {
-  await fetch(`${cluster.urls[1]}/v1/kv/colour`, { method: 'PUT', body: 'teal' });
+  await putKey(cluster.urls[1] as string, 'colour', 'teal');
   const { page, errors } = await openPage(browser, `${cluster.urls[1]}/#/lab`);
   const nodes = page.getByRole('group', { name: 'On node' }).getByRole('button');
   await nodes.first().waitFor();
@@ -66,7 +66,7 @@ test('a write through a follower is followed to each disk and back', async () =>
   const { page, errors } = await openPage(browser, cluster.urls[0] as string);
   const follower = await page.locator('[data-node].follower', { hasText: 'term' }).first().getAttribute('data-node');
   await page.getByText('Writes are available').waitFor();
-  await fetch(`${cluster.urls[Number(follower?.slice(1)) - 1]}/v1/kv/%3Cb%3Efollowed`, { method: 'PUT', body: 'x' });
+  await putKey(cluster.urls[Number(follower?.slice(1)) - 1] as string, '<b>followed', 'x');
   await page.locator('.entry.committed', { hasText: '<b>followed' }).first().click();
   const dialog = page.getByRole('dialog');
   await dialog.getByText(new RegExp(`took [\\d.]+ ms on ${follower}, from arrival to response.* waited for`)).waitFor();
@@ -81,9 +81,8 @@ test('the first visit leads to an election and to a first key, and moments in Ti
   await page.getByRole('button', { name: 'Watch an election' }).click();
   await page.getByRole('heading', { name: 'One node is the leader' }).waitFor();
   await page.getByRole('link', { name: 'Time', exact: true }).click();
-  const election = page.url();
   await page.locator('.timeline').click();
-  await page.waitForURL((url) => url.href !== election);
+  await page.waitForURL(/#\/time\/[\d.]+$/);
   const moment = await page.locator('.controls .clock').textContent() as string;
   await page.reload();
   await page.locator('.controls .clock', { hasText: moment }).waitFor();
@@ -91,5 +90,20 @@ test('the first visit leads to an election and to a first key, and moments in Ti
   await page.getByRole('link', { name: 'Cluster', exact: true }).click();
   await page.getByRole('button', { name: 'Write your first key' }).click();
   await page.getByRole('dialog', { name: 'New key' }).waitFor();
+  expect(errors).toEqual([]);
+});
+
+test.each([['desktop', 1280], ['phone', 390]])('the first visit leads to the manual, on a %s', async (device, width) => {
+  const { page, errors } = await openPage(browser, cluster.urls[0] as string, { width });
+  await page.getByRole('link', { name: 'Read the manual' }).click();
+  const manual = page.getByRole('article');
+  await manual.getByRole('link', { name: 'Dashboard', exact: true }).click();
+  await manual.getByRole('link', { name: 'allow its origin' }).click();
+  await page.reload();
+  const heading = manual.getByRole('heading', { name: 'Browsers' });
+  await until('the linked section in sight', async () => ((await heading.boundingBox())?.y ?? Infinity) < 800);
+  await keep(page, `manual-${device}`);
+  expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(width);
+  expect(await accessibilityViolations(page)).toEqual([]);
   expect(errors).toEqual([]);
 });

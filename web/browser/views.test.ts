@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { say } from '../src/views/health/figures';
-import { costOf, keep, openBrowser, openPage, post, startCluster, until, type Cluster } from './page';
+import { keep, openBrowser, openPage, post, startCluster, until, type Cluster } from './page';
 
 // The views of the lab, of time and of health beside what the nodes answer when they are asked.
 
@@ -168,16 +168,17 @@ test('a hundred thousand keys under one prefix are counted and turned over like 
   await keys.getByRole('button', { name: 'Count' }).click();
   await keys.getByText('100,000 keys at revision').waitFor();
   await keys.getByRole('button', { name: /^Group keys/ }).click();
-  const cost = await costOf(page, async () => {
-    for (const [number, first] of [[1, '00000'], [2, '00050'], [3, '00100']] as const) {
-      await keys.getByText(`Page ${number}`).waitFor();
-      await keys.getByRole('listitem').first().getByText(first).waitFor();
-      await keys.getByText('100,000 keys at revision').waitFor();
-      expect(await keys.getByRole('listitem').count()).toBe(50);
-      await keys.getByRole('button', { name: 'Next page' }).click();
-    }
-  });
-  expect(cost).toBeLessThan(2);
+  for (const [number, first] of [[1, '00000'], [2, '00050'], [3, '00100']] as const) {
+    await keys.getByText(`Page ${number}`).waitFor();
+    await keys.getByRole('listitem').first().getByText(first).waitFor();
+    await keys.getByText('100,000 keys at revision').waitFor();
+    expect(await keys.getByRole('listitem').count()).toBe(50);
+    await keys.getByRole('button', { name: 'Next page' }).click();
+  }
+  const responseBytes = await page.evaluate(() => performance.getEntriesByType('resource')
+    .filter(({ name }) => /v[13]\/kv/.test(name)).map((entry) => (entry as PerformanceResourceTiming).decodedBodySize));
+  expect(responseBytes.length).toBeGreaterThan(3);
+  expect(Math.max(...responseBytes)).toBeLessThan(20_000);
   await keep(page, 'many-keys');
   expect(errors).toEqual([]);
 });

@@ -1,8 +1,7 @@
 import { isAdmin } from './auth/session';
 import { info } from './live';
-import { nodeUrl } from './node';
 import { remembered } from './remember';
-import { go } from './route';
+import { go, href } from './route';
 import { Button } from './ui/parts';
 import { isCreating } from './views/data/Data';
 
@@ -15,13 +14,12 @@ export function Welcome() {
     <section class="panel welcome" aria-label="Welcome">
       <p>
         <strong>Kvorum {info.value?.version.split('+')[0]}</strong> is a replicated key-value store. Its nodes use the Raft algorithm to
-        elect a leader and agree on every write, so it keeps working while a majority of them is up. The manual is in <code>docs/</code> in
-        the source tree.
+        elect a leader and agree on every write, so it keeps working while a majority of them is up.
       </p>
       <div class="row">
         <Button look="main" icon="play" onClick={watchElection}>Watch an election</Button>
         <Button onClick={() => { isCreating.value = true; go('data'); }}>Write your first key</Button>
-        <a class="button" href={nodeUrl('openapi.json')}>API reference</a>
+        <a class="button" href={href('manual')}>Read the manual</a>
         <Button look="quiet" icon="close" label="Dismiss the introduction" onClick={() => { isDismissed.value = true; }} />
       </div>
     </section>

@@ -20,6 +20,7 @@ import { Lab } from './views/lab/Lab';
 import { leaveTour } from './views/lab/tours/run';
 import { stopWriter, writer } from './views/lab/writer';
 import { Learn } from './views/learn/Learn';
+import { Manual } from './views/manual/Manual';
 import { Time } from './views/time/Time';
 import { Users } from './views/users/Users';
 import { Welcome } from './Welcome';
@@ -33,6 +34,7 @@ const views: Record<string, { title: string; view: ComponentType<{ rest: string[
   health: { title: 'Health', view: Health },
   users: { title: 'Users', view: Users },
   learn: { title: 'Learn', view: Learn },
+  manual: { title: 'Manual', view: Manual },
 };
 
 const isShowingKeys = signal(false);
@@ -82,7 +84,7 @@ function Dashboard() {
           <Icon name="clusters" />Kvorum
         </a>
         <nav class="views" aria-label="Views">
-          {Object.entries(views).map(([name, one]) => (
+          {Object.entries(views).filter(([name]) => name !== 'manual').map(([name, one]) => (
             <a key={name} href={href(name)} aria-current={name === view ? 'page' : undefined}>{one.title}</a>
           ))}
         </nav>
@@ -92,6 +94,7 @@ function Dashboard() {
           <span class="own-name cut">{ownName() ?? 'Clusters'}</span>
         </Button>
         <ThemeButton />
+        <a class="button quiet square" href={href('manual')} aria-label="Manual (8)" title="Manual (8)"><Icon name="book" /></a>
         <Button look="quiet" icon="keyboard" label="Keyboard shortcuts (?)" onClick={() => { isShowingKeys.value = true; }} />
         {identity.value?.user && <bdi class="own-name cut soft where-wide" title="Current user">{identity.value.user}</bdi>}
         {canLogOut.value && <Button onClick={() => void leaveTour().then(logOut)}>Log out</Button>}

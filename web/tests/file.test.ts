@@ -52,6 +52,13 @@ describe('a file', () => {
     expect((await read(`${header}{"t":\n${line}rubbish\n${line}`)).problems).toEqual(['2 lines are damaged and were skipped; the first is line 2.']);
   });
 
+  test('with more than a page can show is shortened or refused', async () => {
+    const note = (fields: object) => `${JSON.stringify({ ...JSON.parse(line), ...fields })}\n`;
+    const { all } = await read(header + note({ text: 'x'.repeat(3000) }) + note({ t: 1e18 }));
+    expect(all).toMatchObject([{ text: `${'x'.repeat(2000)}…` }]);
+    await expect(read(header + Array.from({ length: 101 }, (_, index) => note({ n: `n${index}` })).join(''))).rejects.toThrow('more than 100 nodes');
+  });
+
   test.each([['', 'nothing'], ['{"a":1}\n', '“{"a":1}”'], ['\u0000PNG'.repeat(9), 'PNG']])('that is something else is refused in words: %j', async (text, found) => {
     await expect(read(text)).rejects.toThrow(NoRecording);
     await expect(read(text)).rejects.toThrow(found);

@@ -32,6 +32,13 @@ test.each<[string, string, object[]]>([
   expect(verdictOf(after(events))).toEqual({ level, text: expect.stringContaining(text) });
 });
 
+test('a majority that is unreachable may be serving, unless the lab killed it', () => {
+  const events = [down('n2'), down('n3'), leaderless('n1')];
+  expect(verdictOf(after(events)).text).toContain('they may still accept writes');
+  const kill = { k: 'fault', id: '1', kind: 'kill', text: '', nodes: ['n2'] };
+  expect(verdictOf(after([kill, ...events])).text).toBe('Writes are unavailable: 2 of 3 nodes are down');
+});
+
 test('a removed node leaves the picture and the verdict', () => {
   const state = after([{ k: 'metrics', n: 'n3' }, { k: 'state', commit: 5, members: members.slice(0, 2) }, found('ok', 'checked')]);
   expect(state.presentNames).toEqual(['n1', 'n2']);

@@ -90,7 +90,7 @@ internal static class Bundle
         ".ico" => "image/x-icon",
         ".woff2" => "font/woff2",
         ".gz" => "application/gzip",
-        ".txt" => "text/plain; charset=utf-8",
+        ".txt" or ".md" => "text/plain; charset=utf-8",
         _ => "application/octet-stream",
     };
 

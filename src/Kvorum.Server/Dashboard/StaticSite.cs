@@ -22,7 +22,7 @@ internal static class StaticSite
         {
             [RecordingsName] = Encoding.UTF8.GetBytes($"kvorumTours = {{\n{string.Join(",\n", recordings)}\n}};\n"),
         };
-        foreach (var name in names[false])
+        foreach (var name in names[false].Where(name => !name.StartsWith("manual/", StringComparison.Ordinal)))
         {
             files[name] = Bundle.Read(name);
         }

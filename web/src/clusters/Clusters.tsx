@@ -67,7 +67,7 @@ export function Clusters({ onClose }: { onClose: () => void }) {
             </li>
           ))}
         </ul>
-      ) : <p class="soft">Give your clusters names, and open each from here. Its own page opens; this one reads nothing of it.</p>}
+      ) : <p class="soft">Save your clusters under a name. Each opens in its own dashboard; this page does not connect to them.</p>}
       <form class="cluster-add" onSubmit={(event) => { event.preventDefault(); add(); }}>
         <Field label="Name" wrong={problems.name}>
           {(attributes) => <input {...attributes} value={name} autocomplete="off" placeholder="Staging" onInput={(event) => setName(event.currentTarget.value)} />}

@@ -6,6 +6,8 @@ const lineCharactersMax = 4 * 1024 * 1024;
 const unpackedBytesMax = 2 ** 30;
 /** Reading ends after this many lines that are not JSON: a small compressed file can hold millions. */
 const damagedLinesMax = 1000;
+/** The picture draws a link for each pair of nodes. */
+const nodesMax = 100;
 const gzipMagic = 0x1f8b;
 /** Events are handed on in parts of this size. */
 const partEvents = 100_000;
@@ -93,6 +95,7 @@ class Lines {
   private total = 0;
   private damaged: number[] = [];
   private unknown = 0;
+  private readonly nodes = new Set<string>();
 
   constructor(private readonly take: (events: RecordedEvent[]) => void) {}
 
@@ -117,8 +120,14 @@ class Lines {
       return;
     }
     const event = readEvent(value);
-    if (!event) this.unknown++;
-    else if (this.events.push(event) >= partEvents) this.hand();
+    if (!event) {
+      this.unknown++;
+      return;
+    }
+    if (event.n) this.nodes.add(event.n);
+    if (event.k === 'state') for (const { name } of event.members ?? []) this.nodes.add(name);
+    if (this.nodes.size > nodesMax) throw new NoRecording(`The recording names more than ${nodesMax} nodes, which is more than can be shown.`);
+    if (this.events.push(event) >= partEvents) this.hand();
   }
 
   end(rest: string, wasCutOff: boolean): Reading {

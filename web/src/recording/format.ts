@@ -234,12 +234,21 @@ function isCell(cell: unknown): boolean {
   return Array.isArray(cell) && typeof cell[0] === 'number' && typeof cell[1] === 'number' && typeof cell[2] === 'string';
 }
 
+/** The limit of `Date`. Far beyond it, adding a millisecond no longer changes a number. */
+const timeMax = 8.64e15;
+const textCharactersMax = 2000;
+
+export function shortened(text: string, charactersMax = textCharactersMax): string {
+  return text.length > charactersMax ? `${text.slice(0, charactersMax).replace(/[\ud800-\udbff]$/, '')}…` : text;
+}
+
 /** One event, or null when it is none that this page knows; fields of another shape than expected are left out. */
 export function readEvent(value: unknown): RecordedEvent | null {
   if (!has(value, 'object')) return null;
   const event = value as Record<string, unknown>;
   const kind = event.k;
   if (typeof kind !== 'string' || !Object.hasOwn(needed, kind) || !has(event.t, 'number')) return null;
+  if (Math.abs(event.t as number) > timeMax) return null;
   if (typeof event.n !== 'string') event.n = '';
   if (!has(event.i, 'number')) event.i = 0;
   const fields = needed[kind] as Record<string, Shape>;
@@ -249,6 +258,7 @@ export function readEvent(value: unknown): RecordedEvent | null {
   for (const name in event) {
     const shape = optional[name];
     if (shape && event[name] !== null && !has(event[name], shape)) delete event[name];
+    else if (typeof event[name] === 'string') event[name] = shortened(event[name]);
   }
   if (kind === 'state') tidyState(event as unknown as StateEvent);
   if (kind === 'fault') {
@@ -284,7 +294,7 @@ export function readHeader(line: string): Header | null {
     return {
       version: header.version,
       source: header.source === 'simulator' ? 'simulator' : 'cluster',
-      title: typeof header.title === 'string' ? header.title : '',
+      title: typeof header.title === 'string' ? shortened(header.title) : '',
     };
   } catch {
     return null;

@@ -12,7 +12,7 @@ export function verdictOf(state: ClusterState): Verdict {
   if (nodes.length === 0 || nodes.some((node) => node.up && node.told === null)) return { level: 'unknown', text: 'Waiting for the nodes to report' };
   const voters = nodes.filter((node) => members.some((member) => member.name === node.name && member.kind === 'voter'));
   const follows = (node: NodeState) => !isDown(node) && (node === leader || node.leader === leader?.name);
-  if (!leader || voters.filter(follows).length <= voters.length / 2) return withoutQuorum(voters, voters.length < nodes.length ? 'voters' : 'nodes');
+  if (!leader || voters.filter(follows).length <= voters.length / 2) return withoutQuorum(state, voters, voters.length < nodes.length ? 'voters' : 'nodes');
 
   const isChecked = findings.length > 0 && state.checkedAt >= state.changedAt;
   const error = findings.find((finding) => finding.level === 'error');
@@ -31,13 +31,17 @@ export function verdictOf(state: ClusterState): Verdict {
   return { level: 'ok', text: `Writes are available: ${nodes.length === 1 ? 'the only node is' : `all ${nodes.length} nodes are`} healthy` };
 }
 
-function withoutQuorum(voters: NodeState[], noun: string): Verdict {
+function withoutQuorum(state: ClusterState, voters: NodeState[], noun: string): Verdict {
   const running = voters.filter((node) => !isDown(node));
   // Nodes that the dashboard cannot reach may still reach each other.
   if (running.some((node) => node.leader !== null)) return { level: 'unknown', text: 'Write availability is unknown: no majority confirms a leader' };
   const down = voters.length - running.length;
   const reason = running.length > voters.length / 2 ? 'no leader is elected' : `${down} of ${voters.length} ${noun} ${down === 1 ? 'is' : 'are'} down`;
-  return { level: 'error', text: `Writes are unavailable: ${reason}` };
+  // Seen from a minority, a network partition looks like dead nodes.
+  const killed = state.activeFaults.flatMap((fault) => fault.kind === 'kill' ? fault.nodes ?? [] : []);
+  const unreachable = voters.filter((node) => !node.up && !killed.includes(node.name));
+  const doubt = unreachable.length > voters.length / 2 ? '. If they are only partitioned from this node, they may still accept writes' : '';
+  return { level: 'error', text: `Writes are unavailable: ${reason}${doubt}` };
 }
 
 function isDown(node: NodeState): boolean {

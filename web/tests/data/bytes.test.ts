@@ -22,6 +22,7 @@ describe('keys', () => {
       { text: 'rtl', isEscape: false }, { text: '\\u202e', isEscape: true }, { text: 'gpj', isEscape: false },
     ]);
     expect(nameOf(keyOfText('日本 🦊'))).toBe('日本 🦊');
+    expect(nameOf(keyOfText('日本'.repeat(100)), 4)).toBe('日本日本…');
   });
 
   it('have base64 for paths without padding', () => {

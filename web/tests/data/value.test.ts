@@ -30,6 +30,10 @@ describe('indented JSON', () => {
     expect(pretty).toContain('1.50e+3');
     expect(pretty.replace(/\n */g, '').replace(/": /g, '":').replace('\\":[', '\\": [')).toBe(text);
   });
+  it('is left as it is where indentation would take gigabytes', () => {
+    const text = '['.repeat(100_000) + ']'.repeat(100_000);
+    expect(indentJson(text)).toBe(text);
+  });
   it('looks as programs write it', () => {
     const value = { a: [1, { b: null }], c: {}, d: [], e: 'x, y: z' };
     expect(indentJson(JSON.stringify(value))).toBe(JSON.stringify(value, null, 2));

@@ -117,11 +117,14 @@ function useListing(place: Place): View {
   const [trouble, setTrouble] = useState<Trouble | null>(null);
   const [isLoading, setLoading] = useState(true);
   const [asked, ask] = useState(0);
+  /** Changes that arrive while a request is in flight may be newer than its response. */
+  const missed = useRef<((listing: Listing) => Listing)[] | null>(null);
   useEffect(() => {
     const stop = new AbortController();
+    const changes: NonNullable<typeof missed.current> = missed.current = [];
     setLoading(true);
-    list(place, stop.signal).then((listing) => {
-      setShown({ place, listing });
+    list(place, stop.signal).finally(() => { if (!stop.signal.aborted) missed.current = null; }).then((listing) => {
+      setShown({ place, listing: changes.reduce((changed, with_) => with_(changed), listing) });
       setTrouble(null);
       setLoading(false);
     }, (error: unknown) => {
@@ -134,7 +137,10 @@ function useListing(place: Place): View {
   // Until the next page is there the one before it stays, so that nothing jumps.
   return {
     listing: shown?.listing ?? null, trouble, isLoading, look: () => ask((count) => count + 1),
-    change: (with_) => setShown((now) => now && now.place === place ? { place, listing: with_(now.listing) } : now),
+    change: (with_) => {
+      missed.current?.push(with_);
+      setShown((now) => now && now.place === place ? { place, listing: with_(now.listing) } : now);
+    },
   };
 }
 

@@ -2,6 +2,7 @@ import { useMemo, useState } from 'preact/hooks';
 import { count } from '../../recording/words';
 import { Button } from '../../ui/parts';
 import { diffLines, withoutMiddle, type DiffLine } from './diff';
+import { LongText } from './LongText';
 import { comparable } from './value';
 
 const linesShown = 400;
@@ -29,7 +30,11 @@ function Line({ line }: { line: DiffLine }) {
     <div class={line.kind}>
       <span class="sign" aria-hidden="true">{signs[line.kind]}</span>
       <span class="unseen">{words[line.kind]}</span>
-      <span class="text">{to > from ? <>{line.text.slice(0, from)}<mark>{line.text.slice(from, to)}</mark>{line.text.slice(to)}</> : line.text}</span>
+      <span class="text">
+        <LongText text={line.text.slice(0, from)} />
+        {to > from && <mark><LongText text={line.text.slice(from, to)} /></mark>}
+        <LongText text={line.text.slice(to)} />
+      </span>
     </div>
   );
 }

@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { Button, Field } from '../../ui/parts';
 import { say } from '../../ui/toast';
 import { fromHex, keyOf, keyOfText, nameOf, size, textOf, type Key } from './bytes';
@@ -53,7 +53,8 @@ export function Editor({ found, prefix, onSaved, onCancel }: EditorProps) {
   useKeptDraft(entry, base, writing, isSafe);
 
   const key = entry?.key ?? keyOfName(name);
-  const value = file?.bytes ?? bytesOfWriting(writing);
+  const value = useMemo(() => file?.bytes ?? bytesOfWriting(writing), [file, writing]);
+  const wasJson = useMemo(() => entry !== null && readable(entry.value).forms.includes('json'), [entry]);
   const wrongKey = key === null ? 'Expected pairs of hexadecimal digits.' : key.length > keyBytesMax ? `A key can be at most ${keyBytesMax} bytes; this one has ${key.length}.` : '';
   const wrongValue = value === null ? 'Expected pairs of hexadecimal digits.'
     : value.length > valueBytesMax ? `A value can be at most 1.5 MiB; this one is ${size(value.length)}.` : '';
@@ -95,7 +96,7 @@ export function Editor({ found, prefix, onSaved, onCancel }: EditorProps) {
       {!entry && <KeyField name={name} onName={setName} wrong={wrongKey} />}
       {file
         ? <FileNote name={file.name} bytes={file.bytes} wrong={wrongValue} onDrop={() => setFile(null)} />
-        : <ValueField writing={writing} onWriting={setWriting} wrong={wrongValue} wasJson={entry !== null && readable(entry.value).forms.includes('json')} hasFocus={entry !== null} />}
+        : <ValueField writing={writing} onWriting={setWriting} wrong={wrongValue} wasJson={wasJson} hasFocus={entry !== null} />}
       {trouble && <TroubleNote trouble={trouble} />}
       <footer class="row">
         <Button look="main" type="submit" disabled={isBusy || !key || wrongKey !== '' || wrongValue !== ''}>{entry ? 'Save' : 'Create'}</Button>

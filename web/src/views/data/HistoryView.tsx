@@ -106,7 +106,8 @@ function useHistory(entry: Entry) {
     // A newer version of the same key stands before those that are known, when none between them is missing.
     const [newest] = history.versions;
     const follows = newest && newest.key === entry.key && newest.createRevision === entry.createRevision && newest.version === entry.version - 1;
-    if (follows && history.ending.is !== 'open') setHistory({ ...history, versions: [entry, ...history.versions].slice(0, versionsMax) });
+    const hasRoom = history.versions.length < versionsMax && history.versions.reduce((sum, one) => sum + one.value.length, 0) < bytesMax;
+    if (follows && hasRoom && history.ending.is !== 'open') setHistory({ ...history, versions: [entry, ...history.versions] });
     else if (newest !== entry || history.versions.length === 1) {
       setHistory({ versions: [entry], ending: { is: 'open', before: entry.modRevision } });
       void load([entry]);
@@ -116,4 +117,6 @@ function useHistory(entry: Entry) {
   return { ...history, trouble, isLoading, more: () => { void load(history.versions); } };
 }
 
+/** A watched key's history starts over from the newest version beyond these. */
 const versionsMax = 500;
+const bytesMax = 16_000_000;

@@ -1,10 +1,14 @@
-import { piecesOf, type Key } from './bytes';
+import { nameOf, piecesOf, type Key } from './bytes';
+
+/** A key may have 65,535 bytes, and a list a hundred keys. */
+const charactersShown = 256;
 
 /** A key as text, never as markup; bytes and characters that cannot be seen stand as \x00 or \u200b, set off from the rest. */
-export function KeyName({ name }: { name: Key }) {
+export function KeyName({ name, isWhole = false }: { name: Key; isWhole?: boolean }) {
   return (
     <bdi class="key-name">
-      {piecesOf(name).map((piece, index) => piece.isEscape ? <i key={index}>{piece.text}</i> : piece.text)}
+      {isWhole && name.length > charactersShown ? nameOf(name, Infinity)
+        : piecesOf(name, charactersShown).map((piece, index) => piece.isEscape ? <i key={index}>{piece.text}</i> : piece.text)}
     </bdi>
   );
 }

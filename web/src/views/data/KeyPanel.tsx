@@ -66,7 +66,7 @@ export function KeyPanel({ name, news, onClose, onWritten }: KeyPanelProps) {
   return (
     <section class="panel key-panel" aria-label={`Key ${nameOf(name, 80)}`}>
       <header>
-        <h2><KeyName name={name} /></h2>
+        <h2><KeyName name={name} isWhole /></h2>
         <span class="push" />
         <Button look="quiet" icon="refresh" label="Refresh" onClick={look} />
         <Button look="quiet" icon="close" label="Close (Esc)" onClick={onClose} />
@@ -97,7 +97,7 @@ export function KeyPanel({ name, news, onClose, onWritten }: KeyPanelProps) {
           <p><KeyName name={name} /></p>
           <p class="code cut soft">{glimpse(entry.value, 100)}</p>
           <p class="soft">
-            {entry.version === 1 ? 'It has one version.' : `It has had ${count(entry.version)} versions.`} Until compaction forgets them, they can be read at
+            {entry.version === 1 ? 'It has one version.' : `It has had ${count(entry.version)} versions.`} Until they are compacted, they can be read at
             their revisions; the newest is {count(entry.modRevision)}.
           </p>
         </Dialog>

@@ -83,13 +83,17 @@ function keys(number: number): string {
   return number === 1 ? '1 key' : `${count(number)} keys`;
 }
 
+const stepsShown = 16;
+
 /** The folders above the keys that are shown; each is a link. */
 export function Way({ prefix }: { prefix: Key }) {
   const { steps } = stepsOf(prefix);
+  const first = Math.max(0, steps.length - stepsShown);
   return (
     <nav class="way" aria-label="Folders">
       <a href={href('data')} aria-current={steps.length === 0 ? 'true' : undefined}>{isAdmin.value ? 'All keys' : 'Readable keys'}</a>
-      {steps.map((step, index) => (
+      {first > 0 && <span>/ …</span>}
+      {steps.map((step, index) => index >= first && (
         <>
           <span aria-hidden="true">/</span>
           <a key={step} href={href('data', toRoute(step))} aria-current={index === steps.length - 1 ? 'true' : undefined}>

@@ -2,6 +2,7 @@ import { useMemo, useState } from 'preact/hooks';
 import { count } from '../../recording/words';
 import { Button, Tabs } from '../../ui/parts';
 import { size } from './bytes';
+import { LongText } from './LongText';
 import { blocks, hexLines, indentJson, readable, type Form, type Readable } from './value';
 
 const names: Record<Form, string> = { list: 'List', json: 'JSON', text: 'Text', hex: 'Hex' };
@@ -49,5 +50,5 @@ function render(value: Uint8Array, seen: Readable, form: Form, isWhole: boolean)
 
 function List({ items }: { items: string[] }) {
   if (items.length === 0) return <p class="faint">The list is empty.</p>;
-  return <ol class="items">{items.map((item, index) => <li key={index}><span>{item === '' ? <i class="faint">empty</i> : item}</span></li>)}</ol>;
+  return <ol class="items">{items.map((item, index) => <li key={index}><span>{item === '' ? <i class="faint">empty</i> : <LongText text={item} />}</span></li>)}</ol>;
 }

@@ -79,7 +79,7 @@ export interface Piece {
 const unseen = /[\u0000-\u001f\u007f-\u00a0\u00ad\u061c\u1680\u180e\u2000-\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff\ufff9-\uffff]/;
 
 /** A key to be read: text as it is, everything else as \x00 or \u200b. */
-export function piecesOf(key: Key): Piece[] {
+export function piecesOf(key: Key, charactersMax = Infinity): Piece[] {
   const pieces: Piece[] = [];
   const add = (text: string, isEscape: boolean) => {
     const last = pieces.at(-1);
@@ -87,13 +87,11 @@ export function piecesOf(key: Key): Piece[] {
     else pieces.push({ text, isEscape });
   };
   const text = textOf(key);
-  if (text === null) {
-    for (const byte of key) add(byte >= ' ' && byte <= '~' ? byte : `\\x${hex(byte.charCodeAt(0), 2)}`, byte < ' ' || byte > '~');
-    return pieces;
-  }
-  for (const one of text) {
+  let count = 0;
+  for (const one of text ?? key) {
+    if (count++ === charactersMax) return [...pieces, { text: '…', isEscape: true }];
     const code = one.codePointAt(0) as number;
-    if (!unseen.test(one)) add(one, false);
+    if (text === null ? one >= ' ' && one <= '~' : !unseen.test(one)) add(one, false);
     else add(code < 0x100 ? `\\x${hex(code, 2)}` : `\\u${hex(code, 4)}`, true);
   }
   return pieces;
@@ -101,8 +99,8 @@ export function piecesOf(key: Key): Piece[] {
 
 /** The same as one string, for titles and sentences. */
 export function nameOf(key: Key, charactersMax = 200): string {
-  const name = piecesOf(key.slice(0, charactersMax * 4)).map((piece) => piece.text).join('');
-  return name.length > charactersMax || key.length > charactersMax * 4 ? `${name.slice(0, charactersMax)}…` : name;
+  const name = piecesOf(key, charactersMax).map((piece) => piece.text).join('');
+  return name.length > charactersMax ? `${name.slice(0, charactersMax)}…` : name;
 }
 
 export function hex(value: number, digits: number): string {

@@ -8,6 +8,8 @@ export interface DiffLine {
 
 /** Above this many differences the middle is shown as replaced as a whole: exact, only less fine. */
 const differencesMax = 600;
+/** A mark grows by at most this much to cover a word, so that a change inside a long token can still be found. */
+const wordLengthMax = 40;
 
 /** The shortest way from one text to another (Myers, "An O(ND) Difference Algorithm", 1986), line by line. */
 export function diffLines(before: readonly string[], after: readonly string[]): DiffLine[] {
@@ -105,8 +107,9 @@ function markDifference(a: DiffLine, b: DiffLine): void {
   if ((head + tail) * 3 < Math.max(a.text.length, b.text.length)) return;
   // Whole words are easier to compare than their ends.
   const isInWord = (text: string, at: number) => /\w/.test(text[at - 1] ?? '') && /\w/.test(text[at] ?? '');
-  while (head > 0 && (isInWord(a.text, head) || isInWord(b.text, head))) head--;
-  while (tail > 0 && (isInWord(a.text, a.text.length - tail) || isInWord(b.text, b.text.length - tail))) tail--;
+  const [headMin, tailMin] = [Math.max(0, head - wordLengthMax), Math.max(0, tail - wordLengthMax)];
+  while (head > headMin && (isInWord(a.text, head) || isInWord(b.text, head))) head--;
+  while (tail > tailMin && (isInWord(a.text, a.text.length - tail) || isInWord(b.text, b.text.length - tail))) tail--;
   a.mark = [head, a.text.length - tail];
   b.mark = [head, b.text.length - tail];
 }

@@ -14,6 +14,10 @@ export interface Readable {
 
 // Text has no controls but tabs and line ends; a few bytes that happen to be UTF-8 are still better seen as bytes.
 const controls = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/;
+/** A longer list is shown as JSON, which is laid out only where it is in sight. */
+const listItemsMax = 5000;
+/** Indentation grows with the square of the nesting depth. */
+const indentationMax = 16_000_000;
 
 export function readable(value: Uint8Array): Readable {
   const text = textOf(value);
@@ -22,7 +26,7 @@ export function readable(value: Uint8Array): Readable {
   const list = Array.isArray(json) && json.every((one) => typeof one === 'string') ? json as string[] : null;
   const forms: Form[] = controls.test(text) ? ['hex', 'text'] : ['text', 'hex'];
   if (typeof json === 'object' && json !== null) forms.unshift('json');
-  if (list) forms.unshift('list');
+  if (list && list.length <= listItemsMax) forms.unshift('list');
   return { forms, text, list };
 }
 
@@ -48,13 +52,14 @@ export function jsonMistake(text: string): string | null {
 
 /**
  * Valid JSON with line ends and two spaces for each level. Only the space between changes: numbers with more digits than a
- * program keeps, repeated names and escapes stay as they are stored.
+ * program keeps, repeated names and escapes stay as they are stored. Text that would need too much indentation is not changed.
  */
 export function indentJson(text: string): string {
   const token = /"(?:[^"\\]|\\.)*"|[[\]{},:]|[^\s"[\]{},:]+/gy;
   const space = /\s*/y;
   const parts: string[] = [];
   let depth = 0;
+  let indentation = 0;
   let before = '';
   for (let at = 0; at < text.length;) {
     space.lastIndex = at;
@@ -66,7 +71,11 @@ export function indentJson(text: string): string {
     const isEnd = one === '}' || one === ']';
     if (isEnd) depth--;
     const isEmpty = isEnd && (before === '{' || before === '[');
-    if (!isEmpty && (isEnd || before === '{' || before === '[' || before === ',')) parts.push('\n', '  '.repeat(depth));
+    if (!isEmpty && (isEnd || before === '{' || before === '[' || before === ',')) {
+      indentation += 2 * depth;
+      if (indentation > indentationMax) return text;
+      parts.push('\n', '  '.repeat(depth));
+    }
     parts.push(one === ':' ? ': ' : one);
     if (one === '{' || one === '[') depth++;
     before = one;
@@ -133,7 +142,7 @@ export function blocks(text: string, charactersMax = 16_384): string[] {
   return result;
 }
 
-function isLow(code: number): boolean {
+export function isLow(code: number): boolean {
   return code >= 0xdc00 && code < 0xe000;
 }
 

@@ -76,7 +76,7 @@ export function Ask({ state }: { state: ClusterState }) {
         <div class="field">
           <span class="label">On node</span>
           <Nodes label="On node" names={names} chosen={[chosen]} onChange={([name]) => setNode(name ?? '')} isSingle />
-          {names.length < state.nodes.size && <span class="hint">Without a lab, requests go only to the node that serves this page.</span>}
+          {names.length < state.present.length && <span class="hint">Without a lab, requests go only to the node that serves this page.</span>}
         </div>
         <div><Button look="main" type="submit" disabled={isBusy || !key || !chosen}>{isBusy ? 'Waiting for the response…' : `${one?.title} on ${chosen}`}</Button></div>
       </form>

@@ -1,5 +1,6 @@
 import type { Answer } from '../../lab/requests';
 import type { ClusterState } from '../../recording/cluster';
+import { shortened } from '../../recording/format';
 import { count } from '../../recording/words';
 import { fateOf, type Fate } from './tally';
 
@@ -15,10 +16,11 @@ export interface Served {
 export function served(answer: Answer, state: ClusterState): Served {
   const { request, status } = answer;
   const isRead = request.method.startsWith('get');
-  if (status === 404 && isRead) return { fate: 'missing', text: `${request.key} does not exist`, how: way(answer, state) };
+  const [key, value] = [request.key, (isRead ? answer.value : request.value) ?? ''].map((text) => shortened(text, 200));
+  if (status === 404 && isRead) return { fate: 'missing', text: `${key} does not exist`, how: way(answer, state) };
   if (status >= 200 && status < 300) {
-    const text = isRead ? `${request.key} is ${answer.value || 'empty'}`
-      : request.method === 'append' ? `${request.value} is appended to ${request.key}` : `${request.key} is now ${request.value || 'empty'}`;
+    const text = isRead ? `${key} is ${value || 'empty'}`
+      : request.method === 'append' ? `${value} is appended to ${key}` : `${key} is now ${value || 'empty'}`;
     return { fate: isRead ? 'read' : 'written', text, how: way(answer, state) };
   }
   const fate = isRead ? 'refused' : fateOf(status, answer.outcome);

@@ -60,12 +60,13 @@ export function Time({ rest }: { rest: string[] }) {
     return () => clearTimeout(timer);
   }, [moment]);
   const hasEvents = recording.length > 0;
+  const hasReachedLink = Number(rest[0]) <= player.end; // A new stream starts in the past.
   useEffect(() => {
     if (wanted.current === null || !hasEvents) return;
     player.seek(wanted.current);
-    if (recording.from <= wanted.current) wanted.current = null;
+    if (recording.from <= wanted.current && hasReachedLink) wanted.current = null;
     update(0);
-  }, [player, rest[0], hasEvents, isReading.value]);
+  }, [player, rest[0], hasEvents, hasReachedLink, isReading.value]);
   useEffect(() => {
     setZoom(null);
     setSelection(null);

@@ -1,0 +1,31 @@
+import { useEffect, useState } from 'preact/hooks';
+import { ask, rootUrl } from '../../node';
+import { href } from '../../route';
+import { Empty } from '../../ui/parts';
+import './manual.css';
+import { firstPage, isPage, renderPage } from './render';
+
+/** The manual of the node's own version. The route names a page and a section. */
+export function Manual({ rest: [named, section] }: { rest: string[] }) {
+  const path = named || firstPage;
+  const [loaded, setLoaded] = useState({ path: '', html: '', problem: '' });
+  useEffect(() => {
+    const stop = new AbortController();
+    const show = (html: string, problem: string) => { if (!stop.signal.aborted) setLoaded({ path, html, problem }); };
+    load(path, stop.signal).then((html) => show(html, ''), (error: Error) => show('', error.message));
+    return () => stop.abort();
+  }, [path, rootUrl.value]);
+  useEffect(() => {
+    const heading = document.getElementById(`manual-${section}`);
+    if (heading) heading.scrollIntoView();
+    else window.scrollTo(0, 0);
+  }, [loaded.path, section]);
+  if (loaded.path !== path) return <p class="faint" role="status">Loading…</p>;
+  if (loaded.problem) return <Empty title="This page cannot be shown"><p>{loaded.problem} <a href={href('manual')}>Go to the first page</a></p></Empty>;
+  return <article class="panel manual" dangerouslySetInnerHTML={{ __html: loaded.html }} />;
+}
+
+async function load(path: string, signal: AbortSignal): Promise<string> {
+  if (!isPage(path)) throw new Error('The manual has no such page.');
+  return renderPage(path, await (await ask(`dashboard/manual/${path}`, { signal })).text());
+}
