@@ -92,7 +92,7 @@ Step[] steps =
         "browser",
         $"export KVORUM_PROGRAM={Kvorum}; "
         + $"cd web && {Vitest} --config vitest.browser.config.ts --outputFile=\"$RESULTS/browser.xml\" "
-        + (isLong ? "" : "browser/plain browser/data browser/auth browser/learn"),
+        + (isLong ? "" : "browser/plain browser/data browser/auth browser/learn browser/tours"),
         ($"{HasNode} && type chromium", "chromium and Node.js 20.19 or later")),
     new(
         "cluster-mutants", // Each seeded bug must be found by the check that it is aimed at.

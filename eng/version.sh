@@ -6,7 +6,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 prefix=$(sed -n 's|.*<VersionPrefix>\(.*\)</VersionPrefix>.*|\1|p' Directory.Build.props)
-sources='src proto Directory.Build.props Directory.Build.targets Directory.Packages.props'
+sources='src proto docs README.md Directory.Build.props Directory.Build.targets Directory.Packages.props'
 
 # shellcheck disable=SC2086
 newest() {

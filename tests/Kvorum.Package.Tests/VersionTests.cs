@@ -11,7 +11,7 @@ public sealed class VersionTests
         using var folder = new TemporaryDirectory();
         var output = await Tool.RunAsync("bash", folder.Path, "-ec", """
             export GIT_CONFIG_GLOBAL=/dev/null GIT_COMMITTER_DATE=2026-01-02T04:04:05+01:00 TZ=Asia/Tokyo
-            git init -q 'a b' && cd 'a b' && mkdir eng src proto
+            git init -q 'a b' && cd 'a b' && mkdir eng src proto docs && touch README.md docs/a.md
             cp "$0"/{.gitattributes,Directory.*} . && cp "$0"/eng/version.sh eng && touch src/a.cs proto/a.proto
             sed -i 's|<VersionPrefix>.*<|<VersionPrefix>7.8.9<|' Directory.Build.props
             git add . && git -c user.name=test -c user.email= commit -qm first

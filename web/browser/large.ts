@@ -15,8 +15,13 @@ export const largeValues: [name: string, valueOf: (version: number) => Buffer<Ar
 export async function useLargeValue(panel: Locator, next: Buffer, afterStep: () => Promise<void> = async () => {}): Promise<void> {
   await panel.locator('.value').waitFor();
   await afterStep();
-  await panel.getByRole('tab', { name: /^(JSON|Hex)$/ }).first().click();
   const note = panel.locator('.cut-note'); // A search by text would scan the whole value.
+  for (const more of await note.getByRole('button', { name: 'Show more' }).all()) {
+    await more.click();
+    await panel.locator('.items li').nth(799).waitFor();
+    await afterStep();
+  }
+  await panel.getByRole('tab', { name: /^(JSON|Hex)$/ }).first().click();
   await note.getByRole('button', { name: 'Show all' }).click();
   await note.waitFor({ state: 'detached' });
   await afterStep();

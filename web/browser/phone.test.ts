@@ -29,7 +29,7 @@ test.each<[string, string, ((page: Page) => Promise<void>)?]>([
   ['cluster', 'cluster'],
   ['cluster-node', 'cluster', node],
   ['clusters', 'cluster', press(/list of clusters/)],
-  ['keys', 'cluster', press('Keyboard shortcuts (?)')],
+  ['keys', 'cluster', (page) => page.keyboard.press('?')],
   ['lab', 'lab', press('Write')],
   ['lab-node', 'lab', node],
   ['lab-ask', 'lab/ask'],

@@ -101,7 +101,7 @@ test.each([['desktop', 1280], ['phone', 390]])('the first visit leads to the man
   await manual.getByRole('link', { name: 'allow its origin' }).click();
   await page.reload();
   const heading = manual.getByRole('heading', { name: 'Browsers' });
-  await until('the linked section in sight', async () => ((await heading.boundingBox())?.y ?? Infinity) < 800);
+  await until('the linked section below the header', async () => Math.abs(((await heading.boundingBox())?.y ?? Infinity) - 64) < 8);
   await keep(page, `manual-${device}`);
   expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(width);
   expect(await accessibilityViolations(page)).toEqual([]);

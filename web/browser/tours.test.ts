@@ -5,7 +5,7 @@ import { answers } from '../tests/claims';
 import { accessibilityViolations, keep, openBrowser, openPage, patience, post, startCluster, until, withTourText, type Cluster } from './page';
 import { phone } from './phone';
 
-// Every tour on a real cluster, with each step's result compared with what the nodes report themselves.
+// Every tour on a real cluster (without KVORUM_LONG, the first), with each step's result compared with what the nodes report themselves.
 
 interface Status {
   id: string;
@@ -147,7 +147,9 @@ async function keepAll(page: Page, name: string): Promise<void> {
   }
 }
 
-test.each(tours)('each step of $id says what the nodes say, also after going back', async (tour) => {
+const isLong = Boolean(process.env.KVORUM_LONG);
+
+test.each(isLong ? tours : tours.slice(0, 1))('each step of $id says what the nodes say, also after going back', async (tour) => {
   const { page, errors } = await openPage(browser, url(`/#/lab/tour/${tour.id}/1`));
   const outcomes: boolean[] = [];
   let previous = '';
@@ -187,7 +189,7 @@ test.each(tours)('each step of $id says what the nodes say, also after going bac
 /** A step, from 0, before which the tour has an active fault. The membership tour injects none. */
 const faulty: Record<string, number> = { election: 3, replication: 2, 'leader-crash': 3, 'minority-partition': 3, 'split-vote': 2, snapshot: 2 };
 
-test.each(tours)('$id can be finished after a reload and a heal in the middle', async (tour) => {
+test.runIf(isLong).each(tours)('$id can be finished after a reload and a heal in the middle', async (tour) => {
   const middle = faulty[tour.id] ?? tour.steps.length - 1;
   const { page } = await openPage(browser, url(`/#/lab/tour/${tour.id}/${middle + 1}`));
   const arrive = () => page.getByRole('heading', { name: tour.steps[middle]?.title }).waitFor({ timeout: 2 * patience }).catch(withTourText(page));
@@ -208,7 +210,7 @@ test.each(tours)('$id can be finished after a reload and a heal in the middle', 
   await until('the original members', async () => await members() === 5);
 });
 
-test.each(['a reload', 'leaving'])('%s while a node is still joining does not leave it behind', async (exit) => {
+test.runIf(isLong).each(['a reload', 'leaving'])('%s while a node is still joining does not leave it behind', async (exit) => {
   const { page } = await openPage(browser, url('/#/lab/tour/membership/1'));
   await button(page, 'Start a node that joins').click();
   await page.waitForFunction(() => sessionStorage.length > 0);

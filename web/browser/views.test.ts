@@ -178,6 +178,7 @@ test('a hundred thousand keys under one prefix are counted and turned over like 
   const responseBytes = await page.evaluate(() => performance.getEntriesByType('resource')
     .filter(({ name }) => /v[13]\/kv/.test(name)).map((entry) => (entry as PerformanceResourceTiming).decodedBodySize));
   expect(responseBytes.length).toBeGreaterThan(3);
+  expect(responseBytes.length).toBeLessThan(20);
   expect(Math.max(...responseBytes)).toBeLessThan(20_000);
   await keep(page, 'many-keys');
   expect(errors).toEqual([]);

@@ -50,6 +50,9 @@ function dashboard(cluster: MadeUpCluster): Record<string, Answer> {
       createReadStream(`../src/Kvorum.Server/Dashboard/Recordings/${request.url?.split('/').at(-1)}`)
         .on('error', () => response.writeHead(404).end()).pipe(response);
     },
+    'GET /dashboard/manual/[\\w/-]+\\.md': (request, response) => {
+      createReadStream(`..${request.url?.split('?')[0]?.slice('/dashboard/manual'.length)}`).on('error', () => response.writeHead(404).end()).pipe(response);
+    },
     'GET /dashboard/stream': (_, response) => {
       response.writeHead(200, { 'Content-Type': 'text/event-stream' });
       let sent = Math.max(0, cluster.events.length - 4000);

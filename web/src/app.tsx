@@ -95,7 +95,7 @@ function Dashboard() {
         </Button>
         <ThemeButton />
         <a class="button quiet square" href={href('manual')} aria-label="Manual (8)" title="Manual (8)"><Icon name="book" /></a>
-        <Button look="quiet" icon="keyboard" label="Keyboard shortcuts (?)" onClick={() => { isShowingKeys.value = true; }} />
+        <span class="where-wide"><Button look="quiet" icon="keyboard" label="Keyboard shortcuts (?)" onClick={() => { isShowingKeys.value = true; }} /></span>
         {identity.value?.user && <bdi class="own-name cut soft where-wide" title="Current user">{identity.value.user}</bdi>}
         {canLogOut.value && <Button onClick={() => void leaveTour().then(logOut)}>Log out</Button>}
       </header>

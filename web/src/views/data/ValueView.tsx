@@ -14,12 +14,13 @@ const itemsShown = 200;
 export function ValueView({ value }: { value: Uint8Array }) {
   const seen = useMemo(() => readable(value), [value]);
   const [chosen, choose] = useState<Form | null>(null);
-  const [whole, setWhole] = useState<Uint8Array | null>(null);
+  const [asked, setAsked] = useState<{ value: Uint8Array; times: number } | null>(null);
+  const times = asked?.value === value ? asked.times : 0;
   const form = chosen && seen.forms.includes(chosen) ? chosen : seen.forms[0] as Form;
-  const shown = useMemo(() => render(value, seen, form, whole === value), [value, seen, form, whole]);
+  const shown = useMemo(() => render(value, seen, form, times), [value, seen, form, times]);
   return (
     <div class="value-view">
-      <Tabs label="Show the value as" tabs={seen.forms.map((one) => ({ value: one, text: names[one] }))} value={form} onChange={choose} />
+      <Tabs label="Show the value as" tabs={seen.forms.map((one) => ({ value: one, text: names[one] }))} value={form} onChange={(one) => { choose(one); setAsked(null); }} />
       <div class="value" tabIndex={0} role="region" aria-label="Value">
         {value.length === 0 ? <p class="faint">The value is empty.</p> : form === 'list' ? <List items={shown.parts} /> : (
           <pre>{shown.parts.map((part, index) => <span class="block" key={index}>{part}</span>)}</pre>
@@ -28,18 +29,20 @@ export function ValueView({ value }: { value: Uint8Array }) {
       {shown.isCut && (
         <p class="cut-note">
           <span>Only the beginning is shown{seen.list && form === 'list' ? ` of ${count(seen.list.length)} items` : ` of ${size(value.length)}`}.</span>
-          <Button onClick={() => setWhole(value)}>Show all</Button>
+          <Button onClick={() => setAsked({ value, times: times + 1 })}>{form === 'list' ? 'Show more' : 'Show all'}</Button>
         </p>
       )}
     </div>
   );
 }
 
-function render(value: Uint8Array, seen: Readable, form: Form, isWhole: boolean): { parts: string[]; isCut: boolean } {
+/** A list grows each time that more is asked for, since all its items are laid out. Text is laid out only in sight. */
+function render(value: Uint8Array, seen: Readable, form: Form, timesAsked: number): { parts: string[]; isCut: boolean } {
   if (form === 'list') {
-    const items = seen.list ?? [];
-    return { parts: isWhole ? items : items.slice(0, itemsShown), isCut: !isWhole && items.length > itemsShown };
+    const [items, end] = [seen.list ?? [], itemsShown * 4 ** timesAsked];
+    return { parts: items.slice(0, end), isCut: items.length > end };
   }
+  const isWhole = timesAsked > 0;
   if (form === 'hex') {
     const end = isWhole ? value.length : Math.min(value.length, bytesShown);
     return { parts: blocks(hexLines(value, 0, end).join('\n')), isCut: end < value.length };

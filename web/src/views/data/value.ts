@@ -14,8 +14,6 @@ export interface Readable {
 
 // Text has no controls but tabs and line ends; a few bytes that happen to be UTF-8 are still better seen as bytes.
 const controls = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/;
-/** A longer list is shown as JSON, which is laid out only where it is in sight. */
-const listItemsMax = 5000;
 /** Indentation grows with the square of the nesting depth. */
 const indentationMax = 16_000_000;
 
@@ -26,7 +24,7 @@ export function readable(value: Uint8Array): Readable {
   const list = Array.isArray(json) && json.every((one) => typeof one === 'string') ? json as string[] : null;
   const forms: Form[] = controls.test(text) ? ['hex', 'text'] : ['text', 'hex'];
   if (typeof json === 'object' && json !== null) forms.unshift('json');
-  if (list && list.length <= listItemsMax) forms.unshift('list');
+  if (list) forms.unshift('list');
   return { forms, text, list };
 }
 
