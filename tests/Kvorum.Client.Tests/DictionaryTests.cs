@@ -125,12 +125,15 @@ public sealed class DictionaryTests(ClusterFixture nodes)
         Assert.NotNull(await _client.FindLeaseAsync(first));
 
         await guests.SetAsync("Bob", "stays");
-        await guests.SetAsync("Ada", "leaving", TimeSpan.FromSeconds(1));
+        await guests.SetAsync("Ada", "leaving", TimeSpan.FromMinutes(10));
+        var second = (await guests.ReadAsync("Ada"))?.LeaseId ?? 0;
         await guests.UpdateAsync("Ada", value => $"{value} soon"); // Does not give more time.
 
         Assert.Equal("leaving soon", guests["Ada"]);
+        Assert.Equal(second, (await guests.ReadAsync("Ada"))?.LeaseId);
         Assert.Null(await _client.FindLeaseAsync(first));
         Assert.Null(await _client.FindLeaseAsync(bobs));
+        await guests.SetAsync("Ada", "gone", TimeSpan.FromSeconds(1));
         await Wait.UntilAsync("the end of its time", Wait.Usual, () => !guests.ContainsKey("Ada"));
         Assert.Equal("stays", guests["Bob"]);
     }

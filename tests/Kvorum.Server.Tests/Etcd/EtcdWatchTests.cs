@@ -271,8 +271,15 @@ public class EtcdWatchTests(EtcdNodeFixture node)
             new WatchCreateRequest { Key = Bytes("6.14"), ProgressNotify = true, WatchId = 5 });
         await watch.NextAsync();
         var revision = (await _etcd.PutAsync("6.14else", "x")).Header.Revision;
-        var told = await watch.NextAsync();
-        Assert.Equal((5, 0, false, false), (told.WatchId, told.Events.Count, told.Created, told.Canceled));
+        var waited = System.Diagnostics.Stopwatch.StartNew();
+        WatchResponse told;
+        do // A slow put is preceded by notifications of the revision before it.
+        {
+            told = await watch.NextAsync();
+            Assert.Equal((5, 0, false, false), (told.WatchId, told.Events.Count, told.Created, told.Canceled));
+        }
+        while (told.Header.Revision < revision && waited.Elapsed < Peers.TestNode.Patience);
+
         Assert.Equal(revision, told.Header.Revision);
     }
 

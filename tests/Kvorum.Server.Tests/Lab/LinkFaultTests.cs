@@ -139,7 +139,7 @@ public sealed class LinkFaultTests
         await using var cluster = await LabCluster.StartAsync();
 
         var fault = await cluster.BreakAsync(
-            """{"kind":"delay","from":["n1"],"to":["n2"],"amount":1,"seconds":1.5,"owner":"a test"}""", at: 3);
+            """{"kind":"delay","from":["n1"],"to":["n2"],"amount":1,"seconds":600,"owner":"a test"}""", at: 3);
 
         Assert.Equal("n3-1", fault.GetProperty("id").GetString());
         Assert.Equal("delays n1 → n2 by 1 ms", fault.GetProperty("text").GetString());
@@ -151,10 +151,12 @@ public sealed class LinkFaultTests
             Assert.Equal("a test", known.GetProperty("owner").GetString());
         }
 
+        await cluster.BreakAsync("""{"kind":"delay","from":["n2"],"to":["n1"],"amount":1,"seconds":1.5}""", at: 3);
         await LabCluster.WaitAsync(
             "the end on both nodes",
             () => cluster.EventsOf(1, "healed").Length + cluster.EventsOf(2, "healed").Length == 2);
-        Assert.Empty((await cluster.LabAsync(2, "GET", "/status")).GetProperty("faults").EnumerateArray());
+        var left = (await cluster.LabAsync(2, "GET", "/status")).GetProperty("faults").EnumerateArray();
+        Assert.Equal("n3-1", Assert.Single(left).GetProperty("id").GetString());
         Assert.Empty(cluster.EventsOf(3, "fault")); // It had no part in it.
     }
 
