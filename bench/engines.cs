@@ -68,9 +68,9 @@ async Task MeasureAsync(string name, Dictionary<string, string> figures)
 
     var fill = node.Bench($"--op fill --clients 1000 --keys {keys}");
     Tell("keys written per second", Number(fill.Rate));
-    Tell("processor time per write", $"{Number(fill.ServerCpu, "N1")} µs");
-    Tell("memory after it (RSS)", $"{node.Memory("VmRSS")} MiB");
-    Tell("most memory so far", $"{node.Memory("VmHWM")} MiB");
+    Tell("CPU time per write", $"{Number(fill.ServerCpu, "N1")} µs");
+    Tell("memory after the writes (RSS)", $"{node.Memory("VmRSS")} MiB");
+    Tell("peak memory", $"{node.Memory("VmHWM")} MiB");
     var payload = keys * 272L;
     var bytes = node.DiskBytes();
     Tell("on disk, log included", $"{bytes >> 20} MiB, {Number((double)bytes / payload, "N2")} of keys and values");
@@ -80,12 +80,12 @@ async Task MeasureAsync(string name, Dictionary<string, string> figures)
     var began = Stopwatch.GetTimestamp();
     node.Start();
     await node.ServesAsync();
-    Tell("kill -9 until it serves again", Seconds(Stopwatch.GetElapsedTime(began)));
+    Tell("restart after kill -9", Seconds(Stopwatch.GetElapsedTime(began)));
     Tell("memory after the restart", $"{node.Memory("VmRSS")} MiB");
 
     foreach (var (what, arguments) in ((string, string)[])
         [
-            ("reads of one key per second", ""),
+            ("point reads per second", ""),
             ($"ranges of {RangeKeys} keys per second", $"--range-keys {RangeKeys}"),
         ])
     {
@@ -105,8 +105,8 @@ async Task MeasureAsync(string name, Dictionary<string, string> figures)
         await Task.Delay(100);
     }
 
-    Tell("everything to an empty node", Seconds(Stopwatch.GetElapsedTime(began)));
-    Tell("most memory of the sender", $"{node.Memory("VmHWM")} MiB");
+    Tell("snapshot transfer to an empty node", Seconds(Stopwatch.GetElapsedTime(began)));
+    Tell("peak memory of the sender", $"{node.Memory("VmHWM")} MiB");
 }
 
 string Table()

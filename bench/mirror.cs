@@ -93,11 +93,11 @@ async Task ByTurnsAsync(Node plain, Node mirrored)
         }
     }
 
-    Tell("changes per second, a node without a mirror", Spread(rates[plain], "N0"));
-    Tell("changes per second, a node with one", Spread(rates[mirrored], "N0"));
-    Tell("processor time of the node per change, without", $"{Spread(costs[plain], "N1")} µs");
-    Tell("processor time of the node per change, with", $"{Spread(costs[mirrored], "N1")} µs");
-    Tell("changes that its mirror lacked at most", Spread(lags, "N0"));
+    Tell("writes per second, without a mirror", Spread(rates[plain], "N0"));
+    Tell("writes per second, with a mirror", Spread(rates[mirrored], "N0"));
+    Tell("node CPU time per write, without", $"{Spread(costs[plain], "N1")} µs");
+    Tell("node CPU time per write, with", $"{Spread(costs[mirrored], "N1")} µs");
+    Tell("peak mirror lag, in revisions", Spread(lags, "N0"));
 }
 
 async Task CatchUpAsync(Node mirrored, Child redis)
@@ -106,7 +106,7 @@ async Task CatchUpAsync(Node mirrored, Child redis)
     _ = mirrored.Bench($"--op put --clients 1000 --total {MissedChanges} --keys 100000");
     redis.Signal("CONT");
     Tell(
-        string.Create(CultureInfo.InvariantCulture, $"{MissedChanges:N0} changes that Redis missed, until it has them"),
+        string.Create(CultureInfo.InvariantCulture, $"catching up on {MissedChanges:N0} writes"),
         await TimeAsync(mirrored, redis, mirror => mirror is { State: "following", Lag: 0 }));
 }
 
@@ -122,7 +122,7 @@ async Task FillAsync(Node mirrored, Child redis, int redisPort)
     }
 
     Tell(
-        string.Create(CultureInfo.InvariantCulture, $"{keys:N0} keys into an emptied Redis"),
+        string.Create(CultureInfo.InvariantCulture, $"refilling {keys:N0} keys"),
         await TimeAsync(
             mirrored, redis, mirror => mirror is { State: "following" } && mirror.Resynchronisations > before));
 }
@@ -133,7 +133,7 @@ async Task<string> TimeAsync(Node mirrored, Child redis, Func<Mirror?, bool> isD
     await mirrored.UntilAsync(isDone);
     return string.Create(
         CultureInfo.InvariantCulture,
-        $"{Stopwatch.GetElapsedTime(began).TotalSeconds:N1} s; processor time of the node "
+        $"{Stopwatch.GetElapsedTime(began).TotalSeconds:N1} s; CPU time of the node "
             + $"{mirrored.ProcessorSeconds - node0:N1} s, of Redis {redis.ProcessorSeconds - redis0:N1} s");
 }
 
