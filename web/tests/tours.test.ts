@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { ClusterState } from '../src/recording/cluster';
 import type { RecordedEvent } from '../src/recording/format';
 import { tours } from '../src/views/lab/tours/all';
-import { castOf, isConsistent, isWhole, list, successor, troubleOf, type Situation } from '../src/views/lab/tours/tour';
+import { aligned, castOf, isConsistent, isWhole, list, successor, troubleOf, type Situation } from '../src/views/lab/tours/tour';
 
 function clusterOf(count: number, leader: string, term = 4): ClusterState {
   const state = new ClusterState();
@@ -58,6 +58,18 @@ describe('what is seen', () => {
     expect(report('n1', { last: 10 })).toBe(true);
     expect(report('n2', { commit: 10 })).toBe(false);
     expect(report('n1', { commit: 10 })).toBe(true);
+  });
+
+  test('a follower that is always ahead of its leader’s report is shown with its previous one', () => {
+    const reportsAt = (last: number) => {
+      const state = clusterOf(3, 'n1');
+      state.apply({ k: 'state', n: 'n1', t: 2, i: 9, last });
+      state.apply({ k: 'state', n: 'n2', t: 2, i: 9, last: last + 1, log: [[last + 1, 4, 'put a']] });
+      return state;
+    };
+    const [earlier, now] = [reportsAt(10), reportsAt(12)];
+    expect([earlier, now, aligned(now, null), aligned(now, earlier)].map(isConsistent)).toEqual([false, false, false, true]);
+    expect([...aligned(now, earlier).nodes.values()].slice(0, 2).map((node) => node.last)).toEqual([12, 11]);
   });
 
   test('a new leader counts only in a newer term', () => {

@@ -13,7 +13,7 @@ import type { Fate } from '../tally';
 import { startWriter, stopWriter, writer, writerKey, writerRests } from '../writer';
 import { tours } from './all';
 import { abandonJoiner, addJoiner, noteMembers, removeJoiner } from './joiner';
-import { castOf, isConsistent, isTelling, isWhole, resultOf, troubleOf, type Hands, type Result, type Situation, type Tour } from './tour';
+import { aligned, castOf, isConsistent, isTelling, isWhole, resultOf, troubleOf, type Hands, type Result, type Situation, type Tour } from './tour';
 
 /** What the tour's card shows. */
 export interface Shown {
@@ -158,13 +158,19 @@ class Run {
     this.answers = [];
     this.fatesBefore = this.fates('written');
     this.situation = { ...this.situation, acknowledged: writer.peek().lanes[0]?.tally.acknowledged ?? 0 };
-    this.refresh(cluster.peek());
+    this.refresh(cluster.peek(), cluster.peek());
     const text = isHurried ? 'Running this step, because the next one depends on it…' : '';
     this.show({ phase: 'ready', running: at, text, command: '', isLate: false });
     const late = window.setTimeout(() => { if (!isOld()) this.show({ isLate: true }); }, (step.patience ?? 10) * 1000);
     try {
       await step.act?.(this.hands, this.situation);
-      const hasHappened = await this.until(() => isOld() || (step.until(this.refresh()) && isConsistent(cluster.peek())), isHurried ? stepMax : Infinity);
+      let reached: ClusterState | null = null;
+      const hasHappened = await this.until(() => {
+        if (isOld()) return true;
+        const state = aligned(cluster.peek(), reached);
+        reached = step.until(this.refresh(state)) ? state : null;
+        return reached !== null && isConsistent(state);
+      }, isHurried ? stepMax : Infinity);
       if (isOld()) return false;
       if (!hasHappened) {
         return this.fail(`“${step.title}” did not complete. ${step.help ?? ''}`);
@@ -255,11 +261,11 @@ class Run {
     if (!this.isOver && old) shown.value = { ...old, ...change, situation: this.situation };
   }
 
-  private refresh(before?: ClusterState): Situation {
+  private refresh(state: ClusterState, before?: ClusterState): Situation {
     const old = this.situation as Situation;
     const now = performance.now();
     this.situation = {
-      ...old, state: cluster.peek(), before: before ?? old.before, events: this.events, answers: this.answers,
+      ...old, state, before: before ?? old.before, events: this.events, answers: this.answers,
       written: this.fates('written') - this.fatesBefore, gap: Math.max(0, ...writer.peek().lanes.map((lane) => lane.tally.gap(now))),
     };
     return this.situation;

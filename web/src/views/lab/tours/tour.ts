@@ -172,6 +172,18 @@ export function isConsistent({ leader, nodes }: ClusterState): boolean {
     || node.log.every(([index, term]) => term !== leader.term || index <= (index <= node.commit ? leader.commit : leader.last)));
 }
 
+/**
+ * Pairs the leader's latest report with the others' earlier ones, if the latest are not consistent. Waiting for ones that are
+ * may never end: under steady writes, a follower can always report just after the leader.
+ */
+export function aligned(now: ClusterState, earlier: ClusterState | null): ClusterState {
+  const { leader } = now;
+  if (!leader || leader.term !== earlier?.leader?.term || isConsistent(now)) return now;
+  const state = now.copy();
+  state.nodes = new Map(earlier.nodes).set(leader.name, leader);
+  return state;
+}
+
 /** The leader that took over, once there is one. */
 export function successor({ state, before }: Situation): string | null {
   const [old, now] = [before.leader, state.leader];
