@@ -18,7 +18,7 @@ export async function useLargeValue(panel: Locator, next: Buffer, afterStep: () 
   const note = panel.locator('.cut-note'); // A search by text would scan the whole value.
   for (const more of await note.getByRole('button', { name: 'Show more' }).all()) {
     await more.click();
-    await panel.locator('.items li').nth(799).waitFor();
+    await panel.locator('.items li').nth(1199).waitFor();
     await afterStep();
   }
   await panel.getByRole('tab', { name: /^(JSON|Hex)$/ }).first().click();

@@ -105,5 +105,7 @@ test.each([['desktop', 1280], ['phone', 390]])('the first visit leads to the man
   await keep(page, `manual-${device}`);
   expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(width);
   expect(await accessibilityViolations(page)).toEqual([]);
+  await page.getByRole('link', { name: 'Contents' }).click();
+  await manual.getByRole('heading', { name: 'Documentation' }).waitFor();
   expect(errors).toEqual([]);
 });

@@ -6,13 +6,13 @@ test('every link between pages of the manual leads to a page and a section', () 
   const root = `${import.meta.dirname}/../..`;
   const paths = [firstPage, ...readdirSync(`${root}/docs`, { recursive: true }).map((name) => `docs/${name}`).filter(isPage)];
   const pages = new Map(paths.map((path) => [path, renderPage(path, readFileSync(`${root}/${path}`, 'utf8'))]));
-  const links = [...[...pages.values()].join('').matchAll(/href="#\/manual\/([^/]*)\/([^"]*)"/g)];
+  const links = [...[...pages.values()].join('').matchAll(/href="#\/manual\/([^"]*)\/([^"/]*)"/g)];
   expect(links.length).toBeGreaterThan(100);
-  const broken = links.filter(([, path = '', section]) => !pages.get(decodeURIComponent(path))?.includes(`id="manual-${section && `${section}"`}`));
+  const broken = links.filter(([, path = '', section]) => !pages.get(path)?.includes(`id="manual-${section && `${section}"`}`));
   expect(broken.map(([link]) => link)).toEqual([]);
 });
 
 test('HTML is left out, and only web addresses and pages are links', () => {
-  expect(renderPage('docs/a.md', 'x <img src=y> `<b>` [1](../src/A.cs) [2](javascript:z) [3](https://example.org/)'))
-    .toBe('<p>x  <code>&lt;b&gt;</code> 1 2 <a href="https://example.org/">3</a></p>\n');
+  expect(renderPage('docs/a.md', 'x <img src=y> ![<a](b.png) `<b>` [1](../src/A.cs) [2](javascript:z) [3](https://example.org/)'))
+    .toBe('<p>x  <i class="soft">(Picture in docs/images:  a)</i> <code>&lt;b&gt;</code> 1 2 <a href="https://example.org/">3</a></p>\n');
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { ClusterState } from '../src/recording/cluster';
 import type { RecordedEvent } from '../src/recording/format';
 import { tours } from '../src/views/lab/tours/all';
-import { aligned, castOf, isConsistent, isWhole, list, successor, troubleOf, type Situation } from '../src/views/lab/tours/tour';
+import { castOf, isConsistent, isWhole, list, reachedState, successor, troubleOf, type Situation } from '../src/views/lab/tours/tour';
 
 function clusterOf(count: number, leader: string, term = 4): ClusterState {
   const state = new ClusterState();
@@ -67,9 +67,15 @@ describe('what is seen', () => {
       state.apply({ k: 'state', n: 'n2', t: 2, i: 9, last: last + 1, log: [[last + 1, 4, 'put a']] });
       return state;
     };
-    const [earlier, now] = [reportsAt(10), reportsAt(12)];
-    expect([earlier, now, aligned(now, null), aligned(now, earlier)].map(isConsistent)).toEqual([false, false, false, true]);
-    expect([...aligned(now, earlier).nodes.values()].slice(0, 2).map((node) => node.last)).toEqual([12, 11]);
+    const hasCaughtUp = (state: ClusterState) => state.nodes.get('n2')!.last >= state.leader!.last;
+    const first = reachedState(reportsAt(10), null, hasCaughtUp)!;
+    const second = reachedState(reportsAt(12), first, hasCaughtUp)!;
+    expect([first, second].map(isConsistent)).toEqual([false, true]);
+    expect([second.leader?.last, second.nodes.get('n2')?.last]).toEqual([12, 11]);
+
+    const laterTerm = reportsAt(12);
+    laterTerm.apply({ k: 'state', n: 'n3', t: 3, i: 9, role: 'leader', term: 5 });
+    expect(reachedState(laterTerm, first, () => false)).toBeNull();
   });
 
   test('a new leader counts only in a newer term', () => {

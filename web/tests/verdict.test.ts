@@ -34,7 +34,7 @@ test.each<[string, string, object[]]>([
 
 test('a majority that is unreachable may be serving, unless the lab killed it', () => {
   const events = [down('n2'), down('n3'), leaderless('n1')];
-  expect(verdictOf(after(events)).text).toContain('they may still accept writes');
+  expect(verdictOf(after(events)).text).toContain('down or cut off from this node');
   const kill = { k: 'fault', id: '1', kind: 'kill', text: '', nodes: ['n2'] };
   expect(verdictOf(after([kill, ...events])).text).toBe('Writes are unavailable: 2 of 3 nodes are down');
 });

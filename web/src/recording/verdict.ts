@@ -40,7 +40,7 @@ function withoutQuorum(state: ClusterState, voters: NodeState[], noun: string): 
   // Seen from a minority, a network partition looks like dead nodes.
   const killed = state.activeFaults.flatMap((fault) => fault.kind === 'kill' ? fault.nodes ?? [] : []);
   const unreachable = voters.filter((node) => !node.up && !killed.includes(node.name));
-  const doubt = unreachable.length > voters.length / 2 ? '. If they are only partitioned from this node, they may still accept writes' : '';
+  const doubt = unreachable.length > voters.length / 2 ? ' or cut off from this node' : '';
   return { level: 'error', text: `Writes are unavailable: ${reason}${doubt}` };
 }
 

@@ -6,6 +6,7 @@ import { LongText } from './LongText';
 import { comparable } from './value';
 
 const linesShown = 400;
+const linesAdded = 2000;
 const signs = { same: ' ', gone: '−', new: '+' } as const;
 const words = { same: '', gone: 'removed: ', new: 'added: ' } as const;
 
@@ -19,7 +20,7 @@ export function DiffView({ before, after, label }: { before: Uint8Array; after: 
       {lines.slice(0, shown).map((line, index) => typeof line === 'number'
         ? <div class="skipped" key={index}>{count(line)} unchanged lines</div>
         : <Line key={index} line={line} />)}
-      {lines.length > shown && <Button onClick={() => setShown(shown * 4)}>{count(lines.length - shown)} more lines</Button>}
+      {lines.length > shown && <Button onClick={() => setShown(shown + linesAdded)}>{count(lines.length - shown)} more lines</Button>}
     </div>
   );
 }

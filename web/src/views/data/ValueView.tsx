@@ -10,6 +10,7 @@ const names: Record<Form, string> = { list: 'List', json: 'JSON', text: 'Text', 
 const charactersShown = 32_768;
 const bytesShown = 4096;
 const itemsShown = 200;
+const itemsAdded = 1000;
 
 export function ValueView({ value }: { value: Uint8Array }) {
   const seen = useMemo(() => readable(value), [value]);
@@ -28,7 +29,7 @@ export function ValueView({ value }: { value: Uint8Array }) {
       </div>
       {shown.isCut && (
         <p class="cut-note">
-          <span>Only the beginning is shown{seen.list && form === 'list' ? ` of ${count(seen.list.length)} items` : ` of ${size(value.length)}`}.</span>
+          <span>{seen.list && form === 'list' ? `Showing ${count(shown.parts.length)} of ${count(seen.list.length)} items.` : `Showing the beginning of ${size(value.length)}.`}</span>
           <Button onClick={() => setAsked({ value, times: times + 1 })}>{form === 'list' ? 'Show more' : 'Show all'}</Button>
         </p>
       )}
@@ -39,7 +40,7 @@ export function ValueView({ value }: { value: Uint8Array }) {
 /** A list grows each time that more is asked for, since all its items are laid out. Text is laid out only in sight. */
 function render(value: Uint8Array, seen: Readable, form: Form, timesAsked: number): { parts: string[]; isCut: boolean } {
   if (form === 'list') {
-    const [items, end] = [seen.list ?? [], itemsShown * 4 ** timesAsked];
+    const [items, end] = [seen.list ?? [], itemsShown + itemsAdded * timesAsked];
     return { parts: items.slice(0, end), isCut: items.length > end };
   }
   const isWhole = timesAsked > 0;

@@ -5,9 +5,10 @@ import { Empty } from '../../ui/parts';
 import './manual.css';
 import { firstPage, isPage, renderPage } from './render';
 
-/** The manual of the node's own version. The route names a page and a section. */
-export function Manual({ rest: [named, section] }: { rest: string[] }) {
-  const path = named || firstPage;
+/** The manual of the node's own version. The route is a page's path and a section; without one, the table of contents. */
+export function Manual({ rest }: { rest: string[] }) {
+  const route = rest.join('/') || `${firstPage}/documentation`;
+  const [, path = route, section] = /^(.*?\.md)\/?(.*)$/.exec(route) ?? [];
   const [loaded, setLoaded] = useState({ path: '', html: '', problem: '' });
   useEffect(() => {
     const stop = new AbortController();
@@ -21,8 +22,13 @@ export function Manual({ rest: [named, section] }: { rest: string[] }) {
     else window.scrollTo(0, 0);
   }, [loaded.path, section]);
   if (loaded.path !== path) return <p class="faint" role="status">Loading…</p>;
-  if (loaded.problem) return <Empty title="This page cannot be shown"><p>{loaded.problem} <a href={href('manual')}>Go to the first page</a></p></Empty>;
-  return <article class="panel manual" dangerouslySetInnerHTML={{ __html: loaded.html }} />;
+  if (loaded.problem) return <Empty title="This page cannot be shown"><p>{loaded.problem} <a href={href('manual')}>Go to the contents</a></p></Empty>;
+  return (
+    <div class="panel manual">
+      <a href={href('manual')}>Contents</a>
+      <article dangerouslySetInnerHTML={{ __html: loaded.html }} />
+    </div>
+  );
 }
 
 async function load(path: string, signal: AbortSignal): Promise<string> {

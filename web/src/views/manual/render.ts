@@ -7,13 +7,15 @@ export function isPage(path: string): boolean {
   return path === firstPage || /^docs\/(guide\/)?[\w-]+\.md$/.test(path);
 }
 
-/** A page of the manual as HTML. Its own HTML and images are left out, and links to other source files become text. */
+const picture = (alt = '') => alt && `<i class="soft">(Picture in docs/images: ${alt.replace(/[<&]/g, ' ')})</i>`;
+
+/** A page of the manual as HTML. Its own HTML is left out, and pictures and links to other source files become text. */
 export function renderPage(path: string, markdown: string): string {
   return new Marked({
     tokenizer: { url: () => undefined }, // An address in running text is an example, not a link.
     renderer: {
-      html: () => '',
-      image: () => '',
+      html: ({ text }) => picture(/^<img .*alt="([^"]*)"/.exec(text)?.[1]),
+      image: ({ text }) => picture(text),
       heading({ tokens, depth, text }) {
         const anchor = text.toLowerCase().replace(/[^\w -]/g, '').replaceAll(' ', '-');
         return `<h${depth + 1} id="manual-${anchor}">${this.parser.parseInline(tokens)}</h${depth + 1}>`;
@@ -22,7 +24,7 @@ export function renderPage(path: string, markdown: string): string {
         if (/^https?:/.test(href)) return false;
         const url = new URL(href, `file:///${path}`);
         const [page, text] = [url.pathname.slice(1), this.parser.parseInline(tokens)];
-        return isPage(page) ? `<a href="#/manual/${encodeURIComponent(page)}/${encodeURIComponent(url.hash.slice(1))}">${text}</a>` : text;
+        return isPage(page) ? `<a href="#/manual/${page}/${encodeURIComponent(url.hash.slice(1))}">${text}</a>` : text;
       },
     },
   }).parse(markdown, { async: false })

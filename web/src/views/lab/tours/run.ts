@@ -13,7 +13,7 @@ import type { Fate } from '../tally';
 import { startWriter, stopWriter, writer, writerKey, writerRests } from '../writer';
 import { tours } from './all';
 import { abandonJoiner, addJoiner, noteMembers, removeJoiner } from './joiner';
-import { aligned, castOf, isConsistent, isTelling, isWhole, resultOf, troubleOf, type Hands, type Result, type Situation, type Tour } from './tour';
+import { castOf, isConsistent, isTelling, isWhole, reachedState, resultOf, troubleOf, type Hands, type Result, type Situation, type Tour } from './tour';
 
 /** What the tour's card shows. */
 export interface Shown {
@@ -102,6 +102,7 @@ class Run {
 
   /** Brings the cluster to where the tour begins. */
   async begin(): Promise<boolean> {
+    stopWriter(); // Its entries would push the tour's out of sight.
     const status = await labStatus();
     if (status.faults.length > 0 || !isWhole(cluster.peek())) await this.track(healAll);
     const left = await this.track(removeJoiner);
@@ -167,9 +168,8 @@ class Run {
       let reached: ClusterState | null = null;
       const hasHappened = await this.until(() => {
         if (isOld()) return true;
-        const state = aligned(cluster.peek(), reached);
-        reached = step.until(this.refresh(state)) ? state : null;
-        return reached !== null && isConsistent(state);
+        reached = reachedState(cluster.peek(), reached, (state) => step.until(this.refresh(state)));
+        return reached !== null && isConsistent(this.refresh(reached).state);
       }, isHurried ? stepMax : Infinity);
       if (isOld()) return false;
       if (!hasHappened) {

@@ -173,12 +173,12 @@ export function isConsistent({ leader, nodes }: ClusterState): boolean {
 }
 
 /**
- * Pairs the leader's latest report with the others' earlier ones, if the latest are not consistent. Waiting for ones that are
- * may never end: under steady writes, a follower can always report just after the leader.
+ * The state in which a condition holds, or null; `earlier` is the previous poll's result. Under steady writes a follower can
+ * always report just after the leader, so an inconsistent result is kept and paired with the leader's later reports.
  */
-export function aligned(now: ClusterState, earlier: ClusterState | null): ClusterState {
+export function reachedState(now: ClusterState, earlier: ClusterState | null, holds: (state: ClusterState) => boolean): ClusterState | null {
   const { leader } = now;
-  if (!leader || leader.term !== earlier?.leader?.term || isConsistent(now)) return now;
+  if (!leader || leader.term !== earlier?.leader?.term || isConsistent(now)) return holds(now) ? now : null;
   const state = now.copy();
   state.nodes = new Map(earlier.nodes).set(leader.name, leader);
   return state;
