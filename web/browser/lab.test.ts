@@ -239,6 +239,8 @@ test('while most nodes are down an open page says so and keeps what is typed, an
 });
 
 test('a write to a frozen node is waited for, while the page continues through another member', async () => {
+  // A frozen leader may refuse the write when it wakes up, because it has been replaced.
+  await until('n2 as leader', () => post(url('/v1/leader'), { to: 'n2' }));
   const { page, errors } = await openPage(browser, url('/#/data'));
   await page.getByRole('region', { name: 'Keys' }).getByText('at revision').waitFor();
   process.kill(cluster.pids[0] as number, 'SIGSTOP');
