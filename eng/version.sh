@@ -1,8 +1,8 @@
 #!/bin/sh
 # Prints the version of this source tree. Different contents get different versions, and later ones sort higher:
-#   0.2.0                               the commit tagged v0.2.0
-#   0.2.0-dev.20261225181955.g1a2b3c4   any other commit, by its time in UTC; tags and history are not needed
-#   0.2.0-dev.20261225183010.local1234  uncommitted changes, or no git data: the newest source file's time, all names' sum
+#   0.3.0                               the commit tagged v0.3.0
+#   0.3.0-dev.20261225181955.g1a2b3c4   any other commit, by its time in UTC; tags and history are not needed
+#   0.3.0-dev.20261225183010.local1234  uncommitted changes, or no git data: the newest source file's time, all names' sum
 set -eu
 cd "$(dirname "$0")/.."
 prefix=$(sed -n 's|.*<VersionPrefix>\(.*\)</VersionPrefix>.*|\1|p' Directory.Build.props)
