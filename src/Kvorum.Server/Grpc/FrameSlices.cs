@@ -29,7 +29,17 @@ internal static class FrameSlices
                 .SelectMany(field => WriteField(output, field, field.Accessor.GetValue(message)));
         }
 
-        message.WriteTo(output);
+        return WriteWhole(output, message, size);
+    }
+
+    private static int[] WriteWhole(IBufferWriter<byte> output, IMessage message, int size)
+    {
+        // The library advances the writer even for no bytes, which Kestrel forbids after a flush.
+        if (size > 0)
+        {
+            message.WriteTo(output);
+        }
+
         return [size];
     }
 
@@ -48,8 +58,8 @@ internal static class FrameSlices
                 return WriteBytes(output, bytes.Memory);
             default:
                 // A message is the concatenation of its fields, so the library can encode each one alone.
-                WithOnly(field, value).WriteTo(output);
-                return [];
+                var alone = WithOnly(field, value);
+                return WriteWhole(output, alone, alone.CalculateSize());
         }
     }
 
