@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Builds the released program and libraries from git history, once, and prints the program's path.
+# Builds a release's program and libraries from git history, once, and prints the program's path.
+# Usage: eng/released.sh [COMMIT], where COMMIT is 8ebd899 (0.1, the default) or aeec581 (0.2).
 # Exits with 3 if this clone lacks the commit.
 set -euo pipefail
-commit=8ebd899
+commit=${1:-8ebd899}
 root=$(cd "$(dirname "$0")/.." && pwd)
 target=$root/out/released/$commit
 

@@ -9,11 +9,13 @@ namespace Kvorum.Package.Tests;
 public sealed class ReleasedProgramTests(PackageFeed feed)
 {
     /// <summary>Both runs use this server, and the second opens the first one's embedded node.</summary>
-    [Fact]
-    public async Task A_program_compiled_against_the_release_runs_with_its_libraries_and_with_these_packages()
+    [Theory]
+    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    public async Task A_program_compiled_against_the_release_runs_with_its_libraries_and_with_these_packages(
+        string commit)
     {
-        var released = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync());
-        var folder = feed.NewFolder("released");
+        var released = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync(commit));
+        var folder = feed.NewFolder($"released-{commit}");
         await File.WriteAllTextAsync(Path.Combine(folder, "shop.csproj"), $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>

@@ -13,7 +13,7 @@ public sealed class RestoreTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();
 
-    public RestoreTests() => ReleasedData.Extract("memory", _directory.Path);
+    public RestoreTests() => ReleasedData.First.Extract("memory", _directory.Path);
 
     private string Snapshot => _directory.At("snapshot.db");
 
@@ -32,7 +32,8 @@ public sealed class RestoreTests : IDisposable
         var clusters = sources.Select((source, i) =>
         {
             var import = new EtcdImportOptions { MayLackHash = i > 3 };
-            Assert.Equal(ReleasedData.KeyCount, EtcdImport.Run(Options($"{Volume}/{i}"), source, import).KeyCount);
+            Assert.Equal(
+                ReleasedData.First.KeyCount, EtcdImport.Run(Options($"{Volume}/{i}"), source, import).KeyCount);
             return MemberNote.Load($"{Volume}/{i}")?.ClusterId;
         });
         Assert.NotNull(Assert.Single(clusters.Distinct()));
@@ -47,7 +48,7 @@ public sealed class RestoreTests : IDisposable
         Assert.Contains("move the backup", refused.Message, StringComparison.Ordinal);
 
         File.Move(backup, backup += ".tmp");
-        Assert.Equal(ReleasedData.KeyCount, EtcdImport.Run(Options(Volume), backup, new()).KeyCount);
+        Assert.Equal(ReleasedData.First.KeyCount, EtcdImport.Run(Options(Volume), backup, new()).KeyCount);
         Assert.True(File.Exists(backup));
     }
 
@@ -143,7 +144,8 @@ public sealed class RestoreTests : IDisposable
         EtcdImport.Run(Options(Volume), Snapshot);
         Assert.Single(Directory.GetFiles($"{Volume}/snap"));
         await using var server = await KvorumServer.StartAsync(Options(Volume), NullLoggerFactory.Instance, default);
-        await Wait.UntilAsync("the keys", Wait.Usual, () => server.Node.Status.KeyCount == ReleasedData.KeyCount);
+        await Wait.UntilAsync(
+            "the keys", Wait.Usual, () => server.Node.Status.KeyCount == ReleasedData.First.KeyCount);
     }
 
     private static ServerOptions Options(string path) => new ServeSettings

@@ -34,14 +34,14 @@ public sealed class TypedCommandTests(CommandFixture kvorum) : IDisposable
     [Fact]
     public async Task Serve_refuses_the_directory_of_etcd_and_prints_an_import_command_that_works()
     {
-        ReleasedData.Extract("memory", _directory.Path);
+        ReleasedData.First.Extract("memory", _directory.Path);
         var etcd = _directory.At("my etcd");
         Directory.CreateDirectory($"{etcd}/member/snap");
         File.Move(_directory.At("snapshot.db"), $"{etcd}/member/snap/db");
         var refusal = await ServeAsync(etcd);
         Assert.Contains("is a data directory of etcd", refusal);
         Assert.Single(Directory.GetFileSystemEntries(etcd));
-        Assert.Contains($"keys: {ReleasedData.KeyCount}", await ShellAsync(refusal.Split('\n')[^1], 0));
+        Assert.Contains($"keys: {ReleasedData.First.KeyCount}", await ShellAsync(refusal.Split('\n')[^1], 0));
     }
 
     [Theory]

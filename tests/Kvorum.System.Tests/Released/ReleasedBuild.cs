@@ -4,13 +4,19 @@ namespace Kvorum.SystemTests.Released;
 
 internal static class ReleasedBuild
 {
+    public const string First = "8ebd899";
+    public const string Second = "aeec581";
+
     private const int NoSuchCommit = 3;
 
+    /// <summary>The commits of releases 0.1 and 0.2.</summary>
+    public static TheoryData<string> Commits { get; } = [First, Second];
+
     /// <summary>The released program, with its libraries beside it. Skips the test in a clone without it.</summary>
-    public static async Task<string> ProgramAsync(string? clone = null)
+    public static async Task<string> ProgramAsync(string commit, string? clone = null)
     {
         using var build = KvorumProcess.Start(
-            "bash", [Path.Combine(clone ?? GeneratedPage.FindRoot(), "eng/released.sh")],
+            "bash", [Path.Combine(clone ?? GeneratedPage.FindRoot(), "eng/released.sh"), commit],
             new Dictionary<string, string> { ["DOTNET_TC_CallCounting"] = "1" }); // The compiler needs its optimizer.
         var code = await build.WaitForExitAsync(TimeSpan.FromMinutes(10));
         Assert.SkipWhen(code == NoSuchCommit, build.Errors);

@@ -18,7 +18,7 @@ public sealed class ReleasedBuildTests
         Assert.SkipWhen(await copy.WaitForExitAsync(Wait.Usual) == 127, "Install git.");
 
         // Assert.ThrowsAsync would pass the skip on to this test.
-        var build = await Task.WhenAny(ReleasedBuild.ProgramAsync(clone.Path));
+        var build = await Task.WhenAny(ReleasedBuild.ProgramAsync(ReleasedBuild.First, clone.Path));
         Assert.Contains("git fetch --unshallow", Assert.IsType<SkipException>(build.Exception?.InnerException).Message);
     }
 
@@ -27,7 +27,7 @@ public sealed class ReleasedBuildTests
     public async Task A_new_feature_is_refused_without_retries_until_the_upgrade_is_finalized()
     {
         using var directory = new TemporaryDirectory();
-        var (old, port) = (await ReleasedBuild.ProgramAsync(), FreePorts.Block(2));
+        var (old, port) = (await ReleasedBuild.ProgramAsync(ReleasedBuild.First), FreePorts.Block(2));
         var url = $"http://127.0.0.1:{port}";
         string[] serve =
         [
@@ -54,14 +54,15 @@ public sealed class ReleasedBuildTests
         }
     }
 
-    [Fact]
+    [Theory]
     [Trait("Campaign", "long")]
-    public async Task Upgrade_rollback_and_finalization_pass_under_load()
+    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    public async Task Upgrade_rollback_and_finalization_pass_under_load(string commit)
     {
         using var directory = new TemporaryDirectory();
         using var run = KvorumProcess.Start(
-            "verify", "cluster", "--upgrade-from", await ReleasedBuild.ProgramAsync(), "--minutes", "1", "--rate", "20",
-            "--faults", "kill", "--out", directory.Path, "--port", $"{FreePorts.Block(20)}");
+            "verify", "cluster", "--upgrade-from", await ReleasedBuild.ProgramAsync(commit), "--minutes", "1",
+            "--rate", "20", "--faults", "kill", "--out", directory.Path, "--port", $"{FreePorts.Block(20)}");
 
         Assert.True(await run.WaitForExitAsync(TimeSpan.FromMinutes(10)) == 0, run.Output + run.Errors);
     }

@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json;
 using Kvorum.Cli.Serve;
 using Kvorum.Cli.Up;
@@ -7,14 +8,24 @@ using Kvorum.RocksDb;
 using Kvorum.Server;
 using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Logging.Abstractions;
+using static Kvorum.SystemTests.Released.ReleasedBuild;
 
 namespace Kvorum.SystemTests.Released;
 
-/// <summary>Data of the released build opens with the same content. That build gave every expected value.</summary>
+/// <summary>Data of a released build opens with the same content. That build gave every expected value.</summary>
 public sealed class ReleasedDataTests : IAsyncDisposable
 {
     private readonly TemporaryDirectory _directory = new();
     private readonly List<(KvorumNode Node, InProcessTransport Transport)> _running = [];
+
+    /// <summary>The release, the engine, the hash of the keys and their history, and the lease.</summary>
+    public static TheoryData<string, string, uint, long> Archives { get; } = new()
+    {
+        { First, "memory", 846675516u, 0x0c61a0a86fa1b86c },
+        { First, "rocksdb", 1534352291u, 0x3d80533f96d90fab },
+        { Second, "memory", 2152218656u, 0x0afd90df3896fd83 },
+        { Second, "rocksdb", 2049006476u, 0x7a6f17bbd7847fe5 },
+    };
 
     public async ValueTask DisposeAsync()
     {
@@ -23,11 +34,11 @@ public sealed class ReleasedDataTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData("memory", 846675516u, 0x0c61a0a86fa1b86c)]
-    [InlineData("rocksdb", 1534352291u, 0x3d80533f96d90fab)]
-    public async Task A_released_cluster_starts_with_its_keys_lease_and_history(string engine, uint hash, long lease)
+    [MemberData(nameof(Archives))]
+    public async Task A_released_cluster_starts_with_its_keys_lease_and_history(
+        string commit, string engine, uint hash, long lease)
     {
-        Extract(engine);
+        var data = Extract(commit, engine);
         KvorumNode[] nodes = [Open("n1", engine), Open("n2", engine), Open("n3", engine)];
         for (var i = 0; i < nodes.Length; i++)
         {
@@ -36,29 +47,32 @@ public sealed class ReleasedDataTests : IAsyncDisposable
 
         foreach (var node in nodes)
         {
-            await AssertContentAsync(node, hash, lease);
+            await AssertContentAsync(node, data, hash, lease);
             Assert.True(node.Status.MayVote, node.Status.NoVoteReason);
         }
 
-        // On RocksDB, n1 and n2 hold the hash that the released build computed, and n3 replays 2,800 entries.
-        var put = await nodes[2].ProposeAsync(new Put("new"u8.ToArray(), default), Wait.Usual, default);
-        Assert.Equal(ReleasedData.Revision + 1, put.Revision);
+        // On RocksDB, n1 and n2 hold the hash that the released build computed, and n3 replays its log.
+        var command = new Put("new"u8.ToArray(), default) { Identity = AuthIdentity.Trusted };
+        var put = await nodes[2].ProposeAsync(command, Wait.Usual, default);
+        Assert.Equal(data.Revision + 1, put.Revision);
         await Wait.UntilAsync("equal state hashes", Wait.Usual, () =>
             nodes.Select(node => node.Status).DistinctBy(s => (s.StateHashIndex, s.StateHash)).Count() == 1);
     }
 
     /// <summary>Without peers nothing is appended and nothing repaired: the hash is that of the files alone.</summary>
     [Theory]
-    [InlineData("memory", "n1", 6304ul, 0x815fe4f7877896a9ul)]
-    [InlineData("memory", "n2", 6304ul, 0x815fe4f7877896a9ul)]
-    [InlineData("memory", "n3", 6304ul, 0x815fe4f7877896a9ul)]
-    [InlineData("rocksdb", "n1", 9017ul, 0xa68e7d568206335eul)]
-    [InlineData("rocksdb", "n2", 9017ul, 0xa68e7d568206335eul)]
-    [InlineData("rocksdb", "n3", 6198ul, 0x3be90479d872df8aul)]
+    [InlineData(First, "memory", "n1", 6304ul, 0x815fe4f7877896a9ul)]
+    [InlineData(First, "memory", "n2", 6304ul, 0x815fe4f7877896a9ul)]
+    [InlineData(First, "memory", "n3", 6304ul, 0x815fe4f7877896a9ul)]
+    [InlineData(First, "rocksdb", "n1", 9017ul, 0xa68e7d568206335eul)]
+    [InlineData(First, "rocksdb", "n2", 9017ul, 0xa68e7d568206335eul)]
+    [InlineData(First, "rocksdb", "n3", 6198ul, 0x3be90479d872df8aul)]
+    [InlineData(Second, "rocksdb", "n1", 944ul, 0x8761f453f74290e1ul)]
+    [InlineData(Second, "rocksdb", "n2", 944ul, 0x8761f453f74290e1ul)]
     public async Task A_released_node_alone_recovers_the_released_state_hash(
-        string engine, string name, ulong index, ulong hash)
+        string commit, string engine, string name, ulong index, ulong hash)
     {
-        Extract(engine);
+        Extract(commit, engine);
         var node = Open(name, engine);
         await Wait.UntilAsync("recovery", Wait.Usual, () => node.Status.StateHashIndex >= index);
         Assert.Equal((index, hash), (node.Status.StateHashIndex, node.Status.StateHash));
@@ -66,13 +80,13 @@ public sealed class ReleasedDataTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData("memory", 846675516u, 0x0c61a0a86fa1b86c)]
-    [InlineData("rocksdb", 1534352291u, 0x3d80533f96d90fab)]
-    public async Task A_released_backup_restores_its_keys_lease_and_history(string engine, uint hash, long lease)
+    [MemberData(nameof(Archives))]
+    public async Task A_released_backup_restores_its_keys_lease_and_history(
+        string commit, string engine, uint hash, long lease)
     {
-        Extract(engine);
+        var data = Extract(commit, engine);
         EtcdImport.Run(Options("restored", engine), _directory.At("snapshot.db"));
-        await AssertContentAsync(Open("restored", engine), hash, lease);
+        await AssertContentAsync(Open("restored", engine), data, hash, lease);
     }
 
     [Fact]
@@ -98,7 +112,7 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         for (var step = 1; ; step++)
         {
             var root = Directory.CreateDirectory(_directory.At($"{step}")).FullName;
-            ReleasedData.Extract(from, root);
+            ReleasedData.First.Extract(from, root);
             Directory.Move($"{root}/n1", _directory.At($"killed-{step}"));
             string[] convert = ["engine", "convert", "--data-dir", _directory.At($"killed-{step}"), "--to", to];
             using var killed = KvorumProcess.Start(
@@ -119,10 +133,12 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         }
     }
 
-    private void Extract(string engine)
+    private ReleasedData Extract(string commit, string engine)
     {
         Assert.SkipWhen(engine == "rocksdb" && RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");
-        ReleasedData.Extract(engine, _directory.Path);
+        var data = commit == First ? ReleasedData.First : ReleasedData.Second;
+        data.Extract(engine, _directory.Path);
+        return data;
     }
 
     private ServerOptions Options(string name, string engine) => new ServeSettings
@@ -144,23 +160,32 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         return node;
     }
 
-    private async Task AssertContentAsync(KvorumNode node, uint hash, long lease)
+    private async Task AssertContentAsync(KvorumNode node, ReleasedData data, uint hash, long lease)
     {
         await Wait.UntilAsync("a leader", Wait.Usual, () => node.Status.Leader is not null);
         var everything = new RangeQuery(new byte[1], new byte[1]);
         var found = await node.ReadAsync(everything, Consistency.Linearizable, Wait.Usual, default);
         var listing = CommandFixture.Parse(await File.ReadAllTextAsync(_directory.At("all-keys.json")));
-        Assert.Equal(ReleasedData.KeyCount, found.Rows.Count);
+        Assert.Equal(data.KeyCount, found.Rows.Count);
         Assert.Equal(listing.GetProperty("kvs").EnumerateArray().Select(TextOf), found.Rows.Select(TextOf));
 
         var hashed = await node.HashAsync(new HashQuery(0), default);
         Assert.Equal(
-            (hash, ReleasedData.Revision, ReleasedData.CompactedRevision),
+            (hash, data.Revision, data.CompactedRevision),
             (hashed.Hash, hashed.Revision, hashed.CompactedRevision));
 
         Assert.Equal([lease], await node.LeasesAsync(Wait.Usual, default));
         var held = await node.FindLeaseAsync(lease, withKeys: true, Wait.Usual, default);
-        Assert.Equal("leased"u8.ToArray(), Assert.Single(held?.Keys ?? []));
+        Assert.Equal(Encoding.UTF8.GetBytes(data.LeasedKey), Assert.Single(held?.Keys ?? []));
+
+        Assert.Equal(data.Users.Length > 0, node.Auth.IsEnabled);
+        Assert.Equal(data.Users, node.Auth.Users.Select(user => user.Name));
+        Assert.All(node.Auth.Users, user =>
+        {
+            Assert.True(BCrypt.Net.BCrypt.Verify($"{user.Name}-password", user.PasswordHash));
+            Assert.True(user.Permits(KeyAccess.Read, "app/last"u8, default));
+            Assert.Equal(user.Name == "root", user.Permits(KeyAccess.Read, "list"u8, default));
+        });
     }
 
     private static string TextOf(KeyValue row) =>

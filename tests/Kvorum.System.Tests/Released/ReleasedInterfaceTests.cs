@@ -10,59 +10,65 @@ namespace Kvorum.SystemTests.Released;
 /// </summary>
 public sealed class ReleasedInterfaceTests
 {
-    private const string ListPath = "tests/Kvorum.System.Tests/Released/8ebd899/interface.txt";
-
-    private readonly (string Probe, string[] Names)[] _released =
-    [
-        .. Regex.Matches(
-                File.ReadAllText(Path.Combine(GeneratedPage.FindRoot(), ListPath)), @"(?m)^(\w.*)\n(?:(?: +(\S+))+\n)*")
-            .Select(entry => (entry.Groups[1].Value, entry.Groups[2].Captures.Select(name => name.Value).ToArray())),
-    ];
-
-    [Fact]
+    [Theory]
     [Trait("Campaign", "sample")]
-    public Task Commands_flags_routes_fields_metrics_and_codes_are_kept() =>
-        AssertKeptAsync(KvorumProcess.Binary, _ => true);
+    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    public Task Commands_flags_routes_fields_metrics_and_codes_are_kept(string commit) =>
+        AssertKeptAsync(commit, KvorumProcess.Binary, _ => true);
 
-    [Fact]
-    public void Every_released_flag_of_serve_is_also_a_variable_and_a_file_key() => Assert.All(
-        _released.Single(entry => entry.Probe == "kvorum serve --help").Names
+    [Theory]
+    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    public void Every_released_flag_of_serve_is_also_a_variable_and_a_file_key(string commit) => Assert.All(
+        Recorded(commit).Single(entry => entry.Probe == "kvorum serve --help").Names
             .Except(["exit=0", "-h", "--help", "--config-file=", "kvorum/serve"]).Select(flag => flag.Trim('-', '=')),
         key => Assert.Equal(
             $"KVORUM_{key.Replace('-', '_').ToUpperInvariant()}", ServeSettingsTable.Find(key)?.Variable));
 
-    [Fact]
+    [Theory]
     [Trait("Campaign", "sample")]
-    public async Task The_released_command_line_works_against_this_server() =>
-        await AssertKeptAsync(await ReleasedBuild.ProgramAsync(), probe => !Regex.IsMatch(probe, "--help|^kvorum sim"));
+    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    public async Task The_released_command_line_works_against_this_server(string commit) =>
+        await AssertKeptAsync(
+            commit, await ReleasedBuild.ProgramAsync(commit), probe => !Regex.IsMatch(probe, "--help|^kvorum sim"));
 
     /// <summary>KVORUM_REWRITE=1 records the names of a new probe.</summary>
-    [Fact]
+    [Theory]
     [Trait("Campaign", "long")]
-    public async Task The_list_is_what_the_released_program_returns()
+    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    public async Task The_list_is_what_the_released_program_returns(string commit)
     {
-        var program = await ReleasedBuild.ProgramAsync();
+        var program = await ReleasedBuild.ProgramAsync(commit);
         using var session = new InterfaceProbe(program, program);
         var entries = new List<string>();
-        foreach (var (probe, _) in _released)
+        foreach (var (probe, _) in Recorded(commit))
         {
             var names = string.Join(' ', (await session.RunAsync(probe)).Distinct());
             entries.Add($"{probe}\n{Regex.Replace(names.TrimEnd(), "(.{1,116})(?: |$)", "    $1\n")}");
         }
 
-        GeneratedPage.AssertCurrent(ListPath, "# begin\n", "# end\n", string.Concat(entries));
+        GeneratedPage.AssertCurrent(ListPath(commit), "# begin\n", "# end\n", string.Concat(entries));
     }
+
+    private static string ListPath(string commit) => $"tests/Kvorum.System.Tests/Released/{commit}/interface.txt";
+
+    private static (string Probe, string[] Names)[] Recorded(string commit) =>
+    [
+        .. Regex.Matches(
+                File.ReadAllText(Path.Combine(GeneratedPage.FindRoot(), ListPath(commit))),
+                @"(?m)^(\w.*)\n(?:(?: +(\S+))+\n)*")
+            .Select(entry => (entry.Groups[1].Value, entry.Groups[2].Captures.Select(name => name.Value).ToArray())),
+    ];
 
     /// <summary>A field that was null or empty has no recorded type.</summary>
     private static bool Covers(string found, string name) => found.StartsWith(name, StringComparison.Ordinal)
         && (found.Length == name.Length || found[name.Length] is ':' or '.' or '[');
 
-    private async Task AssertKeptAsync(string client, Func<string, bool> includes)
+    private static async Task AssertKeptAsync(string commit, string client, Func<string, bool> includes)
     {
         using var session = new InterfaceProbe(KvorumProcess.Binary, client);
         var missing = new List<string>();
-        Assert.NotEmpty(_released);
-        foreach (var (probe, names) in _released.Where(entry => includes(entry.Probe)))
+        Assert.NotEmpty(Recorded(commit));
+        foreach (var (probe, names) in Recorded(commit).Where(entry => includes(entry.Probe)))
         {
             Assert.NotEmpty(names);
             var found = (await session.RunAsync(probe)).ToHashSet();
