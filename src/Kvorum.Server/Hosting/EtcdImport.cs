@@ -84,7 +84,12 @@ public static class EtcdImport
         using var target = new RestoreTarget(options.DataPath, snapshotPath);
         using var content = new SnapshotContent(
             snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
-        var note = MemberNote.Initial(options, import.NameOf(content.Hash));
+        return Fill(target, options, content, MemberNote.Initial(options, import.NameOf(content.Hash)), import);
+    }
+
+    internal static EtcdImportResult Fill(
+        RestoreTarget target, ServerOptions options, SnapshotContent content, MemberNote note, EtcdImportOptions import)
+    {
         using var directory = InitialDirectory.Open(KvorumServer.NodeOptionsOf(options, note));
         using var loaded = content.Load(import.RevisionIncrease, import.IsCompacted);
         var auth = loaded.State.Auth;

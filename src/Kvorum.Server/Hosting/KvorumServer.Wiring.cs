@@ -33,6 +33,8 @@ public sealed partial class KvorumServer
         ServerOptions options, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
         options = OptionCheck.Resolve(options);
+        var restore = new EtcdRestore(options, loggers.CreateLogger<KvorumServer>());
+        options = await Task.Run(() => restore.Apply(cancel), cancel).ConfigureAwait(false);
         RestoreTarget.RefuseIncomplete(options.DataPath);
         DataPathCheck.BeforeStart(options, loggers.CreateLogger<KvorumServer>());
         WalDirectory.Check(options);

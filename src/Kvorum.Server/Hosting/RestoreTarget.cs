@@ -29,12 +29,13 @@ internal sealed class RestoreTarget : IDisposable
 
     /// <param name="path">A full path.</param>
     /// <param name="source">The snapshot, which may be in the directory.</param>
+    /// <param name="mayHoldOtherFiles">Only a node's files are in the way.</param>
     /// <exception cref="IOException">The directory holds other files, is in use, or cannot be written.</exception>
-    public RestoreTarget(string path, string source)
+    public RestoreTarget(string path, string source, bool mayHoldOtherFiles = false)
     {
         _path = Path.TrimEndingDirectorySeparator(path);
         _source = Path.GetFullPath(source);
-        RequireVacant();
+        RequireVacant(mayHoldOtherFiles);
         _created.AddRange(Subdirectories.Select(At).Where(directory => !Path.Exists(directory)));
         for (var missing = _path; missing is not null && !Path.Exists(missing);)
         {
@@ -143,7 +144,7 @@ internal sealed class RestoreTarget : IDisposable
             && (name.EndsWith(".tmp", StringComparison.Ordinal) || name.StartsWith("0000", StringComparison.Ordinal))),
     ];
 
-    private void RequireVacant()
+    private void RequireVacant(bool mayHoldOtherFiles)
     {
         if (Path.GetDirectoryName(_source) == At("snap") && Path.GetExtension(_source) == ".snap")
         {
@@ -154,7 +155,8 @@ internal sealed class RestoreTarget : IDisposable
 
         string[] directories = [.. Subdirectories.Select(At).Where(Directory.Exists)];
         string[] allowed = [_source, At(MarkerName), .. directories, .. IsIncomplete(_path) ? OwnPaths() : []];
-        if (directories.Prepend(_path).SelectMany(EntriesOf).Except(allowed).FirstOrDefault() is { } entry)
+        var top = EntriesOf(_path).Where(entry => !mayHoldOtherFiles || entry == At("identity"));
+        if (top.Concat(directories.SelectMany(EntriesOf)).Except(allowed).FirstOrDefault() is { } entry)
         {
             var found = DataPathCheck.HoldsNode(_path) ? "the data of a node"
                 : DataPathCheck.EtcdDatabaseIn(_path) is not null ? "the data of etcd"

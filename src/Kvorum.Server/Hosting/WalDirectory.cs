@@ -62,7 +62,8 @@ internal static class WalDirectory
                     + "mounted? If the data directory is meant to be new, move the old log away.");
             }
 
-            if (Directory.Exists(options.WalPath) && Directory.EnumerateFiles(options.WalPath, "*.wal").Any())
+            if (Directory.Exists(options.WalPath) && Directory.EnumerateFiles(options.WalPath, "*.wal").Any()
+                && !DataPathCheck.IsConverted(options.DataPath))
             {
                 throw Refusal($"{shown} holds a log of etcd. Use another directory, and see 'kvorum migrate'.");
             }

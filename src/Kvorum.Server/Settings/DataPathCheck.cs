@@ -7,6 +7,11 @@ internal static class DataPathCheck
 {
     public const string MemberFileName = "member.json";
 
+    public const string EtcdRestoreFileName = "etcd-restore";
+
+    /// <summary>Whether the node's data began with the restore in member/, which is outdated from then on.</summary>
+    public static bool IsConverted(string path) => File.Exists(Path.Combine(path, EtcdRestoreFileName));
+
     public static bool HoldsNode(string path) =>
         File.Exists(Path.Combine(path, MemberFileName)) || File.Exists(Path.Combine(path, "identity"));
 
@@ -26,6 +31,11 @@ internal static class DataPathCheck
     /// <summary>The database of etcd's data directory, or of its member/ or member/snap/; null for others.</summary>
     public static string? EtcdDatabaseIn(string path)
     {
+        if (IsConverted(path) && HoldsNode(path))
+        {
+            return null;
+        }
+
         // Only etcd's user may look into member/, so its name has to be enough.
         var member = Path.Combine(path, "member");
         if (Directory.Exists(member) && !HoldsNode(member))
@@ -49,7 +59,8 @@ internal static class DataPathCheck
             if (!holdsNode)
             {
                 throw new IOException(
-                    $"{shown} is a data directory of etcd; nothing was changed. Copy the running etcd with 'kvorum "
+                    $"{shown} is a data directory of etcd, and not a new restore with its log (see --wal-dir), so its "
+                    + "database may lack committed writes; nothing was changed. Copy the running etcd with 'kvorum "
                     + "migrate', or restore a snapshot of it with 'kvorum snapshot restore'. Or stop etcd, import its "
                     + "data into a new directory (the same file for every node), and start the node there:"
                     + $"{Environment.NewLine}  {ImportCommand(options, database)}");

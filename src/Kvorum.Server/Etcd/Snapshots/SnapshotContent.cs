@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Security.Cryptography;
 using Google.Protobuf;
 using Kvorum.Kv;
 using V3 = Kvorum.Protocol.Etcd;
@@ -102,15 +103,38 @@ internal sealed class SnapshotContent : IDisposable
     /// <exception cref="InvalidDataException">A row cannot be stored.</exception>
     public IEnumerable<(Revision At, V3.KeyValue Row)> Rows()
     {
-        var last = default(Revision);
+        var (last, compacted) = (default(Revision), CompactedRevision);
         foreach (var row in _file.Read("key"))
         {
             // The first write of an empty store makes revision 2.
             var at = RevisionOf(row.Key.Span);
             Require(at.Main >= 2 && at.CompareTo(last) > 0, $"a revision above {last.Main}", $"{at.Main}");
-            yield return (last = at, Read(row, at));
+            last = at;
+
+            // 'etcdutl snapshot restore --bump-revision' leaves an empty row, and compacts up to it.
+            if (!row.Value.IsEmpty || at.Main > compacted)
+            {
+                yield return (at, Read(row, at));
+            }
+
             Report(Math.Min(FileBytes + _file.BytesRead, _bytesTotal));
         }
+    }
+
+    /// <summary>SHA-256 of the data alone: it is the same for all members that were restored from one file.</summary>
+    /// <exception cref="InvalidDataException">A restore would reject the file.</exception>
+    public string HashData()
+    {
+        var (revision, compacted) = Fill(null, []);
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        hash.AppendData(System.Text.Encoding.ASCII.GetBytes($"{revision} {compacted}"));
+        foreach (var row in ((string[])["key", "lease", "auth", "authRoles", "authUsers"]).SelectMany(_file.Read))
+        {
+            hash.AppendData(row.Key.Span);
+            hash.AppendData(row.Value.Span);
+        }
+
+        return Convert.ToHexStringLower(hash.GetHashAndReset());
     }
 
     /// <summary>Reads all rows, leases, users and roles.</summary>
