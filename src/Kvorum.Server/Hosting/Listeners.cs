@@ -52,10 +52,13 @@ internal static class Listeners
             limits.MinResponseDataRate = null; // Set per request: in HTTP/2 one slow stream would end the others.
             budget.Configure(limits.Http2);
             Configure(limits.Http2, port);
-            places.Listen(kestrel, [.. urls, .. port.HttpUrls, .. port.MetricsUrls], (listen, url) =>
+            kestrel.ConfigureEndpointDefaults(listen =>
             {
                 listen.Protocols = HttpProtocols.Http1AndHttp2;
                 listen.Use(budget.Use);
+            });
+            places.Listen(kestrel, [.. urls, .. port.HttpUrls, .. port.MetricsUrls], (listen, url) =>
+            {
                 if (PortFilter.Of(url, port) is { } filter)
                 {
                     listen.Use(filter.Mark);
@@ -243,22 +246,39 @@ internal static class Listeners
                     place.Listen.IPEndPoint is { } bound ? new($"{place.Url.Scheme}://{bound}") : place.Url),
         ];
 
-        public void Listen(KestrelServerOptions kestrel, IReadOnlyList<Uri> urls, Action<ListenOptions, Uri> serve)
+        /// <summary>Binds each address once. It serves its first URL with TLS and its first without.</summary>
+        public void Listen(
+            KestrelServerOptions kestrel, IReadOnlyList<Uri> urls, Action<IConnectionBuilder, Uri> serve)
         {
-            foreach (var url in urls)
+            var addresses = urls.SelectMany(url => EndpointsOf(url).Select(endpoint => (Url: url, Endpoint: endpoint)))
+                .GroupBy(place => place.Endpoint is IPEndPoint { Port: 0 } ? new object() : $"{place.Endpoint}");
+            foreach (var address in addresses)
             {
-                IEnumerable<EndPoint> endpoints =
-                    SocketUrl.IsUnix(url) ? [new UnixDomainSocketEndPoint(SocketUrl.PathOf(url))] : Resolve(url);
-                foreach (var endpoint in endpoints)
+                kestrel.Listen(address.First().Endpoint, listen =>
                 {
-                    kestrel.Listen(endpoint, listen =>
+                    _all.AddRange(address.Select(place => (listen, place.Url)));
+                    var schemes = address.Select(place => place.Url).DistinctBy(SocketUrl.IsSecure);
+                    if (schemes.OrderBy(SocketUrl.IsSecure).ToArray() is [var plain, var secure])
                     {
-                        serve(listen, url);
-                        _all.Add((listen, url));
-                    });
-                }
+                        listen.Use(next => SchemeSniffer.Choose(Branch(plain, next), Branch(secure, next)));
+                    }
+                    else
+                    {
+                        serve(listen, address.First().Url);
+                    }
+                });
+            }
+
+            ConnectionDelegate Branch(Uri url, ConnectionDelegate next)
+            {
+                var branch = new ConnectionBuilder(kestrel.ApplicationServices);
+                serve(branch, url);
+                return branch.Use(_ => next).Build();
             }
         }
+
+        private static IEnumerable<EndPoint> EndpointsOf(Uri url) =>
+            SocketUrl.IsUnix(url) ? [new UnixDomainSocketEndPoint(SocketUrl.PathOf(url))] : Resolve(url);
     }
 
     /// <summary>The embedding program owns signals and the end of the process.</summary>

@@ -1,0 +1,36 @@
+using Microsoft.AspNetCore.Connections;
+
+namespace Kvorum.Server.OnePort;
+
+/// <summary>Serves a port that is listed with and without TLS, by the first byte of each connection.</summary>
+internal static class SchemeSniffer
+{
+    /// <summary>The content type of a handshake record (RFC 8446 §5.1). No plaintext protocol here begins so.</summary>
+    private const byte Handshake = 22;
+
+    public static ConnectionDelegate Choose(ConnectionDelegate plain, ConnectionDelegate secure) => async connection =>
+    {
+        if (await PeekAsync(connection).ConfigureAwait(false) is { } first)
+        {
+            await (first == Handshake ? secure : plain)(connection).ConfigureAwait(false);
+        }
+    };
+
+    /// <returns>Null if the connection ends or stays silent.</returns>
+    private static async Task<byte?> PeekAsync(ConnectionContext connection)
+    {
+        var input = connection.Transport.Input;
+        using var timeout = new CancellationTokenSource(ServerLimits.RequestHeadersTimeout);
+        try
+        {
+            var received = (await input.ReadAsync(timeout.Token).ConfigureAwait(false)).Buffer;
+            byte? first = new System.Buffers.SequenceReader<byte>(received).TryPeek(out var value) ? value : null;
+            input.AdvanceTo(received.Start);
+            return first;
+        }
+        catch (Exception error) when (error is OperationCanceledException or IOException)
+        {
+            return null;
+        }
+    }
+}
