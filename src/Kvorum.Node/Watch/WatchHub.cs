@@ -188,6 +188,7 @@ internal sealed class WatchHub
             Next = options.StartRevision > 0
                 ? options.StartRevision
                 : applied + 1,
+            Taken = options.StartRevision > 0 ? 0 : applied,
         };
         lock (_lock)
         {
@@ -325,8 +326,7 @@ internal sealed class WatchHub
         }
 
         watcher.Queued = null;
-        return new WatchProgress(
-            _matchedRevision, IsCurrent: true, 0);
+        return new WatchProgress(Math.Max(_matchedRevision, watcher.Taken), IsCurrent: true, 0);
     }
 
     /// <summary>
@@ -451,6 +451,7 @@ internal sealed class WatchHub
     {
         var first = watcher.Queued is { Count: > 0 } queued ? queued.Peek().Revision : _matchedRevision + 1;
         watcher.Next = Math.Max(watcher.Next, first);
+        watcher.Taken = Math.Max(watcher.Taken, first - 1);
         DropQueue(watcher);
         watcher.IsSynced = false;
         _index.Remove(watcher);

@@ -33,7 +33,7 @@ public sealed class Watcher : IDisposable
     internal long Next { get; set; }
 
     /// <summary>
-    /// Every event up to this revision was handed over when the watcher last looked for them itself.
+    /// Every event up to this revision was handed over when the watcher last fell behind or looked for them itself.
     /// </summary>
     internal long Taken { get; set; }
 

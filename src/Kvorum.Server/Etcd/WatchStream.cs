@@ -49,6 +49,10 @@ internal sealed class WatchStream : IDisposable
     private int _lagging;
     private long _unflushedBytes;
     private bool _isProgressAsked;
+
+    /// <summary>Clients apply the stream's progress to every watcher, so it is never below what one was told.</summary>
+    private long _toldRevision;
+
     private ITimer? _ticker;
     private ITimer? _progressRetry;
     private TimeSpan _progressDelay;
@@ -388,6 +392,7 @@ internal sealed class WatchStream : IDisposable
         }
 
         watcher.Revision = Math.Max(watcher.Revision, told[^1].Kv.ModRevision);
+        _toldRevision = Math.Max(_toldRevision, watcher.Revision);
         watcher.ToldAt = _node.Context.Time.GetTimestamp();
         _unflushedBytes += bytes;
         AddResponses(watcher, told);
@@ -535,7 +540,7 @@ internal sealed class WatchStream : IDisposable
         foreach (var watcher in _watchers.Values)
         {
             var current = watcher.Watcher.CurrentRevision;
-            if (watcher.StartsAfter(current))
+            if (watcher.StartsAfter(current) || current < _toldRevision)
             {
                 RetryProgress();
                 return;
@@ -568,11 +573,9 @@ internal sealed class WatchStream : IDisposable
                 && !watcher.StartsAfter(watcher.Watcher.CurrentRevision))
             {
                 watcher.ToldAt = time.GetTimestamp();
-                _responses.Add(new V3.WatchResponse
-                {
-                    Header = _node.Header(watcher.Watcher.CurrentRevision),
-                    WatchId = watcher.Id,
-                });
+                watcher.Revision = Math.Max(watcher.Revision, watcher.Watcher.CurrentRevision);
+                _toldRevision = Math.Max(_toldRevision, watcher.Revision);
+                _responses.Add(Begin(watcher));
             }
         }
     }
