@@ -59,13 +59,15 @@ internal static class CommandLine
         }
 
         args = Serve.EtcdCommandLine.Translate(args, isNamedEtcd, Environment.GetEnvironmentVariable);
+        var isJson = Serve.JsonFailure.IsWanted(args, Environment.GetEnvironmentVariable);
+        Action<string> report = isJson ? message => Serve.JsonFailure.Write(message, []) : Report;
         var root = Root();
         ShowExamplesInHelp(root);
         // Values may start with '@': no response files. Nothing asked for is a question what there is.
         var parsed = root.Parse(args.Length == 0 ? ["--help"] : args, new ParserConfiguration { ResponseFileTokenReplacer = null });
         if (parsed.Errors.Count > 0 && parsed.Action is not HelpAction and not HelpWithExamples)
         {
-            return ReportUsage(parsed);
+            return ReportUsage(parsed, report);
         }
 
         // The commands watch signals themselves: serve and up need longer than a fixed time to stop well.
@@ -76,30 +78,30 @@ internal static class CommandLine
         }
         catch (UsageException e)
         {
-            Report(e.Message);
+            report(e.Message);
             return ExitCode.Usage;
         }
         catch (CommandFailedException e)
         {
-            Report(e.Message);
+            report(e.Message);
             return e.Code;
         }
         catch (KvorumClientException e)
         {
             var unavailable = e is KvorumUnavailableException ? "Unavailable. " : "";
-            Report(unavailable + ErrorText.Of(e));
+            report(unavailable + ErrorText.Of(e));
             return ExitCode.Of(e);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            Report($"I/O error: {e.Message}");
+            report($"I/O error: {e.Message}");
             return ExitCode.Failed;
         }
 #pragma warning disable CA1031 // The outermost edge: whatever comes here is a bug, and has a code of its own.
         catch (Exception e)
 #pragma warning restore CA1031
         {
-            await Console.Error.WriteLineAsync($"kvorum: internal error, please report it: {e}").ConfigureAwait(false);
+            report($"kvorum: internal error, please report it: {e}");
             return ExitCode.Broken;
         }
     }
@@ -134,15 +136,15 @@ internal static class CommandLine
         }
     }
 
-    private static int ReportUsage(ParseResult parsed)
+    private static int ReportUsage(ParseResult parsed, Action<string> report)
     {
         foreach (var message in UsageErrors.Of(parsed))
         {
-            Report(message);
+            report(message);
         }
 
         var path = Help.PathOf(parsed.CommandResult.Command);
-        Console.Error.WriteLine($"Try '{path} --help'.");
+        report($"Try '{path} --help'.");
         return ExitCode.Usage;
     }
 

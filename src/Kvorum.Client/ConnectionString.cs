@@ -1,6 +1,6 @@
 using System.Data.Common;
-using System.Globalization;
 using System.Net.Security;
+using Kvorum.Protocol.Units;
 
 namespace Kvorum.Client;
 
@@ -125,22 +125,18 @@ internal sealed class ConnectionString
             return null;
         }
 
-        var seconds = text.ToLowerInvariant() switch
+        try
         {
-            [.. var number, 'm', 's'] => Number(number) / 1000,
-            [.. var number, 's'] => Number(number),
-            [.. var number, 'm'] => Number(number) * 60,
-            _ when text.Count(':'.Equals) == 2 && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time) =>
-                time.TotalSeconds,
-            var number => Number(number),
-        };
-        return seconds >= min.TotalSeconds && seconds <= DurationSecondsMax
-            ? TimeSpan.FromSeconds(seconds)
-            : throw new ArgumentException(
-                $"{key}: expected {min.TotalMilliseconds} ms to 24 hours, such as 1500ms, 5s or 00:00:05, "
-                + $"found '{text}'.");
-
-        static double Number(string text) =>
-            double.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var value) ? value : double.NaN;
+            const decimal Max = (decimal)DurationSecondsMax * Quantity.Second;
+            return Quantity.Milliseconds(text, Quantity.Second, Max) is { } read and <= Max
+                && read >= (decimal)min.TotalMilliseconds
+                    ? TimeSpan.FromMilliseconds((double)read)
+                    : throw new FormatException(
+                        $"{min.TotalMilliseconds} ms to 24 hours, such as 1500ms, 5s or 00:00:05");
+        }
+        catch (FormatException e)
+        {
+            throw new ArgumentException($"{key}: expected {e.Message}, found '{text}'.", e);
+        }
     }
 }

@@ -119,9 +119,10 @@ internal sealed class BenchOptions
         return new BenchSettings(
             operation,
             Numbers("--clients", parsed.GetRequiredValue(_clients), BenchSettings.ClientsMax),
-            TimeSpan.FromSeconds(Number("--seconds", parsed.GetRequiredValue(_seconds), BenchSettings.SecondsMax)),
+            TimeSpan.FromSeconds(
+                Number("--seconds", parsed.GetRequiredValue(_seconds), BenchSettings.SecondsMax, Amount.Seconds)),
             keys,
-            Number("--value-size", parsed.GetRequiredValue(_valueBytes), BenchSettings.ValueBytesMax))
+            Number("--value-size", parsed.GetRequiredValue(_valueBytes), BenchSettings.ValueBytesMax, Amount.Bytes))
         {
             Total = operation is LoadOperation.Fill ? keys : total,
             IsFilled = parsed.GetValue(_isFilled),
@@ -171,11 +172,11 @@ internal sealed class BenchOptions
     private static int[] Numbers(string flag, string text, int max) =>
         [.. text.Split(',').Select(part => Number(flag, part.Trim(), max))];
 
-    private static int Number(string flag, string text, int max)
+    private static int Number(string flag, string text, int max, Func<string, long, long, long>? read = null)
     {
         try
         {
-            return (int)SettingText.Count(text, 1, max);
+            return (int)(read ?? Amount.Count)(text, 1, max);
         }
         catch (FormatException e)
         {

@@ -20,7 +20,5 @@ internal static class OptionText
 
     /// <summary>Requires a unit: a bare number means seconds in etcdctl and milliseconds in etcd's settings.</summary>
     public static TimeSpan Duration(string name, string text, long millisecondsMin, long millisecondsMax) =>
-        Read(name, text, _ => text is not ("" or "0") && text.All(char.IsAsciiDigit)
-            ? throw new FormatException($"a time with its unit, such as {text}s or {text}ms")
-            : SettingText.Duration(text, millisecondsMin, millisecondsMax));
+        Read(name, text, _ => Amount.Duration(text, millisecondsMin, millisecondsMax, needsUnit: true));
 }

@@ -72,7 +72,7 @@ internal static class LeaseCommand
 
     private static Command Grant()
     {
-        var ttl = Numbers.Argument("TTL", 1, Kv.LeaseGrant.TtlSecondsMax);
+        var ttl = Numbers.Argument("TTL", 1, Kv.LeaseGrant.TtlSecondsMax, Serve.Amount.Seconds);
         ttl.Description = "Time to live in seconds; the cluster may raise it to its minimum.";
         return new Command("grant", "Create a lease and print its id, for 'kvorum put --lease'.") { ttl }.WithClient(
             (parsed, cluster, cancel) => GrantAsync(cluster, parsed.GetRequiredValue(ttl), parsed.Format(), cancel));

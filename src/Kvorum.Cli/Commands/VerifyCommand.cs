@@ -136,7 +136,7 @@ internal static class VerifyCommand
 
         command.SetAction((parsed, _) => Interruption.RunAsync(stop =>
         {
-            var time = TimeSpan.FromSeconds(SimOptions.Number(parsed, seconds, 86_400) ?? 60);
+            var time = TimeSpan.FromSeconds(SimOptions.Number(parsed, seconds, 86_400, Serve.Amount.Seconds) ?? 60);
             var run = new ShrinkRun(
                 options.Seed(parsed), options.Workers(parsed), time,
                 PathArgument.Read("--scenarios", parsed.GetValue(scenarios)), parsed.GetValue(forMuseum));

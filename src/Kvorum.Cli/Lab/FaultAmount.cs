@@ -29,7 +29,8 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
         });
 
     public static readonly FaultAmount BytesPerSecond = new(
-        "BYTES", "Per second, such as 64KiB.", text => SettingText.Bytes(text, BytesPerSecondMin, BytesPerSecondMax));
+        "BYTES", "Per second, such as 64KiB.",
+        text => Amount.Bytes(text is [.. var size, '/', 's'] ? size : text, BytesPerSecondMin, BytesPerSecondMax));
 
     public static readonly FaultAmount Factor = new(
         "FACTOR", "0.5 is half speed; 2 is double speed.",
@@ -42,7 +43,7 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
 
     /// <summary>May be left out: one.</summary>
     public static readonly FaultAmount Count = new(
-        "COUNT", "Number of messages. [default: 1]", text => SettingText.Count(text, 1, 1000))
+        "COUNT", "Number of messages. [default: 1]", text => Amount.Count(text, 1, 1000))
     {
         Usual = "1",
     };

@@ -17,6 +17,9 @@ internal static partial class Log
     [LoggerMessage(3004, LogLevel.Error, "Shutdown timed out after {Seconds} s; exiting")]
     public static partial void StopTimedOut(this ILogger log, double seconds);
 
+    [LoggerMessage(3070, LogLevel.Critical, "{Reason}")]
+    public static partial void Failed(this ILogger log, string reason);
+
     [LoggerMessage(3020, LogLevel.Warning, "Cannot notify systemd at {Socket}: {Reason}")]
     public static partial void NotifyFailed(this ILogger log, string socket, string reason);
 

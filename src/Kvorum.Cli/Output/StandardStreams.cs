@@ -12,6 +12,9 @@ internal static partial class StandardStreams
     /// <summary>POLLIN.</summary>
     private const short Readable = 0x01;
 
+    /// <summary>POLLOUT.</summary>
+    private const short Writable = 0x04;
+
     /// <summary>POLLERR, POLLHUP and POLLNVAL.</summary>
     private const short Broken = 0x08 | 0x10 | 0x20;
 
@@ -40,10 +43,41 @@ internal static partial class StandardStreams
         return wasPressed;
     }
 
-    private static short Poll(int file, short wanted)
+    /// <summary>Writes to stdout or stderr. The console's streams first send escape codes to a terminal.</summary>
+    /// <exception cref="IOException">The reader is gone, or the file is full.</exception>
+    public static void Write(bool isError, ReadOnlySpan<byte> bytes)
+    {
+        const int Interrupted = 4;
+        if (OperatingSystem.IsWindows())
+        {
+            using var stream = isError ? Console.OpenStandardError() : Console.OpenStandardOutput();
+            stream.Write(bytes);
+            return;
+        }
+
+        var (file, wouldBlock) = (isError ? Error : Output, OperatingSystem.IsLinux() ? 11 : 35);
+        while (!bytes.IsEmpty)
+        {
+            var written = Write(file, bytes, (nuint)bytes.Length);
+            if (written >= 0)
+            {
+                bytes = bytes[(int)written..];
+            }
+            else if (Marshal.GetLastPInvokeError() is var error && (error == Interrupted || error == wouldBlock))
+            {
+                Poll(file, Writable, Timeout.Infinite);
+            }
+            else
+            {
+                throw new IOException(Marshal.GetPInvokeErrorMessage(error));
+            }
+        }
+    }
+
+    private static short Poll(int file, short wanted, int timeoutMilliseconds = 0)
     {
         var state = new PollState { File = file, Wanted = wanted };
-        return !OperatingSystem.IsWindows() && Poll(ref state, 1, timeoutMilliseconds: 0) > 0 ? state.Found : default;
+        return !OperatingSystem.IsWindows() && Poll(ref state, 1, timeoutMilliseconds) > 0 ? state.Found : default;
     }
 
     [LibraryImport("libc", EntryPoint = "poll")]
@@ -53,6 +87,10 @@ internal static partial class StandardStreams
     [LibraryImport("libc", EntryPoint = "read")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static partial nint Read(int file, Span<byte> buffer, nuint count);
+
+    [LibraryImport("libc", EntryPoint = "write", SetLastError = true)]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial nint Write(int file, ReadOnlySpan<byte> buffer, nuint count);
 
     [LibraryImport("libc", EntryPoint = "tcgetpgrp")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Text;
+using System.Text.Encodings.Web;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
 
@@ -73,12 +74,15 @@ internal sealed class ConsoleLoggerFactory : ILoggerFactory
         _writer.Join(TimeSpan.FromSeconds(1));
     }
 
+    private string DroppedLine(long count) => new ConsoleLogger(this, "Kvorum.Cli")
+        .Format(LogLevel.Warning, default, $"({count} log lines dropped: the reader is too slow)", null);
+
     private void WriteLoop()
     {
         foreach (var line in _queue.GetConsumingEnumerable())
         {
             var dropped = Interlocked.Exchange(ref _dropped, 0);
-            var text = dropped == 0 ? $"{line}\n" : $"({dropped} log lines dropped: the reader is too slow)\n{line}\n";
+            var text = dropped == 0 ? $"{line}\n" : $"{DroppedLine(dropped)}\n{line}\n";
             foreach (var write in _outputs)
             {
                 try
@@ -115,13 +119,17 @@ internal sealed class ConsoleLogger(ConsoleLoggerFactory factory, string categor
     {
         if (IsEnabled(logLevel))
         {
-            var message = formatter(state, exception);
-            var time = DateTime.UtcNow.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
-            factory.Write(factory.Format == LogFormat.Json
-                ? Json(time, logLevel, eventId, message, exception)
-                : Text(time, logLevel, eventId, message, exception));
+            factory.Write(Format(logLevel, eventId, formatter(state, exception), exception));
         }
     }
+
+    public string Format(LogLevel level, EventId id, string message, Exception? exception) =>
+        factory.Format == LogFormat.Json
+            ? Json(DateTime.UtcNow, level, id, message, exception)
+            : Text(DateTime.UtcNow, level, id, message, exception);
+
+    private static string TextOf(DateTime time, string fraction = "fff") =>
+        time.ToString($"yyyy-MM-dd'T'HH:mm:ss.{fraction}'Z'", CultureInfo.InvariantCulture);
 
     private static string NameOf(LogLevel level) => level switch
     {
@@ -133,20 +141,27 @@ internal sealed class ConsoleLogger(ConsoleLoggerFactory factory, string categor
         _ => "critical",
     };
 
-    private string Text(string time, LogLevel level, EventId id, string message, Exception? exception)
+    private string Text(DateTime time, LogLevel level, EventId id, string message, Exception? exception)
     {
-        var line = $"{time} {NameOf(level),-5} {category}[{id.Id}] {message}";
+        var line = $"{TextOf(time)} {NameOf(level),-5} {category}[{id.Id}] {message}";
         return exception is null ? line : $"{line}{Environment.NewLine}{exception}";
     }
 
-    private string Json(string time, LogLevel level, EventId id, string message, Exception? exception)
+    private string Json(DateTime time, LogLevel level, EventId id, string message, Exception? exception)
     {
         using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer))
+        using (var json = new Utf8JsonWriter(buffer, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
         {
             json.WriteStartObject();
-            json.WriteString("time", time);
             json.WriteString("level", NameOf(level));
+
+            // etcd's names, for the collectors that were set up for it.
+            json.WriteString("ts", TextOf(time, "ffffff"));
+            json.WriteString("logger", category);
+            json.WriteString("caller", $"{category}:{id.Id}");
+            json.WriteString("msg", message);
+
+            json.WriteString("time", TextOf(time));
             json.WriteString("category", category);
             json.WriteNumber("event", id.Id);
             json.WriteString("message", message);

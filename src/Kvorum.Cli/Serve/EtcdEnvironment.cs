@@ -30,7 +30,8 @@ internal static class EtcdEnvironment
 
         if (given.Remove(ServeSettingsTable.ConfigFile, out var file) && !hasOwnFile)
         {
-            SettingsFile.Read(PathArgument.Read("ETCD_CONFIG_FILE", file.Text), given, errors);
+            var path = PathArgument.Read("ETCD_CONFIG_FILE", file.Text);
+            new SettingsFile(path, isOfEtcd: true, warnings, errors).ReadInto(given);
         }
 
         // One line for all: Kubernetes defines many such variables for a service named etcd.

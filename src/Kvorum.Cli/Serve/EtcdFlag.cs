@@ -61,6 +61,10 @@ internal sealed record EtcdFlag(string Name, string Key, string? ValueName, Etcd
                 return;
             }
         }
+        catch (FormatException) when (value.IsFromEtcdFile && Row.Treatment is Treatment.Ignored)
+        {
+            // The warning below is enough.
+        }
         catch (FormatException e)
         {
             errors.Add($"--{Name}: expected {e.Message}, found {SettingText.Shown(value.Text)} ({value.Source})");
@@ -81,8 +85,8 @@ internal sealed record EtcdFlag(string Name, string Key, string? ValueName, Etcd
     private string Canonical(string text) => ValueName switch
     {
         null => SettingText.Boolean(text) ? "true" : "false",
-        "N" => $"{SettingText.Count(text, 0, long.MaxValue)}",
-        "TIME" => $"{SettingText.GoDuration(text, TimeSpan.Zero)}",
+        "N" => $"{Amount.Count(text, 0, long.MaxValue)}",
+        "TIME" => $"{Amount.GoDuration(text, TimeSpan.Zero)}",
         _ when Name == "feature-gates" && !SettingText.Words(text).All(IsFeatureGate) =>
             throw new FormatException($"NAME=true or NAME=false for {string.Join(", ", FeatureGates)}"),
         _ => text,

@@ -5,6 +5,11 @@ namespace Kvorum.Cli.Serve;
 /// <summary>Every flag of etcd 3.4 to 3.6. SettingsPageTests writes docs/etcd-flags.md from it.</summary>
 internal static class EtcdFlagTable
 {
+    public static EtcdFlagRow Obsolete { get; } = new(
+        Refused, "cluster-active-size=TEXT cluster-remove-delay=TEXT cluster-sync-interval=TEXT config=TEXT force "
+        + "max-result-buffer=TEXT max-retry-attempts=TEXT peer-heartbeat-interval=TEXT peer-election-timeout=TEXT "
+        + "retry-interval=TEXT snapshot v vv", "Obsolete, and ignored by etcd: remove it.");
+
     public static IReadOnlyList<EtcdFlagRow> Rows { get; } = [.. HonoredRows(), .. IgnoredRows(), .. RefusedRows()];
 
     public static IReadOnlyList<EtcdFlag> All { get; } = [.. Rows.SelectMany(row => row.Expand())];
@@ -92,8 +97,6 @@ internal static class EtcdFlagTable
         { Unless = "true" },
         new(Refused, "[experimental-]peer-skip-client-san-verification",
             "A peer's source address is never checked; use --peer-cert-allowed-hostname.") { Unless = "true" },
-        new(Refused, "cluster-active-size=TEXT cluster-remove-delay=TEXT cluster-sync-interval=TEXT config=TEXT force "
-            + "max-result-buffer=TEXT max-retry-attempts=TEXT peer-heartbeat-interval=TEXT peer-election-timeout=TEXT "
-            + "retry-interval=TEXT snapshot v vv", "Obsolete, and ignored by etcd: remove it."),
+        Obsolete,
     ];
 }

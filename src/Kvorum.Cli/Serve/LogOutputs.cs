@@ -23,22 +23,21 @@ internal static class LogOutputs
     /// <exception cref="UsageException">A file cannot be written.</exception>
     public static Action<byte[]> Open(string output)
     {
-        if (output is StandardError or StandardOutput)
-        {
-            var stream = output is StandardError ? Console.OpenStandardError() : Console.OpenStandardOutput();
-            return bytes => stream.Write(bytes);
-        }
-
         try
         {
-            Append(output, []);
-            return bytes => Append(output, bytes);
+            var write = WriterOf(output);
+            write([]);
+            return write;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new UsageException($"--log-outputs: cannot write {TypedText.Quote(output)}: {e.Message}");
         }
     }
+
+    public static Action<byte[]> WriterOf(string output) => output is StandardError or StandardOutput
+        ? bytes => StandardStreams.Write(isError: output is StandardError, bytes)
+        : bytes => Append(output, bytes);
 
     /// <summary>Opens the file for each line, so that it may be renamed or truncated at any time.</summary>
     private static void Append(string path, byte[] bytes)

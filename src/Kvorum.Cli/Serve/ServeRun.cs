@@ -17,6 +17,20 @@ internal static class ServeRun
     public static async Task<int> RunAsync(
         ServeSettings settings, IReadOnlyCollection<string> warnings, bool exitWhenStdinCloses)
     {
+        try
+        {
+            return await ServeAsync(settings, warnings, exitWhenStdinCloses).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is UsageException or CommandFailedException && settings.LogFormat is LogFormat.Json)
+        {
+            JsonFailure.Write(e.Message, settings.LogOutputs);
+            return (e as CommandFailedException)?.Code ?? ExitCode.Usage;
+        }
+    }
+
+    private static async Task<int> ServeAsync(
+        ServeSettings settings, IReadOnlyCollection<string> warnings, bool exitWhenStdinCloses)
+    {
         var stop = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var terminate = OnSignal(PosixSignal.SIGTERM, "SIGTERM", stop);
         using var interrupt = OnSignal(PosixSignal.SIGINT, "SIGINT", stop);
@@ -51,12 +65,14 @@ internal static class ServeRun
         systemd.ReportStopping();
         if (first == server.Stopped)
         {
-            return await StoppedByItselfAsync(server, settings, loggers).ConfigureAwait(false);
+            throw await StoppedByItselfAsync(server, settings, log).ConfigureAwait(false);
         }
 
         if (first == server.Removed)
         {
-            return await RemovedAsync(server, loggers).ConfigureAwait(false);
+            await StopAsync(server, log).ConfigureAwait(false);
+            throw new CommandFailedException(
+                ExitCode.Failed, $"kvorum serve: {await server.Removed.ConfigureAwait(false)}");
         }
 
         log.Stopping(await stop.Task.ConfigureAwait(false));
@@ -102,17 +118,8 @@ internal static class ServeRun
         }
     }
 
-    private static async Task<int> RemovedAsync(KvorumServer server, ConsoleLoggerFactory loggers)
-    {
-        await StopAsync(server, loggers.CreateLogger("Kvorum.Cli")).ConfigureAwait(false);
-        loggers.Dispose();
-        await Console.Error.WriteLineAsync($"kvorum serve: {await server.Removed.ConfigureAwait(false)}")
-            .ConfigureAwait(false);
-        return ExitCode.Failed;
-    }
-
-    private static async Task<int> StoppedByItselfAsync(
-        KvorumServer server, ServeSettings settings, ConsoleLoggerFactory loggers)
+    private static async Task<CommandFailedException> StoppedByItselfAsync(
+        KvorumServer server, ServeSettings settings, ILogger log)
     {
         string reason;
         try
@@ -127,13 +134,9 @@ internal static class ServeRun
             reason = e.Message;
         }
 
-        var log = loggers.CreateLogger("Kvorum.Cli");
         log.StoppedByItself(settings.Name, reason);
         await StopAsync(server, log).ConfigureAwait(false);
-        loggers.Dispose();
-        await Console.Error.WriteLineAsync($"kvorum serve: node {settings.Name} stopped on a fatal error: {reason}")
-            .ConfigureAwait(false);
-        return ExitCode.Broken;
+        return new(ExitCode.Broken, $"kvorum serve: node {settings.Name} stopped on a fatal error: {reason}");
     }
 
     private static async Task StopAsync(KvorumServer server, ILogger log)

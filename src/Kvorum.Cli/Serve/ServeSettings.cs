@@ -163,12 +163,13 @@ internal sealed record ServeSettings
     public ServeSettings WithPeerTls(Func<TlsFiles, TlsFiles> change) => this with { PeerTls = change(PeerTls) };
 
     /// <summary>
-    /// etcd serves plaintext on any address, and has other defaults for its peer URL and its data directory. That
+    /// etcd serves plaintext on any address, and has other defaults for its log, peer URL and data directory. That
     /// directory is used if it exists, so that etcd's data is noticed.
     /// </summary>
-    public ServeSettings WithEtcdDefaults(bool isInsecureGiven) => this with
+    public ServeSettings WithEtcdDefaults(Func<string, bool> isGiven) => this with
     {
-        AllowInsecure = AllowInsecure || !isInsecureGiven,
+        AllowInsecure = AllowInsecure || !isGiven("allow-insecure"),
+        LogFormat = isGiven("log-format") ? LogFormat : LogFormat.Json,
         DataDir = DataDir
             ?? (Directory.Exists($"{Name}.etcd") && !DataPathCheck.HoldsNode(DefaultDataDir) ? $"{Name}.etcd" : null),
         InitialAdvertisePeerUrls = InitialAdvertisePeerUrls
@@ -303,8 +304,8 @@ internal sealed record ServeSettings
         try
         {
             var (age, revisions) = AutoCompactionMode is CompactionMode.Periodic
-                ? (SettingText.Retention(AutoCompactionRetention), 0)
-                : (TimeSpan.Zero, SettingText.Count(AutoCompactionRetention, 0, long.MaxValue));
+                ? (Amount.Retention(AutoCompactionRetention), 0)
+                : (TimeSpan.Zero, Amount.Count(AutoCompactionRetention, 0, long.MaxValue));
             return (age > TimeSpan.Zero ? age : null, revisions > 0 ? revisions : null);
         }
         catch (FormatException e)

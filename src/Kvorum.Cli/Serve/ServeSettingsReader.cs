@@ -5,7 +5,11 @@ namespace Kvorum.Cli.Serve;
 /// <summary>Where the text of a setting came from; a later one wins.</summary>
 /// <param name="Text">As given.</param>
 /// <param name="Source">For messages, such as "from environment KVORUM_NAME".</param>
-internal sealed record GivenSetting(string Text, string Source);
+internal sealed record GivenSetting(string Text, string Source)
+{
+    /// <summary>From a file that was written for etcd, which starts with numbers that Kvorum would refuse.</summary>
+    public bool IsFromEtcdFile { get; init; }
+}
 
 /// <summary>
 /// Merges defaults &lt; ETCD_* &lt; file &lt; environment &lt; flags, and names every wrong value with its source.
@@ -38,7 +42,7 @@ internal static class ServeSettingsReader
         var inFile = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
         if (file is not null && !(isEtcd && file.Length == 0))
         {
-            SettingsFile.Read(PathArgument.Read("--config-file", file), inFile, errors);
+            new SettingsFile(PathArgument.Read("--config-file", file), isEtcd, warnings, errors).ReadInto(inFile);
         }
 
         ReadEnvironment(environment, given, warnings);
@@ -61,6 +65,7 @@ internal static class ServeSettingsReader
             EtcdEnvironment.KeepIdentityOfFile(given, inFile, warnings);
         }
 
+        EtcdValues.Adapt(given, isEtcd, warnings);
         foreach (var flag in EtcdFlagTable.All.Where(flag => flag.Row.Treatment is not Treatment.Honored))
         {
             if (flag.Name == flag.Key && given.TryGetValue(flag.Key, out var value))
@@ -72,7 +77,7 @@ internal static class ServeSettingsReader
         var settings = Apply(given, errors);
         if (isEtcd)
         {
-            settings = settings.WithEtcdDefaults(isInsecureGiven: given.ContainsKey("allow-insecure"));
+            settings = settings.WithEtcdDefaults(given.ContainsKey);
         }
 
         if (settings.InitialClusterToken != TypedText.Clean(settings.InitialClusterToken))

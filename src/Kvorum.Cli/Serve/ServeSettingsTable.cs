@@ -64,15 +64,15 @@ internal static class ServeSettingsTable
             (settings, isOn) => settings with { ForcesNewCluster = isOn }),
         .. ClientPort(),
         new("heartbeat-interval", "MS", "Time between a leader's heartbeats.", "100",
-            (settings, text) => settings with { HeartbeatInterval = SettingText.Duration(text, 10, 10_000) }),
+            (settings, text) => settings with { HeartbeatInterval = Amount.Duration(text, 10, 10_000) }),
         new("election-timeout", "MS", "Time without a heartbeat before an election starts.", "1000",
-            (settings, text) => settings with { ElectionTimeout = SettingText.Duration(text, 50, 50_000) }),
+            (settings, text) => settings with { ElectionTimeout = Amount.Duration(text, 50, 50_000) }),
         new("request-timeout", "MS", "How long a request may wait for a leader or a quorum.", "5000",
-            (settings, text) => settings with { RequestTimeout = SettingText.Duration(text, 10, 300_000) }),
+            (settings, text) => settings with { RequestTimeout = Amount.Duration(text, 10, 300_000) }),
         .. RaftLog(),
         .. Engine(),
         new("quota-backend-bytes", "BYTES", "Store size above which puts fail; -1: no limit.", "half the memory",
-            (settings, text) => settings with { QuotaBackendBytes = SettingText.Quota(text) }),
+            (settings, text) => settings with { QuotaBackendBytes = Amount.Quota(text) }),
         new("auto-compaction-mode", "periodic|revision", "Unit of --auto-compaction-retention.", "periodic",
             (settings, text) => settings with { AutoCompactionMode = SettingText.OneOf<CompactionMode>(text) }),
         new("auto-compaction-retention", "TIME|COUNT", "History to keep: hours, 1h30m or revisions; 0: all.", "0",
@@ -89,7 +89,7 @@ internal static class ServeSettingsTable
         .. Lab(),
         new("log-outputs", "OUTPUTS", "Where the log goes: stderr, stdout or files.", "stderr",
             (settings, text) => settings with { LogOutputs = LogOutputs.Parse(text) }),
-        new("log-format", "text|json", "Format of the log.", "text",
+        new("log-format", "text|json", "Format of the log.", "text; json as etcd",
             (settings, text) =>
                 settings with { LogFormat = text == "console" ? LogFormat.Text : SettingText.OneOf<LogFormat>(text) }),
         new("log-level", "LEVEL", "trace, debug, info, warn, error or none.", "info",
@@ -113,40 +113,40 @@ internal static class ServeSettingsTable
         new("host-whitelist", "HOSTS", "Host headers allowed in plaintext HTTP requests.", "*",
             (settings, text) => settings.WithClientPort(port => port with { AllowedHosts = SettingText.Words(text) })),
         new("max-request-bytes", "BYTES", "The largest request, up to 32MiB.", "1536KiB",
-            (settings, text) => settings with { RequestBytesMax = SettingText.Bytes(text, 1, long.MaxValue) }),
+            (settings, text) => settings with { RequestBytesMax = Amount.Bytes(text, 1, long.MaxValue) }),
         new("max-txn-ops", "COUNT", "Operations in a transaction's branch, up to 65535.", "128",
-            (settings, text) => settings with { TxnOperationsMax = SettingText.Count(text, 1, long.MaxValue) }),
+            (settings, text) => settings with { TxnOperationsMax = Amount.Count(text, 1, long.MaxValue) }),
         new("max-concurrent-streams", "COUNT", "HTTP/2 streams per connection; 0: as memory allows.", "0",
             (settings, text) =>
-                settings.WithClientPort(port => port with { StreamsMax = SettingText.Count(text, 0, uint.MaxValue) })),
+                settings.WithClientPort(port => port with { StreamsMax = Amount.Count(text, 0, uint.MaxValue) })),
         new("grpc-keepalive-interval", "TIME", "Silence before a client is pinged; 0: never.", "4m",
             (settings, text) => settings.WithClientPort(
-                port => port with { PingDelay = SettingText.GoDuration(text, TimeSpan.FromSeconds(1)) })),
+                port => port with { PingDelay = Amount.GoDuration(text, TimeSpan.FromSeconds(1)) })),
         new("grpc-keepalive-timeout", "TIME", "How long the client may take to respond; 0: no pings.", "1m",
             (settings, text) => settings.WithClientPort(
-                port => port with { PingTimeout = SettingText.GoDuration(text, TimeSpan.FromSeconds(1)) })),
+                port => port with { PingTimeout = Amount.GoDuration(text, TimeSpan.FromSeconds(1)) })),
         new("watch-progress-notify-interval", "TIME", "Time between progress notifications of an idle watch.", "10m",
             (settings, text) =>
-                settings with { WatchProgressInterval = SettingText.GoDuration(text, TimeSpan.FromMilliseconds(100)) }),
+                settings with { WatchProgressInterval = Amount.GoDuration(text, TimeSpan.FromMilliseconds(100)) }),
     ];
 
     private static Setting[] RaftLog() =>
     [
         new("snapshot-log-bytes", "BYTES", "Log bytes after which a snapshot is taken.", "256MiB",
-            (settings, text) => settings with { SnapshotLogBytes = SettingText.Bytes(text, 4 << 10, 1L << 40) }),
+            (settings, text) => settings with { SnapshotLogBytes = Amount.Bytes(text, 4 << 10, 1L << 40) }),
         new("snapshot-count", "COUNT", "Log entries after which a snapshot is taken; 0: by bytes only.", "0",
-            (settings, text) => settings with { SnapshotCount = SettingText.Count(text, 0, long.MaxValue) }),
+            (settings, text) => settings with { SnapshotCount = Amount.Count(text, 0, long.MaxValue) }),
         new("trailing-entries", "COUNT", "Applied entries kept in the log before a snapshot.", "10000",
-            (settings, text) => settings with { TrailingEntries = (ulong)SettingText.Count(text, 0, 100_000_000) }),
+            (settings, text) => settings with { TrailingEntries = (ulong)Amount.Count(text, 0, 100_000_000) }),
         new("wal-segment-bytes", "BYTES", "Largest size of a log segment; the first has 1 MiB.", "64MiB",
-            (settings, text) => settings with { WalSegmentBytes = SettingText.Bytes(text, 64 << 10, 1L << 30) }),
+            (settings, text) => settings with { WalSegmentBytes = Amount.Bytes(text, 64 << 10, 1L << 30) }),
         new("snapshot-bytes-per-second", "BYTES", "Total rate limit for sending snapshots to peers.", "64MiB",
             (settings, text) => settings with
             {
-                SnapshotBytesPerSecond = SettingText.Bytes(text, 64 << 10, 1L << 40),
+                SnapshotBytesPerSecond = Amount.Bytes(text, 64 << 10, 1L << 40),
             }),
         new("slow-sync-max", "MS", "Sync latency above which a leader yields to an up-to-date voter.", "500",
-            (settings, text) => settings with { SlowSyncMax = SettingText.Duration(text, 10, 300_000) }),
+            (settings, text) => settings with { SlowSyncMax = Amount.Duration(text, 10, 300_000) }),
     ];
 
     private static Setting[] Engine() =>
@@ -155,10 +155,10 @@ internal static class ServeSettingsTable
             (settings, text) => settings with { Engine = SettingText.OneOf<EngineKind>(text) }),
         new("engine-cache-bytes", "BYTES", "RocksDB block cache size.",
             "256MiB, at most 1/12 of memory",
-            (settings, text) => settings with { EngineCacheBytes = SettingText.Bytes(text, 1 << 20, 1L << 40) }),
+            (settings, text) => settings with { EngineCacheBytes = Amount.Bytes(text, 1 << 20, 1L << 40) }),
         new("engine-buffer-bytes", "BYTES", "RocksDB write buffer size.",
             "64MiB, at most 1/48 of memory",
-            (settings, text) => settings with { EngineBufferBytes = SettingText.Bytes(text, 64 << 10, 1L << 34) }),
+            (settings, text) => settings with { EngineBufferBytes = Amount.Bytes(text, 64 << 10, 1L << 34) }),
     ];
 
     private static Setting[] Backup() =>
@@ -166,9 +166,9 @@ internal static class ServeSettingsTable
         new("backup-dir", "DIR", "Directory for scheduled backups; created if missing.", "none",
             (settings, text) => settings with { BackupDir = SettingText.NotEmpty(text, "a directory") }),
         new("backup-interval", "TIME", "Time between backups, such as 30m or 24h.", "1h",
-            (settings, text) => settings with { BackupInterval = SettingText.Interval(text) }),
+            (settings, text) => settings with { BackupInterval = Amount.Interval(text) }),
         new("backup-keep", "COUNT", "How many of its backups this node keeps.", "24",
-            (settings, text) => settings with { BackupKeep = (int)SettingText.Count(text, 1, BackupSettings.KeptMax) }),
+            (settings, text) => settings with { BackupKeep = (int)Amount.Count(text, 1, BackupSettings.KeptMax) }),
     ];
 
     private static Setting[] Mirror() =>
@@ -177,7 +177,7 @@ internal static class ServeSettingsTable
             (settings, text) => settings with { Mirror = SettingText.Mirror(text) }),
         new("mirror-compare-interval", "MS", "Interval between full comparisons of the mirror.", "10m",
             (settings, text) =>
-                settings with { MirrorCompareInterval = SettingText.Duration(text, 1_000, 86_400_000) }),
+                settings with { MirrorCompareInterval = Amount.Duration(text, 1_000, 86_400_000) }),
     ];
 
     private static Setting[] Auth() =>
@@ -186,10 +186,10 @@ internal static class ServeSettingsTable
             (settings, text) => settings.WithAuth(auth => auth with { Token = text })),
         new("auth-token-ttl", "SECONDS", "Lifetime of a simple token after its last use.", "300",
             (settings, text) => settings.WithAuth(
-                auth => auth with { TokenTtl = TimeSpan.FromSeconds(SettingText.Count(text, 1, int.MaxValue)) })),
+                auth => auth with { TokenTtl = TimeSpan.FromSeconds(Amount.Seconds(text, 1, int.MaxValue)) })),
         new("bcrypt-cost", "COST", "bcrypt cost of new passwords.", "10",
             (settings, text) => settings.WithAuth(
-                auth => auth with { BcryptCost = (int)SettingText.Count(text, 4, 31) })),
+                auth => auth with { BcryptCost = (int)Amount.Count(text, 4, 31) })),
         new("audit-log", "FILE", "Record administration, logins and refusals as JSON lines.", "none",
             (settings, text) => settings.WithAuth(auth => auth with { AuditLogPath = text })),
         new("audit-writes", "true|false", "Also record writes in the audit log.", "false",

@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.Globalization;
 using Kvorum.Server;
 using Kvorum.Server.Mirror;
 using Microsoft.Extensions.Logging;
@@ -9,14 +7,10 @@ namespace Kvorum.Cli.Serve;
 /// <summary>From the text of a setting to its value; a <see cref="FormatException"/> names what was expected.</summary>
 internal static class SettingText
 {
-    private static readonly SearchValues<char> NumberCharacters = SearchValues.Create("0123456789.");
-
     /// <summary>The most URLs or members in one setting.</summary>
     public const int ListMax = 64;
 
     private const int NameLengthMax = 64;
-
-    private const long RetentionMillisecondsMax = 10L * 366 * 24 * 3_600_000;
 
     public static string NotEmpty(string text, string what) =>
         string.IsNullOrWhiteSpace(text) ? throw new FormatException($"{what}, not empty") : text;
@@ -97,109 +91,6 @@ internal static class SettingText
         return members;
     }
 
-    /// <summary>Milliseconds as a bare number (etcd's form), or with a unit: 500ms, 5s, 2m.</summary>
-    public static TimeSpan Duration(string text, long millisecondsMin, long millisecondsMax)
-    {
-        var expected = $"milliseconds from {millisecondsMin} to {millisecondsMax}, or a duration such as 500ms or 5s";
-        var (digits, factor) = text switch
-        {
-            _ when text.EndsWith("ms", StringComparison.Ordinal) => (text[..^2], 1L),
-            _ when text.EndsWith('s') => (text[..^1], 1_000L),
-            _ when text.EndsWith('m') => (text[..^1], 60_000L),
-            _ => (text, 1L),
-        };
-        return TimeSpan.FromMilliseconds(Scaled(digits, factor, millisecondsMin, millisecondsMax, expected));
-    }
-
-    /// <summary>How much history is kept, as etcd reads it: hours as a bare number, or 72h, 30m, 1h30m.</summary>
-    public static TimeSpan Retention(string text)
-    {
-        const string Expected = "hours, or a duration such as 72h, 30m or 1h30m, at most 10 years";
-        if (long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var hours))
-        {
-            text = $"{hours}h";
-        }
-
-        var total = 0m;
-        var rest = text.AsSpan();
-        while (!rest.IsEmpty)
-        {
-            var digits = rest.IndexOfAnyExcept(NumberCharacters);
-            var unit = digits < 0 ? rest : rest[digits..];
-            var (letters, milliseconds) = unit switch
-            {
-                ['n', 's', ..] => (2, 0.000_001m),
-                ['u' or 'µ', 's', ..] => (2, 0.001m),
-                ['m', 's', ..] => (2, 1m),
-                ['s', ..] => (1, 1_000m),
-                ['m', ..] => (1, 60_000m),
-                ['h', ..] => (1, 3_600_000m),
-                _ => throw new FormatException(Expected),
-            };
-            if (!decimal.TryParse(
-                rest[..digits], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number)
-                || number > RetentionMillisecondsMax)
-            {
-                throw new FormatException(Expected);
-            }
-
-            total += number * milliseconds;
-            rest = unit[letters..];
-        }
-
-        return text.Length > 0 && total <= RetentionMillisecondsMax
-            ? TimeSpan.FromMilliseconds((long)total)
-            : throw new FormatException(Expected);
-    }
-
-    /// <summary>Requires a unit: a bare number means milliseconds in some settings and hours in another.</summary>
-    public static TimeSpan Interval(string text) => text is [.., 's' or 'm' or 'h']
-        ? Retention(text)
-        : throw new FormatException("a duration in s, m or h, such as 30m or 24h");
-
-    /// <summary>A duration as Go writes it, or 0. A bare number counts nanoseconds, as in etcd's file.</summary>
-    public static TimeSpan GoDuration(string text, TimeSpan min)
-    {
-        // Timers cannot wait much longer.
-        var (max, range) = min > TimeSpan.Zero
-            ? (TimeSpan.FromDays(30), $", from {min.TotalMilliseconds}ms to 720h")
-            : (TimeSpan.MaxValue, "");
-        try
-        {
-            var isBare = long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var nanoseconds);
-            var duration = isBare ? TimeSpan.FromTicks(nanoseconds / TimeSpan.NanosecondsPerTick) : Retention(text);
-            return (duration >= min && duration <= max) || text is "0" or "0s"
-                ? duration
-                : throw new FormatException();
-        }
-        catch (FormatException)
-        {
-            throw new FormatException($"a duration such as 5s or 1h30m{range}");
-        }
-    }
-
-    public static long Bytes(string text, long bytesMin, long bytesMax)
-    {
-        var expected = $"bytes from {bytesMin} to {bytesMax}, or with a unit such as 512KiB or 64MiB";
-        var (digits, factor) = text switch
-        {
-            _ when text.EndsWith("KiB", StringComparison.Ordinal) => (text[..^3], 1L << 10),
-            _ when text.EndsWith("MiB", StringComparison.Ordinal) => (text[..^3], 1L << 20),
-            _ when text.EndsWith("GiB", StringComparison.Ordinal) => (text[..^3], 1L << 30),
-            _ => (text, 1L),
-        };
-        return Scaled(digits, factor, bytesMin, bytesMax, expected);
-    }
-
-    /// <summary>As etcd reads it: 0 is the default (null here), a negative number means any size.</summary>
-    public static long? Quota(string text) =>
-        text.Length > 1 && text[0] == '-' && text.AsSpan(1).Trim("0123456789").IsEmpty ? long.MaxValue
-        : Bytes(text, 0, 1L << 50) is > 0 and var bytes ? bytes
-        : null;
-
-    public static long Count(string text, long min, long max) =>
-        Scaled(text, 1, min, max, $"a whole number from {min} to {max}");
-
     public static bool Boolean(string text) => text.ToLowerInvariant() switch
     {
         "true" or "t" or "1" => true,
@@ -276,11 +167,4 @@ internal static class SettingText
             ? url
             : throw new FormatException($"{Expected} ({Shown(text)} has no port)");
     }
-
-    private static long Scaled(string digits, long factor, long min, long max, string expected) =>
-        long.TryParse(digits, NumberStyles.AllowTrailingWhite, CultureInfo.InvariantCulture, out var number)
-        && number <= max / factor
-        && number * factor >= min
-            ? number * factor
-            : throw new FormatException(expected);
 }

@@ -1,37 +1,27 @@
 using System.Text.Json;
 using Kvorum.Server;
-using YamlDotNet.Core;
-using YamlDotNet.Core.Events;
 
 namespace Kvorum.Cli.Serve;
 
 /// <summary>Reads a settings file, in JSON or in YAML, with the nested sections of etcd's.</summary>
-internal static class SettingsFile
+/// <param name="isOfEtcd">Forgive what etcd forgives: unknown and repeated keys, and further documents.</param>
+internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<string> warnings, List<string> errors)
 {
     private const string ExpectedValue = "a string, number, boolean or list of strings";
 
-    /// <summary>Aliases can multiply the size of a file.</summary>
-    private const int AliasesMax = 16;
-
-    /// <summary>Adds the file's settings to <paramref name="given"/>.</summary>
-    public static void Read(string path, Dictionary<string, GivenSetting> given, List<string> errors)
+    public void ReadInto(Dictionary<string, GivenSetting> given)
     {
         try
         {
-            var bytes = SavedText.ReadBytes(path, SavedText.JsonBytesMax);
-            var text = SavedText.Decode(bytes);
-            var entries = text.TrimStart() is ['{' or '[' or '/', ..] ? ReadJson(bytes) : new Yaml(text).Read();
             var seen = new HashSet<string>(StringComparer.Ordinal);
-            foreach (var entry in entries)
+            foreach (var (key, value) in ReadRoot().Entries.SelectMany(Flatten))
             {
-                if (seen.Add(NameOf(entry.Key)))
+                if (!seen.Add(NameOf(key)))
                 {
-                    Add(path, entry, given, errors);
+                    Report($"expected each key once, found '{key}' twice in '{path}'", "the last one counts");
                 }
-                else
-                {
-                    errors.Add($"--config-file: expected each key once, found '{entry.Key}' twice in '{path}'");
-                }
+
+                Add(key, value, given);
             }
         }
         catch (Exception e) when (e is FormatException or InvalidOperationException) // Half a surrogate pair.
@@ -41,27 +31,6 @@ internal static class SettingsFile
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
             errors.Add($"--config-file: cannot read '{path}': {e.Message}");
-        }
-    }
-
-    private static void Add(string path, Entry entry, Dictionary<string, GivenSetting> given, List<string> errors)
-    {
-        var name = NameOf(entry.Key);
-        if (entry.Text is null && IsSection(name))
-        {
-            return;
-        }
-
-        if (EtcdFlagTable.KeyOf(name) is not { } key || key == ServeSettingsTable.ConfigFile)
-        {
-            var expected = entry.Key.StartsWith('-') ? "setting names without leading dashes" : "the name of a setting";
-            errors.Add(
-                $"--config-file: expected {expected}, found '{entry.Key}' in '{path}'; "
-                + "'kvorum serve --help' lists them");
-        }
-        else if (entry.Text is { } text)
-        {
-            given[key] = new GivenSetting(text, $"from file '{path}'");
         }
     }
 
@@ -81,128 +50,96 @@ internal static class SettingsFile
         _ => key,
     };
 
-    private static List<Entry> ReadJson(byte[] bytes)
+    /// <summary>etcd reads YAML 1.1, which has more words for booleans.</summary>
+    private static string SwitchOf(string value) => value.ToLowerInvariant() switch
     {
-        using var document = SavedText.ParseJson(bytes);
-        var root = document.RootElement;
-        return root.ValueKind == JsonValueKind.Object
-            ?
-            [
-                .. root.EnumerateObject().SelectMany(property =>
-                    IsSection(property.Name) && property.Value.ValueKind == JsonValueKind.Object
-                        ? property.Value.EnumerateObject()
-                            .Select(one => EntryOf($"{property.Name}.{one.Name}", one.Value))
-                        : [EntryOf(property.Name, property.Value)]),
-            ]
-            : throw new FormatException($"expected a JSON object, found {root.ValueKind}");
+        "yes" or "y" or "on" => "true",
+        "no" or "n" or "off" => "false",
+        _ => value,
+    };
+
+    private SettingsNode ReadRoot()
+    {
+        var bytes = SavedText.ReadBytes(path, SavedText.JsonBytesMax);
+        var text = SavedText.Decode(bytes);
+        try
+        {
+            if (text.TrimStart() is ['{' or '[' or '/', ..])
+            {
+                using var document = SavedText.ParseJson(bytes);
+                return document.RootElement.ValueKind is var kind and not JsonValueKind.Object
+                    ? throw new FormatException($"expected a JSON object, found {kind}")
+                    : SettingsNode.Of(document.RootElement);
+            }
+        }
+        catch (FormatException) when (isOfEtcd)
+        {
+            // It may be YAML in braces.
+        }
+
+        var yaml = new YamlReader(text);
+        var root = yaml.ReadDocument();
+        if (root is null or { IsEmpty: true })
+        {
+            Report($"expected settings in YAML or JSON, found nothing in '{path}'", "the defaults apply");
+        }
+        else if (!root.IsMapping)
+        {
+            throw new FormatException("expected YAML with lines such as 'name: n1', found something else");
+        }
+        else if (yaml.HasMore)
+        {
+            Report($"expected YAML with one document, found more in '{path}'", "the first one counts");
+        }
+
+        return root ?? new SettingsNode();
     }
 
-    private static Entry EntryOf(string key, JsonElement value) => new(key, value.ValueKind switch
+    /// <summary>Puts a section's name before each of its keys. etcd ignores the case of keys.</summary>
+    private IEnumerable<(string Key, SettingsNode Value)> Flatten((string Key, SettingsNode Value) entry)
     {
-        JsonValueKind.Null => null,
-        JsonValueKind.String => value.GetString(),
-        JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => value.GetRawText(),
-        JsonValueKind.Array when value.EnumerateArray().All(item => item.ValueKind == JsonValueKind.String) =>
-            string.Join(",", value.EnumerateArray().Select(item => item.GetString())),
-        _ => throw new FormatException($"expected {ExpectedValue} for '{key}', found {value.ValueKind}"),
-    });
+        var key = Folded(entry.Key);
+        return IsSection(key) && (entry.Value.IsMapping || entry.Value.IsEmpty)
+            ? entry.Value.Entries.Select(inner => ($"{key}.{Folded(inner.Key)}", inner.Value))
+            : [(key, entry.Value)];
 
-    /// <param name="Key">With its section and a dot before it, if it is in one.</param>
-    /// <param name="Text">Lists are joined with commas. Null if the value is left out.</param>
-    private sealed record Entry(string Key, string? Text);
+        string Folded(string text) => isOfEtcd ? text.ToLowerInvariant() : text;
+    }
 
-    /// <summary>Uses only the library's parser: its object model needs reflection, which NativeAOT lacks.</summary>
-    private sealed class Yaml(string text)
+    private void Add(string key, SettingsNode value, Dictionary<string, GivenSetting> given)
     {
-        private readonly Parser _parser = new(new StringReader(text));
-        private readonly Dictionary<AnchorName, List<Entry>> _anchors = [];
-        private int _aliases;
-
-        public List<Entry> Read()
+        var name = NameOf(key);
+        if (name == "client-cert-allowed-cn" || IsSection(name))
         {
-            try
-            {
-                _parser.Consume<StreamStart>();
-                if (!_parser.TryConsume<DocumentStart>(out _))
-                {
-                    throw new FormatException("expected settings in YAML or JSON, found nothing");
-                }
-
-                var entries = _parser.TryConsume<MappingStart>(out _)
-                    ? Mapping(isSection: false)
-                    : throw Unexpected("lines such as 'name: n1'");
-                _parser.Consume<DocumentEnd>();
-                return _parser.Accept<StreamEnd>(out _) ? entries : throw Unexpected("one document");
-            }
-            catch (YamlException e)
-            {
-                throw new FormatException($"expected YAML, found an error in line {e.Start.Line}: {e.Message}", e);
-            }
+            // etcd restricts access by these, so they are never ignored.
+            errors.AddRange(value.IsEmpty ? [] : [$"--config-file: '{key}' in '{path}' has an unsupported value"]);
         }
-
-        private List<Entry> Mapping(bool isSection)
+        else if (EtcdFlagTable.KeyOf(name) is not { } setting || setting == ServeSettingsTable.ConfigFile
+            || (isOfEtcd && EtcdFlagTable.Find(name)?.Row == EtcdFlagTable.Obsolete))
         {
-            var entries = new List<Entry>();
-            while (!_parser.TryConsume<MappingEnd>(out _))
-            {
-                var key = _parser.Consume<Scalar>().Value;
-                entries.AddRange(Value(mayNest: !isSection && IsSection(key)).Select(inner =>
-                {
-                    var name = inner.Key.Length == 0 ? key : $"{key}.{inner.Key}";
-                    return new Entry(name, EtcdFlagTable.IsSwitch(NameOf(name)) ? SwitchOf(inner.Text) : inner.Text);
-                }));
-            }
-
-            return entries;
+            var expected = key.StartsWith('-') ? "setting names without leading dashes" : "the name of a setting";
+            Report(
+                $"expected {expected}, found '{key}' in '{path}'; 'kvorum serve --help' lists them", "it is ignored");
         }
-
-        /// <summary>The entries of a section, or one entry without a key.</summary>
-        private List<Entry> Value(bool mayNest)
+        else if (!value.IsEmpty)
         {
-            if (_parser.TryConsume<AnchorAlias>(out var alias))
+            var text = value.Joined ?? throw new FormatException($"expected {ExpectedValue} for '{key}'");
+            given[setting] = new(EtcdFlagTable.IsSwitch(name) ? SwitchOf(text) : text, $"from file '{path}'")
             {
-                return ++_aliases <= AliasesMax && _anchors.TryGetValue(alias.Value, out var anchored)
-                    ? anchored
-                    : throw Unexpected($"at most {AliasesMax} aliases, each after its anchor");
-            }
-
-            var node = _parser.Consume<NodeEvent>();
-            List<Entry> entries = node switch
-            {
-                Scalar { Value: "" } or Scalar { Value: "~" or "null", Style: ScalarStyle.Plain } => [new("", null)],
-                Scalar scalar => [new("", scalar.Value)],
-                SequenceStart => [new("", Sequence())],
-                MappingStart when mayNest => Mapping(isSection: true),
-                _ => throw Unexpected(ExpectedValue),
+                IsFromEtcdFile = isOfEtcd,
             };
-            if (!node.Anchor.IsEmpty)
-            {
-                _anchors[node.Anchor] = entries;
-            }
-
-            return entries;
         }
+    }
 
-        private string? Sequence()
+    private void Report(string problem, string remedy)
+    {
+        if (isOfEtcd)
         {
-            var items = new List<string>();
-            while (!_parser.TryConsume<SequenceEnd>(out _))
-            {
-                items.Add(_parser.TryConsume<Scalar>(out var item) ? item.Value : throw Unexpected(ExpectedValue));
-            }
-
-            return items.Count > 0 ? string.Join(',', items) : null;
+            warnings.Add($"--config-file: {problem}. As in etcd, {remedy}.");
         }
-
-        /// <summary>etcd reads YAML 1.1, which has more words for booleans.</summary>
-        private static string? SwitchOf(string? value) => value?.ToLowerInvariant() switch
+        else
         {
-            "yes" or "on" => "true",
-            "no" or "off" => "false",
-            _ => value,
-        };
-
-        private FormatException Unexpected(string expected) =>
-            new($"expected YAML with {expected}, found something else in line {_parser.Current?.Start.Line}");
+            errors.Add($"--config-file: {problem}");
+        }
     }
 }

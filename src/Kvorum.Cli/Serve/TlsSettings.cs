@@ -15,7 +15,7 @@ internal static partial class TlsSettings
         .. OfPort(TlsFlags.Clients, "client", "none", (settings, change) => settings.WithClientTls(change)),
         .. OfPort(TlsFlags.Peers, "peer", "system CAs", (settings, change) => settings.WithPeerTls(change)),
         new("self-signed-cert-validity", "YEARS", "Lifetime of generated certificates.", "1",
-            (settings, text) => settings with { SelfSignedYears = (int)SettingText.Count(text, 1, 1000) }),
+            (settings, text) => settings with { SelfSignedYears = (int)Amount.Count(text, 1, 1000) }),
         new("cipher-suites", "NAMES", "Cipher suites allowed with TLS 1.2.", "the system's",
             (settings, text) => settings with { CipherSuites = [.. SettingText.Words(text).Select(CipherSuite)] }),
         new("tls-min-version", "TLS1.2|TLS1.3", "Oldest TLS version allowed.", "TLS1.2",

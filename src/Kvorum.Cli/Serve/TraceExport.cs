@@ -26,8 +26,13 @@ internal sealed class TraceExport : IDisposable
             Endpoint = settings.Endpoint,
             Protocol = settings.IsHttp ? OtlpExportProtocol.HttpProtobuf : OtlpExportProtocol.Grpc,
             Headers = settings.Headers,
+            Compression = settings.IsCompressed ? OtlpExportCompression.GZip : OtlpExportCompression.None,
         };
         options.TimeoutMilliseconds = settings.TimeoutMilliseconds ?? options.TimeoutMilliseconds;
+        options.HttpClientFactory = () => new HttpClient(new SocketsHttpHandler { SslOptions = settings.Tls })
+        {
+            Timeout = TimeSpan.FromMilliseconds(options.TimeoutMilliseconds),
+        };
         var batches = new BatchExportActivityProcessorOptions(); // Reads OTEL_BSP_*.
         _provider = Sdk.CreateTracerProviderBuilder()
             .AddSource(Spans.SourceName)

@@ -1,4 +1,6 @@
-using System.Globalization;
+using System.Net.Security;
+using Kvorum.Client;
+using Kvorum.Protocol.Units;
 using Kvorum.Server;
 
 namespace Kvorum.Cli.Serve;
@@ -16,12 +18,17 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
     private const int GrpcPort = 4317;
     private const int HttpPort = 4318;
 
+    public bool IsCompressed { get; private init; }
+
+    public SslClientAuthenticationOptions Tls { get; private init; } = new();
+
     /// <summary>The endpoint without credentials or a query, for the log.</summary>
     public string Collector => Endpoint.GetComponents(
         UriComponents.SchemeAndServer | UriComponents.Path, UriFormat.UriEscaped);
 
     /// <returns>Null if traces are not to be exported.</returns>
     /// <exception cref="FormatException">A value is wrong; the message names its variable.</exception>
+    /// <exception cref="ArgumentException">A file is wrong; the message names its variable.</exception>
     public static TraceSettings? Read(Func<string, string?> environment)
     {
         var exporters = Value(Exporter)?.ToLowerInvariant().Split(',', StringSplitOptions.TrimEntries);
@@ -37,7 +44,7 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
             throw Wrong((Exporter, string.Join(',', exporters)), "otlp or none");
         }
 
-        var url = endpoint is null ? null : UrlOf(endpoint.Value);
+        var url = endpoint is null ? null : UrlOf(WithScheme(endpoint.Value, Find("INSECURE")?.Text));
         var isHttp = Find("PROTOCOL") is { } protocol ? IsHttpProtocol(protocol) : url?.Port == HttpPort;
         var complete = new UriBuilder(url ?? new Uri($"http://localhost:{(isHttp ? HttpPort : GrpcPort)}"));
         if (isHttp && endpoint?.Name != ForTraces + "ENDPOINT")
@@ -47,7 +54,15 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
 
         return new TraceSettings(
             complete.Uri, isHttp, Find("HEADERS") is { } headers ? HeadersOf(headers) : null,
-            Find("TIMEOUT") is { } timeout ? MillisecondsOf(timeout) : null);
+            Find("TIMEOUT") is { } timeout ? MillisecondsOf(timeout) : null)
+        {
+            IsCompressed = Find("COMPRESSION") is { } compression && IsGzip(compression),
+            Tls = complete.Scheme == Uri.UriSchemeHttps
+                ? KvorumTls.Read(File("CERTIFICATE"), File("CLIENT_CERTIFICATE"), File("CLIENT_KEY"))
+                : new(),
+        };
+
+        (string Name, string? Path) File(string setting) => (Find(setting)?.Name ?? setting, Find(setting)?.Text);
 
         string? Value(string name) => TypedText.Clean(environment(name) ?? "") is [_, ..] text ? text : null;
 
@@ -56,6 +71,19 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
             : Value(General + setting) is { } general ? (General + setting, general)
             : null;
     }
+
+    /// <summary>A scheme in the endpoint overrides the variable INSECURE.</summary>
+    private static (string Name, string Text) WithScheme((string Name, string Text) endpoint, string? insecure) =>
+        insecure is null
+            ? endpoint
+            : (endpoint.Name, TypedText.WithScheme(endpoint.Text, usesTls: insecure.ToLowerInvariant() != "true"));
+
+    private static bool IsGzip((string Name, string Text) variable) => variable.Text.ToLowerInvariant() switch
+    {
+        "none" => false,
+        "gzip" => true,
+        _ => throw Wrong(variable, "gzip or none"),
+    };
 
     private static Uri UrlOf((string Name, string Text) variable) =>
         Uri.TryCreate(variable.Text, UriKind.Absolute, out var url) && url.Scheme is "http" or "https"
@@ -77,10 +105,23 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
             ? variable.Text
             : throw new FormatException($"{variable.Name}: expected NAME=VALUE pairs, separated by commas.");
 
-    private static int MillisecondsOf((string Name, string Text) variable) =>
-        int.TryParse(variable.Text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number > 0
-            ? number
-            : throw Wrong(variable, "a positive number of milliseconds");
+    /// <summary>In the specification, a timeout of 0 means no limit.</summary>
+    private static int MillisecondsOf((string Name, string Text) variable)
+    {
+        try
+        {
+            return Quantity.Milliseconds(variable.Text, bareUnit: 1, int.MaxValue) switch
+            {
+                0 or > int.MaxValue => int.MaxValue,
+                > 0 and var milliseconds => (int)Math.Ceiling(milliseconds),
+                _ => throw new FormatException("milliseconds, a duration such as 5s, or 0 for no limit"),
+            };
+        }
+        catch (FormatException e)
+        {
+            throw Wrong(variable, e.Message);
+        }
+    }
 
     private static FormatException Wrong((string Name, string Text) variable, string expected) =>
         new($"{variable.Name}: expected {expected}, found {TypedText.Quote(variable.Text)}.");

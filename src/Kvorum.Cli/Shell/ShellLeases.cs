@@ -1,4 +1,3 @@
-using System.Globalization;
 using Kvorum.Cli.Commands;
 using Kvorum.Cli.Keys;
 using Kvorum.Client;
@@ -25,9 +24,5 @@ internal static class ShellLeases
     }
 
     private static long Seconds(string text) =>
-        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var seconds)
-        && seconds is >= 1 and <= Kv.LeaseGrant.TtlSecondsMax
-            ? seconds
-            : throw new UsageException(
-                $"TTL: expected seconds from 1 to {Kv.LeaseGrant.TtlSecondsMax}, found '{ByteText.Shown(text)}'.");
+        Client.OptionText.Read("TTL", text, _ => Serve.Amount.Seconds(text, 1, Kv.LeaseGrant.TtlSecondsMax));
 }

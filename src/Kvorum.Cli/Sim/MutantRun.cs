@@ -121,8 +121,8 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
             var ends = part.Split('-');
             try
             {
-                var first = SettingText.Count(ends[0], 1, 999);
-                var last = ends.Length > 1 ? SettingText.Count(ends[1], 1, 999) : first;
+                var first = Amount.Count(ends[0], 1, 999);
+                var last = ends.Length > 1 ? Amount.Count(ends[1], 1, 999) : first;
                 wanted.AddRange(MutantCatalog.All.Where(mutant => mutant.Number >= first && mutant.Number <= last));
             }
             catch (FormatException)

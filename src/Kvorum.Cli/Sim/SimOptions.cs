@@ -74,12 +74,13 @@ internal sealed class SimOptions
     public long? Seeds(ParseResult parsed) => Number(parsed, _seeds, SeedsMax);
 
     public TimeSpan? Time(ParseResult parsed) =>
-        Number(parsed, _minutes, MinutesMax) is { } minutes ? TimeSpan.FromMinutes(minutes) : null;
+        Number(parsed, _minutes, MinutesMax, Amount.Minutes) is { } minutes ? TimeSpan.FromMinutes(minutes) : null;
 
     public int Workers(ParseResult parsed) =>
         (int)(Number(parsed, _workers, WorkersMax) ?? Math.Min(WorkersMax, Environment.ProcessorCount));
 
-    public static long? Number(ParseResult parsed, Option<string?> option, long max)
+    public static long? Number(
+        ParseResult parsed, Option<string?> option, long max, Func<string, long, long, long>? read = null)
     {
         if (parsed.GetValue(option) is not { } text)
         {
@@ -88,7 +89,7 @@ internal sealed class SimOptions
 
         try
         {
-            return SettingText.Count(text, 1, max);
+            return (read ?? Amount.Count)(text, 1, max);
         }
         catch (FormatException e)
         {

@@ -9,13 +9,15 @@ namespace Kvorum.Cli.Verify;
 internal sealed class VerifyClusterCommand : Command
 {
     private readonly Option<long?> _minutes =
-        Number("--minutes", 0, 1_440, "How long to run; each fault runs at least once. [default: 1]");
+        Number("--minutes", 0, 1_440, "How long to run; each fault runs at least once. [default: 1]", Amount.Minutes);
 
     private readonly Option<long?> _seed =
         Number("--seed", 0, int.MaxValue, "Selects the faults and operations. [default: random]");
 
     private readonly Option<long?> _rate = Number("--rate", 10, 1_000, "Key operations per second. [default: 200]");
-    private readonly Option<long?> _interval = Number("--interval", 1, 600, "Seconds between faults. [default: 1]");
+
+    private readonly Option<long?> _interval =
+        Number("--interval", 1, 600, "Seconds between faults. [default: 1]", Amount.Seconds);
 
     // The default is below the ephemeral range, so no outgoing connection takes the port of a node that is down.
     private readonly Option<long?> _port =
@@ -85,9 +87,9 @@ internal sealed class VerifyClusterCommand : Command
         return hasPassed ? ExitCode.Done : ExitCode.Failed;
     }
 
-    private static Option<long?> Number(string name, long min, long max, string description)
+    private static Option<long?> Number(string name, long min, long max, string description, Numbers.Reader? read = null)
     {
-        var option = Numbers.Option(name, min, max);
+        var option = Numbers.Option(name, min, max, read);
         (option.Description, option.HelpName) = (description, "N");
         return option;
     }

@@ -4,6 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Kvorum.Kv;
+using Kvorum.Protocol.Units;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
 
@@ -128,12 +129,17 @@ internal sealed partial class JwtTokens(
 
     private static TimeSpan ParseTtl(string text)
     {
-        var parts = Duration().Match(text).Groups;
-        var ttl = new TimeSpan(Number(1), Number(2), Number(3));
-        Require(ttl > TimeSpan.Zero, "a ttl= such as 90s, 10m or 1h30m", TypedText.Quote(text));
-        return ttl;
-
-        int Number(int group) => int.Parse("0" + parts[group].Value, CultureInfo.InvariantCulture);
+        const decimal Max = 1_100_000 * Quantity.Hour;
+        try
+        {
+            return Quantity.Milliseconds(text, null, Max) is { } read and >= Quantity.Second and <= Max
+                ? TimeSpan.FromSeconds((long)(read / Quantity.Second))
+                : throw new FormatException("a duration such as 90s, 10m or 1h30m");
+        }
+        catch (FormatException e)
+        {
+            throw new ArgumentException($"--auth-token: expected for ttl= {e.Message}, found {TypedText.Quote(text)}.");
+        }
     }
 
     private static void Require(bool holds, string expected, string found) =>
@@ -141,7 +147,4 @@ internal sealed partial class JwtTokens(
 
     [GeneratedRegex("^[RPEH]S(256|384|512)$")]
     private static partial Regex Method();
-
-    [GeneratedRegex("^(?:([0-9]{1,6})h)?(?:([0-9]{1,6})m)?(?:([0-9]{1,8})s)?$")]
-    private static partial Regex Duration();
 }

@@ -9,11 +9,8 @@ public sealed partial class KvorumProcess : IDisposable
     public const int SigHup = 1;
     public const int SigInt = 2;
 
-    /// <summary>
-    /// What Ctrl-C sends; SIGTERM where this process was started with SIGINT ignored (in the background of a script):
-    /// children inherit that, and the runtime leaves it so.
-    /// </summary>
-    public static int CtrlC { get; } = IsIgnored(SigInt) ? SigTerm : SigInt;
+    /// <summary>What Ctrl-C sends.</summary>
+    public const int CtrlC = SigInt;
     public const int SigTerm = 15;
     public const int SigCont = 18;
     public const int SigStop = 19;

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Text;
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Kvorum.Server.Tests.Security;
 using Kvorum.SystemTests.Running;
@@ -67,7 +68,7 @@ public sealed class EtcdReplacementTests : IDisposable
                 "--watch-progress-notify-interval=5s", "--experimental-watch-progress-notify-interval=5s",
             ],
             new Dictionary<string, string>());
-        var url = await FindAsync(() => node.Errors, @"metrics-urls: serving (\S+)\.");
+        var url = await FindAsync(() => node.Errors, @"metrics-urls: serving ([^\s""]+)\.");
         using var http = new HttpClient();
         foreach (var probe in (string[])["/readyz", "/livez", "/health?exclude=NOSPACE&serializable=true"])
         {
@@ -91,7 +92,64 @@ public sealed class EtcdReplacementTests : IDisposable
         Assert.Matches("data directory of etcd.*'kvorum migrate'.*'kvorum snapshot restore'", node.Errors);
     }
 
+    [Fact]
+    public async Task On_a_terminal_the_first_line_is_json_with_the_fields_of_etcd()
+    {
+        Tool.Require("script", "Debian package bsdutils");
+        var command = $"exec '{_etcd}' --data-dir '{_directory.At("data")}' --max-wals 1 --auth-token wrong";
+        using var terminal = KvorumProcess.Start(
+            "script", ["-q", "-e", "-c", command, "/dev/null"], new Dictionary<string, string> { ["TERM"] = "xterm" });
+
+        Assert.Equal(2, await terminal.WaitForExitAsync(Wait.Usual));
+        var lines = terminal.Output.Split('\n').Select(JsonLine).ToArray();
+        Assert.Contains("--max-wals has no effect", lines[0], StringComparison.Ordinal);
+        Assert.Contains("--auth-token", lines[^1], StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("--nmae=a")]
+    [InlineData("--election-timeout=soon")]
+    public async Task A_wrong_flag_is_reported_as_json(string flag)
+    {
+        using var node = KvorumProcess.Start(_etcd, [flag], new Dictionary<string, string>());
+        Assert.Equal(2, await node.WaitForExitAsync(Wait.Usual));
+        Assert.Contains(flag.Split('=')[0], string.Concat(node.Errors.Split('\n').Select(JsonLine)));
+    }
+
+    [Theory]
+    [InlineData("serve --listen-client-urls http://127.0.0.1:$1 --listen-peer-urls http://127.0.0.1:0")]
+    [InlineData("up --nodes 1 --port $1")]
+    public async Task Sigint_stops_a_job_that_inherited_it_as_ignored(string command)
+    {
+        var port = FreePorts.Block(2);
+        using var job = KvorumProcess.Start(
+            "sh",
+            [
+                "-c", $"trap '' INT; exec \"$0\" {command} --data-dir \"$2\"", KvorumProcess.Binary, $"{port}",
+                _directory.At("data"),
+            ],
+            new Dictionary<string, string>());
+        using var http = new HttpClient();
+        await Wait.UntilAsync("the node", Wait.Usual, async () =>
+            await Record.ExceptionAsync(() => http.GetStringAsync(new Uri($"http://127.0.0.1:{port}/readyz"))) is null);
+
+        job.Signal(KvorumProcess.SigInt);
+
+        Assert.Equal(0, await job.WaitForExitAsync(Wait.Usual));
+    }
+
     public void Dispose() => _directory.Dispose();
+
+    /// <returns>The message.</returns>
+    private static string JsonLine(string line)
+    {
+        var fields = Assert.IsType<JsonObject>(JsonNode.Parse(line));
+        Assert.Equal(
+            ["level", "ts", "logger", "caller", "msg", "time", "category", "event", "message"],
+            fields.Select(field => field.Key));
+        Assert.Matches(@"^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{6}Z$", $"{fields["ts"]}");
+        return $"{fields["msg"]}";
+    }
 
     private static Task<string> FindAsync(Func<string> log, string pattern) => Wait.ForAsync(
         pattern, Wait.Usual,

@@ -170,6 +170,40 @@ public sealed class EtcdSettingsTests : IDisposable
         Assert.Contains(expected, error.Message, StringComparison.Ordinal);
     }
 
+    /// <summary>etcd 3.5.30 starts with each of these. The result equals that of the plain file beside it.</summary>
+    [Theory]
+    [InlineData("", "name: default", 1)]
+    [InlineData("other: {a: [{b: 1}]}\nsnapshot: 1\nName: a", "name: a", 2)]
+    [InlineData("name: a\nname: b\n---\nname: c", "name: b", 2)]
+    [InlineData("{name: a}", "name: a", 0)]
+    [InlineData("x: &x {name: a, snapshot-count: 0x10}\n<<: [*x]\nname: b", "name: b\nsnapshot-count: 16", 1)]
+    [InlineData("log-outputs: [&o stdout, *o]\nforce-new-cluster: n", "log-outputs: stdout", 0)]
+    [InlineData("quota-backend-bytes: 8.589934592e+09", "quota-backend-bytes: 8GiB", 0)]
+    [InlineData("grpc-keepalive-interval: 7.2e+12", "grpc-keepalive-interval: 2h", 0)]
+    [InlineData("max-request-bytes: 0\nmax-txn-ops: 0\nauth-token-ttl: 0\nbcrypt-cost: 99", "name: default", 4)]
+    [InlineData("watch-progress-notify-interval: 5", "watch-progress-notify-interval: 100ms", 1)]
+    [InlineData("heartbeat-interval: 5\nbackend-batch-limit: -1", "heartbeat-interval: 10", 2)]
+    [InlineData("auto-compaction-mode: revision\nauto-compaction-retention: 1h", "name: default", 1)]
+    [InlineData("initial-cluster: default=http://a:1,default=http://a:2", "initial-cluster: default=http://a:1", 1)]
+    public void In_the_place_of_etcd_its_files_work(string content, string plain, int warnings)
+    {
+        var path = _directory.At("etcd.conf.yml");
+        var flags = new Dictionary<string, string> { ["config-file"] = path, [EtcdCommandLine.AsEtcd] = "true" };
+        File.WriteAllText(path, plain);
+        var expected = Describe(Read(flags));
+        File.WriteAllText(path, content);
+        Assert.Equal(expected, Describe(Read(flags)));
+        Assert.Equal(warnings, _warnings.Count);
+    }
+
+    [Fact]
+    public void A_restriction_in_the_file_of_etcd_is_never_ignored()
+    {
+        var path = _directory.At("etcd.conf.yml");
+        File.WriteAllText(path, "client-transport-security: {allowed-cn: [a]}");
+        Assert.Throws<UsageException>(() => Read([], new() { ["ETCD_CONFIG_FILE"] = path }));
+    }
+
     [Fact]
     public void Variables_of_etcd_rank_lowest_and_in_its_place_the_file_ranks_highest()
     {

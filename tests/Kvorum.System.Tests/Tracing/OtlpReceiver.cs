@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using System.IO.Compression;
 using System.Net;
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Google.Protobuf;
 using Kvorum.SystemTests.Running;
@@ -8,6 +10,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
 
 namespace Kvorum.SystemTests.Tracing;
 
@@ -26,13 +29,28 @@ public sealed class OtlpReceiver : IAsyncDisposable
     private readonly ConcurrentQueue<string> _requests = [];
     private readonly WebApplication _app;
 
-    public OtlpReceiver()
+    /// <param name="certificate">With it the receiver speaks TLS, and demands a certificate.</param>
+    public OtlpReceiver(X509Certificate2? certificate = null)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
         {
-            kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2);
-            kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http1);
+            foreach (var protocol in (HttpProtocols[])[HttpProtocols.Http2, HttpProtocols.Http1])
+            {
+                kestrel.Listen(IPAddress.Loopback, 0, listen =>
+                {
+                    listen.Protocols = protocol;
+                    if (certificate is not null)
+                    {
+                        listen.UseHttps(new HttpsConnectionAdapterOptions
+                        {
+                            ServerCertificate = certificate,
+                            ClientCertificateMode = ClientCertificateMode.RequireCertificate,
+                            ClientCertificateValidation = (shown, _, _) => shown.Issuer == certificate.Issuer,
+                        });
+                    }
+                });
+            }
         });
         _app = builder.Build();
         _app.Run(ReceiveAsync);
@@ -44,6 +62,8 @@ public sealed class OtlpReceiver : IAsyncDisposable
 
     /// <summary>While false, requests get no response.</summary>
     public bool Responds { get; set; } = true;
+
+    public bool WasCompressed { get; private set; }
 
     /// <summary>The x-api-key header and the bytes of each request.</summary>
     public IReadOnlyCollection<string> Requests => _requests;
@@ -79,7 +99,12 @@ public sealed class OtlpReceiver : IAsyncDisposable
             await Task.Delay(Timeout.Infinite, http.RequestAborted);
         }
 
-        Read(new Fields(body.ToArray()[(isGrpc ? 5 : 0)..]));
+        body.Position = isGrpc ? 5 : 0;
+        WasCompressed = http.Request.Headers[isGrpc ? "grpc-encoding" : "Content-Encoding"] == "gzip";
+        using var message = new MemoryStream();
+        await using Stream content = WasCompressed ? new GZipStream(body, CompressionMode.Decompress) : body;
+        await content.CopyToAsync(message);
+        Read(new Fields(message.ToArray()));
         if (isGrpc)
         {
             http.Response.ContentType = "application/grpc";

@@ -1,3 +1,4 @@
+using System.Security.Cryptography.X509Certificates;
 using Kvorum.Cli.Serve;
 using Kvorum.SystemTests.Running;
 
@@ -13,6 +14,8 @@ public sealed class TraceExportTests
     [InlineData("~ENDPOINT=http://c:4317|OTEL_TRACES_EXPORTER=none", null)]
     [InlineData("OTEL_TRACES_EXPORTER=otlp", "grpc http://localhost:4317/")]
     [InlineData("~ENDPOINT=\"https://c:4317\"\r", "grpc https://c:4317/")]
+    [InlineData("~ENDPOINT=c:4317|~TRACES_INSECURE=true|~INSECURE=false", "grpc http://c:4317/")]
+    [InlineData("~ENDPOINT=c:4317|~INSECURE=false", "grpc https://c:4317/")]
     [InlineData("~ENDPOINT=http://c:4318", "http http://c:4318/v1/traces")]
     [InlineData("~ENDPOINT=https://me:pw@c/otlp/?t=1|~PROTOCOL=HTTP/Protobuf", "http https://c/otlp/v1/traces")]
     [InlineData("~ENDPOINT=http://a|~TRACES_ENDPOINT=http://c:4318/in", "http http://c:4318/in")]
@@ -24,11 +27,38 @@ public sealed class TraceExportTests
     [InlineData("~ENDPOINT=c:4317", "~ENDPOINT: expected a URL such as http://localhost:4317, found 'c:4317'.")]
     [InlineData("~ENDPOINT=me:pw@c", "~ENDPOINT: expected a URL such as http://localhost:4317, found 'c'.")]
     [InlineData("~ENDPOINT=http://c|~PROTOCOL=json", "~PROTOCOL: expected grpc or http/protobuf, found 'json'.")]
-    [InlineData("~ENDPOINT=http://c|~TIMEOUT=5s", "~TIMEOUT: expected a positive number of milliseconds, found '5s'.")]
+    [InlineData("~ENDPOINT=http://c|~TIMEOUT=1,5s", "~TIMEOUT: expected 1.5s or 15s, found '1,5s'.")]
+    [InlineData("~ENDPOINT=http://c|~COMPRESSION=zip", "~COMPRESSION: expected gzip or none, found 'zip'.")]
     [InlineData("~ENDPOINT=http://c|~HEADERS=Bearer pw", "~HEADERS: expected NAME=VALUE pairs, separated by commas.")]
     [InlineData("~ENDPOINT=http://c|OTEL_TRACES_EXPORTER=x", "OTEL_TRACES_EXPORTER: expected otlp or none, found 'x'.")]
     public void A_wrong_value_is_named_without_its_credentials(string variables, string message) =>
         Assert.Equal(Expand(message), Assert.Throws<FormatException>(() => Read(variables)).Message);
+
+    [Theory]
+    [Trait("Campaign", "sample")]
+    [InlineData("grpc", "TRACES_")]
+    [InlineData("http/protobuf", "")]
+    public async Task A_node_exports_compressed_over_mutual_tls_without_a_timeout(string protocol, string signal)
+    {
+        using var certificates = new Server.Tests.Security.TestCertificates();
+        var (server, client) = (certificates.Issue("collector"), certificates.Issue("node"));
+        using var shown = X509Certificate2.CreateFromPemFile($"{server.CertificatePath}", server.KeyPath);
+        await using var receiver = new OtlpReceiver(shown);
+        await receiver.StartAsync();
+        var variables = TracedCluster.Variables(protocol == "grpc" ? receiver.GrpcUrl : receiver.HttpUrl);
+        (string Name, string? Value)[] settings =
+        [
+            ("PROTOCOL", protocol), ("TIMEOUT", "0"), ("COMPRESSION", "gzip"), ("CERTIFICATE", certificates.RootPath),
+            ("CLIENT_CERTIFICATE", client.CertificatePath), ("CLIENT_KEY", client.KeyPath),
+        ];
+        Array.ForEach(settings, one => variables[$"OTEL_EXPORTER_OTLP_{signal}{one.Name}"] = $"{one.Value}");
+        using var cluster = Cluster.Start(1, variables);
+
+        await (await cluster.LeaderAsync()).PutAsync("a", "b");
+
+        await Wait.UntilAsync("a span", Wait.Usual, () => receiver.Spans.Count > 0);
+        Assert.True(receiver.WasCompressed);
+    }
 
     [Fact]
     public async Task A_node_with_a_wrong_variable_says_so_and_serves()
