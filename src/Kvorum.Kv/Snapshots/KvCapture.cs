@@ -39,7 +39,7 @@ public sealed class KvCapture : IDisposable
     public ulong StateHash { get; }
 
     /// <summary>Stays when the capture is disposed.</summary>
-    public AuthState Auth { get; internal init; } = AuthState.Empty;
+    public AuthState Auth { get; internal set; } = AuthState.Empty;
 
     /// <summary>Null if the store never was the target of one.</summary>
     public Migration? Migration { get; internal init; }
@@ -49,6 +49,12 @@ public sealed class KvCapture : IDisposable
 
     /// <summary>All leases, by rising id, without their keys. Stays when the capture is disposed.</summary>
     public IReadOnlyList<LeaseView> Leases => _leases;
+
+    /// <summary>
+    /// Leaves out the tokens and the member secret, for the state of a new cluster: the former cluster's members know
+    /// the secret, and a token may have been revoked in entries that this replica never received.
+    /// </summary>
+    public void DropSecrets() => Auth = Auth.With(memberSecret: 0, tokens: TokenMap.Of([]));
 
     /// <summary>Visits every row as <see cref="IEngineView.ScanAll"/> does.</summary>
     public void ScanAll<TVisitor>(ref TVisitor visitor)

@@ -133,6 +133,7 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         using (var staged = InitialDirectory.Open(next with { DataPath = _staging }))
         using (var state = machine.Capture())
         {
+            state.DropSecrets();
             staged.Write(state);
         }
 

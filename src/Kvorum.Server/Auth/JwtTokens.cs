@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Kvorum.Kv;
@@ -15,6 +16,9 @@ internal sealed partial class JwtTokens(
     string method, SecurityKey? signingKey, SecurityKey verifyingKey, TimeSpan ttl, TimeProvider time)
 {
     private const int KeyBytesMax = 64 << 10;
+
+    /// <summary>Optional, because etcd, earlier releases and other issuers do not set it.</summary>
+    private const string CredentialClaim = "kvorum_credential";
 
     private readonly JsonWebTokenHandler _handler = new() { SetDefaultTimesOnTokenCreation = false };
 
@@ -60,7 +64,7 @@ internal sealed partial class JwtTokens(
             var verifying = (method[0] == 'H' ? null : ReadKey(method, values.GetValueOrDefault("pub-key"))) ?? signing
                 ?? throw new FormatException("priv-key= is missing.");
             var tokens = new JwtTokens(method, signing, verifying, ttl, time);
-            return signing is null || tokens.Verify(tokens.Sign(new AuthIdentity("root", 1))) is not null
+            return signing is null || tokens.Verify(tokens.Sign(new AuthIdentity("root", 1), ""), 0) is not null
                 ? tokens
                 : throw new FormatException("pub-key and priv-key do not match.");
         }
@@ -71,17 +75,26 @@ internal sealed partial class JwtTokens(
         }
     }
 
-    public string Sign(AuthIdentity identity) => _handler.CreateToken(
+    /// <summary>
+    /// Binds a token to a cluster and a salted password hash. The auth revision alone would not do: it goes back in a
+    /// restore, and starts again in a new cluster that uses the same keys.
+    /// </summary>
+    public static string CredentialOf(ulong cluster, AuthUser? user) => Base64UrlEncoder.Encode(SHA256.HashData(
+        Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{cluster} {user?.PasswordHash}")))[..16]);
+
+    /// <param name="credential">See <see cref="CredentialOf"/>.</param>
+    public string Sign(AuthIdentity identity, string credential) => _handler.CreateToken(
         new JsonObject
         {
             ["username"] = identity.User,
             ["revision"] = identity.Revision,
+            [CredentialClaim] = credential,
             ["exp"] = (time.GetUtcNow() + ttl).ToUnixTimeSeconds(),
         }.ToJsonString(),
         new SigningCredentials(signingKey, method));
 
     /// <returns>Null unless the signature and claims are valid. The caller checks the expiry.</returns>
-    public Principal? Verify(string text)
+    public Principal? Verify(string text, ulong cluster)
     {
         // With fixed keys the library completes synchronously.
         var validation = _handler.ValidateTokenAsync(text, _rules);
@@ -89,12 +102,21 @@ internal sealed partial class JwtTokens(
             && validation.Result is { IsValid: true, SecurityToken: JsonWebToken token }
             && token.TryGetPayloadValue("username", out string? name) && !string.IsNullOrEmpty(name)
             && token.TryGetPayloadValue("revision", out long revision) && revision > 0
-            && token.ValidFrom <= time.GetUtcNow().UtcDateTime
+            && token.ValidFrom <= time.GetUtcNow().UtcDateTime && IsMeantForThisServer(token)
                 ? new Principal(
                     new AuthIdentity(name, (ulong)revision),
                     expiresAt: (long)(token.ValidTo - DateTime.UnixEpoch).TotalMilliseconds)
+                {
+                    IsIssuedTo = token.TryGetPayloadValue(CredentialClaim, out string? credential)
+                        ? user => CredentialOf(cluster, user) == credential
+                        : null,
+                }
                 : null;
     }
+
+    /// <summary>No extension is understood (RFC 7515 §4.1.11), and an audience must fit (RFC 7519 §4.1.3).</summary>
+    private static bool IsMeantForThisServer(JsonWebToken token) => !token.TryGetHeaderValue("crit", out object? _)
+        && (!token.TryGetPayloadValue("aud", out object? _) || token.Audiences.Any(name => name is "kvorum" or "etcd"));
 
     private static SecurityKey? ReadKey(string method, string? path)
     {

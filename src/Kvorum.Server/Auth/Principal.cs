@@ -18,6 +18,9 @@ internal sealed class Principal(AuthIdentity identity, UInt128 digest = default,
 
     public UInt128 Digest { get; } = digest;
 
+    /// <summary>Whether a user of the identity's name is the one whom a JWT was issued to; null if any is.</summary>
+    public Predicate<AuthUser>? IsIssuedTo { get; init; }
+
     /// <summary>Unix milliseconds. Expiry stops new requests, but not open streams.</summary>
     public long ExpiresAt => _last.ExpiresAt;
 
@@ -31,9 +34,9 @@ internal sealed class Principal(AuthIdentity identity, UInt128 digest = default,
             var isRevoked = Digest != 0 && token is null
                 && (last.IsRevoked || time.GetUtcNow().ToUnixTimeMilliseconds() < last.ExpiresAt);
             var user = isRevoked ? null : state.FindUser(Identity.User);
+            var isCurrent = user?.CredentialRevision <= Identity.Revision && IsIssuedTo?.Invoke(user) is not false;
             _last = last = new Resolution(
-                state, user?.CredentialRevision <= Identity.Revision ? user : null,
-                token?.ExpiresAt ?? last.ExpiresAt, isRevoked);
+                state, isCurrent ? user : null, token?.ExpiresAt ?? last.ExpiresAt, isRevoked);
         }
 
         return last.User;

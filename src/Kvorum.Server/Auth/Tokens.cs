@@ -10,7 +10,7 @@ namespace Kvorum.Server;
 /// Issues and verifies tokens. The digests of simple tokens are replicated, so they work on every node and after
 /// restarts.
 /// </summary>
-internal sealed class Tokens(Func<IKvorum> node, ServerOptions options, TimeProvider time)
+internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOptions options, TimeProvider time)
 {
     private const int CachedLengthMax = 1_024;
 
@@ -60,7 +60,7 @@ internal sealed class Tokens(Func<IKvorum> node, ServerOptions options, TimeProv
         var digest = DigestOf(token);
         var principal = state.FindToken(digest) is { } simple
             ? new Principal(new AuthIdentity(simple.User, state.Revision), digest, simple.ExpiresAt)
-            : Jwt?.Verify(token);
+            : Jwt?.Verify(token, clusterId());
         if (principal is not null && header.Length <= CachedLengthMax)
         {
             slot = new Cached(hash, header, principal);

@@ -25,7 +25,8 @@ internal partial class ClientRequest
         var (status, token) = (isRevocable ? null : _gate.Tokens.Jwt) switch
         {
             null => await _gate.Tokens.IssueAsync(_principal.Identity, Cancel).ConfigureAwait(false),
-            { CanSign: true } jwt => (CommandStatus.Ok, jwt.Sign(_principal.Identity)),
+            { CanSign: true } jwt => (CommandStatus.Ok, jwt.Sign(
+                _principal.Identity, JwtTokens.CredentialOf(_gate.Status.ClusterId, Auth.FindUser(name)))),
             _ => throw new ArgumentException("auth: token signing attempted with verify-only key"),
         };
         if (status is not CommandStatus.Ok)

@@ -24,7 +24,7 @@ internal sealed class RequestGate
             TimeSpan.FromTicks(Math.Min(Timeout.Ticks, ServerLimits.MemoryWaitMax.Ticks)), time);
         Limits = RequestLimits.Of(options);
         Passwords = new Passwords(options.Auth.BcryptCost, time);
-        Tokens = new Tokens(() => RunningNode, options, time);
+        Tokens = new Tokens(() => RunningNode, () => Status.ClusterId, options, time);
         Monitor = new AuthMonitor(this, time);
     }
 

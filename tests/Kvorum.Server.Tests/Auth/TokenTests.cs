@@ -63,8 +63,12 @@ public sealed class TokenTests
 
         const string Claims = """{"username":"root","revision":9,"exp":99999999999}""";
         await cluster.OkAsync(Jwt("HS256", Claims, secret), "GET /");
+        await cluster.OkAsync(Jwt("HS256", Claims[..^1] + ""","aud":["shop","kvorum"]}""", secret), "GET /");
         string[] invalid =
         [
+            Jwt("HS256", Claims[..^1] + ""","aud":"shop"}""", secret),
+            Jwt("HS256", Claims[..^1] + ""","aud":["shop"]}""", secret),
+            Jwt("HS256", Claims, secret, ""","crit":["x"],"x":1"""),
             Jwt("none", Claims, null), Jwt("HS256", Claims, null), Jwt("HS256", Claims, "another key"),
             Jwt("RS256", Claims, secret), Jwt("HS256", """{"username":"root","revision":9}""", secret),
             Jwt("HS256", """{"username":"root","revision":1,"exp":99999999999}""", secret),
@@ -91,8 +95,8 @@ public sealed class TokenTests
         foreach (var (method, (priv, pub)) in
             new[] { ("RS256", pair), ("PS512", pair), ("ES256", ($"{ec.KeyPath}", $"{ec.CertificatePath}")) })
         {
-            var token = Parse($"{method},priv-key={priv}").Sign(new AuthIdentity("é", 3));
-            Assert.Equal(new AuthIdentity("é", 3), Parse($"{method},pub-key={pub}").Verify(token)?.Identity);
+            var token = Parse($"{method},priv-key={priv}").Sign(new AuthIdentity("é", 3), "");
+            Assert.Equal(new AuthIdentity("é", 3), Parse($"{method},pub-key={pub}").Verify(token, 1)?.Identity);
         }
 
         Assert.All<(string Options, string Message)>(
@@ -134,9 +138,9 @@ public sealed class TokenTests
         Assert.Equal(401, await cluster.StatusAsync(member, "GET /"));
     }
 
-    private static string Jwt(string algorithm, string claims, string? key)
+    private static string Jwt(string algorithm, string claims, string? key, string header = "")
     {
-        var signed = $"{Encode($$"""{"alg":"{{algorithm}}"}""")}.{Encode(claims)}";
+        var signed = $"{Encode($$"""{"alg":"{{algorithm}}"{{header}}}""")}.{Encode(claims)}";
         var signature = key is null
             ? []
             : HMACSHA256.HashData(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(signed));
