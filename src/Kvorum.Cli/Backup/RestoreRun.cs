@@ -96,6 +96,7 @@ internal sealed class RestoreRun
             MayLackHash = parsed.GetValue(_mayLackHash),
             RevisionIncrease = bump,
             IsCompacted = bump > 0 || parsed.GetValue(_markCompacted),
+            PassesLastRestore = bump > 0 && parsed.GetValue(_bump) is null,
             Progress = progress,
             Cancel = stop,
         };
@@ -109,10 +110,16 @@ internal sealed class RestoreRun
                 + "every node the same copy: each member's file differs.");
         }
 
-        if (bump > 0)
+        if (result.RevisionIncrease > bump)
         {
             Console.Error.WriteLine(
-                "To restore this file again, use another --initial-cluster-token and a larger --bump-revision.");
+                "Revisions continue above those of the last restore into this directory. Every node must print the "
+                + $"same revision; restore any other with --bump-revision {result.RevisionIncrease}.");
+        }
+        else if (bump > 0)
+        {
+            Console.Error.WriteLine(
+                "To restore this or an older file again into other directories, use a larger --bump-revision.");
         }
         else
         {

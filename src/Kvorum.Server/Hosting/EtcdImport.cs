@@ -14,6 +14,9 @@ public sealed record EtcdImportResult(
 
     /// <summary>Whether clients of a cluster that starts from the snapshot must authenticate.</summary>
     public bool IsAuthEnabled { get; init; }
+
+    /// <summary>By how much the revision was raised.</summary>
+    internal long RevisionIncrease { get; init; }
 }
 
 /// <summary>
@@ -38,6 +41,9 @@ public sealed record EtcdImportOptions
     /// otherwise it would not hear that keys are as they were when the snapshot was taken.
     /// </summary>
     public bool IsCompacted { get; init; }
+
+    /// <summary>Count the increase from the <see cref="RestoreRecord"/> if that is above the snapshot.</summary>
+    internal bool PassesLastRestore { get; init; }
 
     /// <summary>Is told on the caller's thread, often, until the snapshot is read.</summary>
     public IProgress<EtcdSnapshotProgress>? Progress { get; init; }
@@ -84,12 +90,22 @@ public static class EtcdImport
         using var target = new RestoreTarget(options.DataPath, snapshotPath);
         using var content = new SnapshotContent(
             snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
+<<<<<<< Updated upstream
         return Fill(target, options, content, MemberNote.Initial(options, import.NameOf(content.Hash)), import);
     }
 
     internal static EtcdImportResult Fill(
         RestoreTarget target, ServerOptions options, SnapshotContent content, MemberNote note, EtcdImportOptions import)
     {
+=======
+        if (import.PassesLastRestore && RestoreRecord.ReadBeside(options.DataPath) is > 0 and var last)
+        {
+            var gap = Math.Max(0, last - content.FindRevision());
+            import = import with { RevisionIncrease = import.RevisionIncrease + gap };
+        }
+
+        var note = MemberNote.Initial(options, import.NameOf(content.Hash));
+>>>>>>> Stashed changes
         using var directory = InitialDirectory.Open(KvorumServer.NodeOptionsOf(options, note));
         using var loaded = content.Load(import.RevisionIncrease, import.IsCompacted);
         var auth = loaded.State.Auth;
@@ -98,8 +114,14 @@ public static class EtcdImport
         {
             RoleCount = auth.Roles.Count(),
             IsAuthEnabled = auth.IsEnabled,
+            RevisionIncrease = import.RevisionIncrease,
         };
         directory.Write(loaded.State);
+        if (import.RevisionIncrease > 0)
+        {
+            RestoreRecord.SaveInside(options.DataPath, result.Revision);
+        }
+
         import.Cancel.ThrowIfCancellationRequested();
         target.Complete(note with { Format = loaded.State.ClusterVersion });
         return result;

@@ -130,6 +130,7 @@ public sealed partial class KvorumServer
             server._watching = Task.WhenAll(
                 watch.RunAsync(stop), new Figures(context).RunAsync(stop), context.Gate.Monitor.RunAsync(stop),
                 new PeerUrlUpdate(context, logger).RunAsync(stop), audit?.RunAsync(stop) ?? Task.CompletedTask,
+                RestoreRecord.MoveBesideAsync(context, logger, stop),
                 backups?.RunAsync(stop) ?? Task.CompletedTask, mirror?.RunAsync(stop) ?? Task.CompletedTask);
             server.LogUrls(options);
             return server;

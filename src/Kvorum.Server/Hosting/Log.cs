@@ -31,6 +31,11 @@ internal static partial class Log
         + "start once without it.")]
     public static partial void NewClusterNotForcedAgain(this ILogger logger);
 
+    [LoggerMessage(2166, LogLevel.Warning,
+        "Cannot record the restore in {Path}: {Problem} To restore the same or an older backup here, pass a "
+        + "--bump-revision above the cluster's revision, or revisions and fencing tokens will repeat.")]
+    public static partial void RestoreNotRecorded(this ILogger logger, string path, string problem);
+
     [LoggerMessage(2155, LogLevel.Information, "--{Option}: serving {Urls}.")]
     public static partial void ServingAlso(this ILogger logger, string option, string urls);
 

@@ -17,7 +17,11 @@ internal sealed class RestoreTarget : IDisposable
     /// <summary>Each may exist already, as a mount point or a symbolic link.</summary>
     private static readonly string[] Subdirectories = ["wal", "snap", "engine"];
 
-    private static readonly string[] OwnFiles = ["lock", "identity", "identity.tmp", MemberNote.FileName + ".tmp"];
+    private static readonly string[] OwnFiles =
+    [
+        "lock", "identity", "identity.tmp", MemberNote.FileName + ".tmp", RestoreRecord.FileName,
+        RestoreRecord.FileName + ".tmp",
+    ];
 
     private readonly string _path;
     private readonly string _source;

@@ -87,6 +87,9 @@ internal sealed class SnapshotContent : IDisposable
             || row.Key.Span.SequenceEqual("finishedCompactRev"u8))
         .Select(row => RevisionOf(row.Value.Span).Main).DefaultIfEmpty().Max();
 
+    /// <summary>Reads all rows.</summary>
+    public long FindRevision() => Fill(null, []).Revision;
+
     /// <summary>Takes over an open file, and checks its hash.</summary>
     public static SnapshotContent Open(FileStream file, string name, Action<EtcdSnapshotProgress> onProgress)
     {

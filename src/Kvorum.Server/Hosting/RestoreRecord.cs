@@ -1,0 +1,77 @@
+using System.Globalization;
+using System.Text;
+using Kvorum.Node;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// The revision at which the last restored cluster in a data directory began (docs/formats.md). It is kept beside the
+/// directory, which the next restore replaces, so that restoring the same or an older backup can continue above it.
+/// </summary>
+/// <remarks>
+/// A restore leaves it inside the directory, and the node moves it once the cluster has a leader. So a restore that
+/// was repeated on one node, or whose cluster never formed, does not make the nodes' records differ.
+/// </remarks>
+internal static class RestoreRecord
+{
+    public const string FileName = "restored-revision";
+
+    /// <summary>Leaves room for any increase.</summary>
+    private const long RevisionMax = long.MaxValue / 2;
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
+
+    public static string PathBeside(string dataPath) => $"{Path.TrimEndingDirectorySeparator(dataPath)}.{FileName}";
+
+    /// <returns>0 if there is no record.</returns>
+    /// <exception cref="IOException">It cannot be read.</exception>
+    public static long ReadBeside(string dataPath) => Read(PathBeside(dataPath));
+
+    public static void SaveInside(string dataPath, long revision) => Save(Path.Combine(dataPath, FileName), revision);
+
+    public static async Task MoveBesideAsync(ServerContext context, ILogger logger, CancellationToken stop)
+    {
+        var dataPath = context.Options.DataPath;
+        var inside = Path.Combine(dataPath, FileName);
+        if (!File.Exists(inside))
+        {
+            return;
+        }
+
+        while (context.Status.Leader is null && !stop.IsCancellationRequested)
+        {
+            await Task.Delay(PollInterval, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        try
+        {
+            if (context.Status.Leader is not null)
+            {
+                Save(PathBeside(dataPath), Math.Max(Read(inside), ReadBeside(dataPath)));
+                File.Delete(inside);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            logger.RestoreNotRecorded(PathBeside(dataPath), e.Message);
+        }
+    }
+
+    private static long Read(string path)
+    {
+        if (DirectoryNote.Read(Path.GetDirectoryName(path) ?? path, Path.GetFileName(path)) is not { } bytes)
+        {
+            return 0;
+        }
+
+        return long.TryParse(bytes, NumberStyles.Integer, CultureInfo.InvariantCulture, out var revision)
+            && revision is >= 0 and <= RevisionMax
+                ? revision
+                : throw new IOException($"{path}: expected a revision. Delete the file and pass --bump-revision.");
+    }
+
+    private static void Save(string path, long revision) => DirectoryNote.Save(
+        Path.GetDirectoryName(path) ?? path, Path.GetFileName(path),
+        Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{revision}\n")));
+}
