@@ -19,7 +19,6 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     private readonly Lock _taking = new();
     private DistributedDictionary<string>? _settings;
     private Task? _following;
-    private long _revision;
 
     public ClusterSettings(KvorumClientOptions options, string prefix, bool isOptional)
     {
@@ -78,6 +77,14 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         _following ??= FollowAsync();
     }
 
+    private static string PathOf(string key) =>
+        key.Replace("/", ConfigurationPath.KeyDelimiter, StringComparison.Ordinal);
+
+    /// <summary>By value: after a restore, a change can have an older revision than the one it undoes.</summary>
+    private bool IsTaken(DictionaryChange<string> change) => Data.TryGetValue(PathOf(change.Key), out var value)
+        ? !change.IsRemoved && value == change.Value
+        : change.IsRemoved;
+
     private Task<DistributedDictionary<string>> OpenAsync() => DistributedDictionary<string>.OpenAsync(
         _client, _prefix, new TextValueSerializer(), RefreshPolicy.Live, _stop.Token);
 
@@ -92,7 +99,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
             Take(settings);
             while (await next.ConfigureAwait(false))
             {
-                if (changes.Current.Revision > Volatile.Read(ref _revision))
+                if (!IsTaken(changes.Current))
                 {
                     Take(settings);
                 }
@@ -132,14 +139,12 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     {
         lock (_taking)
         {
-            var revision = settings.Revision; // Before the settings themselves, which may be newer then.
             var data = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
             foreach (var (key, value) in settings.OrderBy(setting => setting.Key, StringComparer.Ordinal))
             {
-                data[key.Replace("/", ConfigurationPath.KeyDelimiter, StringComparison.Ordinal)] = value;
+                data[PathOf(key)] = value;
             }
 
-            Volatile.Write(ref _revision, revision);
             if (data.Count == Data.Count && data.All(setting =>
                 Data.TryGetValue(setting.Key, out var before) && before == setting.Value))
             {

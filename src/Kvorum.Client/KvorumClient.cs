@@ -52,6 +52,13 @@ public sealed partial class KvorumClient : IDisposable
     /// <summary>Users, roles and permissions.</summary>
     public AuthClient Auth { get; }
 
+    /// <summary>
+    /// Fires when a response shows that the cluster was restored from a backup or replaced. Revisions read before then
+    /// cannot be compared with later ones, and writes may be undone. Take it before the reads that you keep; after it
+    /// has fired, the property returns a new token. An idle client notices at its next call.
+    /// </summary>
+    public CancellationToken ClusterReplaced => _caller.History.Now.Replaced;
+
     /// <summary>The clock of all that waits in this library.</summary>
     internal TimeProvider Time => _options.Time;
 
@@ -179,10 +186,14 @@ public sealed partial class KvorumClient : IDisposable
         KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken cancel)
     {
         var left = options.Limit ?? long.MaxValue;
+        var replaced = CancellationToken.None;
         while (true)
         {
             var page = await ListAsync(range, options with { Limit = Math.Min(left, ScanPageMax) }, cancel)
                 .ConfigureAwait(false);
+            replaced = !replaced.IsCancellationRequested
+                ? ClusterReplaced
+                : throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };
             yield return page;
             left -= page.Items.Count;
             if (!page.HasMore || left <= 0 || page.Items.Count == 0)

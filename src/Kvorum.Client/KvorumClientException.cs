@@ -41,7 +41,10 @@ public sealed class KvorumRefusedException(string reason, string message, Except
     internal bool IsAccessError => Reason is "Unauthenticated" or "PermissionDenied";
 }
 
-/// <summary>The revision asked for is compacted: the store does not know any more how it was then.</summary>
+/// <summary>
+/// The revision asked for is compacted, or belongs to a cluster that was restored or replaced since: the store does not
+/// know any more how it was then.
+/// </summary>
 public sealed class KvorumCompactedException(long? compactedRevision, Exception? inner = null)
     : KvorumClientException(
         compactedRevision is { } revision
@@ -51,6 +54,12 @@ public sealed class KvorumCompactedException(long? compactedRevision, Exception?
 {
     /// <summary>The oldest revision that is still known; null when nobody told.</summary>
     public long? CompactedRevision { get; } = compactedRevision;
+
+    /// <summary>The cluster was restored or replaced, so changes that were reported before may be undone.</summary>
+    public bool IsClusterReplaced { get; internal init; }
+
+    public override string Message => !IsClusterReplaced ? base.Message
+        : "The cluster was restored or replaced, so earlier revisions count as compacted. Read the keys again.";
 
     public override bool IsSafeToRetry => true;
 }

@@ -18,6 +18,15 @@ internal static partial class Log
     [LoggerMessage(4003, LogLevel.Error, "Lease {Lease} was lost: {Reason}.")]
     public static partial void LeaseLost(this ILogger logger, string lease, string reason);
 
+    [LoggerMessage(4050, LogLevel.Warning,
+        "The cluster was restored or replaced: {Evidence}. Watches, leases and locks end; dictionaries reload.")]
+    public static partial void ClusterReplaced(this ILogger logger, string evidence);
+
+    [LoggerMessage(4051, LogLevel.Error,
+        "The cluster was restored or replaced: {Evidence}. Watches, leases and locks end; dictionaries reload. It was "
+        + "at revision {Before} and is at {Now}, so revisions, ETags and fencing tokens will repeat.")]
+    public static partial void RevisionsRepeat(this ILogger logger, string evidence, long before, long now);
+
     [LoggerMessage(4150, LogLevel.Warning,
         "Skipped key {Key} (revision {Revision}), which cannot be deserialized: {Problem}")]
     public static partial void ValueUnreadable(this ILogger logger, string key, long revision, string problem);
@@ -26,7 +35,7 @@ internal static partial class Log
     public static partial void MoreUnreadable(this ILogger logger, string name, int count);
 
     [LoggerMessage(4152, LogLevel.Information,
-        "Changes after revision {Revision} are compacted; reloading dictionary {Name}.")]
+        "Changes after revision {Revision} are compacted or undone; reloading dictionary {Name}.")]
     public static partial void CopyReadAnew(this ILogger logger, string name, long revision);
 
     [LoggerMessage(4153, LogLevel.Warning,

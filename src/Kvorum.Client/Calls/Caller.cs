@@ -31,6 +31,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
     public ILogger Logger { get; } = options.Loggers.CreateLogger("Kvorum.Client");
 
+    public ClusterHistory History { get; } = new(options.Loggers.CreateLogger("Kvorum.Client"));
+
     /// <summary>A call that changes nothing.</summary>
     public Task<TResponse> ReadAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel)
@@ -111,6 +113,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         var call = new Call(method.Name, isWrite, limit, Time.GetTimestamp(), end.Token)
         {
             IsLocal = request is Protocol.Etcd.RangeRequest { Serializable: true },
+            IsLinearizable = isStamped || request is Protocol.Etcd.RangeRequest { Serializable: false },
             Span = span,
         };
         try
@@ -160,6 +163,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     {
         var endpoints = await Pool.EndpointsAsync(call.Cancel).ConfigureAwait(false);
         call.Begin(endpoints, Pool.Preferred);
+        var sent = History.Now; // Before the first attempt, whose recorded revision a retry returns.
         while (true)
         {
             var step = await NextAsync(call).ConfigureAwait(false);
@@ -177,11 +181,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
                 .ConfigureAwait(false);
             if (attempt.Answer is { } answer)
             {
-                if (leader is null || !Pool.PreferLeader(leader))
-                {
-                    Pool.Prefer(step.Endpoint);
-                }
-
+                Answered(call, sent, step.Endpoint, leader, attempt);
                 return answer;
             }
 
@@ -274,6 +274,20 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         return step.Action is FailoverAction.Ask ? step : throw call.GaveUp();
     }
 
+    private void Answered<TResponse>(
+        Call call, HistoryMark sent, int endpoint, string? leader, Attempt<TResponse> attempt)
+    {
+        if (ClusterHistory.HeaderOf(attempt.Answer) is { } header)
+        {
+            History.Observe(sent, header.ClusterId, header.Revision, attempt.Incarnations, call.IsLinearizable);
+        }
+
+        if (leader is null || !Pool.PreferLeader(leader))
+        {
+            Pool.Prefer(endpoint);
+        }
+    }
+
     private void Failed(Call call, int endpoint, AttemptOutcome outcome, string problem)
     {
         Logger.AttemptFailed(call.Endpoints[endpoint].Name, call.Name, problem.TrimEnd('.'));
@@ -295,6 +309,9 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
         /// <summary>One node can serve it without a quorum.</summary>
         public bool IsLocal { get; init; }
+
+        /// <summary>Its response has a revision at least as high as any that was seen before it began.</summary>
+        public bool IsLinearizable { get; init; }
 
         public Activity? Span { get; init; }
 

@@ -153,6 +153,7 @@ internal sealed class Endpoint : IDisposable
 
         var request = Request(path, requests);
         request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
+        request.Headers.TryAddWithoutValidation(KvorumMetadata.Hints, "1");
         return await CallAsync(request, authorization, cancel).ConfigureAwait(false);
     }
 
@@ -161,6 +162,9 @@ internal sealed class Endpoint : IDisposable
         _http.Dispose();
         _etcdHttp.Dispose();
     }
+
+    public static string? IncarnationsOf(HttpResponseMessage response) =>
+        response.Headers.NonValidated.TryGetValues(KvorumMetadata.Incarnations, out var list) ? list.ToString() : null;
 
     /// <summary>What an exception of the framework's HTTP client is about.</summary>
     public static string ReasonOf(HttpRequestException e) =>
@@ -259,7 +263,7 @@ internal sealed class Endpoint : IDisposable
         if (code is GrpcStatusCode.Ok)
         {
             return answer is not null
-                ? Attempt<TResponse>.Done(answer)
+                ? Attempt<TResponse>.Done(answer) with { Incarnations = IncarnationsOf(response) }
                 : Attempt<TResponse>.Failed(hadNoEffect: false, "the response contained no message");
         }
 

@@ -216,13 +216,18 @@ internal sealed class DictionaryCopy<TValue>
 
     private async Task ReadOnceAsync(CancellationToken cancel)
     {
-        var first = new ListOptions { Limit = 1, IsKeysOnly = true };
+        var (first, replaced) = (new ListOptions { Limit = 1, IsKeysOnly = true }, _client.ClusterReplaced);
         var newest = await _client.ListAsync(_codec.Range, first, cancel).ConfigureAwait(false);
-        var update = new PictureUpdate<TValue>(DictionaryPicture<TValue>.Empty, _codec);
+        var update = new PictureUpdate<TValue>(DictionaryPicture<TValue>.Empty with { Replaced = replaced }, _codec);
         var all = _client.ScanAsync(_codec.Range, new ReadOptions { AtRevision = newest.Revision }, cancel);
         await foreach (var found in all.ConfigureAwait(false))
         {
             update.Put(found);
+        }
+
+        if (replaced.IsCancellationRequested)
+        {
+            throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };
         }
 
         Publish(update, newest.Revision, changes: null);
@@ -230,7 +235,12 @@ internal sealed class DictionaryCopy<TValue>
 
     private async Task WatchAsync(CancellationToken stop)
     {
-        var options = new WatchOptions { FromRevision = _picture.Revision + 1, TellsProgress = true };
+        var options = new WatchOptions
+        {
+            FromRevision = _picture.Revision + 1,
+            TellsProgress = true,
+            Replaced = _picture.Replaced,
+        };
         using var connection = new Connection(_client.Watch(_codec.Range, options), stop);
         _connection = connection;
         try
@@ -266,7 +276,7 @@ internal sealed class DictionaryCopy<TValue>
         if (told.Changes.Count == 0)
         {
             _picture = _picture with { Revision = told.Revision }; // Readers of changes have nothing to hear.
-            _waiters.Reached(told.Revision);
+            _waiters.Reached(told.Revision, _picture.Replaced);
             return;
         }
 
@@ -290,7 +300,7 @@ internal sealed class DictionaryCopy<TValue>
             }
         }
 
-        _waiters.Reached(revision);
+        _waiters.Reached(revision, _picture.Replaced);
         foreach (var problem in update.Problems.Take(ProblemsLoggedMax))
         {
             _client.Logger.ValueUnreadable($"{problem.Key}", problem.Revision, problem.Problem);

@@ -14,13 +14,17 @@ internal sealed record DictionaryPicture<TValue>(
         0, ImmutableDictionary.Create<string, StoredValue<TValue>>(StringComparer.Ordinal),
         ImmutableDictionary.Create<string, UnreadableValue>(StringComparer.Ordinal));
 
+    /// <summary>Fires when the cluster that <see cref="Revision"/> belongs to was restored or replaced.</summary>
+    public CancellationToken Replaced { get; init; }
+
     /// <summary>What turns an earlier picture into this one, in the order of the revisions.</summary>
     public List<DictionaryChange<TValue>> Since(DictionaryPicture<TValue> earlier)
     {
         var changes = new List<DictionaryChange<TValue>>();
         foreach (var (key, now) in Values)
         {
-            if (earlier.Values.GetValueOrDefault(key)?.Revision != now.Revision)
+            var before = earlier.Values.GetValueOrDefault(key);
+            if (before?.Revision != now.Revision || (earlier.Replaced != Replaced && !before.Value.Equals(now.Value)))
             {
                 changes.Add(new DictionaryChange<TValue>(key, now.Value, IsRemoved: false, now.Revision));
             }

@@ -133,14 +133,15 @@ public sealed class DistributedCounter
         {
             var sum = _last.Number;
             additions.ForEach(addition => addition.AddTo(ref sum));
+            Bytes stored = sum.ToString(CultureInfo.InvariantCulture);
             var add = new Transaction()
-                .If(Condition.ModRevision(_key, _last.Revision))
-                .Then(Step.Put(_key, sum.ToString(CultureInfo.InvariantCulture)))
+                .If(_last.IsUnchanged(_key))
+                .Then(Step.Put(_key, stored))
                 .Else(Step.Get(_key));
             var result = await _client.CommitAsync(add).ConfigureAwait(false);
             if (result.Succeeded)
             {
-                _last = new Reading(sum, result.Revision);
+                _last = new Reading(sum, result.Revision, stored);
                 additions.ForEach(addition => addition.Tell());
                 return;
             }
@@ -167,14 +168,21 @@ public sealed class DistributedCounter
 
         return long.TryParse(
             found.Value.Span, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
-            ? new Reading(number, found.ModRevision)
+            ? new Reading(number, found.ModRevision, found.Value)
             : throw new KvorumUnreadableValueException(
                 $"{_key}", found.ModRevision,
                 $"Key {_key}: expected a 64-bit integer, found '{found.Text}'.");
     }
 
     /// <param name="Revision">That wrote it; 0 when there is no key.</param>
-    private readonly record struct Reading(long Number, long Revision);
+    /// <param name="Stored">The number as the key spells it.</param>
+    private readonly record struct Reading(long Number, long Revision, Bytes Stored = default)
+    {
+        /// <summary>The revision alone would not do: after a restore it can recur with another number.</summary>
+        public Condition[] IsUnchanged(Bytes key) => Revision == 0
+            ? [Condition.Missing(key)]
+            : [Condition.ModRevision(key, Revision), Condition.Value(key, Stored)];
+    }
 
     /// <summary>One call, until the cluster has answered.</summary>
     private sealed class Addition(long delta)

@@ -64,12 +64,12 @@ public sealed partial class DistributedDictionary<TValue>
 
     private bool IsDue() =>
         _client.Options.Time.GetElapsedTime(Volatile.Read(ref _refreshedAt)) >= _policy.Interval
-        || Volatile.Read(ref _mustShow) > Revision;
+        || Volatile.Read(ref _mustShow) > Revision || _copy.Picture.Replaced.IsCancellationRequested;
 
     /// <summary>Follows for as long as it takes to come up to the cluster; one caller at a time.</summary>
     private async Task RefreshOnceAsync(CancellationToken cancel)
     {
-        var began = _client.Options.Time.GetTimestamp();
+        var (began, mustShow) = (_client.Options.Time.GetTimestamp(), Volatile.Read(ref _mustShow));
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
         var following = _copy.FollowAsync(stop.Token);
         try
@@ -82,6 +82,7 @@ public sealed partial class DistributedDictionary<TValue>
             await following.ConfigureAwait(false);
         }
 
+        Interlocked.CompareExchange(ref _mustShow, 0, mustShow); // It is shown, or a restore has undone it.
         Volatile.Write(ref _refreshedAt, began);
     }
 

@@ -57,7 +57,7 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
     /// <summary>The beginning of its keys in the cluster, without the '/' behind it.</summary>
     public string Name => _codec.Name;
 
-    /// <summary>The revision of the store that the copy shows; it never goes back.</summary>
+    /// <summary>The revision of the store that the copy shows. Only a restore can lower it.</summary>
     public long Revision => _copy.Picture.Revision;
 
     /// <summary>

@@ -87,20 +87,26 @@ public sealed class DistributedList<T>
     /// the cluster, not here.
     /// </remarks>
     /// <exception cref="KvorumUnreadableValueException">An item cannot be read; the message names its key.</exception>
+    /// <exception cref="KvorumCompactedException">
+    /// The cluster was restored or replaced: items that were told may be gone, and positions may repeat.
+    /// </exception>
     public async IAsyncEnumerable<ListItem<T>> FollowAsync(
         ListPosition? after = null, [EnumeratorCancellation] CancellationToken cancel = default)
     {
-        var last = after;
+        var (last, replaced) = (after, CancellationToken.None);
         while (true)
         {
             var (items, revision) = await ReadAsync(last, cancel).ConfigureAwait(false);
+            replaced = !replaced.IsCancellationRequested
+                ? _client.ClusterReplaced
+                : throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };
             foreach (var item in items)
             {
                 last = item.Position;
                 yield return item;
             }
 
-            var options = new WatchOptions { FromRevision = revision + 1, SkipsDeletes = true };
+            var options = new WatchOptions { FromRevision = revision + 1, SkipsDeletes = true, Replaced = replaced };
             await using var changes = _client.Watch(_range, options).GetAsyncEnumerator(cancel);
             while (await NextAsync(changes).ConfigureAwait(false) is { } told)
             {

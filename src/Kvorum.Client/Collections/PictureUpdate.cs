@@ -45,7 +45,7 @@ internal sealed class PictureUpdate<TValue>(DictionaryPicture<TValue> before, Di
     }
 
     public DictionaryPicture<TValue> ToPicture(long revision) =>
-        new(revision, _values.ToImmutable(), _unreadable.ToImmutable());
+        new(revision, _values.ToImmutable(), _unreadable.ToImmutable()) { Replaced = before.Replaced };
 
     private void Remove(string key, long revision)
     {

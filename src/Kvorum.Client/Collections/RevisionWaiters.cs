@@ -6,6 +6,7 @@ internal sealed class RevisionWaiters
     private readonly Lock _lock = new();
     private readonly PriorityQueue<TaskCompletionSource, long> _waiting = new();
     private long _reached;
+    private CancellationToken _replaced;
     private bool _hasEnded;
 
     /// <summary>Completes when the copy is at this revision or a later one; cancelled when it will never be.</summary>
@@ -13,7 +14,7 @@ internal sealed class RevisionWaiters
     {
         lock (_lock)
         {
-            if (revision <= _reached)
+            if (revision <= _reached && !_replaced.IsCancellationRequested)
             {
                 return Task.CompletedTask;
             }
@@ -32,12 +33,14 @@ internal sealed class RevisionWaiters
         }
     }
 
-    public void Reached(long revision)
+    /// <param name="replaced">The revision's history. Once that has ended, it satisfies nobody.</param>
+    public void Reached(long revision, CancellationToken replaced = default)
     {
         lock (_lock)
         {
-            _reached = Math.Max(_reached, revision);
-            while (_waiting.TryPeek(out var waiter, out var wanted) && wanted <= _reached)
+            (_reached, _replaced) = (revision, replaced);
+            while (!replaced.IsCancellationRequested
+                && _waiting.TryPeek(out var waiter, out var wanted) && wanted <= _reached)
             {
                 waiter.SetResult();
                 _waiting.Dequeue();

@@ -24,6 +24,8 @@ public sealed class Lease : IAsyncDisposable
     private readonly Caller _caller;
     private readonly CancellationTokenSource _stop;
     private readonly CancellationTokenSource _lost = new();
+    private readonly CancellationToken _replaced;
+    private readonly CancellationTokenRegistration _onReplaced;
     private readonly ITimer _deadline;
     private readonly Task _renewing;
     private long _renewedAt;
@@ -35,7 +37,9 @@ public sealed class Lease : IAsyncDisposable
         Id = id;
         Ttl = ttl;
         _renewedAt = grantedAt;
+        _replaced = caller.History.Now.Replaced;
         Lost = _lost.Token;
+        _onReplaced = _replaced.UnsafeRegister(_ => Lose("the cluster was restored or replaced"), null);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(caller.Closing);
         _deadline = caller.Time.CreateTimer(
             static lease => ((Lease)lease!).OnDeadline(), this, Shorter(Left), Timeout.InfiniteTimeSpan);
@@ -50,7 +54,8 @@ public sealed class Lease : IAsyncDisposable
 
     /// <summary>
     /// Fires when the lease has ended, or may have: before the cluster lets go of its keys, measured by this machine's
-    /// clock from the moment the last renewal was sent.
+    /// clock from the moment the last renewal was sent. Also fires with <see cref="KvorumClient.ClusterReplaced"/>,
+    /// because a restore can bring back keys that were deleted and drop others.
     /// </summary>
     public CancellationToken Lost { get; }
 
@@ -60,9 +65,12 @@ public sealed class Lease : IAsyncDisposable
         get
         {
             var left = Ttl - _caller.Time.GetElapsedTime(Volatile.Read(ref _renewedAt));
-            return left > TimeSpan.Zero ? left : TimeSpan.Zero;
+            return left > TimeSpan.Zero && !IsReplaced ? left : TimeSpan.Zero;
         }
     }
+
+    /// <summary>The cluster that granted it was restored or replaced.</summary>
+    internal bool IsReplaced => _replaced.IsCancellationRequested;
 
     /// <summary>
     /// Ends the lease and deletes its keys. When the cluster cannot be reached they go by themselves after <see
@@ -78,7 +86,8 @@ public sealed class Lease : IAsyncDisposable
         await _stop.CancelAsync().ConfigureAwait(false);
         await _renewing.ConfigureAwait(false);
         await _deadline.DisposeAsync().ConfigureAwait(false);
-        if (!Lost.IsCancellationRequested && !_caller.Closing.IsCancellationRequested)
+        _onReplaced.Unregister();
+        if ((IsReplaced || !Lost.IsCancellationRequested) && !_caller.Closing.IsCancellationRequested)
         {
             try
             {

@@ -43,7 +43,7 @@ public class HeldLock : IAsyncDisposable
     /// <summary>
     /// Fires when the lock is lost, or may be: its lease was not renewed in time, measured by this machine's clock, or
     /// its key was deleted. By the former it fires before the cluster gives the lock to somebody else. Fires also when
-    /// the lock was given back.
+    /// the lock was given back, or the cluster was restored or replaced.
     /// </summary>
     public CancellationToken Lost => _lease.Lost;
 
@@ -61,6 +61,11 @@ public class HeldLock : IAsyncDisposable
         Transaction transaction, CallOptions? options = null, CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
+        if (_lease.IsReplaced)
+        {
+            throw LostException(); // A restore may have brought back the key of a lock that had moved on.
+        }
+
         var result = await _client.CommitAsync(transaction.OnlyWhile(IsHeld), options, cancel).ConfigureAwait(false);
         if (result.Succeeded || result.Steps.Count == 0)
         {
@@ -75,9 +80,7 @@ public class HeldLock : IAsyncDisposable
         }
 
         _lease.Lose($"the key {Key} is gone");
-        throw new KvorumLockLostException(string.Create(
-            CultureInfo.InvariantCulture,
-            $"Lock {Key} with token {Token} was lost; nothing was changed."));
+        throw LostException();
     }
 
     /// <summary>Writes a key if the lock is still held.</summary>
@@ -116,6 +119,9 @@ public class HeldLock : IAsyncDisposable
     }
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Key} (token {Token})");
+
+    private KvorumLockLostException LostException() => new(
+        string.Create(CultureInfo.InvariantCulture, $"Lock {Key} with token {Token} was lost; nothing was changed."));
 
     /// <summary>The lease tells when it ends; this tells when somebody deletes the key under it.</summary>
     private async Task WatchAsync(long seenRevision, CancellationToken stop)

@@ -73,15 +73,17 @@ public sealed class LeaderElection
     public async IAsyncEnumerable<KeyValue?> ObserveAsync([EnumeratorCancellation] CancellationToken cancel = default)
     {
         var (told, revision) = await FindAsync(options: null, cancel).ConfigureAwait(false);
+        var replaced = _client.ClusterReplaced;
         yield return told;
         while (true)
         {
             var key = told?.Key;
             await _client.ForChangeAsync(
-                _queue.Range, new WatchOptions { FromRevision = revision + 1 },
+                _queue.Range, new WatchOptions { FromRevision = revision + 1, Replaced = replaced },
                 told => key is null || told.Changes.Any(change => change.Key == key), cancel).ConfigureAwait(false);
             (var leader, revision) = await FindAsync(options: null, cancel).ConfigureAwait(false);
-            if (leader?.ModRevision != told?.ModRevision)
+            replaced = _client.ClusterReplaced;
+            if (leader != told)
             {
                 told = leader;
                 yield return leader;

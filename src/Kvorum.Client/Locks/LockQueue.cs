@@ -71,9 +71,9 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         {
             var isLastLook = patience.IsCancellationRequested;
             var (places, revision) = await ListAsync(options, cancel).ConfigureAwait(false);
-            if (places.Count == 0 || places[0].Key != key)
+            if (places.Count == 0 || places[0].Key != key || lease.IsReplaced)
             {
-                lease.Lose($"the key {key} was deleted");
+                lease.Lose($"the key {key} was deleted or restored");
                 throw new OperationCanceledException(cancel); // The end of the lease: a new one, and a new place.
             }
 

@@ -23,4 +23,7 @@ public sealed record WatchOptions
     /// happens. They tell how far the watch is.
     /// </summary>
     public bool TellsProgress { get; init; }
+
+    /// <summary>The history that <see cref="FromRevision"/> belongs to; null for the current one.</summary>
+    internal CancellationToken? Replaced { get; init; }
 }

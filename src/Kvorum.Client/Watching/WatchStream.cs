@@ -26,6 +26,9 @@ internal sealed class WatchStream : IDisposable
 
     public bool IsOpen => _reader is not null;
 
+    /// <summary>The node's <see cref="KvorumMetadata.Incarnations"/>, once the stream is open.</summary>
+    public string? Incarnations => _response is null ? null : Endpoint.IncarnationsOf(_response);
+
     /// <summary>Begins the watch; completes when the node has confirmed it.</summary>
     /// <exception cref="TimeoutException">It has not in time.</exception>
     public async Task OpenAsync(V3.WatchRequest request, string? token, TimeSpan limit)

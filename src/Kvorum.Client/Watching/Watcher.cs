@@ -22,6 +22,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     private readonly TimeSpan _standsWithin;
     private readonly List<V3.Event> _parts = [];
     private long _revision;
+    private CancellationToken _replaced;
+    private HistoryMark _opened;
     private string? _token;
     private int _rejectedTokens;
     private volatile bool _isConnected;
@@ -36,6 +38,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         _options = options;
         _standsWithin = standsWithin;
         _revision = (options.FromRevision ?? 0) - 1;
+        _replaced = options.Replaced ?? caller.History.Now.Replaced;
     }
 
     /// <summary>A node that hears a leader tells of changes now.</summary>
@@ -50,7 +53,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     public long Revision => Volatile.Read(ref _revision);
 
     /// <exception cref="KvorumCompactedException">
-    /// The next revision to tell is compacted: read anew and go on from there.
+    /// The next revision to tell is compacted, or the cluster was restored or replaced: read anew.
     /// </exception>
     /// <exception cref="KvorumRefusedException">
     /// No node will serve this watch, for example because the user's permission was revoked.
@@ -113,6 +116,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             if (!stream.IsOpen)
             {
                 _token = await _caller.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
+                _opened = _caller.History.Now;
                 await stream.OpenAsync(Request(), _token, _standsWithin).ConfigureAwait(false);
                 _stream = stream;
             }
@@ -120,6 +124,14 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             while (true)
             {
                 var answer = await stream.ReadAsync().ConfigureAwait(false);
+                var (cluster, revision) = (answer.Header?.ClusterId ?? 0, answer.Header?.Revision ?? 0);
+                var incarnations = answer.Created ? stream.Incarnations : null; // They are as old as the stream.
+                _caller.History.Observe(_opened, cluster, revision, incarnations, isLinearizable: false);
+                if (answer is { Created: true, Canceled: false })
+                {
+                    await CheckHistoryAsync(stream, revision, cancel).ConfigureAwait(false);
+                }
+
                 if (Take(answer, endpoint) is { } told)
                 {
                     (_isConnected, _rejectedTokens) = (true, 0);
@@ -149,6 +161,47 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             _isConnected = false;
             throw;
         }
+    }
+
+    /// <summary>Ends the watch if its position belongs to a cluster that was restored or replaced.</summary>
+    /// <param name="revision">The node's, as it confirmed the watch.</param>
+    private async Task CheckHistoryAsync(WatchStream stream, long revision, CancellationToken cancel)
+    {
+        if (Revision < 0)
+        {
+            _replaced = _caller.History.Now.Replaced; // It has no position yet.
+        }
+        else if (revision < Math.Min(Revision, _opened.Revision) && !_replaced.IsCancellationRequested)
+        {
+            // The node lags, or the revision went back. A linearizable read shows which.
+            var read = new V3.RangeRequest { Key = Messages.ToPb(_range.From), CountOnly = true };
+            try
+            {
+                await _caller.ReadAsync(EtcdMethods.Range, read, _standsWithin, cancel).ConfigureAwait(false);
+            }
+            catch (KvorumClientException e)
+            {
+                throw new IOException(e.Message, e);
+            }
+        }
+
+        if (_replaced.IsCancellationRequested)
+        {
+            var oldest = revision > Revision ? await FindCompactionAsync(stream, cancel).ConfigureAwait(false) : null;
+            throw new KvorumCompactedException(oldest) { IsClusterReplaced = true };
+        }
+
+        _opened = _opened with { Replaced = _replaced }; // This stream may be what began that history.
+    }
+
+    /// <summary>A node reports a compaction before any progress.</summary>
+    private async Task<long?> FindCompactionAsync(WatchStream stream, CancellationToken cancel)
+    {
+        await stream.AskProgressAsync().ConfigureAwait(false);
+        var next = stream.ReadAsync().AsTask();
+        await ((Task)next.WaitAsync(_standsWithin, _caller.Time, cancel))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return next is { IsCompletedSuccessfully: true, Result.CompactRevision: > 0 and var oldest } ? oldest : null;
     }
 
     private static bool IsFinal(GrpcStatusCode code) => code is GrpcStatusCode.InvalidArgument

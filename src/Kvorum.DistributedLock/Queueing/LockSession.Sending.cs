@@ -91,7 +91,8 @@ internal sealed partial class LockSession
             new Transaction().If(fence).Then([.. steps])).ConfigureAwait(false);
         if (lease.Left == TimeSpan.Zero)
         {
-            Lose(lease); // After a pause of this process, the response can arrive before the lease's timer fires.
+            // The response can arrive before Lost fires: after a pause of this process, or from a restored cluster.
+            Lose(lease);
         }
 
         lock (_gate)

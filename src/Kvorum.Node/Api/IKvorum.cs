@@ -203,6 +203,9 @@ public sealed record NodeStatus
 
     public required ulong Incarnation { get; init; }
 
+    /// <summary>Of this node and the members it has met, by rising id; null until the replica runs.</summary>
+    public IReadOnlyList<(ulong Node, ulong Incarnation)>? Incarnations { get; init; }
+
     public required NodeRole Role { get; init; }
 
     public required ulong Term { get; init; }

@@ -24,6 +24,7 @@ internal sealed class PeerLedger(
     private volatile string? _reason;
     private ulong[] _awaited = [];
     private ulong[] _heard = [];
+    private (NodeIdentity? Identity, (ulong, ulong)[] Incarnations) _listed = (null, []);
 
     public NodeNames Names => names;
 
@@ -67,6 +68,22 @@ internal sealed class PeerLedger(
     /// Without the lock: under it the disk may be waited for, and the replica reads this at every status.
     /// </summary>
     public NodeIdentity Identity => directory.Identity;
+
+    /// <summary>Of this directory and the peers it has met; one list until they change. Replica's thread.</summary>
+    public IReadOnlyList<(ulong Node, ulong Incarnation)> Incarnations
+    {
+        get
+        {
+            if (Identity is var identity && !ReferenceEquals(identity, _listed.Identity))
+            {
+                var peers = identity.Peers.Where(peer => peer.Incarnation != 0)
+                    .Select(peer => (peer.Node.Value, peer.Incarnation));
+                _listed = (identity, [.. peers.Append((identity.Node.Value, identity.Incarnation)).Order()]);
+            }
+
+            return _listed.Incarnations;
+        }
+    }
 
     /// <summary>What a peer's entry says when it comes back with the directory we know.</summary>
     public static Standing StandingOf(PeerIdentity known) => StandingOf(known, known.Incarnation);

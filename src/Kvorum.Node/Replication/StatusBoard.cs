@@ -78,6 +78,7 @@ internal sealed class StatusBoard
             IsRemoved = raft.IsRemoved,
             IsJoint = raft.Membership.IsJoint,
             Incarnation = _ledger.Identity.Incarnation,
+            Incarnations = _ledger.Incarnations,
             Members = Members(raft),
             ClusterVersion = _recovery.Machine.ClusterVersion,
             RequiredVersion = _fence.Own.Required,

@@ -9,7 +9,7 @@ namespace Kvorum.Orleans;
 /// its own key because it must invalidate neither the table's ETag nor the row's. A missing version is version 0, so
 /// initialization writes nothing and an Orleans client needs only read permission.
 /// </summary>
-internal sealed class KvorumMembershipTable : IMembershipTable, IDisposable
+internal sealed partial class KvorumMembershipTable : IMembershipTable, IDisposable
 {
     private readonly ProviderConnection _connection;
     private readonly KeyPath _table;
@@ -27,8 +27,15 @@ internal sealed class KvorumMembershipTable : IMembershipTable, IDisposable
         _version = _table.Key("version");
     }
 
-    public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken) =>
-        _connection.StartAsync(_table, cancellationToken);
+    /// <param name="tryInitTableVersion">True for a silo, false for a client.</param>
+    public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken)
+    {
+        await _connection.StartAsync(_table, cancellationToken).ConfigureAwait(false);
+        if (tryInitTableVersion)
+        {
+            _watching ??= WatchAsync(_stop.Token);
+        }
+    }
 
     public Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken) =>
         _connection.DeleteAsync(TableOf(clusterId), cancellationToken);
@@ -44,12 +51,8 @@ internal sealed class KvorumMembershipTable : IMembershipTable, IDisposable
             : new MembershipTableData(version);
     }
 
-    public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken)
-    {
-        var (members, version) = await ScanAsync(cancellationToken).ConfigureAwait(false);
-        return new MembershipTableData(
-            [.. members.Select(member => Tuple.Create(member.Entry, ETags.Of(member.Row.ModRevision)))], version);
-    }
+    public Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken) =>
+        _watching is null ? ReadStoredAsync(cancellationToken) : ReadRepairedAsync(cancellationToken);
 
     public Task<bool> InsertRowAsync(
         MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken) =>
@@ -108,7 +111,11 @@ internal sealed class KvorumMembershipTable : IMembershipTable, IDisposable
     public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) =>
         CleanupDefunctSiloEntriesAsync(beforeDate, CancellationToken.None);
 
-    public void Dispose() => _connection.Dispose();
+    public void Dispose()
+    {
+        _stop.Cancel(); // Not disposed: the container disposes this table once for each of its registrations.
+        _connection.Dispose();
+    }
 
     /// <summary>A vote counts as an update: it is how a silo that was long silent is declared dead.</summary>
     private static bool IsDefunct(MembershipEntry entry, DateTimeOffset before) =>
@@ -133,6 +140,13 @@ internal sealed class KvorumMembershipTable : IMembershipTable, IDisposable
             .If([ETags.Matches(_version, version.VersionEtag), .. rowConditions])
             .Then(Step.Put(_version, Rows.Encode(version.Version)), Step.Put(key, MemberRow.Encode(entry)));
         return (await _connection.CommitAsync(key, write, cancel).ConfigureAwait(false)).Succeeded;
+    }
+
+    private async Task<MembershipTableData> ReadStoredAsync(CancellationToken cancel)
+    {
+        var (members, version) = await ScanAsync(cancel).ConfigureAwait(false);
+        return new MembershipTableData(
+            [.. members.Select(member => Tuple.Create(member.Entry, ETags.Of(member.Row.ModRevision)))], version);
     }
 
     private async Task<(List<Member> Members, TableVersion Version)> ScanAsync(CancellationToken cancel)

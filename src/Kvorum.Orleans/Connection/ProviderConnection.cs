@@ -17,7 +17,6 @@ internal sealed class ProviderConnection : IDisposable
 
     private readonly KvorumProviderOptions _options;
     private readonly bool _ownsClient;
-    private readonly ILogger _logger;
     private readonly string _provider;
 
     /// <param name="name">The name of a grain storage provider.</param>
@@ -34,7 +33,7 @@ internal sealed class ProviderConnection : IDisposable
         var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         Root = new KeyPath(options.KeyPrefix).Append(serviceId ?? ""); // Orleans' own validator names a missing id.
         var loggers = services.GetRequiredService<ILoggerFactory>();
-        _logger = loggers.CreateLogger("Kvorum.Orleans");
+        Logger = loggers.CreateLogger("Kvorum.Orleans");
         _ownsClient = options.ClientOptions is not null;
         Client = options.ClientOptions is { } own
             ? Create(own.Loggers is NullLoggerFactory ? own with { Loggers = loggers } : own)
@@ -43,6 +42,8 @@ internal sealed class ProviderConnection : IDisposable
     }
 
     public KvorumClient Client { get; }
+
+    public ILogger Logger { get; }
 
     /// <summary>The prefix of all keys of this Orleans service.</summary>
     public KeyPath Root { get; }
@@ -60,7 +61,7 @@ internal sealed class ProviderConnection : IDisposable
             }
             catch (KvorumUnavailableException e) when (Stopwatch.GetElapsedTime(startedAt) < _options.StartTimeout)
             {
-                _logger.StartDelayed(_provider, e.Message);
+                Logger.StartDelayed(_provider, e.Message);
             }
             catch (KvorumUnavailableException e)
             {

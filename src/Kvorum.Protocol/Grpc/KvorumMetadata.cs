@@ -15,11 +15,16 @@ public static class KvorumMetadata
     /// <summary>"true" on a Range with a limit: the caller ignores the count, so the rest is not scanned.</summary>
     public const string SkipCount = "kvorum-skip-count";
 
-    /// <summary>Asks for <see cref="Leader"/>.</summary>
+    /// <summary>Asks for <see cref="Leader"/> and <see cref="Incarnations"/>.</summary>
     public const string Hints = "kvorum-hints";
 
     /// <summary>In an answer: the URL of the leader, when another node answers.</summary>
     public const string Leader = "kvorum-leader";
+
+    /// <summary>
+    /// In a voter's response: "MEMBER=TAG,..." for the members it has met. A tag changes with the data directory.
+    /// </summary>
+    public const string Incarnations = "kvorum-incarnations";
 
     /// <summary>"true" in the response to Snapshot: the file has all keys and leases, but no old revisions.</summary>
     public const string OmitsHistory = "kvorum-omits-history";

@@ -22,6 +22,7 @@ internal sealed class GrpcHost
     private readonly FrozenDictionary<string, CountedMethod> _methods;
     private readonly FrozenSet<string> _services;
     private readonly ServerContext _context;
+    private readonly IncarnationHint _incarnations = new();
     private readonly ILogger _logger;
 
     public GrpcHost(IEnumerable<CountedMethod> methods, ServerContext context, ILogger logger)
@@ -58,7 +59,7 @@ internal sealed class GrpcHost
         var (method, counters) = found;
         counters.CountStarted();
         var span = method.IsTraced ? RequestSpans.StartGrpc(http, method.Path[1..], _context.Options.Name) : null;
-        HintAtLeader(http);
+        AddHints(http);
         var code = GrpcStatusCode.Ok;
         GrpcCall? call = null;
         try
@@ -133,7 +134,7 @@ internal sealed class GrpcHost
         }
     }
 
-    private void HintAtLeader(HttpContext http)
+    private void AddHints(HttpContext http)
     {
         if (!http.Request.Headers.ContainsKey(KvorumMetadata.Hints))
         {
@@ -141,6 +142,11 @@ internal sealed class GrpcHost
         }
 
         var status = _context.Status;
+        if (_incarnations.Of(status) is { } incarnations)
+        {
+            http.Response.Headers[KvorumMetadata.Incarnations] = incarnations;
+        }
+
         if (status.Leader is { } leader && leader != status.Node && _context.ClientUrlOf(leader) is { } url)
         {
             http.Response.Headers[KvorumMetadata.Leader] = url;

@@ -1,0 +1,30 @@
+using System.Globalization;
+using Kvorum.Node;
+
+namespace Kvorum.Server.Grpc;
+
+/// <summary>The value of <see cref="Protocol.Grpc.KvorumMetadata.Incarnations"/>, formatted once per change.</summary>
+internal sealed class IncarnationHint
+{
+    private volatile Formatted? _last;
+
+    /// <returns>Null unless the node votes: a new or wiped one may know no directory but its own.</returns>
+    public string? Of(NodeStatus status)
+    {
+        if (status is not { Leader: not null, MayVote: true, NoVoteReason: null, Incarnations: { } identity })
+        {
+            return null;
+        }
+
+        var last = _last;
+        if (last is null || !ReferenceEquals(last.Source, identity))
+        {
+            _last = last = new Formatted(identity, string.Join(',', identity.Select(member =>
+                string.Create(CultureInfo.InvariantCulture, $"{member.Node:x}={member.Incarnation >> 32:x}"))));
+        }
+
+        return last.Text;
+    }
+
+    private sealed record Formatted(object Source, string Text);
+}

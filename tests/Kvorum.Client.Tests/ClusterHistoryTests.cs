@@ -1,0 +1,48 @@
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Kvorum.Client.Tests;
+
+public sealed class ClusterHistoryTests
+{
+    private readonly ClusterHistory _history = new(NullLogger.Instance);
+
+    [Theory]
+    [InlineData(1, 10, "a=1,b=2", true, false)]
+    [InlineData(1, 9, "a=1,b=2", false, false)] // A node that lags.
+    [InlineData(1, 11, "a=1,b=7", true, false)] // A wiped disk.
+    [InlineData(1, 11, "c=3", true, false)] // All members were replaced, one by one.
+    [InlineData(1, 11, null, true, false)] // An earlier release, or etcd.
+    [InlineData(2, 11, "a=1", false, true)] // A forced new cluster.
+    [InlineData(1, 9, null, true, true)]
+    [InlineData(1, 11, "a=6,b=7", false, true)]
+    public void Only_another_cluster_ends_the_history(
+        ulong cluster, long revision, string? incarnations, bool isLinearizable, bool ends)
+    {
+        Observe(_history.Now, 1, 10, "a=1,b=2");
+        var before = _history.Now;
+
+        Observe(before, cluster, revision, incarnations, isLinearizable);
+
+        Assert.Equal(ends, before.Replaced.IsCancellationRequested);
+        Assert.False(_history.Now.Replaced.IsCancellationRequested);
+    }
+
+    [Fact]
+    public void Responses_that_overtake_each_other_end_no_history()
+    {
+        Observe(_history.Now, 1, 10);
+        var early = _history.Now;
+        Observe(_history.Now, 1, 20);
+        Observe(early, 1, 15);
+        Assert.False(early.Replaced.IsCancellationRequested);
+
+        Observe(_history.Now, 2, 5);
+        var restored = _history.Now;
+        Observe(early, 1, 21);
+        Assert.Equal(restored, _history.Now);
+    }
+
+    private void Observe(
+        HistoryMark sent, ulong cluster, long revision, string? incarnations = null, bool isLinearizable = true) =>
+        _history.Observe(sent, cluster, revision, incarnations, isLinearizable);
+}

@@ -1,0 +1,128 @@
+using Kvorum.SystemTests.Running;
+using Microsoft.Extensions.Configuration;
+
+namespace Kvorum.Client.Tests;
+
+/// <summary>Clients that keep running while their cluster is restored or replaced.</summary>
+public sealed class RestoreTests
+{
+    private static readonly TimeSpan LongTtl = TimeSpan.FromMinutes(10);
+
+    [Theory]
+    [InlineData(Recovery.Restore)]
+    [InlineData(Recovery.RestoreWithoutBump)]
+    [InlineData(Recovery.Empty)]
+    public Task Copies_reload_and_watches_and_locks_end(Recovery how) => Cluster.RunAsync(1, async cluster =>
+    {
+        using var client = ClusterFixture.Connect(cluster);
+        await client.PutAsync("app/colour", "good");
+        await using var held = await new DistributedLock(client, "lock", LongTtl).AcquireAsync();
+        var backup = await cluster.BackUpAsync();
+        await client.PutAsync("app/colour", "accident");
+        using var settings = (ConfigurationRoot)new ConfigurationBuilder().AddKvorum(client.Options, "app").Build();
+        await using var numbers = await DistributedDictionary<int>.OpenAsync(client, "numbers");
+        await numbers.SetAsync("undone", 1);
+        var list = new DistributedList<int>(client, "list");
+        await list.AppendAsync(1);
+        var items = list.FollowAsync().GetAsyncEnumerator();
+        Assert.True(await items.MoveNextAsync());
+        var watching = client.Watch(KeyRange.Of("idle"), new() { FromRevision = numbers.Revision + 1 }).AnyAsync();
+        var replaced = client.ClusterReplaced;
+
+        await cluster.RecoverAsync(how, backup);
+
+        var expected = how is Recovery.Empty ? null : "good";
+        await Wait.UntilAsync("the restored setting", Wait.Usual, () => settings["colour"] == expected);
+        var ended = await Assert.ThrowsAsync<KvorumCompactedException>(() => watching.AsTask().WaitAsync(Wait.Usual));
+        Assert.True(ended.IsClusterReplaced);
+        Assert.Equal(how is Recovery.Restore ? 1_000_000_003 : null, ended.CompactedRevision);
+        await Assert.ThrowsAsync<KvorumCompactedException>(() => items.MoveNextAsync().AsTask().WaitAsync(Wait.Usual));
+        await Wait.UntilAsync("the loss of the lock", Wait.Usual, () => held.Lost.IsCancellationRequested);
+        await Assert.ThrowsAsync<KvorumLockLostException>(() => held.PutAsync("guarded", "1"));
+        await numbers.SetAsync("new", 2);
+        Assert.Equal(["new"], numbers.Keys);
+        await client.PutAsync("app/colour", "later");
+        settings.Reload();
+        Assert.Equal("later", settings["colour"]);
+        Assert.Equal((true, false), (replaced.IsCancellationRequested, client.ClusterReplaced.IsCancellationRequested));
+    });
+
+    [Fact]
+    public Task A_new_cluster_with_the_same_id_and_revision_is_noticed() => Cluster.RunAsync(1, async cluster =>
+    {
+        using var client = ClusterFixture.Connect(cluster);
+        using var counting = ClusterFixture.Connect(cluster);
+        var counter = new DistributedCounter(counting, "numbers/a");
+        await counter.AddAsync(1);
+        await using var numbers = await DistributedDictionary<int>.OpenAsync(client, "numbers", RefreshPolicy.Frozen);
+        var change = numbers.Changes().FirstAsync().AsTask();
+
+        await cluster.RecoverAsync(Recovery.Empty, backup: "");
+        await cluster.Nodes[0].PutAsync("numbers%2Fa", "70");
+
+        await numbers.RefreshAsync();
+        Assert.Equal((70, 2), (numbers["a"], numbers.Revision));
+        Assert.Equal(70, (await change.WaitAsync(Wait.Usual)).Value);
+        Assert.Equal(71, await counter.AddAsync(1));
+    });
+
+    [Fact]
+    public Task A_released_lock_stays_free_and_tokens_rise_through_every_default_restore() =>
+        Cluster.RunAsync(1, async cluster =>
+        {
+            using var firstClient = ClusterFixture.Connect(cluster);
+            using var secondClient = ClusterFixture.Connect(cluster);
+            var (first, second) = (Provider(firstClient), Provider(secondClient));
+            await using var other = await first.CreateLock("other").AcquireAsync();
+            var lost = other.HandleLostToken;
+            string backup;
+            await using (await first.CreateLock("job").AcquireAsync())
+            {
+                backup = await cluster.BackUpAsync();
+            }
+
+            List<long> tokens = [await TokenAsync(second)];
+            await cluster.RecoverAsync(Recovery.Restore, backup);
+            tokens.Add(await TokenAsync(second)); // The first client gives up the key that came back.
+            Assert.True(lost.IsCancellationRequested);
+            tokens.Add(await TokenAsync(first));
+            await cluster.RecoverAsync(Recovery.Restore, backup);
+            tokens.Add(await TokenAsync(first, "fresh")); // The keys are back again, until their lease expires.
+
+            Assert.Equal(tokens.Distinct().Order(), tokens);
+
+            static KvorumDistributedSynchronizationProvider Provider(KvorumClient client) =>
+                new(client, options => options.Expiry(LongTtl));
+
+            static async Task<long> TokenAsync(KvorumDistributedSynchronizationProvider provider, string name = "job")
+            {
+                await using var handle = await provider.CreateLock(name).AcquireAsync(Wait.Usual);
+                return handle.FencingToken;
+            }
+        });
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public Task A_wiped_disk_is_no_restore_and_three_nodes_agree_on_two() => Cluster.RunAsync(3, async cluster =>
+    {
+        using var client = ClusterFixture.Connect(cluster);
+        await client.PutAsync("a", "1");
+        var backup = await cluster.BackUpAsync();
+        var replaced = client.ClusterReplaced;
+        var wiped = await cluster.LeaderAsync();
+        wiped.Kill();
+        wiped.WipeDirectory();
+        wiped.Start();
+        await cluster.ConvergeAsync();
+        await client.PutAsync("a", "2");
+        Assert.False(replaced.IsCancellationRequested);
+
+        foreach (var expected in new long[] { 1_000_000_003, 2_000_000_003 })
+        {
+            await cluster.RecoverAsync(Recovery.Restore, backup);
+            Assert.Equal(expected, await client.PutAsync("a", "3"));
+            await Wait.UntilAsync("the record of the restore", Wait.Usual, () =>
+                cluster.Nodes.All(node => !File.Exists(Path.Combine(node.DataDir, "restored-revision"))));
+        }
+    });
+}
