@@ -90,22 +90,18 @@ public static class EtcdImport
         using var target = new RestoreTarget(options.DataPath, snapshotPath);
         using var content = new SnapshotContent(
             snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
-<<<<<<< Updated upstream
-        return Fill(target, options, content, MemberNote.Initial(options, import.NameOf(content.Hash)), import);
-    }
-
-    internal static EtcdImportResult Fill(
-        RestoreTarget target, ServerOptions options, SnapshotContent content, MemberNote note, EtcdImportOptions import)
-    {
-=======
         if (import.PassesLastRestore && RestoreRecord.ReadBeside(options.DataPath) is > 0 and var last)
         {
             var gap = Math.Max(0, last - content.FindRevision());
             import = import with { RevisionIncrease = import.RevisionIncrease + gap };
         }
 
-        var note = MemberNote.Initial(options, import.NameOf(content.Hash));
->>>>>>> Stashed changes
+        return Fill(target, options, content, MemberNote.Initial(options, import.NameOf(content.Hash)), import);
+    }
+
+    internal static EtcdImportResult Fill(
+        RestoreTarget target, ServerOptions options, SnapshotContent content, MemberNote note, EtcdImportOptions import)
+    {
         using var directory = InitialDirectory.Open(KvorumServer.NodeOptionsOf(options, note));
         using var loaded = content.Load(import.RevisionIncrease, import.IsCompacted);
         var auth = loaded.State.Auth;
