@@ -34,12 +34,9 @@ internal static class FrameSlices
 
     private static int[] WriteWhole(IBufferWriter<byte> output, IMessage message, int size)
     {
-        // The library advances the writer even for no bytes, which Kestrel forbids after a flush.
-        if (size > 0)
-        {
-            message.WriteTo(output);
-        }
-
+        // The library advances the writer before it asks for a buffer, which Kestrel forbids after a flush.
+        output.GetSpan();
+        message.WriteTo(output);
         return [size];
     }
 
