@@ -308,6 +308,11 @@ public sealed class KvMachine
                 return new CommandResult(CommandStatus.SequenceReused, _kv.Revision); // A forged fingerprint.
             }
 
+            if (user is not null && result.Revision != 0 && MayBeOfFormerUser(stamp, user, result, envelope, input))
+            {
+                return new CommandResult(CommandStatus.SequenceReused, _kv.Revision);
+            }
+
             // A refusal was not recorded under this sequence, so it has no revision of its own.
             return result.Revision == 0 ? result with { Revision = _kv.Revision } : result;
         }
@@ -322,6 +327,23 @@ public sealed class KvMachine
 
         _kv.RecordAnswer(stamp, fingerprint, index, result);
         return result;
+    }
+
+    /// <summary>
+    /// A fingerprint holds only a user's name, so a user who was deleted and created again matches the former user's
+    /// results. Stored state cannot tell them apart without a new cluster version, but this replica can if it applied
+    /// the creation or the command itself. Otherwise it withholds stored data from a user who may not run the command.
+    /// The outcome changes no state, and only the node that received the request uses it.
+    /// </summary>
+    private bool MayBeOfFormerUser(
+        SessionStamp stamp, AuthUser user, in CommandResult result, in CommandEnvelope envelope, ByteReader body)
+    {
+        var recordedAt = _sessions.AnswerOf(stamp.Client, stamp.Sequence)?.AuthRevision ?? 0;
+        var createdAt = _kv.Auth.CreatedAt(user.Name);
+        return recordedAt != 0 || createdAt != 0
+            ? recordedAt < (uint)createdAt
+            : (result.Detail is not null || result.IsDetailDropped)
+                && !user.Permits(CommandCodec.ReadBody(envelope.Kind, envelope.BodyFlags, ref body, depth: 0), null);
     }
 
     private CommandResult Run(in CommandEnvelope envelope, ref ByteReader input)

@@ -329,7 +329,7 @@ internal sealed class KvTransaction(
         sessions.Find(stamp, fingerprint, index, ref _hash, out result);
 
     public void RecordAnswer(SessionStamp stamp, ulong fingerprint, LogIndex index, in CommandResult result) =>
-        sessions.Record(stamp, fingerprint, index, result, ref _hash);
+        sessions.Record(stamp, fingerprint, index, result, ref _hash, Auth.State.Revision);
 
     public void OpenSession(SessionStamp stamp, LogIndex index) => sessions.Open(stamp, index, ref _hash);
 

@@ -129,6 +129,55 @@ public sealed class AuthTests : IDisposable
         Assert.Equal(new CommandResult(UserEmpty, 3), _test.Apply(put with { Session = new(8, 1) }));
     }
 
+    [Theory]
+    [InlineData(-1, true)]
+    [InlineData(0, true)]
+    [InlineData(1, true)]
+    [InlineData(2, false)] // After both, only the missing permission tells.
+    public void A_user_who_is_created_again_gets_no_result_of_the_former(int restartsAt, bool isPermitted)
+    {
+        var put = PutOf("k") with { Session = new(7, 1), ReturnPrevious = true };
+        _test.Do(Grant("bob", KeyAccess.ReadWrite, "k"), PutOf("k"));
+        RestartAt(0);
+        Assert.NotNull(_test.As("bob", put).Detail);
+        RestartAt(1);
+        _test.Do(Change(ChangePassword, "bob"));
+        Assert.NotNull(_test.As("bob", put).Detail);
+
+        _test.Do(Change(DeleteUser, "bob"), Change(AddUser, "bob"));
+        _test.Do(Change(GrantRole, "bob", isPermitted ? "bob" : "alice"));
+        RestartAt(2);
+
+        Assert.Equal(new CommandResult(SequenceReused, 3), _test.As("bob", put));
+        _test.Do(Change(GrantRole, "bob", "bob"));
+        var own = put with { Session = new(7, 2) };
+        Assert.Equal((4, 4), (_test.As("bob", own).Revision, _test.As("bob", own).Revision));
+        Assert.Equal(Ok, _test.As("bob", own).Status);
+
+        void RestartAt(int step)
+        {
+            if (step == restartsAt)
+            {
+                _test.Machine.Restore(Source(_test.Snapshot()));
+            }
+        }
+    }
+
+    [Fact]
+    public void A_new_clusters_state_has_no_tokens_and_no_member_secret()
+    {
+        Issue("bob", 1, expiresAt: 9);
+        _test.Do(new TokenChange(TokenAction.SetMemberSecret, 5));
+        using var capture = _test.Machine.Capture();
+        capture.DropSecrets();
+        using var next = new TestMachine();
+
+        next.Machine.Restore(Source(Snapshot(capture)));
+
+        var auth = next.Machine.Auth;
+        Assert.Equal((0, 0, true, 3), (auth.TokenCount, (int)auth.MemberSecret, auth.IsEnabled, auth.Users.Count()));
+    }
+
     [Fact]
     public void A_grant_becomes_visible_after_the_deletes_before_it()
     {

@@ -8,6 +8,9 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
     private readonly SortedDictionary<string, SortedSet<(long ExpiresAt, UInt128 Digest)>> _byUser =
         new(NameOrder.Instance);
 
+    /// <summary>The auth revisions that created users, since the state was loaded. Not part of the state.</summary>
+    private readonly SortedDictionary<string, ulong> _createdAt = new(NameOrder.Instance);
+
     private volatile AuthState _state = AuthState.Empty;
 
     /// <summary>Any thread.</summary>
@@ -18,6 +21,7 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
     {
         _byExpiry.Clear();
         _byUser.Clear();
+        _createdAt.Clear();
         foreach (var (digest, token) in state.Tokens.All)
         {
             Index(digest, token);
@@ -39,6 +43,9 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
         Load(state);
     }
 
+    /// <summary>The auth revision that created a user; 0 for one that was loaded.</summary>
+    public ulong CreatedAt(string name) => _createdAt.GetValueOrDefault(name);
+
     public CommandStatus Enable() => Publish(_state.With(isEnabled: true));
 
     public CommandStatus Disable() =>
@@ -56,6 +63,15 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
         }
 
         changed(AuthRecord.OfUser(name, user));
+        if (user is null)
+        {
+            _createdAt.Remove(name);
+        }
+        else if (_state.FindUser(name) is null)
+        {
+            _createdAt[name] = next.Revision;
+        }
+
         var keepsTokens = user?.CredentialRevision == _state.FindUser(name)?.CredentialRevision;
         return Publish(keepsTokens ? next : Drop(next, _byUser.GetValueOrDefault(name) ?? []));
     }

@@ -101,7 +101,8 @@ internal sealed class SessionTable
     /// Records the answer to a command that <see cref="Find"/> told to run; opens the session if it is new.
     /// </summary>
     public void Record(
-        SessionStamp stamp, ulong fingerprint, LogIndex index, in CommandResult result, ref StateHash hash)
+        SessionStamp stamp, ulong fingerprint, LogIndex index, in CommandResult result, ref StateHash hash,
+        ulong authRevision = 0)
     {
         // The lookup is repeated: the command itself may have expired sessions, this one too.
         var slot = FindOrOpen(stamp, index, ref hash);
@@ -115,6 +116,7 @@ internal sealed class SessionTable
             Status = result.Status,
             IsDetailDropped = isDropped,
             Detail = detail,
+            AuthRevision = (uint)authRevision,
         };
         Insert(slot, answer);
         DropBelowWindow(slot);
@@ -396,6 +398,10 @@ internal sealed class SessionTable
         public long Count;
         public byte[]? Detail;
         public int Next;
+
+        /// <summary>The low bits of the auth revision at which it was recorded; 0 if it was loaded.</summary>
+        public uint AuthRevision;
+
         public CommandStatus Status;
         public bool IsDetailDropped;
 
