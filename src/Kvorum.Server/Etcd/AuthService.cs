@@ -98,9 +98,7 @@ internal sealed class AuthService(EtcdNode node)
         var change = new AuthChange(AuthAction.ChangePassword)
         {
             User = request.Name,
-            PasswordHash = request is { Password: "", HashedPassword: "" }
-                ? throw new ArgumentException("kvorum: the new password is empty")
-                : await HashAsync(request.Password, request.HashedPassword, call).ConfigureAwait(false),
+            PasswordHash = await HashAsync(request.Password, request.HashedPassword, call).ConfigureAwait(false),
         };
         return await ChangeAsync(change, call).ConfigureAwait(false);
     }
@@ -148,9 +146,14 @@ internal sealed class AuthService(EtcdNode node)
 
     private static Task<string> HashAsync(string password, string hashed, GrpcCall call)
     {
-        if (password.Length > 0 || hashed.Length == 0)
+        if (password.Length > 0)
         {
             return call.HashPasswordAsync(password);
+        }
+
+        if (hashed.Length == 0)
+        {
+            throw new ArgumentException("kvorum: the new password is empty");
         }
 
         var hash = Base64.IsValid(hashed) ? Encoding.UTF8.GetString(Convert.FromBase64String(hashed)) : "";

@@ -51,6 +51,7 @@ public sealed class LoginTests
         foreach (var (body, message) in new (object, string)[]
         {
             (new { name = "a", password = new string('é', 37) }, "exceeds 72 bytes"),
+            (new { name = "a" }, "password is empty"), (new { name = "a", password = "" }, "password is empty"),
             (new { name = "a\n", password = "x" }, "control"), (new { name = "" }, "user name is empty"),
             (new { name = new string('a', 70_000) }, "bytes"), (new { name = "a", hashedPassword = "eA==" }, "bcrypt"),
         })

@@ -278,7 +278,8 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
         Assert.Equal(
             (GrpcStatusCode.InvalidArgument, "etcdserver: user name is empty"),
             await FailureOfAsync(CallAsync("Auth/UserAdd", new AuthUserAddRequest(), AuthUserAddResponse.Parser)));
-        await CallAsync("Auth/UserAdd", new AuthUserAddRequest { Name = "a" }, AuthUserAddResponse.Parser);
+        await CallAsync(
+            "Auth/UserAdd", new AuthUserAddRequest { Name = "a", Password = "a" }, AuthUserAddResponse.Parser);
         Assert.Single((await CallAsync("Auth/UserList", new AuthUserListRequest(), AuthUserListResponse.Parser)).Users);
     }
 
