@@ -12,6 +12,14 @@ internal sealed record AuditEvent(string? User, IPAddress? Address, string Actio
 {
     private const int KeyBytesMax = 1_024;
 
+    /// <summary>The longest form of one byte in JSON is \u0001.</summary>
+    private const int EscapedBytesMax = 6;
+
+    /// <summary>Field names, numbers, the time, the address and the result.</summary>
+    private const int FixedBytesMax = 384;
+
+    private const int OperationBytesMax = 96;
+
     public ReadOnlyMemory<byte> Key { get; init; }
 
     public ReadOnlyMemory<byte> RangeEnd { get; init; }
@@ -19,6 +27,10 @@ internal sealed record AuditEvent(string? User, IPAddress? Address, string Actio
     public Command? Command { get; init; }
 
     public bool IsRefusal { get; init; }
+
+    /// <summary>An upper bound of the line's length, whatever the result.</summary>
+    public long LineBytesMax => FixedBytesMax + BytesMaxOf(User) + BytesMaxOf(Action) + BytesMaxOf(Target)
+        + BytesMaxOf(Key, RangeEnd) + BytesMaxOf(Command);
 
     public ReadOnlyMemory<byte> ToLine(DateTimeOffset now)
     {
@@ -75,6 +87,24 @@ internal sealed record AuditEvent(string? User, IPAddress? Address, string Actio
                 break;
         }
     }
+
+    private static long BytesMaxOf(Command? command) => command switch
+    {
+        Put put => BytesMaxOf(put.Key, default),
+        Append append => BytesMaxOf(append.Key, default),
+        DeleteRange delete => BytesMaxOf(delete.Key, delete.RangeEnd),
+        AuthChange change => BytesMaxOf(change.User) + BytesMaxOf(change.Role)
+            + BytesMaxOf(change.Permission?.Key ?? default, change.Permission?.End ?? default),
+        Txn txn => Flatten(txn).Sum(operation => OperationBytesMax + (operation.Range is { } range
+            ? BytesMaxOf(range.Key, range.RangeEnd)
+            : BytesMaxOf(operation.Put ?? operation.Append ?? (Command?)operation.DeleteRange))),
+        _ => 0,
+    };
+
+    private static long BytesMaxOf(string? text) => EscapedBytesMax * (text?.Length ?? 0L);
+
+    private static long BytesMaxOf(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end) =>
+        EscapedBytesMax * (Math.Min(key.Length, KeyBytesMax) + Math.Min(end.Length, KeyBytesMax));
 
     private static IEnumerable<TxnOperation> Flatten(Txn txn) =>
         txn.Then.Concat(txn.Else).SelectMany(operation => operation.Txn is { } inner ? Flatten(inner) : [operation]);

@@ -1,25 +1,46 @@
 using System.Buffers;
+using System.Text;
+using Kvorum.Node;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
 /// <summary>
-/// Appends JSON lines to a file in the background, so a slow or full disk never blocks a request. Events that do not
-/// fit are counted in a later line. The file is reopened for each batch, so it can be rotated by renaming.
+/// Appends JSON lines to a file in the background. A change reserves room before it is proposed, so its line is never
+/// dropped; other events that do not fit are counted in a later line. Lines that cannot be written stay queued. The
+/// file is reopened for each batch, so it can be rotated by renaming.
 /// </summary>
 internal sealed class AuditLog(string path, ILogger logger, TimeProvider time)
 {
-    private const int QueuedBytesMax = 4 << 20;
-    private const int RefusalsPerBatchMax = 100;
+    /// <summary>For queued lines and reservations. One reservation may exceed it, or it could never be made.</summary>
+    public const int PendingBytesMax = 16 << 20;
+
+    /// <summary>Refusals and logins need no permission, so they must not crowd out changes.</summary>
+    private const int QueuedBytesMaxForRefusals = 512 << 10;
+
+    private const int QueuedBytesMaxForOthers = 4 << 20;
+    private const int RefusalsPerIntervalMax = 100;
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>How long a stalled disk delays the response to a change.</summary>
+    private static readonly TimeSpan WriteWaitMax = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly Lock _fileLock = new();
     private ArrayBufferWriter<byte> _queued = new();
+
+    /// <summary>The batch that is being written, or could not be. Guarded by the file's lock.</summary>
+    private ArrayBufferWriter<byte>? _unwritten;
+
+    /// <summary>Set while a flush is scheduled; completes when that has ended.</summary>
+    private TaskCompletionSource? _flushed;
+
+    private long _pendingBytes;
     private int _refusals;
     private long _dropped;
     private volatile bool _isFailing;
+    private volatile bool _isClosed;
 
     public bool IsFailing => _isFailing;
 
@@ -32,20 +53,73 @@ internal sealed class AuditLog(string path, ILogger logger, TimeProvider time)
         return log?.TryAppend([]) is { } problem ? throw new ArgumentException($"--audit-log: {problem}") : log;
     }
 
+    /// <summary>Reserves room for a change's line, until it is recorded or released.</summary>
+    /// <param name="needsFile">Refuse also while the file cannot be written.</param>
+    /// <returns>The bytes reserved.</returns>
+    /// <exception cref="OverloadedException">There is no room.</exception>
+    public long Reserve(AuditEvent change, bool needsFile)
+    {
+        var bytes = change.LineBytesMax;
+        lock (_lock)
+        {
+            if (_pendingBytes >= PendingBytesMax || (needsFile && _isFailing))
+            {
+                throw new OverloadedException(
+                    _isFailing ? "the audit log, whose file cannot be written," : "the audit log's queue");
+            }
+
+            _pendingBytes += bytes;
+            return bytes;
+        }
+    }
+
+    /// <summary>Ends a reservation whose change was refused.</summary>
+    public void Release(long reservedBytes)
+    {
+        lock (_lock)
+        {
+            _pendingBytes -= reservedBytes;
+        }
+    }
+
+    /// <summary>Completes once the line is in the file, unless the disk fails or stalls. Never throws.</summary>
+    /// <param name="reservedBytes">From <see cref="Reserve"/>.</param>
+    public async Task RecordAsync(AuditEvent change, long reservedBytes)
+    {
+        var line = change.ToLine(time.GetUtcNow());
+        Task flushed;
+        lock (_lock)
+        {
+            _queued.Write(line.Span);
+            _pendingBytes += line.Length - reservedBytes;
+            if (_flushed is null)
+            {
+                _flushed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+                ThreadPool.UnsafeQueueUserWorkItem(static log => log.Flush(), this, preferLocal: false);
+            }
+
+            flushed = _flushed.Task;
+        }
+
+        await flushed.WaitAsync(WriteWaitMax, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>Queues an event without a reservation, or counts it as dropped.</summary>
     public void Add(AuditEvent happened)
     {
         var line = happened.ToLine(time.GetUtcNow());
         lock (_lock)
         {
-            // Refusals need no credentials, so they must not crowd out the rest.
-            if (_queued.WrittenCount + line.Length > QueuedBytesMax / (happened.IsRefusal ? 8 : 1)
-                || (happened.IsRefusal && ++_refusals > RefusalsPerBatchMax))
+            var bytesMax = happened.IsRefusal ? QueuedBytesMaxForRefusals : QueuedBytesMaxForOthers;
+            if (_queued.WrittenCount + line.Length > bytesMax
+                || (happened.IsRefusal && ++_refusals > RefusalsPerIntervalMax))
             {
                 _dropped++;
                 return;
             }
 
             _queued.Write(line.Span);
+            _pendingBytes += line.Length;
         }
     }
 
@@ -55,37 +129,77 @@ internal sealed class AuditLog(string path, ILogger logger, TimeProvider time)
         {
             await Task.Delay(Interval, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Flush();
+            lock (_lock)
+            {
+                _refusals = 0;
+            }
         }
+    }
+
+    /// <summary>From now on, lines that the file does not take go to the node's log.</summary>
+    public void Close()
+    {
+        _isClosed = true;
+        Flush();
     }
 
     public void Flush()
     {
         using var writing = _fileLock.EnterScope();
-        ArrayBufferWriter<byte> batch;
-        long dropped;
+        var isWritable = TryWriteBatch(); // One that failed comes first.
+        TaskCompletionSource? flushed;
         lock (_lock)
         {
-            (batch, dropped) = (_queued, _dropped);
-            (_queued, _dropped, _refusals) = (new(), 0, 0);
+            (flushed, _flushed) = (_flushed, null);
+            if (isWritable && _dropped > 0)
+            {
+                var count = new AuditEvent(null, null, "audit", "dropped", $"{_dropped}").ToLine(time.GetUtcNow());
+                _queued.Write(count.Span);
+                (_pendingBytes, _dropped) = (_pendingBytes + count.Length, 0);
+            }
+
+            if (isWritable && _queued.WrittenCount > 0)
+            {
+                (_unwritten, _queued) = (_queued, new());
+            }
         }
 
-        var events = dropped + batch.WrittenSpan.Count((byte)'\n');
-        if (dropped > 0)
+        _ = isWritable && TryWriteBatch();
+        flushed?.SetResult();
+    }
+
+    /// <returns>False if the batch is kept for another attempt.</returns>
+    private bool TryWriteBatch()
+    {
+        if (_unwritten is not { } batch)
         {
-            batch.Write(new AuditEvent(null, null, "audit", "dropped", $"{dropped}").ToLine(time.GetUtcNow()).Span);
+            return true;
         }
 
-        var problem = events == 0 ? null : TryAppend(batch.WrittenSpan);
+        var problem = TryAppend(batch.WrittenSpan);
         if (problem is not null && !_isFailing)
         {
             logger.AuditFailed(problem);
         }
 
+        _isFailing = problem is not null;
+        if (_isFailing && !_isClosed)
+        {
+            return false;
+        }
+
+        if (_isFailing)
+        {
+            logger.AuditNotWritten(Encoding.UTF8.GetString(batch.WrittenSpan));
+        }
+
+        _unwritten = null;
         lock (_lock)
         {
-            _isFailing = problem is not null;
-            _dropped += _isFailing ? events : 0;
+            _pendingBytes -= batch.WrittenCount;
         }
+
+        return true;
     }
 
     /// <returns>Null, or the reason for the failure.</returns>
@@ -100,13 +214,21 @@ internal sealed class AuditLog(string path, ILogger logger, TimeProvider time)
         try
         {
             using var file = new FileStream(path, options);
-            file.Write(_isFailing ? "\n"u8 : []); // Ends a line that a full disk cut short.
-            file.Write(lines);
-            return null;
+            var length = file.CanSeek ? file.Length : 0;
+            try
+            {
+                file.Write(lines);
+                return null;
+            }
+            catch (Exception) when (file.CanSeek && file.Length > length)
+            {
+                file.SetLength(length); // A full disk took a part, which the next attempt would repeat.
+                throw;
+            }
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException)
         {
-            return e.Message;
+            return e.Message; // The last is how .NET reports a file size limit (EFBIG).
         }
     }
 }

@@ -125,7 +125,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
             await _clients.DisposeAsync().ConfigureAwait(false);
         }
 
-        _context.Gate.Audit?.Flush();
+        _context.Gate.Audit?.Close();
         _host.Lab?.Dispose();
         _tls.Dispose();
         _walLock?.Dispose();

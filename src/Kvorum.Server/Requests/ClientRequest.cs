@@ -77,6 +77,7 @@ internal partial class ClientRequest : IDisposable
         }
 
         var identity = _principal?.Identity;
+        var auditBytes = IsAudited(command) ? ReserveAudit(need) : 0;
         CommandResult result;
         try
         {
@@ -84,10 +85,16 @@ internal partial class ClientRequest : IDisposable
                 Node, identity is null ? command : command with { Identity = identity }, EnterNode(KeyOf(command)),
                 Cancel, StartTimeline()).ConfigureAwait(false);
         }
-        catch (Exception e) when (IsAudited(command))
+        catch (Exception e) when (auditBytes > 0)
         {
-            Audit(e is KvorumException { IsSafeToRetry: true } or ArgumentException ? "error" : "unknown", need);
+            var outcome = e is KvorumException { IsSafeToRetry: true } or ArgumentException ? "error" : "unknown";
+            await RecordAsync(outcome, need, auditBytes).ConfigureAwait(false);
             throw;
+        }
+
+        if (result.Status is CommandStatus.UserEmpty or CommandStatus.PermissionDenied or CommandStatus.AuthRevisionOld)
+        {
+            _gate.Audit?.Release(auditBytes);
         }
 
         switch (result.Status)
@@ -100,9 +107,9 @@ internal partial class ClientRequest : IDisposable
             default: break;
         }
 
-        if (IsAudited(command))
+        if (auditBytes > 0)
         {
-            Audit(result.Status.ToString(), need);
+            await RecordAsync(result.Status.ToString(), need, auditBytes).ConfigureAwait(false);
         }
 
         LeaveNode();
@@ -111,8 +118,16 @@ internal partial class ClientRequest : IDisposable
     }
 
     /// <summary>Undoes a write of this request for a caller that has given up or lost its permission.</summary>
-    public Task CleanUpAsync(Command command) =>
-        _gate.ForServer().ProposeAsync(command, _gate.Timeout, CancellationToken.None);
+    public Task CleanUpAsync(Command command)
+    {
+        if (IsAudited(command))
+        {
+            // Without a reservation, so that it is never refused: the caller cannot retry it.
+            _ = _gate.Audit?.RecordAsync(EventOf("clean-up", new Need(Access.User, command)), reservedBytes: 0);
+        }
+
+        return _gate.ForServer().ProposeAsync(command, _gate.Timeout, CancellationToken.None);
+    }
 
     public async Task<CommandResult> ReadAsync(Txn txn, Consistency consistency, int copies = 1)
     {
@@ -239,6 +254,7 @@ internal partial class ClientRequest : IDisposable
     {
         _target ??= (NameOf(change.Node) ?? change.New?.Name) + (isDryRun ? " (dry run)" : "");
         await ConfirmRuleAsync().ConfigureAwait(false);
+        _administrationBytes += isDryRun ? 0 : ReserveAudit();
         return await Node.ChangeMembersAsync(change, isDryRun, Remaining, Cancel).ConfigureAwait(false);
     }
 
@@ -246,12 +262,14 @@ internal partial class ClientRequest : IDisposable
     {
         _target = NameOf(to);
         await ConfirmRuleAsync().ConfigureAwait(false);
+        _administrationBytes += ReserveAudit();
         await Node.TransferLeadershipAsync(to, Remaining, Cancel).ConfigureAwait(false);
     }
 
     public async Task FinalizeUpgradeAsync()
     {
         await ConfirmRuleAsync().ConfigureAwait(false);
+        _administrationBytes += ReserveAudit();
         await Node.FinalizeUpgradeAsync(Remaining, Cancel).ConfigureAwait(false);
     }
 

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json.Nodes;
+using Kvorum.Server.Tests.Lab;
 using Kvorum.Server.Tests.Peers;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
@@ -58,7 +59,7 @@ public sealed class AuditTests : IDisposable
     }
 
     [Fact]
-    public void Events_lost_to_a_flood_or_a_failing_disk_are_counted()
+    public void Events_lost_to_a_flood_are_counted_and_those_of_a_failing_disk_are_kept()
     {
         using var logs = new RecordingLoggers();
         var log = new AuditLog(_path, logs, TimeProvider.System);
@@ -77,11 +78,79 @@ public sealed class AuditTests : IDisposable
         log.Add(new AuditEvent("root", null, "UserDelete", "ok"));
         log.Flush();
 
-        Assert.Equal(["Put no-credentials", "UserDelete ok", "audit dropped 51"], Lines("action result target")[99..]);
+        var lines = Lines("action result target");
+        Assert.Equal(
+            ["UserAdd ok", "Put no-credentials", "UserDelete ok", "audit dropped 50"], [lines[0], .. lines[100..]]);
         Assert.Single(logs.Messages);
     }
 
+    [Fact]
+    public async Task A_write_is_recorded_however_long_its_line_is()
+    {
+        await using var cluster = await StartAuditedAsync();
+        var read = new { request_range = new { key = Base64("app/" + new string('+', 1_000)) } };
+        var reads = new { request_txn = new { success = Enumerable.Repeat(read, 30) } };
+        var put = new { request_put = new { key = Base64("app/price"), value = Base64("0") } };
+
+        await cluster.OkAsync(
+            Alice, "POST /v3/kv/txn", new { success = new[] { put }, failure = Enumerable.Repeat(reads, 25) });
+
+        await LabCluster.WaitAsync("the line", () => File.ReadAllText(_path).Contains("app/price"));
+        Assert.True(new FileInfo(_path).Length > 4 << 20);
+    }
+
+    [Fact]
+    public async Task Writes_are_refused_while_the_file_fails_and_none_goes_unrecorded()
+    {
+        await using var cluster = await StartAuditedAsync();
+        var audit = Assert.IsType<AuditLog>(cluster.Nodes.Servers[0].Context.Gate.Audit);
+        await BreakAsync("first");
+        Assert.Equal(429, await cluster.StatusAsync(Alice, "PUT /v1/kv/app/refused", 1));
+        Assert.Equal(429, await cluster.StatusAsync(Alice, "POST /v3/kv/put", new { key = Base64("app/refused") }));
+        Assert.Equal(429, await cluster.StatusAsync(Root, "POST /v3/auth/role/add", new { name = "refused" }));
+        Assert.Equal(404, await cluster.StatusAsync(Alice, "GET /v1/kv/app/refused"));
+
+        Directory.Delete(_path);
+        await LabCluster.WaitAsync("a writable file", () => !audit.IsFailing);
+        Assert.Contains("ok app/first", Lines("result key"));
+
+        await BreakAsync("last");
+        await cluster.Nodes.Servers[0].StopAsync();
+        Directory.Delete(_path);
+        await cluster.Nodes.Logs.WaitForAsync("app/last");
+
+        async Task BreakAsync(string key)
+        {
+            File.Delete(_path);
+            Directory.CreateDirectory(_path);
+            await cluster.OkAsync(Alice, $"PUT /v1/kv/app/{key}", 1);
+            await LabCluster.WaitAsync("the failure", () => audit.IsFailing);
+        }
+    }
+
+    [Fact]
+    public async Task A_full_queue_refuses_changes_and_keeps_those_it_admitted()
+    {
+        using var logs = new RecordingLoggers();
+        var log = new AuditLog(_path, logs, TimeProvider.System);
+        var key = new byte[2_000];
+        var change = new AuditEvent("\u0001", null, "DeleteRange", "ok") { Command = new Kv.DeleteRange(key, key) };
+        Assert.InRange(change.ToLine(DateTimeOffset.MaxValue).Length, 12_000, change.LineBytesMax);
+        var count = (int)((AuditLog.PendingBytesMax + change.LineBytesMax - 1) / change.LineBytesMax);
+        var reserved = Enumerable.Range(0, count).Select(_ => log.Reserve(change, needsFile: true)).ToArray();
+
+        Assert.True(Assert.Throws<Node.OverloadedException>(() => log.Reserve(change, needsFile: true)).IsSafeToRetry);
+
+        await Task.WhenAll(reserved.Select(bytes => log.RecordAsync(change, bytes)));
+        log.Close();
+        Assert.Equal(count, File.ReadLines(_path).Count());
+        Assert.Equal(change.LineBytesMax, log.Reserve(change, needsFile: true));
+    }
+
     public void Dispose() => File.Delete(_path);
+
+    private Task<SecuredCluster> StartAuditedAsync() => StartAsync(
+        1, options => options with { Auth = options.Auth with { AuditLogPath = _path, AuditsWrites = true } });
 
     private string[] Lines(string fields) =>
     [
