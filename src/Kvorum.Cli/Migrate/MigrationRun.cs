@@ -122,7 +122,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         // Deletions after the target's revision may be gone from a snapshot that was compacted further.
         if (status.Revision > 1 && compacted > Math.Max(status.Revision, status.Migration?.Revision ?? 0))
         {
-            throw Compacted(status.Revision);
+            throw await AbandonAsync(status.Revision, cancel).ConfigureAwait(false);
         }
 
         await ImportAuthAsync(snapshot, cancel).ConfigureAwait(false); // First, so that the keys are never unprotected.
@@ -144,10 +144,9 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         var rows = new RowSender(target, (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision, cancel);
 
         // etcd 3.4 accepts a watch from its compacted revision, but has dropped the deletions of that revision.
-        if (rows.Revision < untilRevision
-            && await source.ReadCompactedRevisionAsync(rows.Revision, cancel).ConfigureAwait(false) > rows.Revision)
+        if (rows.Revision < untilRevision)
         {
-            throw Compacted(rows.Revision);
+            await RequireChangesAfterAsync(rows.Revision, cancel).ConfigureAwait(false);
         }
 
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
@@ -176,7 +175,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
         catch (KvorumCompactedException)
         {
-            throw Compacted(rows.Revision);
+            throw await AbandonAsync(rows.Revision, cancel).ConfigureAwait(false);
         }
         finally
         {
@@ -194,6 +193,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
             await CompareAsync(cancel).ConfigureAwait(false);
         }
 
+        var copied = (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision;
+        await RequireChangesAfterAsync(copied, cancel).ConfigureAwait(false);
         progress.Say("Ready. Stop the source's clients, then run 'kvorum migrate cut-over'.");
         for (var poll = 0;
             await target.ReadAsync(cancel).ConfigureAwait(false) is { Migration.RefusesWrites: true } status; poll++)
@@ -343,6 +344,28 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         return SetAsync(MigrationPhase.Failed, revision, cancel);
     }
 
-    private static CommandFailedException Compacted(long revision) =>
-        MigrationTarget.StartAgain($"The source has compacted changes after revision {revision} that were not copied.");
+    /// <summary>Fails unless the source still has every change that the target lacks.</summary>
+    private async Task RequireChangesAfterAsync(long revision, CancellationToken cancel)
+    {
+        var compacted = await source.ReadCompactedRevisionAsync(revision, cancel).ConfigureAwait(false);
+        if (compacted > revision && compacted > (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision)
+        {
+            throw await AbandonAsync(revision, cancel).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Marks the migration as failed, unless another run has copied the compacted changes.</summary>
+    private async Task<CommandFailedException> AbandonAsync(long revision, CancellationToken cancel)
+    {
+        var copied = (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision;
+        if (await source.ReadCompactedRevisionAsync(copied, cancel).ConfigureAwait(false) > copied)
+        {
+            // It throws, because the target reports the failure; this run knows the cause.
+            await ((Task)SetAsync(MigrationPhase.Failed, copied, cancel))
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return MigrationTarget.StartAgain(
+            $"The source has compacted changes after revision {revision} that were not copied.");
+    }
 }

@@ -74,7 +74,9 @@ internal sealed class MigrationTarget(KvorumClient client)
             ? new Migration(Id("source"), phase, Number("phaseRevision"))
             : null;
         return phase is MigrationPhase.Failed
-            ? throw StartAgain($"The target differs from the source at revision {migration?.Revision}.")
+            ? throw StartAgain(
+                $"The target differs from the source at revision {migration?.Revision}, or the source has compacted "
+                + "changes after it that were not copied.")
             : new TargetStatus(Id("cluster"), Number("revision"), Number("compactedRevision"), migration);
 
         ulong Id(string name) => ulong.Parse($"{json[name]}", NumberStyles.HexNumber, CultureInfo.InvariantCulture);

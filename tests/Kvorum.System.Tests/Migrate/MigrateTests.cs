@@ -77,6 +77,10 @@ public sealed class MigrateTests
             await RunAsync(1, "which the target copies", ["migrate", "--from", other.ClientUrl, .. both[2..]]);
             await source.DeleteAsync("k");
             await source.CompactAsync(await source.PutAsync("later", "1"));
+            using var resumed = await KvorumProcess.RunAsync(["migrate", .. both]);
+            Assert.Equal((1, false), (resumed.ExitCode, (resumed.Output + resumed.Errors).Contains("Ready")));
+            Assert.Contains("has compacted changes", resumed.Errors);
+            Assert.Contains("\"failed\"", (await node.SendAsync(HttpMethod.Get, "/v1/migration")).Body);
             await RunAsync(1, "Start again", ["migrate", "cut-over", .. both]);
             Assert.Equal(409, (await node.SendAsync(HttpMethod.Delete, "/v1/kv/k")).Status);
         });
