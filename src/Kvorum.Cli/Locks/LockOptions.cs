@@ -63,5 +63,6 @@ internal sealed class LockOptions
 
     public static CommandFailedException Lost(HeldLock held) => new(
         ExitCode.Failed,
-        $"Lost {held}: its lease was not renewed in time, or its key was deleted. Another client may hold it.");
+        $"Lost {held}: its lease was not renewed in time, or its key was deleted, or the cluster was restored. "
+        + "Another client may hold it.");
 }

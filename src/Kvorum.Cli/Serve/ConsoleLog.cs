@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using Kvorum.Server;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Cli.Serve;
@@ -143,8 +144,9 @@ internal sealed class ConsoleLogger(ConsoleLoggerFactory factory, string categor
 
     private string Text(DateTime time, LogLevel level, EventId id, string message, Exception? exception)
     {
-        var line = $"{TextOf(time)} {NameOf(level),-5} {category}[{id.Id}] {message}";
-        return exception is null ? line : $"{line}{Environment.NewLine}{exception}";
+        var line = $"{TextOf(time)} {NameOf(level),-5} {category}[{id.Id}] {TypedText.Escape(message)}";
+        var trace = exception?.ToString().ReplaceLineEndings("\n").Split('\n').Select(TypedText.Escape) ?? [];
+        return string.Join(Environment.NewLine, trace.Prepend(line));
     }
 
     private string Json(DateTime time, LogLevel level, EventId id, string message, Exception? exception)

@@ -75,7 +75,7 @@ internal sealed class FindingsWatch(ServerContext context)
     private NodeLook LookAtOwn()
     {
         using var status = new ResponseBuffer();
-        new StatusRoutes(context).Write(status);
+        new StatusRoutes(context).Write(status, isForRoot: !context.Gate.Auth.IsEnabled); // All users share it.
         var url = context.ClientUrlOf(context.Self.Node) is { } text ? new Uri(text) : null;
         var report = NodeReport.Parse(url, status.ToArray(), context.Time.GetUtcNow());
         return new NodeLook(report, SyncTimes.Of(context.Metrics.Sync), NotReady: null);

@@ -24,7 +24,7 @@ internal sealed record MirrorReport(
         return new MirrorReport(
             mirror.GetProperty("url").GetString() ?? "",
             mirror.GetProperty("state").GetString() ?? "",
-            mirror.GetProperty("problem").GetString(),
+            Shown(mirror.GetProperty("problem")),
             mirror.GetProperty("revision").GetInt64(),
             mirror.GetProperty("lag").GetInt64(),
             mirror.GetProperty("last_comparison") is { ValueKind: JsonValueKind.Object } last
@@ -36,9 +36,12 @@ internal sealed record MirrorReport(
                     last.GetProperty("removed_keys").GetInt64())
                 : null)
         {
-            EvictionPolicy = mirror.TryGetProperty("eviction_policy", out var policy) ? policy.GetString() : null,
+            EvictionPolicy = mirror.TryGetProperty("eviction_policy", out var policy) ? Shown(policy) : null,
         };
     }
+
+    /// <summary>Earlier releases pass on the Redis server's text as it is.</summary>
+    private static string? Shown(JsonElement text) => text.GetString() is { } raw ? TypedText.Escape(raw) : null;
 }
 
 /// <summary>What the last comparison of a mirror with its node found.</summary>

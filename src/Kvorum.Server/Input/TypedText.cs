@@ -48,6 +48,10 @@ internal static class TypedText
         _ => letter.ToString(),
     }));
 
+    /// <summary>Another program's text, for a message: escaped, and cut after a length.</summary>
+    public static string Excerpt(string text, int lengthMax = 128) =>
+        Escape(text.Length > lengthMax ? $"{text[..lengthMax]}..." : text);
+
     /// <summary>A value as one word of a shell command that a message suggests.</summary>
     public static string ShellWord(string text) =>
         text.All(letter => char.IsAsciiLetterOrDigit(letter) || "/._-:=,".Contains(letter, StringComparison.Ordinal))

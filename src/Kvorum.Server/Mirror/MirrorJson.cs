@@ -5,9 +5,12 @@ namespace Kvorum.Server.Mirror;
 /// <summary>A mirror as <c>GET /</c> tells it. Without passwords: anybody may ask there.</summary>
 internal static class MirrorJson
 {
+    private const string HiddenProblem = "the cause is in the node's log, and in its status for the root role";
+
     /// <param name="mirror">Null on a node without one.</param>
     /// <param name="revision">The node's, as of now.</param>
-    public static void Write(Utf8JsonWriter json, MirrorStatus? mirror, long revision)
+    /// <param name="isForRoot">A problem may quote keys and responses of the Redis server, so others get none.</param>
+    public static void Write(Utf8JsonWriter json, MirrorStatus? mirror, long revision, bool isForRoot)
     {
         if (mirror is null)
         {
@@ -18,7 +21,7 @@ internal static class MirrorJson
         json.WriteStartObject("mirror"u8);
         json.WriteString("url"u8, mirror.Target);
         json.WriteString("state"u8, NameOf(mirror.State));
-        json.WriteString("problem"u8, mirror.Problem);
+        json.WriteString("problem"u8, isForRoot || mirror.Problem is null ? mirror.Problem : HiddenProblem);
         json.WriteString("eviction_policy"u8, mirror.EvictionPolicy);
         json.WriteNumber("revision"u8, mirror.Revision);
         json.WriteNumber("lag"u8, LagOf(mirror, revision));

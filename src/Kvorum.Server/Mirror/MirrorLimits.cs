@@ -5,6 +5,9 @@ namespace Kvorum.Server.Mirror;
 /// <summary>Every limit of a mirror, with its unit.</summary>
 internal static class MirrorLimits
 {
+    /// <summary>A problem may quote whatever the Redis server sent.</summary>
+    public const int ProblemLengthMax = 1_024;
+
     /// <summary>Rows written or compared at once.</summary>
     public const int PageRowsMax = 1_000;
 

@@ -60,8 +60,8 @@ internal sealed partial class MirrorSession
                 : $"keys in database {_target.Database}";
             throw new MirrorException(
                 MirrorState.Refused,
-                $"found existing {place}, such as '{key}'. Nothing was changed. Use an empty database (/1) or an "
-                    + "unused ?prefix=, or set takeover=true in the URL to delete those keys");
+                $"found existing {place}, such as '{TypedText.Excerpt(key)}'. Nothing was changed. Use an empty "
+                    + "database (/1) or an unused ?prefix=, or set takeover=true in the URL to delete those keys");
         }
     }
 
@@ -118,7 +118,8 @@ internal sealed partial class MirrorSession
     /// <summary>Whether what stands in Redis is a moment of this cluster from which history leads to now.</summary>
     private async Task<bool> CanContinueAsync(Found found, CancellationToken cancel)
     {
-        if (found.Revision == 0 || found.Cluster != ClusterId)
+        // A cluster that was created again has the same id, but none of its directories has written this mirror.
+        if (found.Revision == 0 || found.Cluster != ClusterId || !_claim.IsMade())
         {
             return false;
         }

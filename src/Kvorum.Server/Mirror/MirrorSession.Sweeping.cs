@@ -223,8 +223,8 @@ internal sealed partial class MirrorSession
         _repaired += wrong.Length;
         _board.Update(status => status with { Repaired = status.Repaired + wrong.Length });
         _logger.MirrorRepaired(
-            _target.ToString(), Counted.Keys(wrong.Length), Encoding.UTF8.GetString(rows[wrong[0]].Key),
-            WordsFor(answers[wrong[0]]));
+            _target.ToString(), Counted.Keys(wrong.Length),
+            TypedText.Excerpt(Encoding.UTF8.GetString(rows[wrong[0]].Key)), WordsFor(answers[wrong[0]]));
     }
 
     private async Task<IReadOnlyList<RedisResult>> AskForValuesAsync(CancellationToken cancel)
@@ -285,7 +285,8 @@ internal sealed partial class MirrorSession
         {
             _board.Update(status => status with { Removed = status.Removed + foreign.Count });
             _logger.MirrorRemoved(
-                _target.ToString(), Counted.Keys(foreign.Count), Encoding.UTF8.GetString(foreign[0]));
+                _target.ToString(), Counted.Keys(foreign.Count),
+                TypedText.Excerpt(Encoding.UTF8.GetString(foreign[0])));
         }
 
         return (next, foreign.Count);

@@ -83,7 +83,8 @@ internal sealed class RedisMirror(
     {
         var known = error as MirrorException ?? Known(error);
         _mustFill |= known?.LostPlace == true;
-        var reason = known?.Message ?? $"{error.GetType().Name}: {error.Message}";
+        var reason = TypedText.Excerpt(
+            known?.Message ?? $"{error.GetType().Name}: {error.Message}", MirrorLimits.ProblemLengthMax);
         var state = known?.State ?? MirrorState.Refused;
         Board.Update(status => status with
         {

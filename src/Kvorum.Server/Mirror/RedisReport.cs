@@ -7,7 +7,9 @@ internal sealed class RedisReport(string text)
 
     /// <summary>Null if the server has no memory limit, or refuses writes at the limit.</summary>
     public string? EvictionPolicy =>
-        Field("maxmemory") != "0" && Field("maxmemory_policy") is not "noeviction" and var policy ? policy : null;
+        Field("maxmemory") != "0" && Field("maxmemory_policy") is not (null or "noeviction") and var policy
+            ? TypedText.Excerpt(policy)
+            : null;
 
     /// <summary>The server has evicted keys, and its policy does not spare those without an expiry.</summary>
     public bool HasEvicted => Field("evicted_keys") is not (null or "0")

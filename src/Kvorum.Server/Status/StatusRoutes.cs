@@ -13,15 +13,15 @@ internal sealed class StatusRoutes(ServerContext context)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         using var body = new ResponseBuffer();
-        Write(body);
+        Write(body, isForRoot: ClientRequest.Of(http).Check(new Need(Access.Root)) is Refusal.None);
         http.Response.Headers.CacheControl = "no-store";
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
 
-    public void Write(ResponseBuffer body)
+    public void Write(ResponseBuffer body, bool isForRoot)
     {
         using var json = body.OpenJson();
-        Write(json, context.Status);
+        Write(json, context.Status, isForRoot);
     }
 
     public async Task GetTextAsync(HttpContext http, RequestTarget target)
@@ -34,7 +34,7 @@ internal sealed class StatusRoutes(ServerContext context)
         await body.SendAsync(http, StatusCodes.Status200OK, "text/plain").ConfigureAwait(false);
     }
 
-    private void Write(Utf8JsonWriter json, NodeStatus status)
+    private void Write(Utf8JsonWriter json, NodeStatus status, bool isForRoot)
     {
         var isLeader = status.Role is NodeRole.Leader;
         json.WriteStartObject();
@@ -57,7 +57,7 @@ internal sealed class StatusRoutes(ServerContext context)
         }
 
         WriteMembers(json, status);
-        WriteOwn(json, status);
+        WriteOwn(json, status, isForRoot);
         WriteLatency(json, status);
         AuthWarnings.Write(json, context);
         json.WriteEndObject();
@@ -65,7 +65,7 @@ internal sealed class StatusRoutes(ServerContext context)
     }
 
     /// <summary>What the shape above does not have: members of our own.</summary>
-    private void WriteOwn(Utf8JsonWriter json, NodeStatus status)
+    private void WriteOwn(Utf8JsonWriter json, NodeStatus status, bool isForRoot)
     {
         json.WriteNumber("pid"u8, context.ProcessId);
         json.WriteString("version"u8, context.Version);
@@ -100,7 +100,7 @@ internal sealed class StatusRoutes(ServerContext context)
         }
 
         json.WriteEndArray();
-        MirrorJson.Write(json, context.Mirror?.Current, status.Revision);
+        MirrorJson.Write(json, context.Mirror?.Current, status.Revision, isForRoot);
         context.Backup()?.Write(json);
         json.WriteString("time"u8, context.Time.GetUtcNow());
         json.WriteNumber("uptime_seconds"u8, UptimeSeconds(context));

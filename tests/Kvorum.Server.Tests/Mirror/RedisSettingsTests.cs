@@ -1,4 +1,5 @@
 using Kvorum.Server.Mirror;
+using Kvorum.Server.Tests.Auth;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Mirror;
@@ -101,6 +102,24 @@ public sealed class RedisSettingsTests
         await cluster.PutAsync("a", "1");
         await cluster.CaughtUpAsync();
         Assert.Equal("1", await redis.GetAsync("{kvorum}:a"));
+    }
+
+    [Fact]
+    public async Task A_foreign_key_is_shown_as_text_and_only_to_root()
+    {
+        await using var redis = await RedisServer.StartAsync();
+        await redis.AskAsync("SET", $"session:\e[31mtoken123\n{new string('x', 5_000)}", "1");
+        await using var cluster = await SecuredCluster.StartAsync(1, options => options with { Mirror = redis.Url });
+        await cluster.Nodes.Logs.WaitForAsync(@"session:\u001b[31mtoken123\nxxx");
+
+        var forRoot = $"{(await cluster.OkAsync(SecuredCluster.Root, "GET /"))?["status"]?["mirror"]?["problem"]}";
+        Assert.Matches(@"^[ -~]*session:\\u001b\[31mtoken123[ -~]*takeover=true[ -~]*$", forRoot);
+        Assert.DoesNotContain(cluster.Nodes.Logs.Messages, message => message.Contains('\e'));
+        foreach (var path in new[] { "/", "/admin/status", "/metrics", "/readyz?verbose" })
+        {
+            var (_, page) = await cluster.AskAsync(SecuredCluster.Alice, $"GET {path}");
+            Assert.DoesNotContain("token123", page, StringComparison.Ordinal);
+        }
     }
 
     private static async Task RefusedAsync(MirrorCluster cluster, string reason, int node = 1)
