@@ -62,6 +62,16 @@ internal static partial class Log
         "Reached peer {Peer} at {PeerUrl}; the membership lists a different URL.")]
     public static partial void PeerMoved(this ILogger logger, string peer, Uri peerUrl);
 
+    [LoggerMessage(2130, LogLevel.Information,
+        "Sending to peer {Peer} on a connection that it opened, until this node can connect to it.")]
+    public static partial void SendsInReverse(this ILogger logger, string peer);
+
+    [LoggerMessage(2131, LogLevel.Information, "Node {OldName} is now named {Name}.")]
+    public static partial void Renamed(this ILogger logger, string oldName, string name);
+
+    [LoggerMessage(2132, LogLevel.Warning, "Closed the connection with {Party}: {Reason}.")]
+    public static partial void TrustEnded(this ILogger logger, string party, string reason);
+
     [LoggerMessage(2101, LogLevel.Warning,
         "This node moved to {PeerUrl} and could not update the membership: {Reason}. If it stays unreachable, run "
         + "'etcdctl member update {Node} --peer-urls=URL' on another member, or restart the others with the new "

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Kvorum.Protocol.Tls;
 
@@ -11,6 +12,14 @@ namespace Kvorum.Server;
 /// </remarks>
 internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
 {
+    /// <summary>What the handshake's chain is built against, or an earlier state.</summary>
+    private readonly TlsCredentials _before = own.Now;
+
+    /// <summary>The accepted certificate, then its issuers. Encoded, because the handshake disposes its own.</summary>
+    private byte[][] _path = [];
+
+    public bool HasAccepted => _path.Length > 0;
+
     /// <summary>Why the certificate was refused; null when it was not.</summary>
     public string? Reason { get; private set; }
 
@@ -31,22 +40,57 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
             : CertificateTrust.WhyRefused(sender, certificate, chain, errors, trusted);
         if (Reason is null && certificate is X509Certificate2 shown)
         {
-            Reason = WhyRevoked(shown, chain) ?? WhyNotAllowed(shown);
+            X509Certificate2[] path = [shown, .. chain?.ChainElements.Skip(1).Select(one => one.Certificate) ?? []];
+            Reason = WhyRevoked(path) ?? WhyNotAllowed(shown);
+            _path = Reason is null ? [.. path.Select(one => one.RawData)] : [];
         }
 
         return Reason is null;
     }
 
-    private string? WhyRevoked(X509Certificate2 shown, X509Chain? chain)
+    /// <summary>Judges the accepted certificate by the current revocation lists and trust file.</summary>
+    public string? WhyNoLongerTrusted()
     {
-        var revoked = own.Now.Revoked;
-        var path = (chain?.ChainElements.Select(element => element.Certificate) ?? [])
-            .Where(one => one.Subject != one.Issuer).Prepend(shown);
-        return revoked.Count > 0
-            && path.FirstOrDefault(one => revoked.Contains(RevocationList.SerialOf(one))) is { } found
-            ? $"its certificate ({CertificateTrust.NameOf(found)}) is revoked by --{own.Flags.Revocations}"
-            : null;
+        var now = own.Now;
+        var hasAnchor = now.Roots?.Any(root => _path.Any(one => root.RawDataMemory.Span.SequenceEqual(one))) != false;
+        if (ReferenceEquals(now, _before) || (hasAnchor && now.Revoked.Count == 0))
+        {
+            return null;
+        }
+
+        var path = Array.ConvertAll(_path, X509CertificateLoader.LoadCertificate);
+        try
+        {
+            return WhyRevoked(path) ?? (hasAnchor ? null : WhyNoAnchor(path, now));
+        }
+        finally
+        {
+            Array.ForEach(path, one => one.Dispose());
+        }
     }
+
+    /// <summary>A CA's certificate may have been renewed with the same key, so the chain is built again.</summary>
+    private string? WhyNoAnchor(X509Certificate2[] path, TlsCredentials now)
+    {
+        using var chain = new X509Chain { ChainPolicy = CertificateTrust.PolicyOf(now.Roots) };
+        chain.ChainPolicy.ExtraStore.AddRange(path[1..].Where(one => one.Subject != one.Issuer).ToArray());
+        try
+        {
+            var errors = chain.Build(path[0]) ? SslPolicyErrors.None : SslPolicyErrors.RemoteCertificateChainErrors;
+            return CertificateTrust.WhyRefused(this, path[0], chain, errors, $"--{own.Flags.TrustedCa}");
+        }
+        catch (CryptographicException error)
+        {
+            return $"its certificate cannot be verified: {error.Message.TrimEnd('.')}";
+        }
+    }
+
+    /// <summary>A root cannot revoke itself; it is distrusted by removing it from the trust file.</summary>
+    private string? WhyRevoked(X509Certificate2[] path) => own.Now.Revoked is { Count: > 0 } revoked
+        && path.Where((one, i) => i == 0 || one.Subject != one.Issuer)
+            .FirstOrDefault(one => revoked.Contains(IssuerAndSerial.Of(one))) is { } found
+        ? $"its certificate ({CertificateTrust.NameOf(found)}) is revoked by --{own.Flags.Revocations}"
+        : null;
 
     private string? WhyNotAllowed(X509Certificate2 shown)
     {

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net.Security;
 using Kvorum.Protocol.Tls;
 using Microsoft.Extensions.Logging;
@@ -7,7 +8,7 @@ namespace Kvorum.Server;
 /// <summary>The credentials of one port as its files have them now.</summary>
 /// <remarks>
 /// The files are read once a second and compared by their content: certificates are often links that move as a whole,
-/// whose own dates stay. Connections that stand keep what they began with; each new one takes what is newest.
+/// whose own dates stay. New connections use the newest. Open ones end if the other end is no longer trusted.
 /// </remarks>
 internal sealed class LiveCredentials : IDisposable
 {
@@ -17,6 +18,7 @@ internal sealed class LiveCredentials : IDisposable
     private readonly ILogger? _logger;
     private readonly ITimer? _timer;
     private readonly Lock _lookLock = new();
+    private readonly ConcurrentDictionary<OpenConnection, bool> _connections = new();
     private volatile TlsCredentials _now;
     private PemTexts? _texts;
     private string? _problem;
@@ -60,6 +62,23 @@ internal sealed class LiveCredentials : IDisposable
 
     public void Dispose() => _timer?.Dispose();
 
+    /// <summary>Closes a connection if its certificate is revoked, or its CA leaves the trust file.</summary>
+    /// <param name="check">Has accepted the other end in a handshake.</param>
+    /// <param name="party">The other end, for the log.</param>
+    /// <returns>Dispose it when the connection ends. Null if no certificate was verified.</returns>
+    public IDisposable? Supervise(CertificateCheck check, string party, Action close)
+    {
+        if (_timer is null || !check.HasAccepted)
+        {
+            return null;
+        }
+
+        var connection = new OpenConnection(this, check, party, close);
+        _connections[connection] = true;
+        connection.Recheck(); // The files may have changed during the handshake.
+        return connection;
+    }
+
     /// <summary>As in Go, the suites of TLS 1.3 are not configurable.</summary>
     private static CipherSuitesPolicy? PolicyOf(IReadOnlyList<TlsCipherSuite> suites) => suites.Count == 0 ? null
         : OperatingSystem.IsWindows() ? throw new ArgumentException("--cipher-suites: not supported on Windows.")
@@ -69,7 +88,7 @@ internal sealed class LiveCredentials : IDisposable
             TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256,
         ]));
 
-    /// <summary>Takes over what the files hold, if it is new and whole; otherwise all stays as it is.</summary>
+    /// <summary>Takes over each part that is new and valid, so that a bad key does not hold up a revocation.</summary>
     private void Look(TimeProvider time)
     {
         if (!_lookLock.TryEnter())
@@ -79,44 +98,54 @@ internal sealed class LiveCredentials : IDisposable
 
         try
         {
-            var texts = PemTexts.Read(Files, Flags);
-            if (texts == _texts)
+            var (texts, now, problems) = (_texts!, _now, new List<string>()); // The timer's constructor has read them.
+            foreach (var read in PemTexts.Parts(Files, Flags))
             {
-                if (_problem is null)
+                try
                 {
-                    return;
+                    if (read(texts) is var changed && changed != texts)
+                    {
+                        (now, texts) = (TlsCredentials.Parse(changed), changed);
+                    }
                 }
-
-                _problem = null; // What was there before is there again.
-            }
-            else
-            {
-                var credentials = TlsCredentials.Parse(texts);
-                (_texts, _now, _problem) = (texts, credentials, null);
-                Tell(credentials, time);
-            }
-
-            _isProblemTold = false;
-        }
 #pragma warning disable CA1031 // Whatever the files hold, the node goes on with what it has.
-        catch (Exception error)
+                catch (Exception error)
 #pragma warning restore CA1031
-        {
-            // Certificate and key are two files: between the changes of one and the other they do not fit. Only what is
-            // still wrong at the next look is worth a word.
-            if (_problem == error.Message && !_isProblemTold)
-            {
-                _isProblemTold = true;
-                _logger?.CredentialsNotTaken(error.Message);
+                {
+                    problems.Add(error.Message);
+                }
             }
 
-            _isProblemTold &= _problem == error.Message;
-            _problem = error.Message;
+            if (texts != _texts)
+            {
+                (_texts, _now) = (texts, now);
+                Tell(now, time);
+                foreach (var (connection, _) in _connections)
+                {
+                    connection.Recheck();
+                }
+            }
+
+            Report(problems.Count == 0 ? null : string.Join(' ', problems));
         }
         finally
         {
             _lookLock.Exit();
         }
+    }
+
+    /// <summary>
+    /// Certificate and key are two files, which do not fit between the change of one and the other. So only a problem
+    /// that lasts until the next look is logged.
+    /// </summary>
+    private void Report(string? problem)
+    {
+        if (problem is not null && problem == _problem && !_isProblemTold)
+        {
+            _logger?.CredentialsNotTaken(problem);
+        }
+
+        (_isProblemTold, _problem) = (problem == _problem, problem);
     }
 
     private void Tell(TlsCredentials credentials, TimeProvider time)
@@ -154,6 +183,42 @@ internal sealed class LiveCredentials : IDisposable
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             return false;
+        }
+    }
+
+    private sealed class OpenConnection(LiveCredentials owner, CertificateCheck check, string party, Action close)
+        : IDisposable
+    {
+        private readonly Lock _lock = new();
+        private bool _hasEnded;
+
+        public void Recheck()
+        {
+            lock (_lock)
+            {
+                if (!_hasEnded && check.WhyNoLongerTrusted() is { } reason)
+                {
+                    _hasEnded = true;
+                    owner._logger?.TrustEnded(party, reason);
+
+                    // Closing may run the connection's own code inline, which takes other locks.
+                    ThreadPool.QueueUserWorkItem(_ => Close());
+                }
+            }
+        }
+
+        public void Dispose() => owner._connections.TryRemove(this, out _);
+
+        private void Close()
+        {
+            try
+            {
+                close();
+            }
+            catch (ObjectDisposedException)
+            {
+                // It has ended by itself.
+            }
         }
     }
 }

@@ -6,8 +6,19 @@ using System.Text;
 
 namespace Kvorum.Server;
 
+/// <summary>A serial number is unique only among the certificates of one issuer (RFC 5280 §4.1.2.2).</summary>
+internal readonly record struct IssuerAndSerial(string Issuer, BigInteger Serial)
+{
+    public static IssuerAndSerial Of(X509Certificate2 certificate) =>
+        new(KeyOf(certificate.IssuerName), new BigInteger(certificate.SerialNumberBytes.Span, isBigEndian: true));
+
+    /// <summary>Names match whatever their string types, case and spacing (RFC 5280 §7.1).</summary>
+    public static string KeyOf(X500DistinguishedName name) =>
+        string.Join(' ', name.Name.Split(' ', StringSplitOptions.RemoveEmptyEntries)).ToUpperInvariant();
+}
+
 /// <summary>The content of a file of certificate revocation lists (RFC 5280 §5.1), in PEM or DER.</summary>
-/// <remarks>As in etcd, the file is trusted like the CA file: only its serial numbers count.</remarks>
+/// <remarks>As in etcd, the file is trusted like the CA file: signatures and dates are not checked.</remarks>
 internal sealed record RevocationList(string Flag, string Path, string Content)
 {
     private const int BytesMax = 4 << 20;
@@ -28,19 +39,16 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
         }
     }
 
-    public static BigInteger SerialOf(X509Certificate2 certificate) =>
-        new(certificate.SerialNumberBytes.Span, isBigEndian: true);
-
     /// <exception cref="ArgumentException">The file holds no list, or a damaged one.</exception>
-    public HashSet<BigInteger> Serials()
+    public HashSet<IssuerAndSerial> Entries()
     {
         try
         {
             var blocks = Content.Split("-----BEGIN X509 CRL-----")[1..];
-            IEnumerable<byte[]> lists = blocks.Length == 0
-                ? [Encoding.Latin1.GetBytes(Content)]
+            var lists = blocks.Length == 0
+                ? Split(Encoding.Latin1.GetBytes(Content))
                 : blocks.Select(block => Convert.FromBase64String(block.Split("-----")[0]));
-            return [.. lists.SelectMany(SerialsOf)];
+            return [.. lists.SelectMany(EntriesOf)];
         }
         catch (Exception error) when (error is AsnContentException or FormatException or CryptographicException)
         {
@@ -50,22 +58,37 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
         }
     }
 
-    private static IEnumerable<BigInteger> SerialsOf(byte[] der)
+    private static IEnumerable<byte[]> Split(byte[] concatenated)
+    {
+        var reader = new AsnReader(concatenated, AsnEncodingRules.DER);
+        do
+        {
+            yield return reader.ReadEncodedValue().ToArray();
+        }
+        while (reader.HasData && reader.PeekTag() == Asn1Tag.Sequence); // A line feed may follow.
+    }
+
+    private static IEnumerable<IssuerAndSerial> EntriesOf(byte[] der)
     {
         _ = CertificateRevocationListBuilder.Load(der, out _, out _); // Validates, but cannot list the entries.
 
-        // The third sequence, after the signature algorithm and the issuer; an empty list has none.
-        var fields = new AsnReader(der, AsnEncodingRules.DER).ReadSequence().ReadSequence();
-        for (var sequences = 0; fields.HasData; fields.ReadEncodedValue())
+        // The sequences are the signature algorithm, the issuer and, unless the list is empty, the entries.
+        var sequences = new List<ReadOnlyMemory<byte>>();
+        for (var fields = new AsnReader(der, AsnEncodingRules.DER).ReadSequence().ReadSequence(); fields.HasData;)
         {
-            if (fields.PeekTag() == Asn1Tag.Sequence && ++sequences == 3)
+            var (tag, field) = (fields.PeekTag(), fields.ReadEncodedValue());
+            if (tag == Asn1Tag.Sequence)
             {
-                for (var entries = fields.ReadSequence(); entries.HasData;)
-                {
-                    yield return entries.ReadSequence().ReadInteger();
-                }
+                sequences.Add(field);
+            }
+        }
 
-                yield break;
+        if (sequences is [_, var name, var revoked])
+        {
+            var issuer = IssuerAndSerial.KeyOf(new X500DistinguishedName(name.Span));
+            for (var entries = new AsnReader(revoked, AsnEncodingRules.DER).ReadSequence(); entries.HasData;)
+            {
+                yield return new(issuer, entries.ReadSequence().ReadInteger());
             }
         }
     }

@@ -46,10 +46,11 @@ public static class TlsClient
         var check = new CertificateCheck(credentials, isOfClient: false);
         var options = OptionsOf(credentials, check.Judge);
         options.TargetHost = url.IdnHost is [_, ..] host ? host : "localhost";
-        var tls = new SslStream(transport);
+        var tls = new SupervisedStream(transport);
         try
         {
             await tls.AuthenticateAsClientAsync(options, cancel).ConfigureAwait(false);
+            tls.Supervision = credentials.Supervise(check, $"the peer at {MemberUrl.WithPort(url)}", transport.Dispose);
             return tls;
         }
         catch (Exception error)
@@ -79,5 +80,22 @@ public static class TlsClient
             AllowRenegotiation = false,
             AllowTlsResume = false,
         };
+    }
+
+    private sealed class SupervisedStream(Stream transport) : SslStream(transport)
+    {
+        public IDisposable? Supervision { get; set; }
+
+        public override ValueTask DisposeAsync()
+        {
+            Supervision?.Dispose();
+            return base.DisposeAsync();
+        }
+
+        protected override void Dispose(bool disposing)
+        {
+            Supervision?.Dispose();
+            base.Dispose(disposing);
+        }
     }
 }

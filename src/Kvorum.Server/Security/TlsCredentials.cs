@@ -1,5 +1,4 @@
 using System.Net.Security;
-using System.Numerics;
 using System.Security.Cryptography.X509Certificates;
 using Kvorum.Protocol.Tls;
 
@@ -13,8 +12,7 @@ internal sealed record TlsCredentials(SslStreamCertificateContext? Own, X509Cert
     /// <summary>What to present when connecting, if not <see cref="Own"/>.</summary>
     public SslStreamCertificateContext? Client { get; init; }
 
-    /// <summary>The serial numbers of revoked certificates.</summary>
-    public HashSet<BigInteger> Revoked { get; init; } = [];
+    public HashSet<IssuerAndSerial> Revoked { get; init; } = [];
 
     /// <summary>Makes credentials of what was read.</summary>
     /// <exception cref="ArgumentException">A file does not hold what it should; the message names it.</exception>
@@ -23,7 +21,7 @@ internal sealed record TlsCredentials(SslStreamCertificateContext? Own, X509Cert
         texts.TrustedCa?.Certificates())
     {
         Client = texts is { ClientCertificate: { } client, ClientKey: { } key } ? KeyPair.Load(client, key) : null,
-        Revoked = texts.Revocations?.Serials() ?? [],
+        Revoked = texts.Revocations?.Entries() ?? [],
     };
 }
 
@@ -33,13 +31,28 @@ internal sealed record PemTexts(
     RevocationList? Revocations)
 {
     /// <exception cref="ArgumentException">A file cannot be read; the message names flag and file.</exception>
-    public static PemTexts Read(TlsFiles files, TlsFlags flags) => new(
-        Read(flags.Certificate, files.CertificatePath),
-        Read(flags.Key, files.KeyPath),
-        Read(flags.TrustedCa, files.TrustedCaPath),
-        Read(flags.ClientCertificate, files.ClientCertificatePath),
-        Read(flags.ClientKey, files.ClientKeyPath),
-        files.RevocationsPath is { } path ? RevocationList.Read(flags.Revocations, path) : null);
+    public static PemTexts Read(TlsFiles files, TlsFlags flags) => Parts(files, flags)
+        .Aggregate(new PemTexts(null, null, null, null, null, null), (texts, read) => read(texts));
+
+    /// <summary>Each reads again the files that must change together.</summary>
+    public static Func<PemTexts, PemTexts>[] Parts(TlsFiles files, TlsFlags flags) =>
+    [
+        texts => texts with
+        {
+            Certificate = Read(flags.Certificate, files.CertificatePath),
+            Key = Read(flags.Key, files.KeyPath),
+        },
+        texts => texts with { TrustedCa = Read(flags.TrustedCa, files.TrustedCaPath) },
+        texts => texts with
+        {
+            ClientCertificate = Read(flags.ClientCertificate, files.ClientCertificatePath),
+            ClientKey = Read(flags.ClientKey, files.ClientKeyPath),
+        },
+        texts => texts with
+        {
+            Revocations = files.RevocationsPath is { } path ? RevocationList.Read(flags.Revocations, path) : null,
+        },
+    ];
 
     private static PemFile? Read(string flag, string? path) => path is null ? null : PemFile.Read($"--{flag}", path);
 }

@@ -49,11 +49,14 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
         var stream = new TransportStream(transport, _turns);
         var tls = new SslStream(stream);
         await using var ownsTls = tls.ConfigureAwait(false);
-        if (!await TryShakeHandsAsync(tls, stream, connection).ConfigureAwait(false))
+        var check = new CertificateCheck(credentials, isOfClient: true);
+        if (!await TryShakeHandsAsync(tls, stream, connection, check).ConfigureAwait(false))
         {
             return;
         }
 
+        using var supervision =
+            credentials.Supervise(check, $"a {port.Who} at {connection.RemoteEndPoint}", connection.Abort);
         connection.Features.Set<ITlsConnectionFeature>(new Shown(tls.RemoteCertificate as X509Certificate2));
         connection.Features.Set<ITlsApplicationProtocolFeature>(
             new Negotiated(tls.NegotiatedApplicationProtocol.Protocol));
@@ -76,11 +79,11 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
         }
     }
 
-    private async Task<bool> TryShakeHandsAsync(SslStream tls, TransportStream stream, ConnectionContext connection)
+    private async Task<bool> TryShakeHandsAsync(
+        SslStream tls, TransportStream stream, ConnectionContext connection, CertificateCheck check)
     {
         var from = connection.RemoteEndPoint?.ToString() ?? "an unknown address";
         var now = credentials.Now;
-        var check = new CertificateCheck(credentials, isOfClient: true);
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(connection.ConnectionClosed);
         deadline.CancelAfter(port.Timeout);
         try
