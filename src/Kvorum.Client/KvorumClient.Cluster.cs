@@ -44,7 +44,10 @@ public sealed partial class KvorumClient
             string? token = null;
             try
             {
-                token = await _caller.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
+                // A backup needs no quorum, and neither does a password. Only etcd insists on a token.
+                token = renewals == 0 && _caller.Login.Basic is { } basic
+                    ? basic
+                    : await _caller.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
                 using var response = await endpoint.OpenAsync(EtcdMethods.Snapshot.Path, body, token, cancel)
                     .ConfigureAwait(false);
                 var stream = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);

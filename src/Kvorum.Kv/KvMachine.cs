@@ -275,6 +275,24 @@ public sealed class KvMachine
         }
     }
 
+    /// <summary>The users and roles as they would be after these commands. This machine is not changed.</summary>
+    public AuthState PreviewAuth(IEnumerable<Command> commands)
+    {
+        using var engine = MemoryEngine.Create();
+        var scratch = new KvMachine(engine, new KvOptions());
+        scratch._kv.Auth.Load(Auth);
+        scratch._kv.ClusterVersion = Kv.ClusterVersion.Authentication;
+        foreach (var command in commands.Select(command => command with { Session = null }))
+        {
+            var payload = new byte[CommandCodec.Size(command)];
+            CommandCodec.Encode(command, payload);
+            var id = new EntryId(new Term(1), new LogIndex(scratch.Applied.Value + 1));
+            scratch.Apply(new LogEntry(id, EntryKind.Command, payload));
+        }
+
+        return scratch.Auth;
+    }
+
     private static LeaseView ViewOf(Lease lease, IReadOnlyList<byte[]> keys) =>
         new(lease.Id, lease.TtlSeconds, lease.RenewedAt, keys) { SecondsLeft = lease.SecondsLeft };
 

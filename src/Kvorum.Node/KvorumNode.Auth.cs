@@ -1,4 +1,5 @@
 using Kvorum.Kv;
+using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
@@ -11,10 +12,16 @@ public sealed partial class KvorumNode
 
     public bool IsAuthKnown => _auth.IsKnown;
 
+    public AuthState? LoggedAuth => _auth.Logged;
+
     private bool SupportsAuth => _recovery.Machine.ClusterVersion >= ClusterVersion.Authentication;
 
     public Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) =>
         AskApplierAsync(machine => machine.AreLeasedKeysReadable(user), cancel);
+
+    /// <summary>The directory lost data, or has not yet copied the log up to the entry that added this node.</summary>
+    private bool IsIncomplete(RaftNode raft) => !_recovery.Directory.Identity.MayVote
+        || (_options.IsJoining && !raft.Membership.Contains(raft.Node) && !raft.Membership.WasRemoved(raft.Node));
 
     /// <summary>This node may lag, and a new cluster raises its version just after its first election.</summary>
     private async Task<CommandResult> ProposeOnceSupportedAsync(

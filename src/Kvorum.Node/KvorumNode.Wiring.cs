@@ -132,7 +132,7 @@ public sealed partial class KvorumNode
         }
         else
         {
-            _auth.Inspect(_recovery.Broken);
+            _auth.Inspect(_recovery.Broken, isIncomplete: !_recovery.Directory.Identity.MayVote);
             _mending = new Mending(
                 _recovery, _options, _inbox, _transport, _ledger, _proposals, _reads, _admin, _clock, _logger);
             _mending.MeetPeers();
@@ -150,7 +150,7 @@ public sealed partial class KvorumNode
     {
         var (state, machine, now) = (_recovery.State, _recovery.Machine, _mending?.Now ?? 0);
         var raft = new RaftNode(_raftOptions with { Incarnation = _recovery.Directory.Identity.Incarnation }, state);
-        _auth.Inspect(state);
+        _auth.Inspect(state, IsIncomplete(raft));
         _leases.Begin(now);
         _checkpoints.Begin(now, raft.LastEntry.Index.Value);
         FollowLeases(); // Nobody could renew a lease here while the log was being repaired.

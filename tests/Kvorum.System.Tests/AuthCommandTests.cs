@@ -16,7 +16,7 @@ public sealed class AuthCommandTests : IDisposable
         ["PATH"] = $"{KvorumProcess.Folder}:{Environment.GetEnvironmentVariable("PATH")}",
     };
 
-    private string _connect = "";
+    private string _connect = "true";
 
     [Fact]
     public async Task A_secure_cluster_grows_recovers_its_root_password_and_restarts()
@@ -33,6 +33,34 @@ public sealed class AuthCommandTests : IDisposable
             await ExpectAsync(1, "invalid user name or password", "kvorum get k");
         });
         await UpAsync([], () => ExpectAsync(0, "kept", "kvorum get k --user root:new"));
+    }
+
+    [Fact]
+    public async Task A_secure_cluster_is_never_open_not_even_after_an_interrupted_first_start()
+    {
+        // Tries from before the port opens until authentication is on.
+        var intruder = ExpectAsync(0, "accepted: none", $$"""
+            ask() { curl -sk -o /dev/null -w '%{http_code}' https://127.0.0.1:{{_port}}/v3/auth/$1 -d "$2"; }
+            accepted=none
+            until curl -sk https://127.0.0.1:{{_port}}/v1/auth | grep -q '"enabled":true'; do
+              [ "$(ask user/add '{"name":"early","password":"pw"}')" = 200 ] && accepted=early
+            done
+            echo "accepted: $accepted"
+            """);
+        using (var first = KvorumProcess.Start(
+            KvorumProcess.Binary,
+            ["up", "--secure", "--nodes", "1", "--port", $"{_port}", "--data-dir", _directory.Path], _environment))
+        {
+            await Wait.UntilAsync("the node", 2 * Wait.Usual, () => File.Exists(_directory.At("n1/member.json")));
+            first.Signal(KvorumProcess.SigTerm);
+            await first.WaitForExitAsync(2 * Wait.Usual);
+        }
+
+        await UpAsync([], async () =>
+        {
+            await intruder;
+            await ExpectAsync(1, "invalid user name or password", "kvorum get k --user early:pw");
+        });
     }
 
     [Fact]

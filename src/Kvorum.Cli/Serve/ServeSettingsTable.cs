@@ -195,6 +195,9 @@ internal static class ServeSettingsTable
         new("audit-writes", "true|false", "Also record writes in the audit log.", "false",
             (settings, text) => settings.WithAuth(auth => auth with { AuditsWrites = SettingText.Boolean(text) }))
         { IsSwitch = true },
+        new("require-auth", "true|false", "Refuse clients until authentication has been enabled.", "false",
+            (settings, text) => settings.WithAuth(auth => auth with { IsRequired = SettingText.Boolean(text) }))
+        { IsSwitch = true },
         new("join-user", "NAME", "User with the root role, for --join.", "root",
             (settings, text) => settings.WithAuth(auth => auth with { JoinUser = text })),
         new("join-password", "PASSWORD", "That user's password; prefer the variable or a file.", "none",

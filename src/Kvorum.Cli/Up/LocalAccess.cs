@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Kvorum.Cli.Auth;
 using Kvorum.Client;
 
 namespace Kvorum.Cli.Up;
@@ -23,7 +24,7 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
     /// <summary>Null if the user keeps root's password elsewhere.</summary>
     public string? PasswordPath => File.Exists(_passwordPath) ? _passwordPath : null;
 
-    public string[] ServeFlags => Certificates?.ServeFlags ?? [];
+    public string[] ServeFlags => Certificates is null ? [] : [.. Certificates.ServeFlags, "--require-auth"];
 
     public string[] JoinFlags =>
         PasswordPath is { } path ? ["--join-user", AuthClient.Root, "--join-password-file", path] : [];
@@ -35,23 +36,17 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
         Timeout = Timeout,
     });
 
-    /// <summary>Enables authentication. Runs at every start, which completes an interrupted first one.</summary>
-    public async Task SecureAsync(KvorumClient client)
+    /// <summary>
+    /// Enables authentication; until then the nodes refuse everybody else. Runs at every start, which completes an
+    /// interrupted first one.
+    /// </summary>
+    public async Task SecureAsync(KvorumClient client, IEnumerable<LocalNode> nodes)
     {
         if (!(await client.Auth.GetStatusAsync().ConfigureAwait(false)).IsEnabled)
         {
-            if (!(await client.Auth.ListUsersAsync().ConfigureAwait(false)).Contains(AuthClient.Root))
-            {
-                if (PasswordPath is null)
-                {
-                    var password = RandomNumberGenerator.GetHexString(PasswordDigits, lowercase: true);
-                    NewFile.Write(_passwordPath, $"{password}\n", NewFile.Private);
-                }
-
-                await client.Auth.AddUserAsync(AuthClient.Root, ReadPassword()).ConfigureAwait(false);
-            }
-
-            await client.Auth.EnableAsync().ConfigureAwait(false);
+            using var proof = new DirectoryProof(nodes.Select(node => node.DataDir));
+            using var owner = new KvorumClient(client.Options with { Token = proof.Token });
+            await EnableAsync(owner.Auth).ConfigureAwait(false);
             await Console.Error.WriteLineAsync("Enabled authentication.").ConfigureAwait(false);
         }
 
@@ -60,6 +55,22 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
         {
             await WarnIfOutdatedAsync(client.Options).ConfigureAwait(false);
         }
+    }
+
+    private async Task EnableAsync(AuthClient auth)
+    {
+        if (!(await auth.ListUsersAsync().ConfigureAwait(false)).Contains(AuthClient.Root))
+        {
+            if (PasswordPath is null)
+            {
+                var password = RandomNumberGenerator.GetHexString(PasswordDigits, lowercase: true);
+                NewFile.Write(_passwordPath, $"{password}\n", NewFile.Private);
+            }
+
+            await auth.AddUserAsync(AuthClient.Root, ReadPassword()).ConfigureAwait(false);
+        }
+
+        await auth.EnableAsync().ConfigureAwait(false);
     }
 
     private async Task WarnIfOutdatedAsync(KvorumClientOptions options)

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Server.Doctor;
 
@@ -30,7 +31,13 @@ internal sealed class NodeStatus(IEnumerable<LocalNode> endpoints, LocalAccess a
             return new NodeReport { Endpoint = url, Problem = attempt.Problem };
         }
 
-        access.NeedsLogin = true;
+        // A node with --require-auth also refuses before authentication is enabled.
+        if (!access.NeedsLogin && (await GetAsync("/v1/auth").ConfigureAwait(false)).Answer is { IsSuccess: true } auth
+            && JsonNode.Parse(auth.Body)?["enabled"]?.GetValue<bool>() == true)
+        {
+            access.NeedsLogin = true;
+        }
+
         var metrics = page.Text.Split('\n');
         var isLeader = metrics.Contains("etcd_server_is_leader 1");
         return new NodeReport

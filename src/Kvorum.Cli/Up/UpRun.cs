@@ -67,7 +67,7 @@ internal static class UpRun
         {
             if (!cluster.IsSecure)
             {
-                Publish(); // A secure cluster would take writes without a login until it has its root user.
+                Publish(); // A secure cluster refuses clients until it has its root user.
             }
 
             output.Starting(nodes.Count, isOld: nodes.Exists(node => Directory.Exists(node.DataDir)));
@@ -210,7 +210,7 @@ internal static class UpRun
         if (access.Certificates is not null)
         {
             using var client = access.Connect(nodes);
-            await Task.WhenAny(access.SecureAsync(client), stop).Unwrap().ConfigureAwait(false);
+            await Task.WhenAny(access.SecureAsync(client, nodes), stop).Unwrap().ConfigureAwait(false);
         }
 
         return !stop.IsCompleted;

@@ -28,9 +28,16 @@ public interface IKvorum
 
     /// <summary>
     /// False after a start while the log holds unapplied entries that restrict access, so that <see cref="Auth"/> may
-    /// allow what this node had already refused. Applying them needs a leader. Read it before <see cref="Auth"/>.
+    /// allow what this node had already refused, and while a node that is new or was away catches up with its first
+    /// leader. Both end only with a leader. Read it before <see cref="Auth"/>.
     /// </summary>
     bool IsAuthKnown => true;
+
+    /// <summary>
+    /// <see cref="Auth"/> with the changes that were unapplied at the start, committed or not. Null if they cannot be
+    /// determined. It may decide who sees the node's status, but not who reads keys.
+    /// </summary>
+    AuthState? LoggedAuth => Auth;
 
     /// <summary>The migration into this store, finished or not, as far as this node has applied it.</summary>
     Migration? Migration => null;

@@ -175,6 +175,7 @@ internal sealed class Replica
         if (input is Receive { Message: var message })
         {
             _roundTrips?.OnReceived(message);
+            _applier.Auth.OnReceived(message, _raft);
             _ledger.Promises.Note(message, _raft);
             if (message is RequestVote { Candidate.PeerUrl: var url })
             {
@@ -206,6 +207,11 @@ internal sealed class Replica
         }
 
         _ledger.HasLeader = _raft.Leader is not null;
+        if (_raft.Role is Role.Leader)
+        {
+            _applier.Auth.OnLeading(_raft.Term);
+        }
+
         if (_ledger.Awaited.Count > 0 && _raft.LastEntry.Term != NodeRecovery.InitialTerm)
         {
             _ledger.NoteBegun();

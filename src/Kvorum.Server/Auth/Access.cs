@@ -6,6 +6,12 @@ internal enum Access
     /// <summary>Anybody, without credentials.</summary>
     Open,
 
+    /// <summary>
+    /// The same as <see cref="User"/>, for status that holds no keys. An operator needs it to recover, so a node that
+    /// does not know the current rules serves it by those in its log.
+    /// </summary>
+    Status,
+
     /// <summary>Any user, or another member.</summary>
     User,
 

@@ -25,6 +25,8 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
     /// <summary>Null unless etcd's Authenticate call issues JWTs.</summary>
     public JwtTokens? Jwt { get; } = JwtTokens.Parse(options.Auth.Token, time);
 
+    public LocalTokens Local { get; } = new(options.Auth.TokenTtl, time);
+
     private long Now => time.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>Added to the lifetime, so that a token in use costs at most one log entry in this time.</summary>
@@ -57,6 +59,11 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
             return new Principal(new AuthIdentity("root", ulong.MaxValue)) { AuditName = "root (recovery)" };
         }
 
+        if (Local.Verify(token, state) is { } local)
+        {
+            return Use(local, state);
+        }
+
         var digest = DigestOf(token);
         var principal = state.FindToken(digest) is { } simple
             ? new Principal(new AuthIdentity(simple.User, state.Revision), digest, simple.ExpiresAt)
@@ -68,6 +75,9 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
 
         return principal is null ? null : Use(principal, state);
     }
+
+    public bool IsRecovery(in Credentials credentials) =>
+        RecoveryToken.IsValid(credentials.Token, options.DataPath, time);
 
     public async Task<(CommandStatus Status, string Token)> IssueAsync(AuthIdentity identity, CancellationToken cancel)
     {

@@ -451,7 +451,7 @@ internal sealed class WatchStream : IDisposable
     private bool EndIfRefused(StreamWatcher watcher)
     {
         var need = Need.Read(watcher.Watcher.Options.Key, watcher.Watcher.Options.RangeEnd);
-        var refusal = _call.Check(need);
+        var refusal = _call.IsAuthKnown ? _call.Check(need) : throw new AuthUnknownException();
         if (refusal is Refusal.None)
         {
             return false;

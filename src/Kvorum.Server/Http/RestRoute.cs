@@ -10,7 +10,7 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
 
     public static readonly RestRoute Logout = new("/v1/auth/logout", "POST, OPTIONS", Access.User);
 
-    public static readonly RestRoute Status = new("/", "GET, HEAD, OPTIONS", Access.User);
+    public static readonly RestRoute Status = new("/", "GET, HEAD, OPTIONS", Access.Status);
 
     public static readonly RestRoute OpenApi = new("/openapi.json", "GET, HEAD, OPTIONS", Access.Open);
 
@@ -22,7 +22,8 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
 
     public static readonly RestRoute Compact = new("/v1/compact", "POST, OPTIONS", Access.Root);
 
-    public static readonly RestRoute Members = new("/v1/members", "GET, HEAD, POST, OPTIONS", Access.User, Access.Root);
+    public static readonly RestRoute Members =
+        new("/v1/members", "GET, HEAD, POST, OPTIONS", Access.Status, Access.Root);
 
     public static readonly RestRoute Member = new("/v1/members/{name}", "DELETE, OPTIONS", Access.Root);
 
@@ -42,7 +43,7 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
 
     public static readonly RestRoute Keys = new("/keys/{key}", "GET, HEAD, POST, OPTIONS", Access.User);
 
-    public static readonly RestRoute AdminStatus = new("/admin/status", "GET, HEAD, OPTIONS", Access.User);
+    public static readonly RestRoute AdminStatus = new("/admin/status", "GET, HEAD, OPTIONS", Access.Status);
 
     public static readonly RestRoute ShortForm = new("/{key}", "GET, HEAD, POST, OPTIONS", Access.User);
 

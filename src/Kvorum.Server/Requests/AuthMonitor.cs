@@ -34,6 +34,11 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
             if (gate.Auth is var state && state != seen)
             {
                 seen = state;
+                if (state.IsEnabled)
+                {
+                    gate.OnAuthEnabled();
+                }
+
                 gate.Tokens.ClearCache();
                 foreach (var (_, changed) in _subscribers)
                 {

@@ -21,11 +21,18 @@ internal partial class ClientRequest
     private readonly string _method;
     private Principal? _principal;
     private Access _rule;
+    private bool _hasCaughtUp;
+
+    /// <summary>The rules by which a status request or login is judged while the current ones are unknown.</summary>
+    private AuthState? _loggedAuth;
     private CancellationTokenSource? _revoked;
     private IDisposable? _subscription;
 
     /// <summary>Users and roles as far as this node has applied them.</summary>
-    public AuthState Auth => _gate.Auth;
+    public AuthState Auth => _loggedAuth ?? _gate.Auth;
+
+    /// <summary>It can turn false once, when a node that started behind first hears from a leader.</summary>
+    public bool IsAuthKnown => _gate.IsAuthKnown || _hasCaughtUp;
 
     /// <summary>Null with authentication off, for members, and without valid credentials.</summary>
     public AuthUser? User => Auth is { IsEnabled: true } state ? _principal?.UserIn(state, _gate.Budget.Time) : null;
@@ -63,7 +70,7 @@ internal partial class ClientRequest
     /// <exception cref="CallerRefusedException">The caller lacks it.</exception>
     public ValueTask RequireAsync(in Need need)
     {
-        return _gate.IsAuthKnown && Check(need) is Refusal.None ? default : RequireSlowlyAsync(need);
+        return IsAuthKnown && Check(need) is Refusal.None ? default : RequireSlowlyAsync(need);
 
         async ValueTask RequireSlowlyAsync(Need need)
         {
@@ -77,9 +84,10 @@ internal partial class ClientRequest
     /// <summary>Catches up before it refuses: the token or permission may have been created a moment ago.</summary>
     public async ValueTask<Refusal> CheckAsync(Need need)
     {
-        if (!_gate.IsAuthKnown)
+        if (!IsAuthKnown && !(need.Rule is Access.Status && await TryUseLoggedAuthAsync().ConfigureAwait(false)))
         {
             await CatchUpOrAsync(() => new AuthUnknownException()).ConfigureAwait(false);
+            (_hasCaughtUp, _loggedAuth) = (true, null);
         }
 
         if (_principal is null && _credentials.IsBasic && Auth.IsEnabled)
@@ -101,7 +109,7 @@ internal partial class ClientRequest
     {
         if (Auth is not { IsEnabled: true } state)
         {
-            return Refusal.None;
+            return _gate.AwaitsAuth && !_gate.Tokens.IsRecovery(_credentials) ? Refusal.NoCredentials : Refusal.None;
         }
 
         if ((_principal ?? Identify(state)) is not { } principal)
@@ -130,7 +138,8 @@ internal partial class ClientRequest
 
     /// <summary>For log views and events. Members see all of them, and filter them for their own callers.</summary>
     public bool MayRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
-        !Auth.IsEnabled || _principal == Principal.Member || User?.Permits(KeyAccess.Read, key, end) == true;
+        _principal == Principal.Member
+        || (IsAuthKnown && (!Auth.IsEnabled || User?.Permits(KeyAccess.Read, key, end) == true));
 
     /// <inheritdoc cref="AuthMonitor.Subscribe"/>
     public IDisposable OnAuthChanged(Action changed) => _gate.Monitor.Subscribe(changed);
@@ -141,6 +150,19 @@ internal partial class ClientRequest
             : _credentials.IsBasic ? null
             : _gate.Tokens.Verify(_credentials, state, _method);
         return found is null ? null : _principal = found;
+    }
+
+    /// <summary>Waits briefly for the current rules, unless the log already has some and there is no leader.</summary>
+    /// <returns>False if there are no rules to go by.</returns>
+    private async Task<bool> TryUseLoggedAuthAsync()
+    {
+        if (_gate.Status.Leader is not null || _gate.LoggedAuth is not { IsEnabled: true })
+        {
+            await TryCatchUpAsync().ConfigureAwait(false);
+        }
+
+        _loggedAuth = _gate.IsAuthKnown ? null : _gate.LoggedAuth;
+        return _loggedAuth is not null || _gate.IsAuthKnown;
     }
 
     private async Task CatchUpOrAsync(Func<KvorumException> failure)
@@ -185,7 +207,7 @@ internal partial class ClientRequest
         var checkedIn = Auth;
         await RequireAsync(need).ConfigureAwait(false);
         var result = await Node.ReadAsync(query, consistency, timeout, cancel).ConfigureAwait(false);
-        if (Auth != checkedIn)
+        if (!IsAuthKnown || Auth != checkedIn)
         {
             await RequireAsync(need).ConfigureAwait(false);
         }
@@ -199,6 +221,7 @@ internal partial class ClientRequest
         await RequireAsync(new Need(Access.User)).ConfigureAwait(false);
         var readable = query with { Within = Auth.IsEnabled ? User?.Readable ?? [] : null };
         var result = await Node.ReadAsync(readable, Consistency.Local, Remaining, Cancel).ConfigureAwait(false);
+        await RequireAsync(new Need(Access.User)).ConfigureAwait(false);
         return result.Rows.All(row => MayRead(row.Key, default))
             ? result
             : throw Refuse(Refusal.PermissionDenied, Need.Read(query.Key, query.RangeEnd));

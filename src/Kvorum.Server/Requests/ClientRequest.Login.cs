@@ -10,6 +10,11 @@ internal partial class ClientRequest
     /// <exception cref="CallerRefusedException">The password is wrong, or there were too many attempts.</exception>
     public async Task<string?> LogInAsync(string name, string password, bool isRevocable)
     {
+        if (!isRevocable && await HasLostQuorumAsync().ConfigureAwait(false))
+        {
+            return await LogInLocallyAsync(name, password).ConfigureAwait(false);
+        }
+
         if (_gate.Status.Leader is not null || Auth.IsEnabled || !_gate.IsAuthKnown)
         {
             await CatchUpAuthAsync().ConfigureAwait(false);
@@ -53,6 +58,32 @@ internal partial class ClientRequest
     }
 
     public Task<string> HashPasswordAsync(string password) => _gate.Passwords.HashAsync(password, _caller.Address);
+
+    /// <summary>Authentication is on, and no election ends within the short time that etcdctl waits.</summary>
+    private async Task<bool> HasLostQuorumAsync()
+    {
+        if (_gate.Status.Leader is not null || _gate.LoggedAuth is not { IsEnabled: true })
+        {
+            return false;
+        }
+
+        await TryCatchUpAsync().ConfigureAwait(false);
+        return _gate.Status.Leader is null;
+    }
+
+    /// <summary>etcd's clients log in before any call, also one that needs no quorum, such as a backup.</summary>
+    private async Task<string> LogInLocallyAsync(string name, string password)
+    {
+        var state = _loggedAuth = _gate.LoggedAuth;
+        _principal = await VerifyPasswordAsync(name, password).ConfigureAwait(false);
+        if (_principal is null || state?.FindUser(name) is not { } user)
+        {
+            throw Refuse(Refusal.WrongPassword);
+        }
+
+        Audit("ok");
+        return _gate.Tokens.Local.Issue(user);
+    }
 
     /// <summary>Needs no quorum. A failure is checked again if catching up brings a new password.</summary>
     private async Task<Principal?> VerifyPasswordAsync(string name, string password)

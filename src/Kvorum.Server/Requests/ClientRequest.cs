@@ -241,13 +241,17 @@ internal partial class ClientRequest : IDisposable
     public async Task<NodeCapture> CaptureAsync()
     {
         var capture = await Node.CaptureAsync(Cancel).ConfigureAwait(false);
-        if (Check(new Need(Access.Root)) is not Refusal.None and var refusal)
+        try
+        {
+            // Catching up now would not help: a restore of the older capture could be open.
+            var refusal = IsAuthKnown ? Check(new Need(Access.Root)) : throw new AuthUnknownException();
+            return refusal is Refusal.None ? capture : throw Refuse(refusal);
+        }
+        catch
         {
             capture.Dispose();
-            throw Refuse(refusal);
+            throw;
         }
-
-        return capture;
     }
 
     public async Task<MemberChangePlan> ChangeMembersAsync(MemberChange change, bool isDryRun)

@@ -23,6 +23,8 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) 
 
     public bool IsAuthKnown => gate().IsAuthKnown;
 
+    public AuthState? LoggedAuth => gate().LoggedAuth;
+
     public Migration? Migration => Running.Migration;
 
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) => IsTraced

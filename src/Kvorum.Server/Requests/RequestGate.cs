@@ -11,6 +11,7 @@ internal sealed class RequestGate
 {
     private volatile IKvorum _node;
     private volatile string? _closedBecause;
+    private volatile bool _awaitsAuth;
 
     /// <summary>What the node knew before a lab restarted it, for as long as its successor knows less.</summary>
     private volatile AuthState? _authBeforeRestart;
@@ -19,6 +20,7 @@ internal sealed class RequestGate
     {
         (_node, Timeout) = (node, options.RequestTimeout);
         (TrustsCertificates, AuditsWrites) = (options.ClientTls.DemandsCertificate, options.Auth.AuditsWrites);
+        _awaitsAuth = options.Auth.IsRequired;
         Budget = new MemoryBudget(
             options.BudgetBytes, options.AnswerBytesMax,
             TimeSpan.FromTicks(Math.Min(Timeout.Ticks, ServerLimits.MemoryWaitMax.Ticks)), time);
@@ -39,6 +41,12 @@ internal sealed class RequestGate
 
     /// <inheritdoc cref="IKvorum.IsAuthKnown"/>
     public bool IsAuthKnown => _node.IsAuthKnown || _authBeforeRestart is not null;
+
+    /// <inheritdoc cref="IKvorum.LoggedAuth"/>
+    public AuthState? LoggedAuth => IsAuthKnown ? Auth : _node.LoggedAuth;
+
+    /// <summary>Authentication is required, and this process has not seen it enabled yet.</summary>
+    public bool AwaitsAuth => _awaitsAuth;
 
     public Passwords Passwords { get; }
 
@@ -72,6 +80,8 @@ internal sealed class RequestGate
 
     public void Open(IKvorum restarted) =>
         (_authBeforeRestart, _node, _closedBecause) = (IsAuthKnown ? Auth : null, restarted, null);
+
+    public void OnAuthEnabled() => _awaitsAuth = false;
 
     public IKvorum ForServer() => new GatedKvorum(() => this, hasSpans: false);
 }

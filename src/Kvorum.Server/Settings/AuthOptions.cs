@@ -20,6 +20,12 @@ public sealed record AuthOptions
     /// <summary>Whether the audit log also records writes.</summary>
     public bool AuditsWrites { get; init; }
 
+    /// <summary>
+    /// Refuses all clients until authentication is enabled. Only the holder of a recovery token, who can write to the
+    /// data directory, can enable it through this node.
+    /// </summary>
+    public bool IsRequired { get; init; }
+
     /// <summary>A user with the root role, for joining a cluster that has authentication on. Default root.</summary>
     public string JoinUser { get; init; } = "root";
 

@@ -38,6 +38,7 @@ internal static partial class OptionNames
         ["bcrypt-cost"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.BcryptCost)}",
         ["audit-log"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.AuditLogPath)}",
         ["audit-writes"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.AuditsWrites)}",
+        ["require-auth"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.IsRequired)}",
         ["join-user"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.JoinUser)}",
         ["join-password-file"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.JoinPassword)}",
         ["cors"] = nameof(KvorumOptions.AllowedOrigins),

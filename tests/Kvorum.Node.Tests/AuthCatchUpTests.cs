@@ -1,0 +1,98 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+
+namespace Kvorum.Node.Tests;
+
+/// <summary>A node that copies keys which were written before authentication was enabled.</summary>
+public sealed class AuthCatchUpTests
+{
+    [Theory]
+    [InlineData("joins", false)]
+    [InlineData("joins", true)]
+    [InlineData("was wiped", false)]
+    [InlineData("was wiped", true)]
+    [InlineData("was away", false)]
+    [InlineData("was away", true)]
+    public async Task It_never_takes_the_copied_keys_for_unprotected(string how, bool fromSnapshot)
+    {
+        var (node, observer) = (how == "joins" ? 4UL : 3UL, new OpenStates());
+        await using var cluster = await TestCluster.StartAsync(3, options => options with
+        {
+            TrailingEntries = 0,
+            Observer = options.Node == node && observer.IsArmed ? observer : null,
+        });
+        await cluster.ConvergedAsync();
+        await (how == "joins" ? Task.CompletedTask : cluster.StopAsync(node));
+        var leader = await cluster.LeaderAsync();
+        await FillAsync(leader);
+        foreach (var running in fromSnapshot ? cluster.Nodes : [])
+        {
+            await running.TakeSnapshotAsync(TestContext.Current.CancellationToken);
+        }
+
+        await FillAsync(leader);
+        await AuthTests.EnableAsync(leader);
+
+        observer.IsArmed = true;
+        if (how == "was wiped")
+        {
+            Directory.Delete(cluster.PathOf(node), recursive: true);
+        }
+
+        (how == "joins" ? cluster.Join : (Action<ulong>)cluster.Start)(node);
+        observer.Node.SetResult(cluster[node]);
+        if (how == "joins")
+        {
+            var change = new MemberChange(MemberChangeKind.Add, node, new(node, "n4", "http://n4:1", []));
+            await leader.ChangeMembersAsync(change, false, TestCluster.Patience, TestContext.Current.CancellationToken);
+        }
+
+        await TestCluster.UntilAsync("the rules", () => cluster[node] is { IsAuthKnown: true, Auth.IsEnabled: true });
+        Assert.NotEmpty(observer.WasKnown);
+        Assert.DoesNotContain(true, observer.WasKnown);
+    }
+
+    /// <summary>More than one message carries.</summary>
+    private static async Task FillAsync(KvorumNode leader)
+    {
+        for (var i = 0; i < 4; i++)
+        {
+            await TestCluster.PutAsync(leader, $"secret {i}", new string('v', 700_000));
+        }
+    }
+
+    /// <summary>Looks at every published state that has keys but no authentication.</summary>
+    private sealed class OpenStates : ReplicaObserver
+    {
+        public bool IsArmed { get; set; }
+
+        public TaskCompletionSource<KvorumNode> Node { get; } = new();
+
+        public List<bool> WasKnown { get; } = [];
+
+        public override void Started(RaftNode raft, KvMachine machine, RecoveredState recovered)
+        {
+        }
+
+        public override void Synced(WriteId last)
+        {
+        }
+
+        public override void Stepped(RaftNode raft, Input input, Effects effects)
+        {
+        }
+
+        public override void Applied(
+            ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash) => Look();
+
+        public override void Restored(SnapshotDescriptor snapshot, ulong stateHash) => Look();
+
+        private void Look()
+        {
+            if (Node.Task.Result is { Revision: > 1, Auth.IsEnabled: false } node)
+            {
+                WasKnown.Add(node.IsAuthKnown);
+            }
+        }
+    }
+}

@@ -1,0 +1,90 @@
+using Kvorum.Server.Tests.Etcd;
+using Kvorum.Server.Tests.Lab;
+using static Kvorum.Server.Tests.Auth.SecuredCluster;
+
+namespace Kvorum.Server.Tests.Auth;
+
+/// <summary>The recovery steps of the manual, on the one survivor of a cluster with authentication.</summary>
+public sealed class LostQuorumTests
+{
+    private static readonly string[] StatusLines = ["GET /", "GET /admin/status", "GET /v1/members?consistency=local"];
+
+    [Fact]
+    public async Task A_login_without_a_quorum_is_valid_for_a_backup_until_it_expires()
+    {
+        await using var cluster = await SurvivorAsync();
+        var (root, alice) = (await cluster.LogInAsync("root"), await cluster.LogInAsync("alice"));
+        Assert.Contains("\"blob\"", await BackUpAsync(root), StringComparison.Ordinal);
+        Assert.Contains("permission denied", await BackUpAsync(alice), StringComparison.Ordinal);
+        var forged = $"{root[..root.LastIndexOf('.')]}{alice[alice.LastIndexOf('.')..]}";
+        Assert.Contains("invalid auth token", await BackUpAsync(forged), StringComparison.Ordinal);
+        var wrong = await cluster.AskAsync(null, "POST /v3/auth/authenticate", new { name = "root", password = "x" });
+        Assert.Contains("invalid user ID or password", wrong.Text, StringComparison.Ordinal);
+        cluster.Time.Shift = TimeSpan.FromDays(1);
+        Assert.Equal(401, await cluster.StatusAsync(root, "GET /"));
+
+        async Task<string> BackUpAsync(string token) =>
+            (await cluster.AskAsync(token, "POST /v3/maintenance/snapshot", new { })).Text;
+    }
+
+    [Fact]
+    public async Task Etcdctl_saves_the_survivors_backup()
+    {
+        EtcdCtl.Require();
+        await using var cluster = await SurvivorAsync();
+        var file = Path.Combine(cluster.Nodes.Options(1).DataPath, "..", "survivor.db");
+        var (exit, output) = await EtcdCtl.RunAsync(
+            $"{cluster.Nodes.Url(1, "")}", "", "--user", "root", "--password", PasswordOf("root"),
+            "--dial-timeout", "10s", "snapshot", "save", file);
+        Assert.True(exit == 0 && File.Exists(file), output);
+    }
+
+    [Fact]
+    public async Task A_restarted_survivor_shows_users_its_status_and_becomes_a_new_cluster()
+    {
+        await using var cluster = await SurvivorAsync();
+        await cluster.Nodes.Servers[0].StopAsync();
+        var options = cluster.Nodes.Options(1) with { RequestTimeout = TimeSpan.FromMilliseconds(200) };
+        var restarted = await cluster.Nodes.StartAsync(options);
+        Assert.False(restarted.Node.IsAuthKnown);
+
+        var token = await cluster.LogInAsync("alice");
+        await Task.WhenAll(StatusLines.Select(async line =>
+        {
+            Assert.Equal(200, await cluster.StatusAsync(Root, line));
+            Assert.Equal(200, await cluster.StatusAsync(token, line));
+            Assert.Equal(401, await cluster.StatusAsync(null, line));
+        }));
+        var (status, text) = await cluster.AskAsync(Root, "GET /v1/kv/color?consistency=local");
+        Assert.Equal((503, true), (status, text.Contains("--force-new-cluster", StringComparison.Ordinal)));
+
+        await restarted.StopAsync();
+        await cluster.Nodes.StartAsync(cluster.Nodes.Options(1) with { ForcesNewCluster = true });
+        await cluster.Nodes.GetUntilAsync(1, "/readyz", 200);
+        Assert.Equal((200, "1"), await cluster.AskAsync(Root, "GET /v1/kv/color"));
+        Assert.Equal(401, await cluster.StatusAsync(null, "GET /v1/kv/color"));
+    }
+
+    [Fact]
+    public async Task Root_logs_in_backs_up_and_resets_its_password_under_nospace()
+    {
+        await using var cluster = await StartAsync();
+        var node = cluster.Nodes.Servers[0].Node.Status.Node;
+        await cluster.OkAsync(
+            Root, "POST /v3/maintenance/alarm", new { action = "ACTIVATE", alarm = "NOSPACE", memberID = $"{node}" });
+        Assert.Equal(507, await cluster.StatusAsync(Root, "PUT /v1/kv/a", 1));
+        var token = await cluster.LogInAsync("root");
+        var (_, backup) = await cluster.AskAsync(token, "POST /v3/maintenance/snapshot", new { });
+        Assert.Contains("\"blob\"", backup, StringComparison.Ordinal);
+        await cluster.OkAsync(token, "POST /v3/auth/user/changepw", new { name = "root", password = "new" });
+    }
+
+    private static async Task<SecuredCluster> SurvivorAsync()
+    {
+        var cluster = await StartAsync(2);
+        await cluster.OkAsync(Root, "PUT /v1/kv/color", 1);
+        await cluster.Nodes.Servers[1].StopAsync();
+        await LabCluster.WaitAsync("no leader", () => cluster.Nodes.Servers[0].Node.Status.Leader is null);
+        return cluster;
+    }
+}
