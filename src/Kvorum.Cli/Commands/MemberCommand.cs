@@ -72,7 +72,7 @@ internal static class MemberCommand
                 .ConfigureAwait(false);
             if (!common.IsDryRun(parsed) && !ChangeText.VotedBefore(answer, node))
             {
-                SayHowToStart(MembersAnswer.Parse(answer), node, peerUrl);
+                StartLine.Print(MembersAnswer.Parse(answer), node, peerUrl);
             }
 
             var stays = isLearner || MembersAnswer.Parse(answer).Find(node) is { Kind: "learner" };
@@ -144,7 +144,7 @@ internal static class MemberCommand
                 .ConfigureAwait(false);
             if (!common.IsDryRun(parsed) && !ChangeText.VotedBefore(answer, node))
             {
-                SayHowToStart(MembersAnswer.Parse(answer), node, peerUrl);
+                StartLine.Print(MembersAnswer.Parse(answer), node, peerUrl);
             }
 
             var isDone = ChangeText.VotedBefore(answer, node) && MembersAnswer.Parse(answer).Find(gone) is null;
@@ -160,20 +160,6 @@ internal static class MemberCommand
 
     private static string MemberName(ParseResult parsed, Argument<string> argument) =>
         OptionText.Read(argument.Name, parsed.GetRequiredValue(argument), SettingText.Name);
-
-    /// <summary>etcd's way: the node was added first and is told with its flags whom to ask.</summary>
-    private static void SayHowToStart(MembersReport report, string name, Uri peerUrl)
-    {
-        var own = MemberCalls.UrlText(peerUrl);
-        var members = report.Members
-            .Where(member => member.PeerUrl is not null && member.Name != name)
-            .Select(member => $"{member.Name}={member.PeerUrl}")
-            .Append($"{name}={own}");
-        Console.Error.WriteLine($"If {name} is not running yet, start it with:");
-        Console.Error.WriteLine(
-            $"  kvorum serve --name {name} --listen-client-urls {peerUrl.Scheme}://HOST:PORT --listen-peer-urls {own} "
-            + $"--initial-cluster-state existing --initial-cluster {string.Join(',', members)}");
-    }
 
     /// <summary>"joining for n3 (lost its data)".</summary>
     private static string KindOf(MemberReport member) =>

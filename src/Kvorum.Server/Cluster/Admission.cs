@@ -30,7 +30,7 @@ internal sealed class Admission(ServerOptions options, ServerTls tls, ILogger lo
     /// <summary>The directory knows better than the flags; what cannot both be true is refused.</summary>
     private MemberNote Continue(MemberNote note)
     {
-        if (note.Name != options.Name)
+        if (note.Name != options.Name && HoldsNothing()) // Otherwise it is a renaming.
         {
             throw new IOException(
                 $"{options.DataPath}: expected the data of node {options.Name}, found that of node {note.Name} (id "
@@ -46,7 +46,7 @@ internal sealed class Admission(ServerOptions options, ServerTls tls, ILogger lo
                 + "another --data-dir for another cluster.");
         }
 
-        if (note.Token is not null && note.Members.Count > 0
+        if (note.Token is not null && note.Members.Count > 0 && note.Name == options.Name
             && ServerIdentity.ClusterId(note.Token, options.InitialCluster, note.Snapshot) != note.ClusterId)
         {
             logger.InitialClusterIgnored(note.Name, note.ClusterId.ToString("x16", null));

@@ -20,13 +20,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
     {
         var own = MemberUrl.OwnPeerUrl(options);
         var body = BodyOf(own);
-        using var http = NewClient(tls);
-        if (options.Auth.JoinPassword is { } password)
-        {
-            var pair = System.Text.Encoding.UTF8.GetBytes($"{options.Auth.JoinUser}:{password}");
-            http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String(pair));
-        }
-
+        using var http = NewClient(NewHandler(tls), options.Auth);
         var asked = time.GetTimestamp();
         while (true)
         {
@@ -96,22 +90,31 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
         }
     }
 
-    public static HttpClient NewClient(ServerTls tls, DelegatingHandler? credentials = null)
+    /// <summary>For client ports.</summary>
+    public static SocketsHttpHandler NewHandler(ServerTls tls) => new()
     {
-        HttpMessageHandler sockets = new SocketsHttpHandler
-        {
-            AllowAutoRedirect = false,
-            UseProxy = false,
-            UseCookies = false,
-            SslOptions = TlsClient.OptionsFor(tls.Questions),
-            ConnectCallback = ConnectAsync,
-        };
-        credentials?.InnerHandler = sockets;
-        return new HttpClient(credentials ?? sockets)
+        AllowAutoRedirect = false,
+        UseProxy = false,
+        UseCookies = false,
+        SslOptions = TlsClient.OptionsFor(tls.Questions),
+        ConnectCallback = ConnectAsync,
+    };
+
+    /// <param name="login">Its join user is sent with every request, if there is a password.</param>
+    public static HttpClient NewClient(HttpMessageHandler handler, AuthOptions? login = null)
+    {
+        var http = new HttpClient(handler)
         {
             Timeout = ServerLimits.JoinAttemptTimeout,
             MaxResponseContentBufferSize = ServerLimits.JoinAnswerBytesMax,
         };
+        if (login?.JoinPassword is { } password)
+        {
+            var pair = System.Text.Encoding.UTF8.GetBytes($"{login.JoinUser}:{password}");
+            http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String(pair));
+        }
+
+        return http;
     }
 
     private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancel)
@@ -131,10 +134,13 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
     }
 
     /// <summary>Why there was no answer: of a failed handshake, its reason.</summary>
-    public static string ProblemOf(Exception error) =>
-        error is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError }
-            ? error.GetBaseException().Message
-            : error.Message;
+    public static string ProblemOf(Exception error) => error switch
+    {
+        { InnerException: PeerHttpException cause } => cause.Message,
+        HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } =>
+            error.GetBaseException().Message,
+        _ => error.Message,
+    };
 
     /// <summary>The words of a refusal, or its status.</summary>
     public static string DetailOf(string answer, int status)

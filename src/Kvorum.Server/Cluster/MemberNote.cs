@@ -97,6 +97,11 @@ internal sealed record MemberNote(
             {
                 json.WriteStartObject();
                 json.WriteString("name", member.Name);
+                if (member.InitialName is not null)
+                {
+                    json.WriteString("initialName", member.InitialName);
+                }
+
                 json.WriteString("node", Hexadecimal(member.Node));
                 json.WriteString("peerUrl", member.PeerUrl?.AbsoluteUri.TrimEnd('/'));
                 json.WriteEndObject();
@@ -118,14 +123,19 @@ internal sealed record MemberNote(
                 Number(root, "node"),
                 Number(root, "cluster"),
                 Text(root, "token"),
-                [.. root.GetProperty("members").EnumerateArray().Select(member => new ServerMember(
-                    Text(member, "name") ?? "", Number(member, "node"), Url(Text(member, "peerUrl"))))])
+                [.. root.GetProperty("members").EnumerateArray().Select(ParseMember)])
             {
                 Format = format,
                 Snapshot = root.TryGetProperty("snapshot", out var snapshot) ? snapshot.GetString() : null,
             }
             : throw new FormatException($"invalid format {format}");
     }
+
+    private static ServerMember ParseMember(JsonElement member) =>
+        new(Text(member, "name") ?? "", Number(member, "node"), Url(Text(member, "peerUrl")))
+        {
+            InitialName = member.TryGetProperty("initialName", out var name) ? name.GetString() : null,
+        };
 
     private static string Hexadecimal(ulong number) => number.ToString("x16", null);
 

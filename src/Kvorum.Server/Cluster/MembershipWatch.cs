@@ -25,6 +25,12 @@ internal sealed class MembershipWatch(
     private long? _disownedSince;
     private long _toldAt;
     private int _noteFormat = Kv.ClusterVersion.Initial;
+
+    /// <summary>
+    /// The current membership has had this process's peer URL. A later change is an operator's 'member update' ahead of
+    /// a restart, and must stay: peers may have no other way to find the restarted node.
+    /// </summary>
+    private bool _isPeerUrlPublished;
     private TimeSpan _tellAgainAfter = TimeSpan.Zero;
 
     /// <summary>Ends when this node is no member any more, with a message for people.</summary>
@@ -96,6 +102,9 @@ internal sealed class MembershipWatch(
     /// <summary>Tells the cluster where this node is when the membership says otherwise.</summary>
     private async Task TellAddressesAsync(CancellationToken stop)
     {
+        // A node that is still catching up passes through old memberships.
+        _isPeerUrlPublished |= node.Status.Leader is not null && node.IsAuthKnown
+            && ListedPeerUrl() == OwnAddress().PeerUrl;
         if (node.Status is not { Leader: not null, IsJoint: false } status || !IsToldWrong(status)
             || (_tellAgainAfter > TimeSpan.Zero && time.GetElapsedTime(_toldAt) < _tellAgainAfter))
         {
@@ -130,13 +139,16 @@ internal sealed class MembershipWatch(
 
         // Client URLs that were never told are told by every handshake.
         var own = OwnAddress();
-        return address.Name.Length == 0 || address.PeerUrl != own.PeerUrl
+        return address.Name != own.Name || address.PeerUrl != own.PeerUrl
             || (address.ClientUrls.Count > 0 && !address.ClientUrls.SequenceEqual(own.ClientUrls));
     }
+
+    private string? ListedPeerUrl() =>
+        node.Status.Members.FirstOrDefault(member => member.Node == node.Status.Node).Address?.PeerUrl;
 
     private MemberAddress OwnAddress() => new(
         node.Status.Node,
         options.Name,
-        MemberUrl.OwnPeerUrl(options).AbsoluteUri.TrimEnd('/'),
+        (_isPeerUrlPublished ? ListedPeerUrl() : null) ?? MemberUrl.Stored(MemberUrl.OwnPeerUrl(options)),
         [.. options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))]);
 }

@@ -1,12 +1,11 @@
-using System.IO.Pipelines;
-using System.Net.Sockets;
+using System.Text.Json.Nodes;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
 /// <summary>
-/// A node that was added before it starts asks, over the peer URLs it was given, who its cluster is and who it is
-/// itself: a peer tells its client URLs, and there the membership is read.
+/// A node that was added before it starts reads the membership from the peer URLs that it was given, to learn its
+/// cluster's id and its own.
 /// </summary>
 internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger logger, TimeProvider time)
 {
@@ -23,7 +22,6 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
                 + "lists no other member. If the data was lost, restore it; to join a cluster, use --join URL.");
         }
 
-        using var http = JoinQuestion.NewClient(tls);
         var asked = time.GetTimestamp();
         while (true)
         {
@@ -32,11 +30,9 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
             {
                 try
                 {
-                    var clientUrl = await ClientUrlOfAsync(peer.PeerUrl, cancel).ConfigureAwait(false);
-                    return await ReadAsync(http, clientUrl, asked, cancel).ConfigureAwait(false);
+                    return NoteOf(await ReadMembersAsync(peer.PeerUrl, cancel).ConfigureAwait(false), asked);
                 }
-                catch (Exception error) when (error is HttpRequestException or SocketException or FormatException
-                    or EndOfStreamException
+                catch (Exception error) when (error is HttpRequestException or FormatException
                     || (error is OperationCanceledException && !cancel.IsCancellationRequested))
                 {
                     problem = error is OperationCanceledException
@@ -60,56 +56,37 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
         }
     }
 
-    /// <summary>Asks a peer port who is there; the first of the client URLs it tells.</summary>
-    private async Task<Uri> ClientUrlOfAsync(Uri peer, CancellationToken cancel)
+    private static async Task<string> GetAsync(HttpClient http, string root, CancellationToken cancel)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        limit.CancelAfter(PeerLimits.HandshakeTimeout);
-        var (socket, address) = SocketUrl.ForDialing(peer);
-        using var ownsSocket = socket;
-        await socket.ConnectAsync(address, limit.Token).ConfigureAwait(false);
-        var transport = new NetworkStream(socket, ownsSocket: false);
-        await using var _ = transport.ConfigureAwait(false);
-        var question = PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, "");
+        using var response = await http.GetAsync(new Uri($"{root}/v1/members"), cancel).ConfigureAwait(false);
+        var answer = await response.Content.ReadAsStringAsync(cancel).ConfigureAwait(false);
+        return response.IsSuccessStatusCode
+            ? answer
+            : throw new FormatException(JoinQuestion.DetailOf(answer, (int)response.StatusCode));
+    }
+
+    private static string EndpointIn(string answer) => JsonNode.Parse(answer)?["members"]?.AsArray()
+        .SelectMany(member => member?["clientUrls"] as JsonArray ?? []).FirstOrDefault()?.ToString() ?? "URL";
+
+    private async Task<string> ReadMembersAsync(Uri peer, CancellationToken cancel)
+    {
         try
         {
-            var stream = await TlsClient.SecureAsync(transport, peer, tls.Peers, limit.Token).ConfigureAwait(false);
-            await using var __ = stream.ConfigureAwait(false);
-            var input = PipeReader.Create(stream, new StreamPipeReaderOptions(leaveOpen: true));
-            await stream.WriteAsync(question, limit.Token).ConfigureAwait(false);
-            var header = await PeerHandshake.ReadExactlyAsync(input, PeerWire.AnswerHeaderBytes, limit.Token)
-                .ConfigureAwait(false);
-            if (!PeerWire.TryDecodeAnswerHeader(header, out var verdict, out var error))
-            {
-                throw new FormatException(error);
-            }
-
-            if (verdict is not PeerVerdict.Introduction)
-            {
-                throw new FormatException($"the peer did not identify itself (code {(byte)verdict}, {verdict})");
-            }
-
-            var heard = await PeerHandshake.ReadSpeakerAsync(input, limit.Token).ConfigureAwait(false);
-            return PeerHandshake.TryFirstUrl(heard.ClientUrls, out var url)
-                ? new Uri(url)
-                : throw new FormatException(heard.Error ?? "the peer advertises no client URL");
+            using var http = JoinQuestion.NewClient(MemberCalls.NewPeerHandler(
+                (_, connecting) => PeerHttp.ConnectAsync(peer, tls.Peers, _ => true, connecting)));
+            return await GetAsync(http, $"http://any{ServerContext.MemberDomain}", cancel).ConfigureAwait(false);
         }
-        catch (IOException error)
+        catch (HttpRequestException error) when (error.InnerException is PeerHttpException { ClientUrl: { } clientUrl })
         {
-            throw new FormatException(error.Message, error);
+            // Releases 0.1 and 0.2 serve the membership only on the client port.
+            using var http = JoinQuestion.NewClient(JoinQuestion.NewHandler(tls), options.Auth);
+            return await GetAsync(http, clientUrl, cancel).ConfigureAwait(false);
         }
     }
 
-    private async Task<MemberNote> ReadAsync(HttpClient http, Uri clientUrl, long asked, CancellationToken cancel)
+    private MemberNote NoteOf(string answer, long asked)
     {
         var own = MemberUrl.OwnPeerUrl(options);
-        using var response = await http.GetAsync(new Uri(clientUrl, "/v1/members"), cancel).ConfigureAwait(false);
-        var answer = await response.Content.ReadAsStringAsync(cancel).ConfigureAwait(false);
-        if (!response.IsSuccessStatusCode)
-        {
-            throw new FormatException(JoinQuestion.DetailOf(answer, (int)response.StatusCode));
-        }
-
         var note = JoinQuestion.Read(answer, options.Name, own);
         var self = note.Members.FirstOrDefault(member => member.Name == options.Name);
         var ownText = MemberUrl.WithPort(own);
@@ -121,9 +98,8 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
         if (self is null)
         {
             throw new IOException(
-                $"{options.Name} is not a member of cluster {note.ClusterId:x16} ({clientUrl}). Add it first: "
-                + $"kvorum member add {options.Name} --peer-url {ownText} "
-                + $"--endpoints {MemberUrl.WithPort(clientUrl)}");
+                $"{options.Name} is not a member of cluster {note.ClusterId:x16}. Add it first: "
+                + $"kvorum member add {options.Name} --peer-url {ownText} --endpoints {EndpointIn(answer)}");
         }
 
         return self.PeerUrl is null || self.PeerUrl == own

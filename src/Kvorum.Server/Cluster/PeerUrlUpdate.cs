@@ -8,10 +8,10 @@ namespace Kvorum.Server;
 /// Updates the peer URL of a node that moved and hears no leader, through the client port of another member.
 /// </summary>
 /// <remarks>
-/// Peers usually learn the URL from this node's pre-vote requests. But a learner sends none, and the first release
-/// ignores them while it has a leader.
+/// Only for peers of releases 0.1 and 0.2; later ones reach this node on a reverse connection. Release 0.2 learns the
+/// URL from pre-vote requests, but a learner sends none, and 0.1 ignores them while it has a leader.
 /// </remarks>
-internal sealed class PeerUrlUpdate(ServerContext context, ILogger logger)
+internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer, ILogger logger)
 {
     private readonly Uri _own = MemberUrl.OwnPeerUrl(context.Options);
     private readonly RepeatedReason _failures = new(context.Time);
@@ -24,7 +24,7 @@ internal sealed class PeerUrlUpdate(ServerContext context, ILogger logger)
             {
                 await Task.Delay(2 * context.Options.ElectionTimeout, context.Time, stop).ConfigureAwait(false);
                 var status = context.Status;
-                if (status.Leader is not null || context.PeerUrlOf(status.Node) == _own)
+                if (status.Leader is not null || context.PeerUrlOf(status.Node) == _own || !hasOldPeer())
                 {
                     continue;
                 }

@@ -85,7 +85,7 @@ internal sealed class ClusterWatch : IAsyncDisposable
                 .Where(member => member.Node != _context.Self.Node)
                 .ToDictionary(
                     member => member.Node,
-                    member => (Name: _context.NameOf(member.Node), Url: _context.ClientUrlBetweenNodes(member.Node)));
+                    member => (Name: _context.NameOf(member.Node), Url: _context.MemberUrlOf(member.Node)));
             foreach (var (node, follower) in _followers.ToArray())
             {
                 if (!others.TryGetValue(node, out var now) || now != (follower.Name, follower.Url))

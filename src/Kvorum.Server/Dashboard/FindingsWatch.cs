@@ -102,17 +102,12 @@ internal sealed class FindingsWatch(ServerContext context)
             Name = context.NameOf(node),
             NodeId = MembersJson.IdText(node),
         };
-        if (known.Endpoint is not { } url)
-        {
-            return new NodeLook(known with { Problem = "its client URL is not known yet" }, null, null);
-        }
-
         try
         {
-            var root = url.AbsoluteUri.TrimEnd('/');
+            var root = context.MemberUrlOf(node);
             var clock = Stopwatch.StartNew();
             var status = await http.GetByteArrayAsync(new Uri($"{root}/"), cancel).ConfigureAwait(false);
-            var report = NodeReport.Parse(url, status, context.Time.GetUtcNow(), clock.Elapsed);
+            var report = NodeReport.Parse(known.Endpoint, status, context.Time.GetUtcNow(), clock.Elapsed);
             if (report.Problem is null && report.NodeId != known.NodeId)
             {
                 var problem = $"another node responds at its client URL: {report.Name}";

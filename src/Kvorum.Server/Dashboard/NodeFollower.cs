@@ -19,7 +19,7 @@ internal sealed class NodeFollower : IAsyncDisposable
     private long _after;
 
     private NodeFollower(
-        ServerContext context, OpenPages pages, ClusterWatch watch, string name, string? url)
+        ServerContext context, OpenPages pages, ClusterWatch watch, string name, string url)
     {
         _context = context;
         _pages = pages;
@@ -30,24 +30,15 @@ internal sealed class NodeFollower : IAsyncDisposable
 
     public string Name { get; }
 
-    /// <summary>Null while nobody knows it.</summary>
-    public string? Url { get; }
+    public string Url { get; }
 
     private string Subject => $"reach {Name}";
 
     public static NodeFollower Start(
-        ServerContext context, OpenPages pages, ClusterWatch watch, string name, string? url)
+        ServerContext context, OpenPages pages, ClusterWatch watch, string name, string url)
     {
         var follower = new NodeFollower(context, pages, watch, name, url);
-        if (url is null)
-        {
-            follower.Tell(isUp: false, "its client URL is not known yet");
-        }
-        else
-        {
-            follower._following = Task.Run(() => follower.FollowAsync(url));
-        }
-
+        follower._following = Task.Run(() => follower.FollowAsync(url));
         return follower;
     }
 
@@ -92,7 +83,7 @@ internal sealed class NodeFollower : IAsyncDisposable
             if (!response.IsSuccessStatusCode
                 || response.Content.Headers.ContentType?.MediaType != EventStream.ContentType)
             {
-                return $"expected its events at {url}, found HTTP status {(int)response.StatusCode}";
+                return $"expected its events, found HTTP status {(int)response.StatusCode}";
             }
 
             var events = await response.Content.ReadAsStreamAsync(patience.Token).ConfigureAwait(false);

@@ -109,9 +109,7 @@ internal sealed class RecordingFile(ServerContext context)
     private IEnumerable<Task<Source?>> OthersOf(HttpClient client, CancellationToken cancel) =>
         from member in context.Status.Members
         where member.Node != context.Self.Node
-        let url = context.ClientUrlBetweenNodes(member.Node)
-        where url is not null
-        select TryAskAsync(client, context.NameOf(member.Node), url, cancel);
+        select TryAskAsync(client, context.NameOf(member.Node), context.MemberUrlOf(member.Node), cancel);
 
     /// <returns>Null when it does not answer.</returns>
     private static async Task<Source?> TryAskAsync(HttpClient client, string name, string url, CancellationToken cancel)

@@ -60,6 +60,7 @@ public sealed partial class KvorumServer
             var note = await new Admission(options, tls, logger, time).DecideAsync(cancel).ConfigureAwait(false);
             walLock = WalDirectory.Claim(options);
             note = ForcedCluster.Apply(options, note, logger);
+            note = await Renaming.ApplyAsync(options, note, NodeOptionsOf, logger).ConfigureAwait(false);
             var server = await StartAsync(options, note, audit, tls, loggers, time, cancel).ConfigureAwait(false);
             server._walLock = walLock;
             return server;
@@ -103,7 +104,10 @@ public sealed partial class KvorumServer
             PeerTraffic = () => host.Transport.Traffic,
         };
         context.Gate.Audit = audit;
-        context.NewMemberClient = () => JoinQuestion.NewClient(tls, new MemberToken(() => context.Gate.Auth, time));
+        context.NewMemberClient = () => JoinQuestion.NewClient(new MemberToken(() => context.Gate.Auth, time)
+        {
+            InnerHandler = new MemberCalls(context, tls, node => host.Transport.PeerUrlOf(node)),
+        });
         lab?.Begin(context, new LabNode(lab, host, context, logger));
         var mirror = RedisMirror.Of(context, loggers);
         context.Mirror = mirror?.Board;
@@ -118,6 +122,7 @@ public sealed partial class KvorumServer
         var server = new KvorumServer(host, context, clients, watch, tls, logger);
         try
         {
+            host.MemberRoutes = new PeerPortRoutes(context, server._pages, loggers).HandleAsync;
             await host.ListenAsync(cancel).ConfigureAwait(false);
             if (clients is not null)
             {
@@ -129,8 +134,8 @@ public sealed partial class KvorumServer
             var stop = server._watchStop.Token;
             server._watching = Task.WhenAll(
                 watch.RunAsync(stop), new Figures(context).RunAsync(stop), context.Gate.Monitor.RunAsync(stop),
-                new PeerUrlUpdate(context, logger).RunAsync(stop), audit?.RunAsync(stop) ?? Task.CompletedTask,
-                RestoreRecord.MoveBesideAsync(context, logger, stop),
+                new PeerUrlUpdate(context, () => host.Transport.HasOldPeer(), logger).RunAsync(stop),
+                audit?.RunAsync(stop) ?? Task.CompletedTask, RestoreRecord.MoveBesideAsync(context, logger, stop),
                 backups?.RunAsync(stop) ?? Task.CompletedTask, mirror?.RunAsync(stop) ?? Task.CompletedTask);
             server.LogUrls(options);
             return server;
@@ -181,7 +186,8 @@ public sealed partial class KvorumServer
             InitialMembers =
             [
                 .. note.Members.Select(member => new MemberAddress(
-                    member.Node, member.Name, member.PeerUrl?.AbsoluteUri.TrimEnd('/') ?? "", [])),
+                    member.Node, member.InitialName ?? member.Name, member.PeerUrl?.AbsoluteUri.TrimEnd('/') ?? "",
+                    [])),
             ],
             IsJoining = note.IsJoined,
             DataPath = options.DataPath,

@@ -83,7 +83,6 @@ internal static class Listeners
     public static WebApplication BuildPeers(IReadOnlyList<Uri> urls, PeerTransport transport, ILoggerFactory loggers)
     {
         var builder = EmptyBuilder(loggers);
-        builder.Services.AddSingleton(transport);
         var places = AddPlaces(builder);
         var tls = new TlsListener(
             TlsPort.Peers, transport.Options.Tls, loggers.CreateLogger<TlsListener>(), TimeProvider.System);
@@ -99,16 +98,11 @@ internal static class Listeners
                     listen.Use(tls.Use);
                 }
 
-                listen.UseConnectionHandler<PeerEndpoint>();
+                listen.Use(http =>
+                    new PeerEndpoint(transport, http, loggers.CreateLogger<PeerEndpoint>()).OnConnectedAsync);
             });
         });
-        var app = builder.Build();
-        app.Run(context => // No request arrives here, but a host wants an answer to give.
-        {
-            context.Response.StatusCode = StatusCodes.Status404NotFound;
-            return Task.CompletedTask;
-        });
-        return app;
+        return builder.Build();
     }
 
     /// <summary>Where a started host listens, with the ports chosen where the URLs said 0.</summary>

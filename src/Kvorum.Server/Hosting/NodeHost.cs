@@ -1,6 +1,7 @@
 using Kvorum.Node;
 using Kvorum.Server.Lab;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
 
@@ -14,6 +15,9 @@ internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open)
 
     /// <summary>Null on a node without a lab.</summary>
     public FaultLab? Lab { get; init; }
+
+    /// <summary>Serves other members' requests on the peer port. Set it before listening.</summary>
+    public RequestDelegate MemberRoutes { get; set; } = PortFilter.NotServedAsync;
 
     /// <summary>The node that there is now, or was last.</summary>
     public KvorumNode Node => Now.Node;
@@ -32,8 +36,12 @@ internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open)
 
     /// <summary>Opens the port for peers.</summary>
     /// <exception cref="IOException">It is busy.</exception>
-    public Task ListenAsync(CancellationToken cancel) =>
-        Listeners.StartAsync(Now.Peers, "listen-peer-urls", options.ListenPeerUrls, cancel);
+    public async Task ListenAsync(CancellationToken cancel)
+    {
+        Now.Peers.Run(MemberRoutes);
+        await Listeners.StartAsync(Now.Peers, "listen-peer-urls", options.ListenPeerUrls, cancel).ConfigureAwait(false);
+        Now.Transport.IsListening = true;
+    }
 
     /// <summary>Hands leadership over (at most <paramref name="handOverMax"/>), then closes everything.</summary>
     public async Task CloseAsync(TimeSpan handOverMax)

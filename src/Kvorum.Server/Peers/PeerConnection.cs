@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.IO.Pipelines;
 using System.Net.Sockets;
 using Kvorum.Node;
@@ -10,8 +11,9 @@ namespace Kvorum.Server;
 /// An accepted peer connection with a thread that blocks in the socket. TLS, framing and the node's short turns all run
 /// on that thread, so a message wakes one thread instead of the event loop, the pool and each worker.
 /// </summary>
-/// <remarks>The socket must see no asynchronous call, which would register it with the event loop.</remarks>
-internal sealed class PeerConnection : DefaultConnectionContext, IDuplexPipe, IConnectionSocketFeature
+/// <remarks>An asynchronous call on the socket would register it with the event loop, and undo that gain.</remarks>
+internal sealed class PeerConnection
+    : DefaultConnectionContext, IDuplexPipe, IConnectionSocketFeature, IMemoryPoolFeature
 {
     private const int BufferBytes = 64 * 1024;
 
@@ -26,18 +28,25 @@ internal sealed class PeerConnection : DefaultConnectionContext, IDuplexPipe, IC
     {
         socket.SendTimeout = (int)PeerLimits.HandshakeTimeout.TotalMilliseconds;
         (Socket, LocalEndPoint, RemoteEndPoint) = (socket, socket.LocalEndPoint, socket.RemoteEndPoint);
-        Output = PipeWriter.Create(new BlockingStream(socket));
+        Output = PipeWriter.Create(new BlockingStream(this));
         Transport = this;
         Features.Set<IConnectionSocketFeature>(this);
+        Features.Set<IMemoryPoolFeature>(this);
+        Features.Set(this);
         StartReader();
     }
 
     public Socket Socket { get; }
 
+    public MemoryPool<byte> MemoryPool => BlockPool.Instance;
+
     public PipeReader Input => _received.Reader;
 
-    /// <summary>Carries only the handshake, which fits the socket's buffer.</summary>
+    /// <summary>Blocks, unless <see cref="WritesAsynchronously"/>: a handshake fits the socket's buffer.</summary>
     public PipeWriter Output { get; }
+
+    /// <summary>For the rare connections on which the listener sends more than a handshake.</summary>
+    public bool WritesAsynchronously { get; set; }
 
     public override void Abort(ConnectionAbortedException abortReason)
     {
@@ -104,10 +113,31 @@ internal sealed class PeerConnection : DefaultConnectionContext, IDuplexPipe, IC
         Abort();
     }
 
-    private sealed class BlockingStream(Socket socket) : NetworkStream(socket)
+    /// <summary>Kestrel's HTTP/1.1 output rents zero bytes and expects a block, as its own pool returns.</summary>
+    private sealed class BlockPool : MemoryPool<byte>
+    {
+        public static readonly BlockPool Instance = new();
+
+        public override int MaxBufferSize => 4096;
+
+        public override IMemoryOwner<byte> Rent(int minBufferSize = -1) =>
+            Shared.Rent(Math.Max(minBufferSize, MaxBufferSize));
+
+        protected override void Dispose(bool disposing)
+        {
+            // It owns nothing.
+        }
+    }
+
+    private sealed class BlockingStream(PeerConnection owner) : NetworkStream(owner.Socket)
     {
         public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
         {
+            if (owner.WritesAsynchronously)
+            {
+                return base.WriteAsync(buffer, cancellationToken);
+            }
+
             Write(buffer.Span);
             return default;
         }

@@ -12,13 +12,16 @@ internal sealed class PeerRefusedException(string message, PeerVerdict? verdict 
     public PeerVerdict? Verdict { get; } = verdict;
 }
 
+/// <summary>A dialled connection after its handshake.</summary>
+/// <param name="Input">May already hold frames that followed the response.</param>
+internal sealed record DialledPeer(Socket Socket, Stream Stream, PipeReader Input, HeardSpeaker Heard);
+
 /// <summary>One attempt to reach a peer: the dialler's half of the handshake.</summary>
 internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions own, PeerGate gate)
 {
     /// <summary>Connects, says <paramref name="speaker"/>, and judges who answers.</summary>
     /// <exception cref="PeerRefusedException">One of the two refused the other.</exception>
-    public async Task<(Socket Socket, Stream Stream, string ClientUrls)> ConnectAsync(
-        byte[] speaker, CancellationToken cancel)
+    public async Task<DialledPeer> ConnectAsync(byte[] speaker, CancellationToken cancel)
     {
         var (socket, address) = SocketUrl.ForDialing(url);
         Stream? stream = null;
@@ -31,8 +34,8 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
             var transport = new NetworkStream(socket, ownsSocket: true);
             stream = await TlsClient.SecureAsync(transport, url, own.Tls, cancel).ConfigureAwait(false);
             await stream.WriteAsync(speaker, cancel).ConfigureAwait(false);
-            var answer = PipeReader.Create(stream, new StreamPipeReaderOptions(leaveOpen: true));
-            return (socket, stream, await HearAnswerAsync(answer, cancel).ConfigureAwait(false));
+            var answer = PipeReader.Create(stream, new(bufferSize: PeerLimits.InitialBufferBytes, leaveOpen: true));
+            return new(socket, stream, answer, await HearAnswerAsync(answer, cancel).ConfigureAwait(false));
         }
         catch (Exception error)
         {
@@ -52,7 +55,7 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
         }
     }
 
-    private async Task<string> HearAnswerAsync(PipeReader input, CancellationToken cancel)
+    private async Task<HeardSpeaker> HearAnswerAsync(PipeReader input, CancellationToken cancel)
     {
         var header = await PeerHandshake.ReadExactlyAsync(input, PeerWire.AnswerHeaderBytes, cancel)
             .ConfigureAwait(false);
@@ -70,7 +73,7 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
 
         var heard = await PeerHandshake.ReadSpeakerAsync(input, cancel).ConfigureAwait(false);
         await JudgeAsync(heard).ConfigureAwait(false);
-        return heard.ClientUrls;
+        return heard;
     }
 
     private async Task JudgeAsync(HeardSpeaker heard)

@@ -4,13 +4,14 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>What Kestrel calls for every connection to the peer port.</summary>
-internal sealed class PeerEndpoint(PeerTransport transport, ILogger<PeerEndpoint> logger) : ConnectionHandler
+/// <param name="http">Kestrel's HTTP handling, for connections that ask for it in their handshake.</param>
+internal sealed class PeerEndpoint(PeerTransport transport, ConnectionDelegate http, ILogger logger)
 {
-    public override async Task OnConnectedAsync(ConnectionContext connection)
+    public async Task OnConnectedAsync(ConnectionContext connection)
     {
         try
         {
-            await transport.AcceptAsync(connection).ConfigureAwait(false);
+            await transport.AcceptAsync(connection, http).ConfigureAwait(false);
         }
         catch (Exception error) when (error is ConnectionResetException or ConnectionAbortedException)
         {

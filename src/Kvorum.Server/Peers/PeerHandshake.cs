@@ -12,6 +12,9 @@ namespace Kvorum.Server;
 internal readonly record struct HeardSpeaker(
     PeerHello Hello, string ClientUrls, string? Error, PeerVerdict ErrorVerdict, bool IsPeer)
 {
+    /// <summary>The text ended with <see cref="PeerWire.ReverseLine"/>.</summary>
+    public bool IsReverse { get; init; }
+
     public static HeardSpeaker Failed(string error, PeerVerdict verdict, bool isPeer) =>
         new(default, "", error, verdict, isPeer);
 }
@@ -41,10 +44,17 @@ internal static class PeerHandshake
         }
 
         var clientUrls = await ReadTextAsync(input, cancel).ConfigureAwait(false);
-        var (urls, versions) = VersionLine.Split(clientUrls ?? "");
-        return clientUrls is null
-            ? HeardSpeaker.Failed("a damaged list of client URLs", PeerVerdict.Malformed, isPeer: true)
-            : new HeardSpeaker(hello with { Versions = versions }, urls, null, PeerVerdict.Welcome, IsPeer: true);
+        if (clientUrls is null)
+        {
+            return HeardSpeaker.Failed("a damaged list of client URLs", PeerVerdict.Malformed, isPeer: true);
+        }
+
+        var isReverse = clientUrls.EndsWith(PeerWire.ReverseLine, StringComparison.Ordinal);
+        var (urls, versions) = VersionLine.Split(isReverse ? clientUrls[..^PeerWire.ReverseLine.Length] : clientUrls);
+        return new HeardSpeaker(hello with { Versions = versions }, urls, null, PeerVerdict.Welcome, IsPeer: true)
+        {
+            IsReverse = isReverse,
+        };
     }
 
     /// <summary>Reads a text block; null when it is too long or damaged.</summary>

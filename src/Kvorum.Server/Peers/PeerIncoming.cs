@@ -1,12 +1,12 @@
+using System.IO.Pipelines;
 using Kvorum.Node;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>An accepted connection after its handshake: what one peer says to this node.</summary>
+/// <summary>A connection after its handshake: what one peer says to this node.</summary>
 internal sealed class PeerIncoming(
-    ConnectionContext connection, ServerMember peer, PeerGate gate, PeerTraffic traffic, ILogger logger)
+    PipeReader input, Action close, ServerMember peer, PeerGate gate, PeerTraffic traffic, ILogger logger)
 {
     private readonly TaskCompletionSource _finished = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -15,8 +15,8 @@ internal sealed class PeerIncoming(
 
     public void Abort()
     {
-        connection.Transport.Input.CancelPendingRead();
-        connection.Abort();
+        input.CancelPendingRead();
+        close();
     }
 
     public void Finish() => _finished.TrySetResult();
@@ -24,7 +24,6 @@ internal sealed class PeerIncoming(
     /// <summary>Delivers frames until the connection ends, is aborted, or sends something that is no frame.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        var input = connection.Transport.Input;
         var reader = new FrameReader(peer.Node, gate);
         try
         {
@@ -40,7 +39,7 @@ internal sealed class PeerIncoming(
                 if (reader.Deliver(ref buffer) is { } reason)
                 {
                     logger.BadFrame(peer.Name, reason);
-                    connection.Abort();
+                    close();
                     return;
                 }
 

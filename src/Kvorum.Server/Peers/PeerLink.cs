@@ -1,6 +1,6 @@
+using System.IO.Pipelines;
 using System.Net.Sockets;
 using Kvorum.Node;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -11,7 +11,7 @@ namespace Kvorum.Server;
 /// peer's hearing, which would close ours again, without end.
 /// </remarks>
 #pragma warning disable CA1001 // The fields hold nothing outside the heap as long as no wait handle is asked for.
-internal sealed class PeerLink
+internal sealed partial class PeerLink
 #pragma warning restore CA1001
 {
     private readonly PeerTransport _transport;
@@ -30,7 +30,7 @@ internal sealed class PeerLink
     private int _failedDials;
     private PeerIncoming? _incoming;
     private Task _dialling = Task.CompletedTask;
-    private bool _isHeard;
+    private volatile bool _isHeard;
     private bool _isRetired;
     private volatile bool _isUp;
     private volatile bool _isRefusedAsStranger;
@@ -58,6 +58,12 @@ internal sealed class PeerLink
     /// <summary>The last dial was answered: this node is no member.</summary>
     public bool IsRefusedAsStranger => _isRefusedAsStranger;
 
+    /// <summary>In its last response the peer offered no reverse connections, so it runs release 0.1 or 0.2.</summary>
+    public bool IsOfOldRelease { get; private set; }
+
+    /// <summary>The URL at which the peer is connected, or else the membership's.</summary>
+    public Uri? PeerUrl => _outgoing?.Url ?? _peer.PeerUrl;
+
     public string? ClientUrl => _clientUrl;
 
     public PeerTraffic Traffic { get; } = new();
@@ -84,7 +90,8 @@ internal sealed class PeerLink
         }
     }
 
-    public void StartDialling(PeerGate gate) => _dialling = Task.Run(() => DialAsync(gate));
+    public void StartDialling(PeerGate gate) =>
+        _dialling = Task.Run(() => Task.WhenAll(DialAsync(gate), OfferReverseAsync(gate)));
 
     /// <summary>The peer says that it is at this URL. A peer that uses TLS is never dialled without.</summary>
     public void Suggest(Uri url)
@@ -109,7 +116,17 @@ internal sealed class PeerLink
                 return;
             }
 
-            _outgoing?.Dispose(); // Ends its reading, upon which the new address is dialled.
+            if (_outgoing is { Url: { } old } dialled)
+            {
+                if (peer.PeerUrl is { } url && (url.Host, url.Port) == (old.Host, old.Port) && url.Scheme != old.Scheme)
+                {
+                    _ = Task.Run(() => CloseIfServedAsync(dialled, url));
+                }
+                else
+                {
+                    dialled.Dispose(); // Ends its reading, upon which the new address is dialled.
+                }
+            }
         }
 
         _dialFailures.Forget();
@@ -162,11 +179,11 @@ internal sealed class PeerLink
     }
 
     /// <summary>
-    /// Delivers frames from an accepted connection until it breaks; a newer one from the same peer replaces it.
+    /// Delivers frames from a connection until it breaks; a newer one from the same peer replaces it.
     /// </summary>
-    public async Task HearAsync(ConnectionContext connection, PeerGate gate)
+    public async Task HearAsync(PipeReader input, Action close, PeerGate gate)
     {
-        var incoming = new PeerIncoming(connection, _peer, gate, Traffic, _logger);
+        var incoming = new PeerIncoming(input, close, _peer, gate, Traffic, _logger);
         PeerIncoming? previous;
         lock (_stateLock)
         {
@@ -199,21 +216,44 @@ internal sealed class PeerLink
         }
     }
 
+    /// <summary>A new scheme is announced before the restart that serves it. Until then the connection stays.</summary>
+    private async Task CloseIfServedAsync(PeerOutgoing dialled, Uri url)
+    {
+        try
+        {
+            var probe = await PeerHttp.ConnectAsync(url, _transport.Options.Tls, _ => true, _stop.Token)
+                .ConfigureAwait(false);
+            await probe.DisposeAsync().ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is PeerHttpException { IsOfOldRelease: false } or OperationCanceledException)
+        {
+            return;
+        }
+        catch (PeerHttpException)
+        {
+            // An old release has responded, so the URL works.
+        }
+
+        dialled.Dispose();
+    }
+
     private async Task DialAsync(PeerGate gate)
     {
         var stop = _stop.Token;
         var backOff = PeerLimits.BackOffMin;
         while (!stop.IsCancellationRequested)
         {
-            var peer = _peer;
-            if (await ConnectAsync(peer, gate, stop).ConfigureAwait(false) is { } outgoing)
+            var (peer, wasAsked) = (_peer, _wasAsked);
+            var outgoing = await ConnectAsync(peer, gate, stop).ConfigureAwait(false);
+            _cannotDial = outgoing is null && wasAsked && _wasAsked;
+            if (outgoing is not null)
             {
+                _wasAsked = false;
                 backOff = PeerLimits.BackOffMin;
                 _dialFailures.Forget();
                 SetOutgoing(outgoing, peer, gate);
                 await outgoing.WaitForCloseAsync(stop).ConfigureAwait(false);
-                SetOutgoing(null, peer, gate);
-                outgoing.Dispose();
+                EndOutgoing(outgoing, gate);
             }
 
             try
@@ -248,7 +288,7 @@ internal sealed class PeerLink
         try
         {
             var speaker = PeerWire.EncodeSpeaker(gate.HelloTo(peer.Node), _transport.ClientUrls);
-            var (socket, stream, clientUrls) = await dial.ConnectAsync(speaker, deadline.Token).ConfigureAwait(false);
+            var (socket, stream, _, heard) = await dial.ConnectAsync(speaker, deadline.Token).ConfigureAwait(false);
             _isRefusedAsStranger = false;
             _failedDials = 0;
             if (url == peer.PeerUrl)
@@ -260,8 +300,9 @@ internal sealed class PeerLink
                 _logger.PeerMoved(peer.Name, url);
             }
 
-            RememberClientUrls(clientUrls);
-            return new PeerOutgoing(socket, stream, url);
+            RememberClientUrls(heard.ClientUrls);
+            IsOfOldRelease = !heard.IsReverse;
+            return new PeerOutgoing(socket, stream, url) { OffersReverse = heard.IsReverse };
         }
         catch (PeerRefusedException refusal)
         {
@@ -286,19 +327,46 @@ internal sealed class PeerLink
         return null;
     }
 
-    private void SetOutgoing(PeerOutgoing? outgoing, ServerMember dialled, PeerGate gate)
+    private void SetOutgoing(PeerOutgoing outgoing, ServerMember dialled, PeerGate gate)
     {
         lock (_stateLock)
         {
-            if (outgoing is not null && outgoing.Url != _peer.PeerUrl && dialled.PeerUrl != _peer.PeerUrl)
+            if (outgoing.Url != _peer.PeerUrl && dialled.PeerUrl != _peer.PeerUrl)
             {
                 outgoing.Dispose(); // The peer moved while its old address was dialled.
                 return;
             }
 
-            _outgoing = outgoing;
-            SetUp(_outgoing is not null && _isHeard, gate);
+            ReplaceOutgoing(outgoing, gate);
         }
+
+        _mayNeedReverse.Release();
+    }
+
+    private void EndOutgoing(PeerOutgoing outgoing, PeerGate gate)
+    {
+        lock (_stateLock)
+        {
+            if (_outgoing == outgoing)
+            {
+                _outgoing = null;
+                SetUp(false, gate);
+            }
+        }
+
+        outgoing.Dispose();
+    }
+
+    /// <summary>Under the state lock. Frames on the previous connection may be lost, so the gate hears of it.</summary>
+    private void ReplaceOutgoing(PeerOutgoing outgoing, PeerGate gate)
+    {
+        if (_outgoing is { } previous)
+        {
+            EndOutgoing(previous, gate);
+        }
+
+        _outgoing = outgoing;
+        SetUp(_isHeard, gate);
     }
 
     private void SetHeard(PeerIncoming incoming, bool isHeard, PeerGate gate)
@@ -310,9 +378,14 @@ internal sealed class PeerLink
                 return; // A newer connection has taken its place; what happens to this one is no news.
             }
 
-            _isHeard = isHeard;
+            (_isHeard, _wasAsked, _cannotDial) = (isHeard, false, false);
             _incoming = isHeard ? incoming : null;
             SetUp(_outgoing is not null && _isHeard, gate);
+        }
+
+        if (!isHeard)
+        {
+            _mayNeedReverse.Release();
         }
     }
 

@@ -2,21 +2,24 @@ using System.Net.Sockets;
 
 namespace Kvorum.Server;
 
-/// <summary>A dialled connection after its handshake: what this node says to one peer.</summary>
+/// <summary>A connection after its handshake: what this node says to one peer.</summary>
 /// <remarks>
 /// A sender copies its frame into the buffer under a short lock; whoever finds no write under way begins one, on its
 /// own thread: that never blocks, and waking another thread takes longer than the write. What has gathered meanwhile is
 /// written by a pool thread, all at once, so the busier the peer, the fewer the calls.
 /// </remarks>
-internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri url) : IThreadPoolWorkItem, IDisposable
+internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : IThreadPoolWorkItem, IDisposable
 {
     private readonly Lock _lock = new();
     private readonly FrameBuffer _frames = new();
     private bool _isWriting;
     private bool _isClosed;
 
-    /// <summary>The address that was dialled.</summary>
-    public Uri Url => url;
+    /// <summary>The address that was dialled; null for a reverse connection, which the peer dialled.</summary>
+    public Uri? Url => url;
+
+    /// <summary>The peer said in the handshake that it can send on a reverse connection.</summary>
+    public bool OffersReverse { get; init; }
 
     /// <summary>False when the frame was dropped.</summary>
     public bool TrySend(ReadOnlySpan<byte> frame)
@@ -43,7 +46,7 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri url) : IThr
     }
 
     /// <summary>
-    /// Completes when the connection is gone: a listener never speaks after its answer, so any reading is the end.
+    /// Completes when the connection is gone: the receiver is silent after the handshake, so any read is the end.
     /// </summary>
     public async Task WaitForCloseAsync(CancellationToken cancel)
     {

@@ -1,5 +1,6 @@
 using Kvorum.Node;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -28,6 +29,7 @@ internal sealed class PeerTransport : ITransport
     private readonly Dictionary<ulong, PeerLink> _guests = [];
     private volatile PeerGate? _gate;
     private int _pendingHandshakes;
+    private int _httpConnections;
     private long _retiredFramesDropped;
     private long _retiredBytesSent;
 
@@ -47,6 +49,9 @@ internal sealed class PeerTransport : ITransport
     /// <summary>This node's client URLs as the handshake carries them.</summary>
     public string ClientUrls => _clientUrls;
 
+    /// <summary>A node dials before its port is open. Until then, peers that fail to dial back just wait.</summary>
+    public bool IsListening { get; set; }
+
     public CancellationToken Stopping => _stop.Token;
 
     /// <summary>Frames that found no connection or a full buffer.</summary>
@@ -65,6 +70,12 @@ internal sealed class PeerTransport : ITransport
 
     /// <summary>The first client URL the peer told in its last handshake; null when it was never heard.</summary>
     public string? ClientUrlOf(ulong peer) => _links.TryGetValue(peer, out var link) ? link.ClientUrl : null;
+
+    /// <summary>Where the peer listens; null when nobody has told.</summary>
+    public Uri? PeerUrlOf(ulong peer) => _links.TryGetValue(peer, out var link) ? link.PeerUrl : null;
+
+    /// <summary>Some peer runs release 0.1 or 0.2, and so sends only on connections that it dials.</summary>
+    public bool HasOldPeer() => _links.Values.Any(link => link.IsOfOldRelease);
 
     /// <summary>
     /// The peers that say this node is no member, when they are a majority of the others and nobody speaks with it;
@@ -157,11 +168,11 @@ internal sealed class PeerTransport : ITransport
         await Task.WhenAll(retiring).ConfigureAwait(false);
     }
 
-    /// <summary>Serves one accepted connection: handshake, then frames until it breaks.</summary>
-    public async Task AcceptAsync(ConnectionContext connection)
+    /// <summary>Serves one accepted connection: handshake, then frames or HTTP until it breaks.</summary>
+    public async Task AcceptAsync(ConnectionContext connection, ConnectionDelegate http)
     {
         var from = connection.RemoteEndPoint?.ToString() ?? "an unknown address";
-        PeerLink? link = null;
+        Func<Task>? serve;
         try
         {
             if (Interlocked.Increment(ref _pendingHandshakes) > PeerLimits.PendingHandshakesMax)
@@ -174,21 +185,22 @@ internal sealed class PeerTransport : ITransport
                 return;
             }
 
-            link = await GreetAsync(connection, from).ConfigureAwait(false);
+            serve = await GreetAsync(connection, from, http).ConfigureAwait(false);
         }
         finally
         {
             Interlocked.Decrement(ref _pendingHandshakes);
         }
 
-        if (link is not null && _gate is { } gate)
+        if (serve is not null)
         {
-            await link.HearAsync(connection, gate).ConfigureAwait(false);
+            await serve().ConfigureAwait(false);
         }
     }
 
-    /// <summary>The listener's half of the handshake; null when the connection must be closed.</summary>
-    private async Task<PeerLink?> GreetAsync(ConnectionContext connection, string from)
+    /// <summary>The listener's half of the handshake.</summary>
+    /// <returns>What serves the connection from here on; null when it must be closed.</returns>
+    private async Task<Func<Task>?> GreetAsync(ConnectionContext connection, string from, ConnectionDelegate http)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token, connection.ConnectionClosed);
         deadline.CancelAfter(_options.HandshakeTimeout);
@@ -200,6 +212,11 @@ internal sealed class PeerTransport : ITransport
             if (heard is { Error: null } && heard.Hello == PeerHandshake.WhoIsThere && _gate is { } gate)
             {
                 var own = PeerWire.EncodeSpeaker(gate.HelloTo(0), _clientUrls);
+                if (heard.ClientUrls == PeerHttp.Request)
+                {
+                    return () => ServeHttpAsync(connection, own, http);
+                }
+
                 var introduction = PeerWire.EncodeAnswer(PeerVerdict.Introduction, own);
                 await connection.Transport.Output.WriteAsync(introduction, deadline.Token).ConfigureAwait(false);
                 return null;
@@ -218,21 +235,7 @@ internal sealed class PeerTransport : ITransport
                 return null;
             }
 
-            if (LinkOf(heard.Hello.Node) is not { } link)
-            {
-                if (_strangers.IsWorthLogging("too many unknown peers"))
-                {
-                    _logger.TooManyGuests(PeerLimits.GuestsMax, from);
-                }
-
-                return null;
-            }
-
-            link.RememberClientUrls(heard.ClientUrls);
-            var speaker = PeerWire.EncodeSpeaker(_gate!.HelloTo(heard.Hello.Node), _clientUrls); // Judged, so started.
-            var welcome = PeerWire.EncodeAnswer(PeerVerdict.Welcome, speaker);
-            await connection.Transport.Output.WriteAsync(welcome, deadline.Token).ConfigureAwait(false);
-            return link;
+            return await WelcomeAsync(connection, from, heard, deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -247,6 +250,61 @@ internal sealed class PeerTransport : ITransport
         }
 
         return null;
+    }
+
+    private async Task<Func<Task>?> WelcomeAsync(
+        ConnectionContext connection, string from, HeardSpeaker heard, CancellationToken cancel)
+    {
+        if (LinkOf(heard.Hello.Node) is not { } link)
+        {
+            if (_strangers.IsWorthLogging("too many unknown peers"))
+            {
+                _logger.TooManyGuests(PeerLimits.GuestsMax, from);
+            }
+
+            return null;
+        }
+
+        var (gate, output) = (_gate!, connection.Transport.Output); // Judged, so started.
+        if (heard.IsReverse && !link.TryAcceptReverse())
+        {
+            var refusal = PeerWire.EncodeAnswer(PeerVerdict.NotReady, PeerWire.EncodeText("the node dials by itself"));
+            await output.WriteAsync(refusal, cancel).ConfigureAwait(false);
+            return null;
+        }
+
+        link.RememberClientUrls(heard.ClientUrls);
+        var speaker = PeerWire.EncodeSpeaker(gate.HelloTo(heard.Hello.Node), _clientUrls, isReverse: true);
+        await output.WriteAsync(PeerWire.EncodeAnswer(PeerVerdict.Welcome, speaker), cancel).ConfigureAwait(false);
+        return heard.IsReverse
+            ? () => link.SendReverseAsync(connection, gate)
+            : () => link.HearAsync(connection.Transport.Input, connection.Abort, gate);
+    }
+
+    private async Task ServeHttpAsync(ConnectionContext connection, byte[] speaker, ConnectionDelegate http)
+    {
+        try
+        {
+            var isAdmitted = Interlocked.Increment(ref _httpConnections) <= PeerLimits.HttpConnectionsMax;
+            var answer = isAdmitted
+                ? PeerWire.EncodeAnswer(PeerVerdict.Http, speaker)
+                : PeerWire.EncodeAnswer(PeerVerdict.NotReady, PeerWire.EncodeText("too many requests from members"));
+            using var abort = _stop.Token.Register(connection.Abort);
+            await connection.Transport.Output.WriteAsync(answer, CancellationToken.None).ConfigureAwait(false);
+            if (isAdmitted)
+            {
+                connection.Features.GetRequiredFeature<PeerConnection>().WritesAsynchronously = true;
+                await http(connection).ConfigureAwait(false);
+            }
+        }
+        catch (IOException)
+        {
+            // The caller went away.
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _httpConnections);
+        }
     }
 
     private async Task<(PeerVerdict Verdict, string Reason)> JudgeAsync(HeardSpeaker heard)

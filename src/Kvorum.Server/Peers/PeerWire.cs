@@ -20,6 +20,7 @@ internal enum PeerVerdict : byte
     RefusedByNode = 7,
     NotReady = 8,
     Introduction = 9,
+    Http = 10,
 }
 
 /// <summary>
@@ -33,6 +34,9 @@ internal static class PeerWire
     public const int TextChecksumBytes = 4;
     public const ushort AnswerVersion = 1;
 
+    /// <summary>Ends a speaker's text. A listener offers reverse connections; a dialler asks for one.</summary>
+    public const string ReverseLine = "\nreverse";
+
     private const int VersionOffset = 4;
     private const int VerdictOffset = 6;
     private const int FrameChecksumOffset = 4;
@@ -42,9 +46,10 @@ internal static class PeerWire
     private static ReadOnlySpan<byte> AnswerMagic => "KVPA"u8;
 
     /// <summary>A hello and the speaker's client URLs.</summary>
-    public static byte[] EncodeSpeaker(in PeerHello hello, string clientUrls)
+    /// <param name="isReverse">Adds <see cref="ReverseLine"/>.</param>
+    public static byte[] EncodeSpeaker(in PeerHello hello, string clientUrls, bool isReverse = false)
     {
-        var text = EncodeText(VersionLine.Append(clientUrls, hello.Versions));
+        var text = EncodeText(VersionLine.Append(clientUrls, hello.Versions, isReverse ? ReverseLine : ""));
         var bytes = new byte[PeerHello.Bytes + text.Length];
         hello.Encode(bytes);
         text.CopyTo(bytes, PeerHello.Bytes);

@@ -12,14 +12,12 @@ internal static class VersionLine
 {
     private const string Prefix = "\ncluster-version ";
 
-    public static string Append(string clientUrls, PeerVersions versions)
+    /// <param name="lastLine">Follows the versions. URLs are dropped to make room for both.</param>
+    public static string Append(string clientUrls, PeerVersions versions, string lastLine = "")
     {
-        if (versions == default)
-        {
-            return clientUrls;
-        }
-
-        var line = string.Create(CultureInfo.InvariantCulture, $"{Prefix}{versions.Supported} {versions.Required}");
+        var line = versions == default
+            ? lastLine
+            : FormattableString.Invariant($"{Prefix}{versions.Supported} {versions.Required}{lastLine}");
         while (Encoding.UTF8.GetByteCount(clientUrls) + line.Length > PeerLimits.TextBytesMax)
         {
             clientUrls = clientUrls[..Math.Max(0, clientUrls.LastIndexOf('\n'))];

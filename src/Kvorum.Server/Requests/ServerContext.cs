@@ -5,6 +5,9 @@ namespace Kvorum.Server;
 /// <summary>What every route may know about the node it serves. One per server; thread-safe.</summary>
 internal sealed class ServerContext : IDisposable
 {
+    /// <summary>Ends the host of <see cref="MemberUrlOf"/>. Names under "invalid" never resolve (RFC 6761).</summary>
+    public const string MemberDomain = ".member.invalid";
+
     private readonly Func<ulong, string?> _clientUrlOf;
     private readonly Func<long>? _outgoingFramesDropped;
     private readonly CancellationTokenSource _draining = new();
@@ -66,8 +69,8 @@ internal sealed class ServerContext : IDisposable
     public required Recording Recording { get; init; }
 
     /// <summary>
-    /// Makes a client for questions to other members at their client URLs, with this node's credentials as they are
-    /// now.
+    /// Makes a client for requests to other members, at <see cref="MemberUrlOf"/> or their client URLs, with this
+    /// node's current credentials.
     /// </summary>
     public Func<HttpClient> NewMemberClient { get; set; } = () => new HttpClient();
 
@@ -124,6 +127,13 @@ internal sealed class ServerContext : IDisposable
         ToldOf(node)?.ClientUrls.FirstOrDefault(
             text => Uri.TryCreate(text, UriKind.Absolute, out var url) && !OptionCheck.IsLoopback(url))
         ?? ClientUrlOf(node);
+
+    /// <summary>
+    /// What <see cref="NewMemberClient"/> takes for a member's peer port. A lab closes the peer port of a node that it
+    /// stops, and so prefers the client URL.
+    /// </summary>
+    public string MemberUrlOf(ulong node) =>
+        (Options.Lab is null ? null : ClientUrlBetweenNodes(node)) ?? $"http://{node:x16}{MemberDomain}";
 
     /// <summary>All that is known of a member's name and addresses, from wherever.</summary>
     public MemberAddress AddressOf(in MemberStatus member)

@@ -16,6 +16,11 @@ internal sealed class MembersRoutes(ServerContext context)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.Consistency);
         await ClientRequest.Of(http).CatchUpAsync(options.Consistency).ConfigureAwait(false);
+        await SendMembersAsync(http, context).ConfigureAwait(false);
+    }
+
+    public static async Task SendMembersAsync(HttpContext http, ServerContext context)
+    {
         using var body = new ResponseBuffer();
         using (var json = body.OpenJson())
         {

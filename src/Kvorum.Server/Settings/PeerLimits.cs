@@ -25,8 +25,11 @@ internal static class PeerLimits
     /// <summary>Connections to the peer port that have not finished their handshake.</summary>
     public const int PendingHandshakesMax = 32;
 
-    /// <summary>All connections to the peer port: members have one each, so handshakes never crowd them out.</summary>
-    public const int ConnectionsMax = 128;
+    /// <summary>Connections to the peer port that carry HTTP requests of other members.</summary>
+    public const int HttpConnectionsMax = 64;
+
+    /// <summary>All connections to the peer port: handshakes and HTTP never crowd out those for frames.</summary>
+    public const int ConnectionsMax = 128 + HttpConnectionsMax;
 
     /// <summary>Nodes that are heard although they are not among the peers.</summary>
     public const int GuestsMax = 32;
@@ -40,6 +43,9 @@ internal static class PeerLimits
     public static readonly TimeSpan BackOffMin = TimeSpan.FromMilliseconds(20);
 
     public static readonly TimeSpan BackOffMax = TimeSpan.FromSeconds(1);
+
+    /// <summary>How long a peer has to dial back before it is first offered a reverse connection.</summary>
+    public static readonly TimeSpan ReversePauseMin = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The same failure of the same peer is logged again after this long.</summary>
     public static readonly TimeSpan RepeatLogAfter = TimeSpan.FromSeconds(30);

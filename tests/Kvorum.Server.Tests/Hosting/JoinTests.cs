@@ -71,17 +71,13 @@ public sealed class JoinTests
     [Fact]
     public async Task A_directory_of_another_node_or_cluster_is_refused_by_name()
     {
-        await using var cluster = new TestCluster(1);
+        await using var cluster = new TestCluster(2);
         var first = await cluster.StartAsync(cluster.Options(1));
         await first.StopAsync();
 
-        var other = cluster.Options(1) with
-        {
-            Name = "n7",
-            InitialCluster = [new ClusterMember("n7", new Uri("http://127.0.0.1:1"))],
-        };
+        var other = cluster.Options(2) with { DataPath = cluster.Options(1).DataPath };
         var error = await Assert.ThrowsAsync<IOException>(() => cluster.StartAsync(other));
-        Assert.Contains("expected the data of node n7, found that of node n1", error.Message, StringComparison.Ordinal);
+        Assert.Contains("expected the data of node n2, found that of node n1", error.Message, StringComparison.Ordinal);
 
         error = await Assert.ThrowsAsync<IOException>(
             () => cluster.StartAsync(cluster.Options(1) with { InitialClusterToken = "other" }));

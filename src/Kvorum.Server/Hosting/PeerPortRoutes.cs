@@ -1,0 +1,39 @@
+using Kvorum.Node;
+using Kvorum.Server.Dashboard;
+using Kvorum.Server.Rest;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+/// <summary>What the peer port serves over HTTP: the few reads that members need from each other.</summary>
+internal sealed class PeerPortRoutes(ServerContext context, OpenPages pages, ILoggerFactory loggers)
+{
+    private readonly Lazy<RestApi> _rest = new(() => new RestApi(context, pages, lab: null, loggers));
+    private readonly RequestDelegate _metrics = MetricsRoutes.Of(context).Answer;
+
+    public Task HandleAsync(HttpContext http) => (http.Request.Method, http.Request.Path.Value) switch
+    {
+        ("GET", "/v1/members") => GetMembersAsync(http),
+        ("GET", "/metrics") => _metrics(http),
+        ("GET", "/" or "/dashboard/feed" or "/dashboard/recording") => _rest.Value.HandleAsync(http),
+        _ => PortFilter.NotServedAsync(http),
+    };
+
+    /// <summary>Needs no member token, because a node that is about to join has none.</summary>
+    private async Task GetMembersAsync(HttpContext http)
+    {
+        try
+        {
+            // A linearizable read that also works under the CORRUPT alarm.
+            await context.Gate.ForServer().AlarmsAsync(context.Gate.Timeout, http.RequestAborted).ConfigureAwait(false);
+        }
+        catch (KvorumException e)
+        {
+            await ProblemWriter.WriteAsync(http, ProblemWriter.Of(e), ProblemWriter.DetailOf(e)).ConfigureAwait(false);
+            return;
+        }
+
+        await MembersRoutes.SendMembersAsync(http, context).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,91 @@
+using System.IO.Pipelines;
+using System.Net.Sockets;
+using Kvorum.Node;
+
+namespace Kvorum.Server;
+
+/// <summary>No HTTP connection to a peer port was established, so no request was sent.</summary>
+internal sealed class PeerHttpException(string message, Exception? inner = null) : Exception(message, inner)
+{
+    /// <summary>The peer runs release 0.1 or 0.2, which serve HTTP only on the client port.</summary>
+    public bool IsOfOldRelease { get; init; }
+
+    /// <summary>What such a peer advertises.</summary>
+    public string? ClientUrl { get; init; }
+}
+
+/// <summary>HTTP/1.1 on a peer port, after a handshake that asks for it (docs/formats.md).</summary>
+internal static class PeerHttp
+{
+    /// <summary>The text after a hello of zeros that asks for HTTP.</summary>
+    public const string Request = "http";
+
+    /// <param name="isExpected">Whether the node that responds is the one that was meant.</param>
+    /// <exception cref="PeerHttpException">The peer was not reached, is another one, or serves no HTTP.</exception>
+    public static async ValueTask<Stream> ConnectAsync(
+        Uri url, LiveCredentials credentials, Func<PeerHello, bool> isExpected, CancellationToken cancel)
+    {
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        deadline.CancelAfter(PeerLimits.HandshakeTimeout);
+        var (socket, address) = SocketUrl.ForDialing(url);
+        IDisposable? unfinished = socket;
+        try
+        {
+            PeerSocketOptions.Apply(socket);
+            await socket.ConnectAsync(address, deadline.Token).ConfigureAwait(false);
+            var stream = await TlsClient
+                .SecureAsync(new NetworkStream(socket, ownsSocket: true), url, credentials, deadline.Token)
+                .ConfigureAwait(false);
+            unfinished = stream;
+            await ShakeHandsAsync(stream, isExpected, deadline.Token).ConfigureAwait(false);
+            unfinished = null;
+            return stream;
+        }
+        catch (Exception error) when (error is SocketException or IOException
+            || (error is OperationCanceledException && !cancel.IsCancellationRequested))
+        {
+            var reason = error is OperationCanceledException ? "no response in time" : error.Message;
+            throw new PeerHttpException($"{reason} ({MemberUrl.WithPort(url)})", error);
+        }
+        finally
+        {
+            unfinished?.Dispose();
+        }
+    }
+
+    private static async Task ShakeHandsAsync(Stream stream, Func<PeerHello, bool> isExpected, CancellationToken cancel)
+    {
+        await stream.WriteAsync(PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, Request), cancel)
+            .ConfigureAwait(false);
+
+        // The listener sends nothing more before the first request, so this reader buffers no byte of HTTP.
+        var input = PipeReader.Create(stream, new StreamPipeReaderOptions(leaveOpen: true));
+        var header = await PeerHandshake.ReadExactlyAsync(input, PeerWire.AnswerHeaderBytes, cancel)
+            .ConfigureAwait(false);
+        if (!PeerWire.TryDecodeAnswerHeader(header, out var verdict, out var error))
+        {
+            throw new IOException(error);
+        }
+
+        if (verdict is not (PeerVerdict.Http or PeerVerdict.Introduction))
+        {
+            var reason = await PeerHandshake.ReadTextAsync(input, cancel).ConfigureAwait(false);
+            throw new IOException($"{reason ?? "the reason was damaged"} (code {(byte)verdict}, {verdict})");
+        }
+
+        var heard = await PeerHandshake.ReadSpeakerAsync(input, cancel).ConfigureAwait(false);
+        if (heard.Error is not null || !isExpected(heard.Hello))
+        {
+            throw new IOException(heard.Error ?? $"another node responded: id {heard.Hello.Node:x16}");
+        }
+
+        if (verdict is PeerVerdict.Introduction)
+        {
+            throw new PeerHttpException("the peer runs release 0.1 or 0.2 and advertises no HTTP client URL")
+            {
+                IsOfOldRelease = true,
+                ClientUrl = PeerHandshake.TryFirstUrl(heard.ClientUrls, out var clientUrl) ? clientUrl : null,
+            };
+        }
+    }
+}
