@@ -109,7 +109,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
             return;
         }
 
-        var note = NoteOf(log, hash);
+        // Clients and tokens notice a restore by the cluster id. Only a single member can make it new each time.
+        var note = NoteOf(log, log.Members.Count == 1 ? $"{hash}@{Text(written)}" : hash);
         if (HoldsNode || former.IsBeingMoved)
         {
             logger.DataReplacedByRestore(TypedText.Quote(former.MoveAside()));
@@ -130,16 +131,16 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
     /// <summary>
     /// Members keep etcd's ids. A single one is often restored with the default name and URL, so its flags count.
     /// </summary>
-    private MemberNote NoteOf(RestoredLog log, string dataHash)
+    private MemberNote NoteOf(RestoredLog log, string origin)
     {
         var token = $"etcd-{log.ClusterId:x16}";
         ServerMember[] members = log.Members.Count == 1
             ? [new(options.Name, log.Node, MemberUrl.OwnPeerUrl(options))]
             : [.. log.Members.Select(member => new ServerMember(member.Name, member.Id, PeerUrlOf(member)))];
         var contacts = members.Select(member => new ClusterMember(member.Name, member.PeerUrl!)); // Set above.
-        return new(options.Name, log.Node, ServerIdentity.ClusterId(token, contacts, dataHash), token, members)
+        return new(options.Name, log.Node, ServerIdentity.ClusterId(token, contacts, origin), token, members)
         {
-            Snapshot = dataHash,
+            Snapshot = origin,
         };
     }
 }
