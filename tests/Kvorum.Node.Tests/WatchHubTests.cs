@@ -24,6 +24,28 @@ public class WatchHubTests
     }
 
     [Fact]
+    public void The_position_of_a_watcher_does_not_go_back_when_it_falls_behind()
+    {
+        using var world = new World();
+        world.Put("a", "0");
+        world.Publish();
+        var watcher = world.Watch("a", "", 0);
+        Assert.Equal(world.Revision, watcher.CurrentRevision);
+        world.TakeAll(watcher);
+        world.Put("a", "1");
+        world.Publish();
+        Assert.Equal(["a=1@3"], world.TakeAll(watcher));
+
+        for (var i = 0; i <= WatchLimits.QueuedEventsMax; i++)
+        {
+            world.Put("a", "more");
+        }
+
+        world.Publish();
+        Assert.Equal((false, 3), (watcher.IsSynced, watcher.CurrentRevision));
+    }
+
+    [Fact]
     public void Etcd_6_5_a_watcher_from_an_old_revision_is_told_all_from_there_on()
     {
         using var world = new World();

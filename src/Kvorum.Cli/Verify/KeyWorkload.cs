@@ -6,20 +6,27 @@ using Kvorum.Simulator;
 namespace Kvorum.Cli.Verify;
 
 /// <summary>One round's concurrent reads, writes and transactions, on keys of its own, and their history.</summary>
-internal sealed class KeyWorkload(ProcessCluster cluster, RunStatistics statistics, string prefix, int rate)
+internal sealed class KeyWorkload(
+    ProcessCluster cluster, RunStatistics statistics, string prefix, int rate, bool hasAllSizes)
 {
-    /// <summary>Bounds the history: apart from lists of a few KiB, its values are short or digests.</summary>
+    /// <summary>Bounds the history: apart from lists and sized values, its values are short or digests.</summary>
     public const int OperationsMax = 20_000;
 
     private const int OperationsPerList = 500;
     private const int Registers = 5;
     private const int LargeValuesMax = 16;
+    private const int LargeBytesMax = 1_400_000;
+    private const int SizedValuesMax = 100;
+
+    /// <summary>Enough random digits to make a value unique, as the checkers require.</summary>
+    private const int SizedBytesMin = 15;
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly ConcurrentQueue<Operation> _history = [];
     private readonly ConcurrentDictionary<string, string?> _lastWritten = [];
     private int _started;
     private int _largeValues;
+    private int _sizedValues;
     private int _grpcResponses;
     private int _restResponses;
 
@@ -63,8 +70,14 @@ internal sealed class KeyWorkload(ProcessCluster cluster, RunStatistics statisti
         var (list, otherList) = (lists + side, lists + (1 - side));
         if (HasLargeValues && random.Next(4) == 0 && Interlocked.Increment(ref _largeValues) <= LargeValuesMax)
         {
-            var value = random.GetHexString(random.Next(WatchEvent.VerbatimBytesMax, 1_400_000));
-            return [writes ? Write($"{prefix}large") with { Argument = value } : Read($"{prefix}large")];
+            const int Min = WatchEvent.VerbatimBytesMax;
+            var size = hasAllSizes ? SizeScale.Draw(random, Min, LargeBytesMax) : random.Next(Min, LargeBytesMax);
+            return Sized("large", size);
+        }
+
+        if (hasAllSizes && random.Next(10) == 0 && Interlocked.Increment(ref _sizedValues) <= SizedValuesMax)
+        {
+            return Sized("sized", SizeScale.Draw(random, SizedBytesMin, WatchEvent.VerbatimBytesMax));
         }
 
         // Appends come last because etcd's API has none.
@@ -81,6 +94,9 @@ internal sealed class KeyWorkload(ProcessCluster cluster, RunStatistics statisti
             10 => [Read(otherList), Append(list)],
             _ => [Append(list), Append(otherList)],
         };
+
+        Step[] Sized(string name, int bytes) =>
+            [writes ? Write(prefix + name) with { Argument = random.GetHexString(bytes) } : Read(prefix + name)];
 
         static Step Read(string name) => new(StepKind.Read, name, null, null);
         Step Write(string name) => new(StepKind.Write, name, $"v{number}", null);

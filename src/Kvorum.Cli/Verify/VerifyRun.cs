@@ -21,6 +21,9 @@ internal sealed class VerifyRun(
     private Exception? _failure;
     private long _checkedRevision = 1;
 
+    /// <summary>Release 0.2 cannot send some sizes, which says nothing about an upgrade from it.</summary>
+    private bool HasAllSizes => settings.OldProgram is null;
+
     /// <returns>The first anomaly or error; null if the run completed or was interrupted.</returns>
     public async Task<Exception?> RunAsync(Action<string> report)
     {
@@ -66,11 +69,16 @@ internal sealed class VerifyRun(
         _background.Add(GuardAsync(MonitorAsync()));
         await cluster.WaitUntilServingAsync(_cancel);
         _background.AddRange(_replicas.StartWatches(_cancel).Concat(_leases.Start()).Select(GuardAsync));
+        if (HasAllSizes)
+        {
+            await new SizeCheck(cluster, new Random(settings.Seed), _cancel).RunAsync();
+        }
+
         await _leases.KeepLongLockAsync(statistics.Elapsed);
         foreach (var fault in FaultSchedule.Of(settings, () => statistics.Elapsed))
         {
             var (number, start) = (statistics.Rounds.Count + 1, statistics.Elapsed);
-            _workload = new KeyWorkload(cluster, statistics, PrefixOf(number), settings.Rate);
+            _workload = new KeyWorkload(cluster, statistics, PrefixOf(number), settings.Rate, HasAllSizes);
             await InjectUnderLoadAsync(fault, _workload);
             var result = await CheckAsync(number, _workload);
             if (await _leases.KeepLongLockAsync(start) && fault is "upgrade" or "rollback")

@@ -9,6 +9,8 @@ namespace Kvorum.Server.Rest;
 /// <summary>Keys in paths, and keys and values in JSON.</summary>
 internal static class KeyText
 {
+    public const int SegmentBytes = 3 * 1024;
+
     /// <summary>Decodes the key of a path, percent-encoded or base64url.</summary>
     /// <exception cref="ProblemException">It is malformed, empty or too long.</exception>
     public static byte[] FromPath(ReadOnlySpan<char> encoded, bool isBase64 = false)
@@ -70,7 +72,6 @@ internal static class KeyText
     /// <returns>True for text, false for base64.</returns>
     public static bool WriteValue(Utf8JsonWriter json, string name, ReadOnlySpan<byte> bytes)
     {
-        const int SegmentBytes = 3 * 1024;
         var isText = Utf8.IsValid(bytes);
         json.WritePropertyName(name);
         do

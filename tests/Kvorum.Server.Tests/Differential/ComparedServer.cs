@@ -15,7 +15,7 @@ internal sealed record Answer(GrpcStatusCode Code, string Detail, IMessage? Resp
 }
 
 /// <summary>One of the servers that get the same requests: a message's type says where it goes.</summary>
-internal sealed class ComparedServer(string name, Uri url) : IDisposable
+internal sealed class ComparedServer(string name, Uri url, bool isBesideEtcd35 = false) : IDisposable
 {
     /// <summary>A lease with less to live could end while its sequence is played.</summary>
     private const long LastingTtlSeconds = 100;
@@ -97,7 +97,8 @@ internal sealed class ComparedServer(string name, Uri url) : IDisposable
             await UnaryAsync("Lease/LeaseTimeToLive", look, LeaseTimeToLiveResponse.Parser),
         LeaseLeasesRequest => await _client.LeasesAsync(),
         LeaseKeepAliveRequest renewal => await RenewAsync(renewal),
-        WatchRequest watch => await (Watches ??= new WatchRecord(await _client.WatchAsync())).AskAsync(watch),
+        WatchRequest watch =>
+            await (Watches ??= new WatchRecord(await _client.WatchAsync(), isBesideEtcd35)).AskAsync(watch),
         _ => throw new ArgumentException($"Expected a request of etcd's interface, found {request.Descriptor.Name}."),
     };
 

@@ -22,12 +22,14 @@ public sealed class EtcdDifferentialTests : IDisposable
     /// there are; a failure names the seed of its sequence.
     /// </remarks>
     [Theory]
-    [InlineData(1, 14_000)]
-    [InlineData(3, 6_000)]
-    public async Task The_same_requests_get_the_same_answers_as_from_etcd(int nodes, int requests)
+    [InlineData("3.4", 1, 7_000)]
+    [InlineData("3.5", 1, 7_000)]
+    [InlineData("3.4", 3, 3_000)]
+    [InlineData("3.5", 3, 3_000)]
+    public async Task The_same_requests_get_the_same_answers_as_from_etcd(string version, int nodes, int requests)
     {
         EtcdServer.Require();
-        await using var right = await EtcdServer.StartAsync(_directory.FullName);
+        await using var right = await EtcdServer.StartAsync(_directory.FullName, version);
         await using var cluster = new TestCluster(nodes);
         for (var node = 1; node <= nodes; node++)
         {
@@ -36,12 +38,13 @@ public sealed class EtcdDifferentialTests : IDisposable
 
         await cluster.GetUntilAsync(nodes, "/readyz", 200);
         var leader = cluster.Servers.FindIndex(server => server.Node.Status.Leader == server.Node.Status.Node);
-        using var etcd = new ComparedServer("etcd", right.Url);
-        using var kvorum = new ComparedServer("Kvorum", cluster.Url(1 + ((leader + 1) % nodes), "/"));
+        using var etcd = new ComparedServer("etcd", right.Url, version == "3.5");
+        using var kvorum = new ComparedServer("Kvorum", cluster.Url(1 + ((leader + 1) % nodes), "/"), version == "3.5");
         var comparison = new Comparison([etcd, kvorum]);
         var started = TimeProvider.System.GetTimestamp();
         requests = Setting("KVORUM_ETCD_REQUESTS", requests);
-        for (var seed = Setting("KVORUM_ETCD_SEED", 1); comparison.Requests < requests; seed++)
+        var first = Setting("KVORUM_ETCD_SEED", version == "3.4" ? 1 : 1_001);
+        for (var seed = first; comparison.Requests < requests; seed++)
         {
             var sequence = new RequestGenerator(seed).Sequence(SequenceLength);
             var difference = await comparison.PlayAsync(sequence);

@@ -108,6 +108,7 @@ internal static class MessageTree
     private static string Text(object? value) => value switch
     {
         IMessage message => Text(message),
+        ByteString { Length: > 64 } bytes => $"{Quoted(ByteString.CopyFrom(bytes.Span[..8]))}… ({bytes.Length} bytes)",
         ByteString bytes => Quoted(bytes),
         long number when IsFromOrigin(number) => $"origin{number - Origin:+0;-0;+0}",
         _ => Convert.ToString(value, CultureInfo.InvariantCulture) ?? "",

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Kvorum.Cli.Verify;
 using Kvorum.Protocol.Etcd;
 using static Kvorum.Server.Tests.Etcd.EtcdClient;
 using SortOrder = Kvorum.Protocol.Etcd.RangeRequest.Types.SortOrder;
@@ -19,6 +20,9 @@ internal sealed class RequestGenerator(int seed)
 {
     private const int WatchersMax = 6;
 
+    /// <summary>The keys and values of one request. The two servers count its other fields differently.</summary>
+    private const int PayloadBytesMax = Kv.KvLimits.ValueBytesMax - 4096;
+
     private static readonly string[] Keys = ["a", "b", "c", "ab", "b\0", "b\xFF", "\0", "\xFF", "\xFF\xFF"];
     private static readonly string[] Values = ["", "x", "y", "x\0", "10", "9"];
     private static readonly long[] Leases = [1, 2, 3, 7587, long.MaxValue, -5];
@@ -27,6 +31,12 @@ internal sealed class RequestGenerator(int seed)
     private static readonly ByteString OpenEnd = Bytes("\0");
 
     private readonly Random _random = new(seed);
+
+    /// <summary>Every fourth sequence also has keys and values of all sizes.</summary>
+    private readonly bool _isSized = seed % 4 == 0;
+
+    private int _longKeyBytes;
+    private int _bytesLeft;
     private int _writes;
     private int _watchers;
 
@@ -34,7 +44,12 @@ internal sealed class RequestGenerator(int seed)
     {
         _writes = 0;
         _watchers = 0;
-        return [.. Enumerable.Range(0, length).Select(_ => Next())];
+        _longKeyBytes = _isSized ? SizeScale.Draw(_random, 1, Kv.KvLimits.KeyBytesMax) : 0;
+        return [.. Enumerable.Range(0, length).Select(_ =>
+        {
+            _bytesLeft = PayloadBytesMax;
+            return Next();
+        })];
     }
 
     private IMessage Next() => _random.Next(100) switch
@@ -60,7 +75,7 @@ internal sealed class RequestGenerator(int seed)
         return new PutRequest
         {
             Key = Key(),
-            Value = Bytes(keepsValue && !Rarely(6) ? "" : OneOf(Values)),
+            Value = keepsValue && !Rarely(6) ? ByteString.Empty : Value(),
             Lease = (keepsLease && !Rarely(6)) || !Rarely(4) ? 0 : Lease(),
             PrevKv = Half(),
             IgnoreValue = keepsValue,
@@ -116,7 +131,7 @@ internal sealed class RequestGenerator(int seed)
         txn.Compare.Add(Some(3, Compare));
         txn.Success.Add(Some(4, () => Operation(depth)));
         txn.Failure.Add(Some(4, () => Operation(depth)));
-        if (Rarely(60))
+        if (!_isSized && Rarely(60))
         {
             var count = _random.Next(124, 131);
             txn.Success.Add(Enumerable.Range(0, count).Select(_ => new RequestOp { RequestRange = Range() }));
@@ -201,7 +216,23 @@ internal sealed class RequestGenerator(int seed)
 
     private long Lease() => Rarely(10) ? _random.Next(0, 9) : OneOf(Leases);
 
-    private ByteString Key() => Rarely(100) ? ByteString.Empty : Bytes(OneOf(Keys));
+    private ByteString Key() => Rarely(100) ? ByteString.Empty
+        : _isSized && Rarely(8) && Takes(_longKeyBytes) ? Bytes(new string('b', _longKeyBytes))
+        : Bytes(OneOf(Keys));
+
+    private ByteString Value()
+    {
+        if (!_isSized || Half() || SizeScale.Draw(_random, 1, PayloadBytesMax) is var size && !Takes(size))
+        {
+            return Bytes(OneOf(Values));
+        }
+
+        var value = new byte[size];
+        _random.NextBytes(value);
+        return ByteString.CopyFrom(value);
+    }
+
+    private bool Takes(int bytes) => (_bytesLeft -= bytes) >= 0;
 
     private ByteString End() => _random.Next(6) switch
     {

@@ -9,7 +9,8 @@ namespace Kvorum.Server.Tests.Differential;
 /// A stream of watchers and what each was told. How events are divided into responses is up to the server, so they are
 /// kept one by one; all else is kept as it came.
 /// </summary>
-internal sealed class WatchRecord(GrpcStream<WatchResponse> stream) : IDisposable
+/// <param name="isBesideEtcd35">That version drops more progress requests than 3.4 and Kvorum.</param>
+internal sealed class WatchRecord(GrpcStream<WatchResponse> stream, bool isBesideEtcd35) : IDisposable
 {
     private static readonly TimeSpan AnswerTimeMax = TimeSpan.FromSeconds(10);
 
@@ -28,6 +29,12 @@ internal sealed class WatchRecord(GrpcStream<WatchResponse> stream) : IDisposabl
         if (request.ProgressRequest is not null && Live.Any(watcher => watcher.StartsInFuture))
         {
             return null; // etcd 3.4 answers it; 3.5.22 and Kvorum do not.
+        }
+
+        if (request.ProgressRequest is not null && isBesideEtcd35
+            && (!Live.Any() || _watchers.Values.Any(watcher => watcher is { IsCanceled: true, IsForgotten: false })))
+        {
+            return null;
         }
 
         await stream.WriteAsync(request);

@@ -431,6 +431,38 @@ public class EtcdWatchTests(EtcdNodeFixture node)
         Assert.Equal((GrpcStatusCode.DeadlineExceeded, "context deadline exceeded"), (failure.Code, failure.Detail));
     }
 
+    /// <summary>More watchers are due than one turn serves, so the request is judged while some still wait.</summary>
+    [Fact]
+    public async Task The_progress_of_a_stream_is_not_below_an_event_that_it_has_sent()
+    {
+        const int Watchers = Server.Etcd.WatchStreamLimits.WorkPerTurnMax + 100;
+        using var watch = await WatchAsync(
+        [
+            new WatchCreateRequest { Key = Bytes("back/large") },
+            .. Enumerable.Repeat(new WatchCreateRequest { Key = Bytes("back/small") }, Watchers),
+        ]);
+        for (var i = 0; i <= Watchers; i++)
+        {
+            Assert.True((await watch.NextAsync()).Created);
+        }
+
+        await _etcd.PutAsync("back/small", "first");
+        await EventsAsync(watch, Watchers);
+        await _etcd.PutAsync("back/large", new string('x', 1_500_000)); // Unread, it blocks the stream.
+        await watch.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
+        await _etcd.RevisionAsync();
+        await _etcd.PutAsync("back/small", "second");
+
+        var sent = 0L;
+        WatchResponse response;
+        while ((response = await watch.NextAsync()).Events.Count > 0)
+        {
+            sent = Math.Max(sent, response.Events[^1].Kv.ModRevision);
+        }
+
+        Assert.InRange(response.Header.Revision, sent, long.MaxValue);
+    }
+
     private async Task<GrpcStream<WatchResponse>> WatchAsync(params WatchCreateRequest[] creates)
     {
         var stream = await _etcd.WatchAsync();

@@ -54,6 +54,37 @@ public sealed class ListenerSettingsTests
     }
 
     [Fact]
+    public async Task A_port_that_is_listed_with_both_schemes_serves_both_and_tls_still_demands_a_certificate()
+    {
+        using var certificates = new Security.TestCertificates();
+        await using var cluster = new TestCluster(2, certificates);
+        foreach (var options in (ServerOptions[])[cluster.Options(1), cluster.Options(2)])
+        {
+            await cluster.StartAsync(options with
+            {
+                ListenClientUrls = Both(options.ListenClientUrls[0]),
+                ListenPeerUrls = Both(options.ListenPeerUrls[0]),
+            });
+        }
+
+        await cluster.GetUntilAsync(1, "/readyz", 200);
+        foreach (var url in Both(cluster.Url(1, "/")))
+        {
+            using var grpc = new Etcd.EtcdClient(url, TlsClient.Open(certificates.Issue("grpc")));
+            await grpc.PutAsync("a", url.Scheme);
+            Assert.Equal(url.Scheme, await cluster.Http.GetStringAsync(new Uri(url, "/v1/kv/a"), Cancel));
+        }
+
+        using var anonymous = new HttpClient(new SocketsHttpHandler
+        {
+            SslOptions = TlsClient.Open(new TlsFiles { TrustedCaPath = certificates.RootPath }),
+        });
+        await Assert.ThrowsAsync<HttpRequestException>(() => anonymous.GetAsync(cluster.Url(1, "/version"), Cancel));
+
+        static Uri[] Both(Uri url) => [new UriBuilder(url) { Scheme = "http" }.Uri, url, url];
+    }
+
+    [Fact]
     [Trait("Campaign", "sample")]
     public async Task The_stream_limit_is_announced_and_a_client_that_ignores_pings_is_disconnected()
     {

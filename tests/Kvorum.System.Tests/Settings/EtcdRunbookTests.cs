@@ -87,7 +87,7 @@ public sealed class EtcdRunbookTests : IDisposable
         await SaveAsync();
         await RestoreAsync("3.5", Data, ["--bump-revision=1000000000", "--mark-compacted"]);
         using (KvorumProcess.Start(
-            Etcd35.Require("etcd"), [.. Flags(0), $"--advertise-client-urls={ClientUrl(0)}"], NoVariables()))
+            Tool.OfEtcd35("etcd"), [.. Flags(0), $"--advertise-client-urls={ClientUrl(0)}"], NoVariables()))
         {
             await CtlAsync(0, "put", "a", "2", "--dial-timeout=30s", "--command-timeout=30s");
             await CtlAsync(0, "snapshot", "save", _directory.At("bumped.db"));
@@ -170,7 +170,7 @@ public sealed class EtcdRunbookTests : IDisposable
     }
 
     private Task RestoreAsync(string version, string data, string[] flags) => RunAsync(
-        version == "3.4" ? "etcdctl" : Etcd35.Require("etcdutl"),
+        version == "3.4" ? "etcdctl" : Tool.OfEtcd35("etcdutl"),
         ["snapshot", "restore", _directory.At("saved.db"), $"--data-dir={data}", .. flags]);
 
     private Task StartAsync(int node, params string[] flags)

@@ -54,10 +54,12 @@ internal sealed class EtcdServer : IAsyncDisposable
     }
 
     /// <summary>Starts an empty one.</summary>
-    public static Task<EtcdServer> StartAsync(string directory)
+    public static Task<EtcdServer> StartAsync(string directory, string version = "3.4")
     {
+        var folder = version == "3.5" ? Environment.GetEnvironmentVariable("KVORUM_TEST_ETCD35") : "";
+        Assert.SkipWhen(folder is null, "KVORUM_TEST_ETCD35 does not name a folder with the programs of etcd 3.5.");
         var (client, peer, data) = Place(directory);
-        return StartAsync(client, peer, data);
+        return StartAsync(client, peer, data, folder is "" ? null : Path.Combine(folder, "etcd"));
     }
 
     /// <summary>Saves a snapshot as its own command line does.</summary>
@@ -82,9 +84,9 @@ internal sealed class EtcdServer : IAsyncDisposable
             Path.Combine(directory, $"etcd-{ports[1]}"));
     }
 
-    private static async Task<EtcdServer> StartAsync(string client, string peer, string data)
+    private static async Task<EtcdServer> StartAsync(string client, string peer, string data, string? path = null)
     {
-        var path = EtcdCtl.Find("etcd") ?? throw new InvalidOperationException("Require comes first.");
+        path ??= EtcdCtl.Find("etcd") ?? throw new InvalidOperationException("Require comes first.");
         var process = Process.Start(new ProcessStartInfo(
             path,
             [
