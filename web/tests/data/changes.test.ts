@@ -51,7 +51,7 @@ describe('a line of a watch', () => {
   it('tells why it ended', () => {
     expect(readTold('{"result":{"canceled":true,"compact_revision":"40"}}')).toEqual({ is: 'compacted', revision: 40 });
     expect(readTold('{"error":{"message":"no"}}')).toEqual({ is: 'refused', why: 'no' });
-    expect(readTold('{"result":{"header":{"revision":"9"},"created":true}}')).toEqual({ is: 'progress', revision: 0 });
+    expect(readTold('{"result":{"header":{"revision":"9"},"created":true}}')).toEqual({ is: 'created', revision: 9 });
   });
 });
 

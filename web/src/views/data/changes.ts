@@ -17,6 +17,7 @@ export interface Change {
 export type Told =
   | { is: 'changes'; changes: Change[]; revision: number }
   /** All is told up to here. */
+  | { is: 'created'; revision: number }
   | { is: 'progress'; revision: number }
   /** It cannot go on from where it was asked to: history begins later. */
   | { is: 'compacted'; revision: number }
@@ -43,7 +44,7 @@ export function readTold(text: string): Told {
     const compacted = Number(line.result.compact_revision ?? 0);
     return compacted > 0 ? { is: 'compacted', revision: compacted } : { is: 'refused', why: line.result.cancel_reason || 'The node ended the watch.' };
   }
-  if (!line.result.events?.length) return { is: 'progress', revision: line.result.created ? 0 : revision };
+  if (!line.result.events?.length) return { is: line.result.created ? 'created' : 'progress', revision };
   return {
     is: 'changes', revision,
     changes: line.result.events.map(({ type, kv }) => ({

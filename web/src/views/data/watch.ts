@@ -51,9 +51,13 @@ async function run(options: WatchOptions, signal: AbortSignal): Promise<void> {
           options.onGap();
           break;
         }
+        if (told.is === 'created' && told.revision + 1 < next) {
+          next = 0; // The cluster was restored or replaced, or this node lags: what is shown may be undone.
+          break;
+        }
         if (next === 0) options.onGap();
         options.onState({ is: 'live' });
-        next = Math.max(next, told.revision + 1);
+        if (told.is !== 'created') next = Math.max(next, told.revision + 1);
         if (told.is === 'changes') options.onChanges(told.changes);
       }
     } catch (error) {
