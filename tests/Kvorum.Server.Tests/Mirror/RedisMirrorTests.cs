@@ -28,6 +28,26 @@ public sealed class RedisMirrorTests
         }
     }
 
+    [Fact]
+    public async Task A_cluster_that_was_created_again_does_not_continue_the_former_mirror()
+    {
+        await using var redis = await RedisServer.StartAsync();
+        foreach (var key in new[] { "former", "present" })
+        {
+            using var kvorum = new MachineKvorum();
+            var put = new Put(System.Text.Encoding.UTF8.GetBytes(key), "1"u8.ToArray());
+            await kvorum.ProposeAsync(put, TimeSpan.Zero, CancellationToken.None);
+            using (var mirror = new Running(redis, kvorum))
+            {
+                await mirror.UntilAsync(status => status.Revision == kvorum.Revision);
+            }
+
+            File.Delete(Path.Combine(redis.DataPath, "mirror")); // As with a new data directory.
+        }
+
+        Assert.Equal((null, "1"), (await redis.GetAsync("former"), await redis.GetAsync("present")));
+    }
+
     /// <summary>The node keeps no recent events here: what is missing is read from the store's history.</summary>
     [Fact]
     public async Task A_mirror_that_would_never_catch_up_writes_all_keys_anew()
