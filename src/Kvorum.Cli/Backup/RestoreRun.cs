@@ -113,13 +113,13 @@ internal sealed class RestoreRun
         if (result.RevisionIncrease > bump)
         {
             Console.Error.WriteLine(
-                "Revisions continue above those of the last restore into this directory. Every node must print the "
+                "Revisions continue above those of this node's last restore. Every node must print the "
                 + $"same revision; restore any other with --bump-revision {result.RevisionIncrease}.");
         }
         else if (bump > 0)
         {
             Console.Error.WriteLine(
-                "To restore this or an older file again into other directories, use a larger --bump-revision.");
+                "To restore this or an older file again on another machine or volume, use a larger --bump-revision.");
         }
         else
         {

@@ -25,7 +25,7 @@ internal sealed class ClusterHistory(ILogger logger)
         {
             lock (_lock)
             {
-                return new HistoryMark(_ended.Token, _revision);
+                return new HistoryMark(_revision, _ended.Token);
             }
         }
     }
@@ -100,4 +100,4 @@ internal sealed class ClusterHistory(ILogger logger)
 }
 
 /// <param name="Replaced">Fires when the history has ended.</param>
-internal readonly record struct HistoryMark(CancellationToken Replaced, long Revision);
+internal readonly record struct HistoryMark(long Revision, CancellationToken Replaced);

@@ -90,7 +90,7 @@ public static class EtcdImport
         using var target = new RestoreTarget(options.DataPath, snapshotPath);
         using var content = new SnapshotContent(
             snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
-        if (import.PassesLastRestore && RestoreRecord.ReadBeside(options.DataPath) is > 0 and var last)
+        if (import.PassesLastRestore && RestoreRecord.ReadBeside(options) is > 0 and var last)
         {
             var gap = Math.Max(0, last - content.FindRevision());
             import = import with { RevisionIncrease = import.RevisionIncrease + gap };

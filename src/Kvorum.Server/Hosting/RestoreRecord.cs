@@ -6,8 +6,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The revision at which the last restored cluster in a data directory began (docs/formats.md). It is kept beside the
-/// directory, which the next restore replaces, so that restoring the same or an older backup can continue above it.
+/// The revision at which a node's last restored cluster began (docs/formats.md). It is kept beside the data directory,
+/// which the next restore replaces, so that restoring the same or an older backup can continue above it.
 /// </summary>
 /// <remarks>
 /// A restore leaves it inside the directory, and the node moves it once the cluster has a leader. So a restore that
@@ -22,18 +22,15 @@ internal static class RestoreRecord
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
-    public static string PathBeside(string dataPath) => $"{Path.TrimEndingDirectorySeparator(dataPath)}.{FileName}";
-
     /// <returns>0 if there is no record.</returns>
     /// <exception cref="IOException">It cannot be read.</exception>
-    public static long ReadBeside(string dataPath) => Read(PathBeside(dataPath));
+    public static long ReadBeside(ServerOptions options) => Read(PathBeside(options));
 
     public static void SaveInside(string dataPath, long revision) => Save(Path.Combine(dataPath, FileName), revision);
 
     public static async Task MoveBesideAsync(ServerContext context, ILogger logger, CancellationToken stop)
     {
-        var dataPath = context.Options.DataPath;
-        var inside = Path.Combine(dataPath, FileName);
+        var (inside, beside) = (Path.Combine(context.Options.DataPath, FileName), PathBeside(context.Options));
         if (!File.Exists(inside))
         {
             return;
@@ -48,15 +45,20 @@ internal static class RestoreRecord
         {
             if (context.Status.Leader is not null)
             {
-                Save(PathBeside(dataPath), Math.Max(Read(inside), ReadBeside(dataPath)));
+                Save(beside, Math.Max(Read(inside), Read(beside)));
                 File.Delete(inside);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            logger.RestoreNotRecorded(PathBeside(dataPath), e.Message);
+            logger.RestoreNotRecorded(beside, e.Message);
         }
     }
+
+    /// <summary>Named after the node, because a restore often goes into a new directory next to the old one.</summary>
+    private static string PathBeside(ServerOptions options) => Path.Combine(
+        Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(options.DataPath)) ?? options.DataPath,
+        $"{FileName}.{Uri.EscapeDataString(options.Name)}");
 
     private static long Read(string path)
     {
