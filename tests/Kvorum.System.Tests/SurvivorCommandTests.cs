@@ -28,7 +28,7 @@ public sealed class SurvivorCommandTests
         await InspectAsync();
 
         Task InspectAsync() => Task.WhenAll(
-            ExpectAsync(null, survivor.Name, "status"), ExpectAsync(1, "majority", "doctor"),
+            ExpectAsync(null, survivor.Name, "status"), ExpectAsync(1, "1 of 2 voters available", "doctor"),
             ExpectAsync(0, "No quorum: this list", "member", "list", "--timeout", "3s"));
 
         async Task ExpectAsync(int? code, string text, params string[] command)

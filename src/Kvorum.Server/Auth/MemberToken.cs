@@ -22,7 +22,9 @@ internal sealed class MemberToken(Func<AuthState> state, TimeProvider time) : De
     protected override Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request, CancellationToken cancellationToken)
     {
-        if (state() is var current && current.MemberSecret != 0 && !request.Headers.Contains("Authorization"))
+        // A node that has missed the enabling would pass the response on to anybody.
+        if (state() is { IsEnabled: true } current && current.MemberSecret != 0
+            && !request.Headers.Contains("Authorization"))
         {
             request.Headers.Authorization = new("Bearer", Create(current, request.Method.Method, time.GetUtcNow()));
         }
