@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Kvorum.Kv;
 using Kvorum.Raft;
 
@@ -6,6 +7,8 @@ namespace Kvorum.Node.Tests;
 /// <summary>A node that copies keys which were written before authentication was enabled.</summary>
 public sealed class AuthCatchUpTests
 {
+    private const int ValueBytes = 700_000;
+
     [Theory]
     [InlineData("joins", false)]
     [InlineData("joins", true)]
@@ -57,7 +60,7 @@ public sealed class AuthCatchUpTests
     {
         for (var i = 0; i < 4; i++)
         {
-            await TestCluster.PutAsync(leader, $"secret {i}", new string('v', 700_000));
+            await TestCluster.PutAsync(leader, $"secret {i}", new string('v', ValueBytes));
         }
     }
 
@@ -68,7 +71,7 @@ public sealed class AuthCatchUpTests
 
         public TaskCompletionSource<KvorumNode> Node { get; } = new();
 
-        public List<bool> WasKnown { get; } = [];
+        public ConcurrentBag<bool> WasKnown { get; } = [];
 
         public override void Started(RaftNode raft, KvMachine machine, RecoveredState recovered)
         {
@@ -80,18 +83,25 @@ public sealed class AuthCatchUpTests
 
         public override void Stepped(RaftNode raft, Input input, Effects effects)
         {
+            // The applier may take keys and rules in one batch, so look before it gets the keys, too.
+            if (effects.Apply.Any(entry => entry.Payload.Length > ValueBytes))
+            {
+                Look(hasKeys: true);
+            }
         }
 
         public override void Applied(
-            ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash) => Look();
+            ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash) => Look(false);
 
-        public override void Restored(SnapshotDescriptor snapshot, ulong stateHash) => Look();
+        public override void Restored(SnapshotDescriptor snapshot, ulong stateHash) => Look(false);
 
-        private void Look()
+        private void Look(bool hasKeys)
         {
-            if (Node.Task.Result is { Revision: > 1, Auth.IsEnabled: false } node)
+            var node = Node.Task.Result;
+            var isKnown = node.IsAuthKnown;
+            if ((hasKeys || node.Revision > 1) && !node.Auth.IsEnabled)
             {
-                WasKnown.Add(node.IsAuthKnown);
+                WasKnown.Add(isKnown);
             }
         }
     }

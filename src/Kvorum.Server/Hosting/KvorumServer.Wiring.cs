@@ -94,20 +94,8 @@ public sealed partial class KvorumServer
             throw;
         }
 
-        var context = new ServerContext(
-            host.Node, host.Node.Metrics, options, note.Members,
-            node => host.Transport.ClientUrlOf(node), time, () => host.Transport.FramesDropped)
-        {
-            Recording = recording,
-            SharesCaWithPeers = tls.SharesCa,
-            BytesSent = () => host.Transport.BytesSent,
-            PeerTraffic = () => host.Transport.Traffic,
-        };
+        var context = NewContext(options, note, host, tls, recording, time);
         context.Gate.Audit = audit;
-        context.NewMemberClient = () => JoinQuestion.NewClient(new MemberToken(() => context.Gate.Auth, time)
-        {
-            InnerHandler = new MemberCalls(context, tls, node => host.Transport.PeerUrlOf(node)),
-        });
         lab?.Begin(context, new LabNode(lab, host, context, logger));
         var mirror = RedisMirror.Of(context, loggers);
         context.Mirror = mirror?.Board;
@@ -145,6 +133,25 @@ public sealed partial class KvorumServer
             await server.DisposeAsync().ConfigureAwait(false);
             throw;
         }
+    }
+
+    private static ServerContext NewContext(
+        ServerOptions options, MemberNote note, NodeHost host, ServerTls tls, Recording recording, TimeProvider time)
+    {
+        var context = new ServerContext(
+            host.Node, host.Node.Metrics, options, note.Members,
+            node => host.Transport.ClientUrlOf(node), time, () => host.Transport.FramesDropped)
+        {
+            Recording = recording,
+            SharesCaWithPeers = tls.SharesCa,
+            BytesSent = () => host.Transport.BytesSent,
+            PeerTraffic = () => host.Transport.Traffic,
+        };
+        context.NewMemberClient = () => JoinQuestion.NewClient(new MemberToken(() => context.Gate.Auth, time)
+        {
+            InnerHandler = new MemberCalls(context, tls, node => host.Transport.PeerUrlOf(node)),
+        });
+        return context;
     }
 
     /// <summary>Blocks while the directory is recovered. A lab calls it again to restart the node.</summary>

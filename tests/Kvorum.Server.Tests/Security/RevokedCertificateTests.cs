@@ -75,7 +75,8 @@ public sealed class RevokedCertificateTests : IDisposable
         }
 
         Replace(how == "CA removed" ? (trust, Text(_certificates.RootPath)) : (list, Revoking("CN=Other CA", alice)));
-        await Assert.ThrowsAnyAsync<IOException>(() => ended.ReadToEndAsync(Cancel).WaitAsync(TestNode.Patience));
+        await Assert.ThrowsAnyAsync<IOException>(
+            () => ended.ReadToEndAsync(Cancel).WaitAsync(TestNode.Patience, Cancel));
         await Assert.ThrowsAsync<HttpRequestException>(() => http.GetAsync(cluster.Url(1, "/"), Cancel));
         using var value = new StringContent("after");
         using var put = await cluster.Http.PutAsync(cluster.Url(1, "/v1/kv/k"), value, Cancel);
