@@ -14,7 +14,7 @@ public sealed class RestoreTests
     [InlineData(Recovery.Empty)]
     public Task Copies_reload_and_watches_and_locks_end(Recovery how) => Cluster.RunAsync(1, async cluster =>
     {
-        using var client = ClusterFixture.Connect(cluster);
+        using var client = await ConnectAsync(cluster);
         await client.PutAsync("app/colour", "good");
         await using var held = await new DistributedLock(client, "lock", LongTtl).AcquireAsync();
         var backup = await cluster.BackUpAsync();
@@ -50,8 +50,8 @@ public sealed class RestoreTests
     [Fact]
     public Task A_new_cluster_with_the_same_id_and_revision_is_noticed() => Cluster.RunAsync(1, async cluster =>
     {
-        using var client = ClusterFixture.Connect(cluster);
-        using var counting = ClusterFixture.Connect(cluster);
+        using var client = await ConnectAsync(cluster);
+        using var counting = await ConnectAsync(cluster);
         var counter = new DistributedCounter(counting, "numbers/a");
         await counter.AddAsync(1);
         await using var numbers = await DistributedDictionary<int>.OpenAsync(client, "numbers", RefreshPolicy.Frozen);
@@ -70,8 +70,8 @@ public sealed class RestoreTests
     public Task A_released_lock_stays_free_and_tokens_rise_through_every_default_restore() =>
         Cluster.RunAsync(1, async cluster =>
         {
-            using var firstClient = ClusterFixture.Connect(cluster);
-            using var secondClient = ClusterFixture.Connect(cluster);
+            using var firstClient = await ConnectAsync(cluster);
+            using var secondClient = await ConnectAsync(cluster);
             var (first, second) = (Provider(firstClient), Provider(secondClient));
             await using var other = await first.CreateLock("other").AcquireAsync();
             var lost = other.HandleLostToken;
@@ -105,7 +105,7 @@ public sealed class RestoreTests
     [Trait("Campaign", "sample")]
     public Task A_wiped_disk_is_no_restore_and_three_nodes_agree_on_two() => Cluster.RunAsync(3, async cluster =>
     {
-        using var client = ClusterFixture.Connect(cluster);
+        using var client = await ConnectAsync(cluster);
         await client.PutAsync("a", "1");
         var backup = await cluster.BackUpAsync();
         var replaced = client.ClusterReplaced;
@@ -125,4 +125,10 @@ public sealed class RestoreTests
                 cluster.Nodes.All(node => !File.Exists(Path.Combine(node.DataDir, "restored-revision"))));
         }
     });
+
+    private static async Task<KvorumClient> ConnectAsync(Cluster cluster)
+    {
+        await cluster.LeaderAsync();
+        return ClusterFixture.Connect(cluster, Wait.Usual);
+    }
 }
