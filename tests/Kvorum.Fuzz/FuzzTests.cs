@@ -15,6 +15,7 @@ public sealed class FuzzTests
     {
         ["etcd-json"] = () => new EtcdJsonTarget(),
         ["etcd-requests"] = () => new EtcdRequestTarget(),
+        ["etcd-restored-log"] = () => new RestoredLogTarget(),
         ["grpc-frames"] = () => new GrpcFrameTarget(),
         ["log-commands"] = () => new CommandTarget(),
         ["log-entries"] = () => new EntryTarget(),

@@ -9,7 +9,7 @@ internal sealed class OutOfRangeException(string expected, string? nearest) : Fo
     public string? Nearest { get; } = nearest;
 }
 
-/// <summary>Counts, sizes and durations within limits; a <see cref="FormatException"/> names what was expected.</summary>
+/// <summary>Counts, sizes and durations within limits; a <see cref="FormatException"/> says what is valid.</summary>
 internal static class Amount
 {
     private const decimal RetentionMax = 10 * 366 * Quantity.Day;

@@ -87,7 +87,8 @@ internal sealed class VerifyClusterCommand : Command
         return hasPassed ? ExitCode.Done : ExitCode.Failed;
     }
 
-    private static Option<long?> Number(string name, long min, long max, string description, Numbers.Reader? read = null)
+    private static Option<long?> Number(
+        string name, long min, long max, string description, Numbers.Reader? read = null)
     {
         var option = Numbers.Option(name, min, max, read);
         (option.Description, option.HelpName) = (description, "N");

@@ -68,19 +68,19 @@ public sealed class AmountTests
     [Fact]
     public void Any_text_is_read_or_refused_with_a_message()
     {
-        string[] parts = ["1", "0", "99999999999", "1e19", "e", "-", ".", ",", "_", ":", " ", "w", "Pi", "P", "M", "0x"];
+        string[] parts = ["1", "0", "9999999999", "1e19", "e", "-", ".", ",", "_", ":", " ", "w", "Pi", "P", "M", "0x"];
         var random = new Random(1);
         for (var i = 0; i < 2_000; i++)
         {
             var text = i == 0
                 ? string.Concat(Enumerable.Repeat("9e99w", 12))
                 : string.Concat(random.GetItems(parts, random.Next(8)));
-            Assert.All(
-                (Func<object?>[])[() => Amount.Quota(text), () => Amount.Retention(text), () => Amount.Count(text, 0, 9)],
-                read => Assert.True(Record.Exception(read) is null or FormatException, text));
+            Func<object?>[] readers =
+                [() => Amount.Quota(text), () => Amount.Retention(text), () => Amount.Count(text, 0, 9)];
+            Assert.All(readers, read => Assert.True(Record.Exception(read) is null or FormatException, text));
         }
     }
 
-    private static ServeSettings Read(string name, string text) =>
-        ServeSettingsReader.Read(new Dictionary<string, string> { [name] = text }, new Dictionary<string, string>(), []);
+    private static ServeSettings Read(string name, string text) => ServeSettingsReader.Read(
+        new Dictionary<string, string> { [name] = text }, new Dictionary<string, string>(), []);
 }

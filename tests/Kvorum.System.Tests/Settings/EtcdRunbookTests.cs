@@ -77,7 +77,8 @@ public sealed class EtcdRunbookTests : IDisposable
         Assert.Equal((2, "1"), await GetAsync(2, Root));
         await CtlAsync(0, "put", "a", "2", Root);
         Assert.Equal((3, "2"), await GetAsync(1, Root));
-        Assert.Equal(3, JsonNode.Parse(await CtlAsync(1, "member", "list", "-w=json", Root))?["members"]?.AsArray().Count);
+        var listed = JsonNode.Parse(await CtlAsync(1, "member", "list", "-w=json", Root));
+        Assert.Equal(3, listed?["members"]?.AsArray().Count);
         Assert.Contains("user name is empty", (await Assert.ThrowsAnyAsync<Exception>(() => GetAsync(0))).Message);
     }
 
@@ -146,7 +147,8 @@ public sealed class EtcdRunbookTests : IDisposable
         $"--listen-peer-urls={PeerUrl(node)}",
     ];
 
-    private Task<string> CtlAsync(int node, params string[] arguments) => EtcdCtl.RunAsync([ClientUrl(node)], arguments);
+    private Task<string> CtlAsync(int node, params string[] arguments) =>
+        EtcdCtl.RunAsync([ClientUrl(node)], arguments);
 
     private async Task<(long Revision, string Value)> GetAsync(int node, params string[] flags)
     {
