@@ -76,7 +76,7 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
     private static (string Name, string Text) WithScheme((string Name, string Text) endpoint, string? insecure) =>
         insecure is null
             ? endpoint
-            : (endpoint.Name, TypedText.WithScheme(endpoint.Text, usesTls: insecure.ToLowerInvariant() != "true"));
+            : (endpoint.Name, TypedText.WithScheme(endpoint.Text, !(bool.TryParse(insecure, out var on) && on)));
 
     private static bool IsGzip((string Name, string Text) variable) => variable.Text.ToLowerInvariant() switch
     {
