@@ -19,8 +19,9 @@ public sealed partial class KvorumNode
     public Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) =>
         AskApplierAsync(machine => machine.AreLeasedKeysReadable(user), cancel);
 
-    /// <summary>The directory lost data, or has not yet copied the log up to the entry that added this node.</summary>
-    private bool IsIncomplete(RaftNode raft) => !_recovery.Directory.Identity.MayVote
+    /// <summary>The log does not reach the entry that added this node, or readmitted it after a loss of data.</summary>
+    /// <remarks>The identity remembers a loss for good; only the membership records the readmission.</remarks>
+    private bool IsIncomplete(RaftNode raft) => (!_recovery.Directory.Identity.MayVote && !raft.MayVote)
         || (_options.IsJoining && !raft.Membership.Contains(raft.Node) && !raft.Membership.WasRemoved(raft.Node));
 
     /// <summary>This node may lag, and a new cluster raises its version just after its first election.</summary>

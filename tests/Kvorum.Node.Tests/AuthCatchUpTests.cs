@@ -55,6 +55,28 @@ public sealed class AuthCatchUpTests
         Assert.DoesNotContain(true, observer.WasKnown);
     }
 
+    [Fact]
+    public async Task Once_readmitted_a_wiped_node_restarts_and_backs_up_without_a_quorum()
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        await TestCluster.PutAsync(await cluster.LeaderAsync(), "a", "1");
+        await cluster.ConvergedAsync();
+        await cluster.StopAsync(3);
+        Directory.Delete(cluster.PathOf(3), recursive: true);
+        cluster.Start(3);
+        await cluster.ConvergedAsync();
+        await cluster.VotesAsync(3);
+        await cluster.ConvergedAsync();
+        for (var node = 1UL; node <= 3; node++)
+        {
+            await cluster.StopAsync(node);
+        }
+
+        cluster.Start(3);
+        Assert.True(cluster[3].IsAuthKnown);
+        using var capture = await cluster[3].CaptureAsync(TestContext.Current.CancellationToken);
+    }
+
     /// <summary>More than one message carries.</summary>
     private static async Task FillAsync(KvorumNode leader)
     {
