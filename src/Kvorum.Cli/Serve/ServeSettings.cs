@@ -180,7 +180,9 @@ internal sealed record ServeSettings
     public ServeSettings Complete(ICollection<string> errors)
     {
         var advertisedPeers = InitialAdvertisePeerUrls ?? ListenPeerUrls;
-        var cluster = InitialCluster ?? [new ClusterMember(Name, advertisedPeers[0])];
+        var cluster = InitialCluster is null
+            ? [new ClusterMember(Name, advertisedPeers[0])]
+            : UpdateOwnEntry(InitialCluster, advertisedPeers);
 
         var self = cluster.FirstOrDefault(member => member.Name == Name);
         if (self is null)
@@ -291,6 +293,28 @@ internal sealed record ServeSettings
     /// <summary>A URL as people write it: without the slash at the end.</summary>
     public static string UrlText(Uri url) =>
         SocketUrl.IsUnix(url) ? url.OriginalString : url.GetLeftPart(UriPartial.Authority);
+
+    /// <summary>
+    /// etcd ignores the initial cluster of a node that has data, so runbooks keep the old entry when they rename the
+    /// node or change its peer URL. A listen URL alone never moves a node to another host or port.
+    /// </summary>
+    private IReadOnlyList<ClusterMember> UpdateOwnEntry(IReadOnlyList<ClusterMember> cluster, IReadOnlyList<Uri> own)
+    {
+        var named = cluster.FirstOrDefault(member => member.Name == Name);
+        var entry = named ?? cluster.FirstOrDefault(member => AtAddressOf(member) is not null);
+        if (entry is null || (named is not null && own.Contains(named.PeerUrl))
+            || !DataPathCheck.HoldsNode(DataDir ?? DefaultDataDir))
+        {
+            return cluster;
+        }
+
+        return (AtAddressOf(entry) ?? InitialAdvertisePeerUrls?[0]) is { } url
+            ? [.. cluster.Select(member => member == entry ? new ClusterMember(Name, url) : member)]
+            : cluster;
+
+        Uri? AtAddressOf(ClusterMember member) => own.Contains(member.PeerUrl) ? member.PeerUrl : own.FirstOrDefault(
+            url => !SocketUrl.IsUnix(url) && (url.Host, url.Port) == (member.PeerUrl.Host, member.PeerUrl.Port));
+    }
 
     private TlsFiles WithSharedTls(TlsFiles files) => files with
     {

@@ -23,6 +23,32 @@ public sealed class ServeSettingsTests : IDisposable
         Assert.Equal(settings.ListenPeerUrls[0], settings.InitialCluster?[0].PeerUrl);
     }
 
+    [Theory]
+    [InlineData("east", "initial-advertise-peer-urls", "http://a:1", true)]
+    [InlineData("east", "listen-peer-urls", "https://a:1", true)]
+    [InlineData("n1", "initial-advertise-peer-urls", "https://a:1", true)]
+    [InlineData("n1", "initial-advertise-peer-urls", "http://c:2", true)]
+    [InlineData("n1", "listen-peer-urls", "http://0.0.0.0:1", false)]
+    [InlineData("east", "initial-advertise-peer-urls", "http://c:2", false)]
+    public void Only_a_node_with_data_may_keep_its_former_entry_in_the_initial_cluster(
+        string name, string flag, string url, bool starts)
+    {
+        var path = Directory.CreateDirectory(_directory.At("n1")).FullName;
+        var flags = Flags(
+            ("name", name), ("data-dir", path), (flag, url), ("initial-cluster", "n1=http://a:1,n2=http://b:1"));
+        Assert.Throws<UsageException>(() => Read(flags));
+
+        File.WriteAllText(Path.Combine(path, "identity"), "");
+        if (starts)
+        {
+            Assert.Equal([new(name, new(url)), new("n2", new("http://b:1"))], Read(flags).InitialCluster);
+        }
+        else
+        {
+            Assert.Throws<UsageException>(() => Read(flags));
+        }
+    }
+
     [Fact]
     public void Backup_settings_reach_the_server_and_the_interval_needs_a_unit()
     {
