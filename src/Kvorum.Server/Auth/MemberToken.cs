@@ -6,7 +6,7 @@ using Kvorum.Kv;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Authenticates a node at another member's client port. The token derives from a replicated secret, and is valid for
+/// Authenticates a node at another member. The token derives from a replicated secret, and is valid for
 /// one HTTP method and at most two hours.
 /// </summary>
 internal sealed class MemberToken(Func<AuthState> state, TimeProvider time) : DelegatingHandler

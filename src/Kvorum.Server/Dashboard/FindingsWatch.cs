@@ -110,7 +110,7 @@ internal sealed class FindingsWatch(ServerContext context)
             var report = NodeReport.Parse(known.Endpoint, status, context.Time.GetUtcNow(), clock.Elapsed);
             if (report.Problem is null && report.NodeId != known.NodeId)
             {
-                var problem = $"another node responds at its client URL: {report.Name}";
+                var problem = $"another node responds at its URL: {report.Name}";
                 return new NodeLook(known with { Problem = problem }, null, null);
             }
 

@@ -2,6 +2,7 @@ using Kvorum.Node;
 using Kvorum.Server.Dashboard;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -12,13 +13,17 @@ internal sealed class PeerPortRoutes(ServerContext context, OpenPages pages, ILo
     private readonly Lazy<RestApi> _rest = new(() => new RestApi(context, pages, lab: null, loggers));
     private readonly RequestDelegate _metrics = MetricsRoutes.Of(context).Answer;
 
-    public Task HandleAsync(HttpContext http) => (http.Request.Method, http.Request.Path.Value) switch
+    public Task HandleAsync(HttpContext http) => (http.Request.Method, PathOf(http)) switch
     {
         ("GET", "/v1/members") => GetMembersAsync(http),
         ("GET", "/metrics") => _metrics(http),
         ("GET", "/" or "/dashboard/feed" or "/dashboard/recording") => _rest.Value.HandleAsync(http),
         _ => PortFilter.NotServedAsync(http),
     };
+
+    /// <summary>As <see cref="RestApi"/> routes it: the host's path has lost its dot segments.</summary>
+    private static string PathOf(HttpContext http) =>
+        http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget.Split('?')[0];
 
     /// <summary>Needs no member token, because a node that is about to join has none.</summary>
     private async Task GetMembersAsync(HttpContext http)

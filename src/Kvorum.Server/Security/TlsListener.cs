@@ -60,7 +60,10 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
         connection.Features.Set<ITlsConnectionFeature>(new Shown(tls.RemoteCertificate as X509Certificate2));
         connection.Features.Set<ITlsApplicationProtocolFeature>(
             new Negotiated(tls.NegotiatedApplicationProtocol.Protocol));
-        if (credentials.DemandsCertificate && tls.RemoteCertificate is X509Certificate2 verified)
+
+        // A peer's certificate names no user, whatever its common name.
+        if (port == TlsPort.Clients && credentials.DemandsCertificate
+            && tls.RemoteCertificate is X509Certificate2 verified)
         {
             connection.Features.Set(new VerifiedClient(verified));
         }

@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using Kvorum.Node;
 using Kvorum.Server.Tests.Lab;
 using Kvorum.Server.Tests.Security;
+using Microsoft.Extensions.Logging.Abstractions;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
 namespace Kvorum.Server.Tests.Hosting;
@@ -75,15 +76,25 @@ public sealed class SecureJoinTests
     [Fact]
     public async Task The_peer_port_serves_no_keys_and_no_events_without_the_member_token()
     {
-        await using var cluster = await StartAsync();
+        // Neither a peer certificate with a user's name nor dot segments in the path get any further.
+        using var certificates = new TestCertificates();
+        await using var cluster = await StartAsync(certificates: certificates, change: options =>
+            options with { ClientTls = options.ClientTls with { DemandsCertificate = true } });
+        using var peer = new LiveCredentials(
+            certificates.Issue("root"), TlsFlags.Peers, NullLogger.Instance, TimeProvider.System);
         var url = cluster.Nodes.Servers[0].PeerUrls[0];
         using var http = new HttpClient(MemberCalls.NewPeerHandler(
-            (_, cancel) => PeerHttp.ConnectAsync(url, LiveCredentials.None, _ => true, cancel)));
+            (_, cancel) => PeerHttp.ConnectAsync(url, peer, _ => true, cancel)));
         (string Path, int Status)[] expected =
-            [("/v1/members", 200), ("/dashboard/feed", 401), ("/", 401), ("/v1/kv?consistency=local", 404)];
+        [
+            ("/v1/members", 200), ("/dashboard/feed", 401), ("/", 401), ("/v1/kv?consistency=local", 404),
+            ("/v1/kv/../..", 404),
+        ];
+        var asWritten = new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true };
         foreach (var (path, status) in expected)
         {
-            using var response = await http.GetAsync(new Uri(url, path), Cancel);
+            using var response = await http.GetAsync(
+                new Uri($"http://{url.Authority}{path}", asWritten), HttpCompletionOption.ResponseHeadersRead, Cancel);
             Assert.Equal((path, status), (path, (int)response.StatusCode));
         }
     }
