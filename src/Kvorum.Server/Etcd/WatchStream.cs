@@ -340,6 +340,11 @@ internal sealed class WatchStream : IDisposable
             return; // It was cancelled meanwhile.
         }
 
+        if (!_call.IsAuthKnown)
+        {
+            await _call.LearnRulesAsync().ConfigureAwait(false); // The stream is older than the first leader.
+        }
+
         while (TakeEvents(watcher) is > 0 and var neededBytes)
         {
             await FlushAsync(cancel).ConfigureAwait(false);

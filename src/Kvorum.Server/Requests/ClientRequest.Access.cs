@@ -86,11 +86,11 @@ internal partial class ClientRequest
     {
         if (!IsAuthKnown && !(need.Rule is Access.Status && await TryUseLoggedAuthAsync().ConfigureAwait(false)))
         {
-            await CatchUpOrAsync(() => new AuthUnknownException()).ConfigureAwait(false);
-            (_hasCaughtUp, _loggedAuth) = (true, null);
+            await LearnRulesAsync().ConfigureAwait(false);
         }
 
-        if (_principal is null && _credentials.IsBasic && Auth.IsEnabled)
+        var wasEnabled = Auth.IsEnabled;
+        if (_principal is null && _credentials.IsBasic && wasEnabled)
         {
             var (name, password) = _credentials.DecodeBasic();
             _principal = await VerifyPasswordAsync(name, password).ConfigureAwait(false);
@@ -101,7 +101,17 @@ internal partial class ClientRequest
             await CatchUpWithLeaderAsync().ConfigureAwait(false);
         }
 
-        return Check(need);
+        // If authentication was enabled meanwhile, the password has not been verified yet.
+        var refusal = Check(need);
+        return refusal is Refusal.WrongPassword && !wasEnabled ? await CheckAsync(need).ConfigureAwait(false) : refusal;
+    }
+
+    /// <summary>Waits until <see cref="IsAuthKnown"/>.</summary>
+    /// <exception cref="AuthUnknownException">The node did not catch up in time.</exception>
+    public async Task LearnRulesAsync()
+    {
+        await CatchUpOrAsync(() => new AuthUnknownException()).ConfigureAwait(false);
+        (_hasCaughtUp, _loggedAuth) = (true, null);
     }
 
     /// <summary>Decides on the state that this node has. Any thread.</summary>
@@ -163,6 +173,13 @@ internal partial class ClientRequest
 
         _loggedAuth = _gate.IsAuthKnown ? null : _gate.LoggedAuth;
         return _loggedAuth is not null || _gate.IsAuthKnown;
+    }
+
+    /// <summary>The rule that admitted the caller, again: a wiped node admits anybody until it meets a leader.</summary>
+    private ValueTask RecheckRuleAsync()
+    {
+        _loggedAuth = null;
+        return _rule is Access.Open ? default : RequireAsync(new Need(_rule));
     }
 
     private async Task CatchUpOrAsync(Func<KvorumException> failure)

@@ -182,19 +182,26 @@ internal partial class ClientRequest : IDisposable
         ReadPermittedAsync(query, consistency, _gate.Timeout, Cancel).AsTask();
 
     /// <summary>Waits until this node has applied every change acknowledged anywhere (thesis §6.4).</summary>
-    public Task CatchUpAsync(Consistency consistency = Consistency.Linearizable) =>
-        consistency is Consistency.Local ? Task.CompletedTask : Node.ReadAsync(AnyKey, consistency, Remaining, Cancel);
+    /// <exception cref="CallerRefusedException">Those changes do not admit the caller.</exception>
+    public async Task CatchUpAsync(Consistency consistency = Consistency.Linearizable)
+    {
+        if (consistency is not Consistency.Local)
+        {
+            await Node.ReadAsync(AnyKey, consistency, Remaining, Cancel).ConfigureAwait(false);
+            await RecheckRuleAsync().ConfigureAwait(false);
+        }
+    }
 
-    /// <summary>The same for users and roles, which root needs in order to clear a CORRUPT alarm.</summary>
+    /// <summary>Only waits, and also under a CORRUPT alarm, which root must log in to clear.</summary>
     public async Task CatchUpAuthAsync()
     {
         try
         {
-            await CatchUpAsync().ConfigureAwait(false);
+            await Node.ReadAsync(AnyKey, Consistency.Linearizable, Remaining, Cancel).ConfigureAwait(false);
         }
         catch (ClusterCorruptException)
         {
-            await AlarmsAsync().ConfigureAwait(false);
+            await Node.AlarmsAsync(Remaining, Cancel).ConfigureAwait(false);
         }
     }
 
@@ -234,9 +241,19 @@ internal partial class ClientRequest : IDisposable
                 : throw Refuse(Refusal.PermissionDenied);
     }
 
-    public Task<IReadOnlyList<Alarm>> AlarmsAsync() => Node.AlarmsAsync(Remaining, Cancel);
+    public async Task<IReadOnlyList<Alarm>> AlarmsAsync()
+    {
+        var alarms = await Node.AlarmsAsync(Remaining, Cancel).ConfigureAwait(false);
+        await RecheckRuleAsync().ConfigureAwait(false);
+        return alarms;
+    }
 
-    public Task<HashResult> HashAsync(long revision) => Node.HashAsync(new HashQuery(revision), Cancel);
+    public async Task<HashResult> HashAsync(long revision)
+    {
+        var hash = await Node.HashAsync(new HashQuery(revision), Cancel).ConfigureAwait(false);
+        await RecheckRuleAsync().ConfigureAwait(false);
+        return hash;
+    }
 
     public async Task<NodeCapture> CaptureAsync()
     {

@@ -1,4 +1,7 @@
+using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Hosting;
+using Kvorum.Server.Tests.Lab;
+using Microsoft.AspNetCore.Http;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
 namespace Kvorum.Server.Tests.Auth;
@@ -34,6 +37,54 @@ public sealed class UnknownRulesTests
     }
 
     [Fact]
+    public async Task What_a_wiped_node_admitted_before_it_met_a_leader_is_judged_by_the_copied_rules()
+    {
+        await using var cluster = await StartAsync(3, Patient);
+        await Task.WhenAll(cluster.Nodes.Servers.Select(server => server.StopAsync()));
+        Directory.Delete(cluster.Nodes.Options(3).DataPath, recursive: true);
+        await cluster.StartNodeAsync(3);
+
+        (string Line, object? Body)[] reads =
+        [
+            ("GET /v1/members", null), ("GET /v1/upgrade", null), ("GET /v1/kv", null),
+            ("GET /v1/migration", null), ("POST /v3/maintenance/alarm", new { }), ("POST /v3/auth/user/list", new { }),
+            ("POST /v3/cluster/member/list", new { linearizable = true }), ("POST /v3/lease/leases", new { }),
+        ];
+        var anonymous = reads.Select(read => cluster.AskAsync(null, read.Line, read.Body, node: 3)).ToArray();
+        var root = reads.Select(read => cluster.OkAsync(Root, read.Line, read.Body, node: 3)).ToArray();
+        await cluster.Nodes.GetUntilAsync(3, "/livez", 200);
+        await cluster.StartNodeAsync(1);
+        await cluster.StartNodeAsync(2);
+
+        Assert.All(await Task.WhenAll(anonymous), response => Assert.InRange(response.Status, 400, 401));
+        await Task.WhenAll(root);
+    }
+
+    [Fact]
+    public async Task Without_authentication_a_watch_outlasts_the_catching_up_of_its_node()
+    {
+        await using var cluster = new SecuredCluster(new TestCluster(3), Patient);
+        await cluster.StartAllAsync(3);
+        await cluster.Nodes.Servers[2].StopAsync();
+        await cluster.Nodes.GetUntilAsync(1, "/v1/leader", leader => !leader.Contains("n3", StringComparison.Ordinal));
+        await cluster.OkAsync(null, "PUT /v1/kv/watched", 1);
+        for (var i = 0; i < 12; i++)
+        {
+            await cluster.OkAsync(null, "PUT /v1/kv/filler", new string('v', 700_000));
+        }
+
+        // The watch begins before n1, which has kept its commit index, is elected again.
+        await cluster.Nodes.Servers[1].StopAsync();
+        await LabCluster.WaitAsync("no leader", () => cluster.Nodes.Servers[0].Node.Status.Leader is null);
+        await cluster.StartNodeAsync(3);
+        var request = new { create_request = new { key = Base64("watched"), start_revision = 1 } };
+        using var watch = await cluster.SendAsync(null, "POST /v3/watch", request, node: 3);
+        using var lines = new StreamReader(await watch.Content.ReadAsStreamAsync(Cancel));
+        Assert.Contains("\"created\":true", await lines.ReadLineAsync(Cancel), StringComparison.Ordinal);
+        Assert.Contains(Base64("watched"), await lines.ReadLineAsync(Cancel), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_node_that_requires_authentication_is_closed_until_its_owner_enables_it()
     {
         await using var cluster = new SecuredCluster(
@@ -61,4 +112,21 @@ public sealed class UnknownRulesTests
             Assert.Contains("user name is empty", text, StringComparison.Ordinal);
         }
     }
+
+    [Fact]
+    public async Task A_node_that_requires_authentication_accepts_a_password_just_before_it_applies_the_enabling()
+    {
+        await using var cluster = await StartAsync();
+        var lagging = new FakeKvorum { UnappliedAuth = cluster.Nodes.Servers[0].Node.Auth };
+        var gate = new RequestGate(
+            lagging, FakeKvorum.Options with { Auth = new AuthOptions { IsRequired = true } }, TimeProvider.System);
+        var http = new DefaultHttpContext { Request = { Headers = { Authorization = Root } } };
+        using var request = new ClientRequest(gate, http, FrontEnd.Http, MemoryUse.Requests);
+
+        Assert.Equal(Refusal.None, await request.CheckAsync(new Need(Access.Root)));
+        Assert.Equal("root", request.User?.Name);
+    }
+
+    private static ServerOptions Patient(ServerOptions options) =>
+        options with { RequestTimeout = TimeSpan.FromSeconds(30) };
 }

@@ -55,6 +55,11 @@ internal sealed class FakeKvorum : IKvorum
 
     public Exception? ReadFailure { get; set; }
 
+    public AuthState Auth { get; private set; } = AuthState.Empty;
+
+    /// <summary>Becomes <see cref="Auth"/> with the next read, as on a node that lags.</summary>
+    public AuthState? UnappliedAuth { get; init; }
+
     public static ServerContext Context(IKvorum kvorum, NodeMetrics? metrics = null, TimeProvider? time = null) => new(
         kvorum,
         metrics ?? new NodeMetrics(),
@@ -108,6 +113,7 @@ internal sealed class FakeKvorum : IKvorum
     public Task<RangeResult> ReadAsync(
         RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
     {
+        Auth = UnappliedAuth ?? Auth;
         return consistency is Consistency.Linearizable && ReadFailure is { } failure
             ? Task.FromException<RangeResult>(failure)
             : Task.FromResult(new RangeResult(default, 1, 0, [], 0, HasMore: false));
