@@ -60,9 +60,11 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
     {
         using var response = await http.GetAsync(new Uri($"{root}/v1/members"), cancel).ConfigureAwait(false);
         var answer = await response.Content.ReadAsStringAsync(cancel).ConfigureAwait(false);
+        var status = (int)response.StatusCode;
         return response.IsSuccessStatusCode
             ? answer
-            : throw new FormatException(JoinQuestion.DetailOf(answer, (int)response.StatusCode));
+            : throw new FormatException(JoinQuestion.DetailOf(answer, status)
+                + (status is 401 ? " A peer of release 0.2 needs --join-user and --join-password-file." : ""));
     }
 
     private static string EndpointIn(string answer) => JsonNode.Parse(answer)?["members"]?.AsArray()

@@ -175,7 +175,7 @@ internal partial class ClientRequest
         return _loggedAuth is not null || _gate.IsAuthKnown;
     }
 
-    /// <summary>The rule that admitted the caller, again: a wiped node admits anybody until it meets a leader.</summary>
+    /// <summary>Repeats the admission, because a wiped node admits anybody until it meets a leader.</summary>
     private ValueTask RecheckRuleAsync()
     {
         _loggedAuth = null;
