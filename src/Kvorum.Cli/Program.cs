@@ -1,3 +1,3 @@
-Kvorum.Cli.InheritedSignals.StopIgnoringInterrupt();
+Kvorum.Cli.InheritedSignals.Reset();
 Kvorum.Cli.RuntimeSettings.RestartIfIgnored(args);
 return await Kvorum.Cli.CommandLine.RunAsync(args);

@@ -117,16 +117,17 @@ public sealed class EtcdReplacementTests : IDisposable
     }
 
     [Theory]
-    [InlineData("serve --listen-client-urls http://127.0.0.1:$1 --listen-peer-urls http://127.0.0.1:0")]
-    [InlineData("up --nodes 1 --port $1")]
-    public async Task Sigint_stops_a_job_that_inherited_it_as_ignored(string command)
+    [InlineData("ignore", "serve --listen-client-urls http://127.0.0.1:$1 --listen-peer-urls http://127.0.0.1:0")]
+    [InlineData("block", "serve --listen-client-urls http://127.0.0.1:$1 --listen-peer-urls http://127.0.0.1:0")]
+    [InlineData("ignore", "up --nodes 1 --port $1")]
+    public async Task Sigint_stops_a_job_that_inherited_it_as_ignored_or_blocked(string how, string command)
     {
         var port = FreePorts.Block(2);
         using var job = KvorumProcess.Start(
             "sh",
             [
-                "-c", $"trap '' INT; exec \"$0\" {command} --data-dir \"$2\"", KvorumProcess.Binary, $"{port}",
-                _directory.At("data"),
+                "-c", $"exec env --{how}-signal=INT \"$0\" {command} --data-dir \"$2\"", KvorumProcess.Binary,
+                $"{port}", _directory.At("data"),
             ],
             new Dictionary<string, string>());
         using var http = new HttpClient();
