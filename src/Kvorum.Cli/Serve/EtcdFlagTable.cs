@@ -39,7 +39,7 @@ internal static class EtcdFlagTable
             + "log-level log-format"),
         new(Honored, "quota-backend-bytes cors", "The default differs."),
         new(Honored, "max-request-bytes max-txn-ops", "Reduced to 32 MiB, 1/24 of the memory and 65,535 operations."),
-        new(Honored, "listen-client-http-urls", "The client URLs keep serving HTTP, which members need."),
+        new(Honored, "listen-client-http-urls", "The client URLs keep serving HTTP too."),
         new(Honored, "snapshot-count", "The memory engine also waits until the log outgrows the last snapshot."),
         new(Honored, "[experimental-]snapshot-catchup-entries [experimental-]snapshot-catch-up-entries",
             "Sets --trailing-entries.") { Setting = "trailing-entries" },

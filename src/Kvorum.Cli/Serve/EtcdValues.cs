@@ -16,6 +16,9 @@ internal static class EtcdValues
                 "initial-cluster" when isEtcd || TextOf("initial-cluster-state") == "existing" => OneUrlEach(text),
                 _ when !value.IsFromEtcdFile => text,
                 "auto-compaction-retention" when TextOf("auto-compaction-mode") == "revision" => Revisions(text),
+                "unsafe-no-fsync" when text == "true" => "false",
+                "client-cert-auth" when text == "true" && !HasTls("") => "false",
+                "peer-client-cert-auth" when text == "true" && !HasTls("peer-") => "false",
                 _ => WithinLimits(key, text),
             };
             if (adapted == text)
@@ -32,6 +35,10 @@ internal static class EtcdValues
         }
 
         string TextOf(string key) => TypedText.Clean(given.GetValueOrDefault(key)?.Text ?? "");
+
+        // Without TLS there are no certificates to demand, and etcd serves everybody.
+        bool HasTls(string port) => TextOf($"{port}cert-file") != "" || TextOf($"{port}trusted-ca-file") != ""
+            || TextOf($"{port}auto-tls") is not ("" or "false");
     }
 
     /// <summary>

@@ -185,6 +185,10 @@ public sealed class EtcdSettingsTests : IDisposable
     [InlineData("heartbeat-interval: 5\nbackend-batch-limit: -1", "heartbeat-interval: 10", 2)]
     [InlineData("auto-compaction-mode: revision\nauto-compaction-retention: 1h", "name: default", 1)]
     [InlineData("initial-cluster: default=http://a:1,default=http://a:2", "initial-cluster: default=http://a:1", 1)]
+    [InlineData("unsafe-no-fsync: yes", "name: default", 1)]
+    [InlineData("client-transport-security: {client-cert-auth: true, auto-tls: false}", "name: default", 1)]
+    [InlineData("peer-transport-security: {client-cert-auth: true, cert-file: }", "name: default", 1)]
+    [InlineData("cipher-suites: [\n  TLS_AES_128_GCM_SHA256\n]", "cipher-suites: TLS_AES_128_GCM_SHA256", 0)]
     public void In_the_place_of_etcd_its_files_work(string content, string plain, int warnings)
     {
         var path = _directory.At("etcd.conf.yml");
