@@ -12,7 +12,7 @@ internal sealed class FormerFiles(ServerOptions options)
     private static readonly string[] Data =
     [
         MemberNote.FileName, "identity", "loss.txt", "flight.txt", "wal", "wal.mended", "wal.damaged", "snap", "engine",
-        "new-cluster", "force-new-cluster.done", WalDirectory.NoteName,
+        "new-cluster", "force-new-cluster.done", WalDirectory.NoteName, Mirror.MirrorClaim.FileName,
     ];
 
     private readonly FileDisk _disk = new();

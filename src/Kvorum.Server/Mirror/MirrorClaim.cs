@@ -8,7 +8,9 @@ namespace Kvorum.Server.Mirror;
 /// </summary>
 internal sealed class MirrorClaim(string dataPath, MirrorTarget target, ILogger logger)
 {
-    private readonly string _path = Path.Combine(dataPath, "mirror");
+    public const string FileName = "mirror";
+
+    private readonly string _path = Path.Combine(dataPath, FileName);
     private readonly string _line = $"{target}\n";
     private bool _isMade;
 

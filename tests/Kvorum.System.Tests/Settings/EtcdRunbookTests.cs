@@ -49,24 +49,29 @@ public sealed class EtcdRunbookTests : IDisposable
         await RestoreAsync(version, DataOf(2), bump);
         Directory.Delete(Path.Combine(Data, "member"), recursive: true);
         Directory.Move(Path.Combine(DataOf(2), "member"), Path.Combine(Data, "member"));
+        await File.WriteAllTextAsync(Path.Combine(Data, "mirror"), ""); // It would let a mirror keep undone keys.
         await StartAsync(0, flags);
         Assert.Equal((revision, "1"), await GetAsync(0));
-        Assert.True(File.Exists(Path.Combine(Assert.Single(Directory.GetDirectories(Data, "replaced-*")), "identity")));
+        var former = Assert.Single(Directory.GetDirectories(Data, "replaced-*"));
+        Assert.All(["identity", "mirror"], name => Assert.True(File.Exists(Path.Combine(former, name)), name));
     }
 
-    [Fact]
-    public async Task Three_members_take_their_cluster_and_users_from_the_restore()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1_000)]
+    public async Task Three_members_take_their_cluster_and_users_from_the_restore(long bump)
     {
+        string[] raise = bump > 0 ? [$"--bump-revision={bump}", "--mark-compacted"] : [];
         const string Root = "--user=root:secret";
         await SaveAsync(["user", "add", "root:secret"], ["user", "grant-role", "root", "root"], ["auth", "enable"]);
         var members = string.Join(',', Enumerable.Range(0, 3).Select(node => $"n{node}={PeerUrl(node)}"));
         for (var node = 0; node < 3; node++)
         {
             await RestoreAsync(
-                node == 0 ? "3.4" : "3.5", DataOf(node),
+                node == 0 && bump == 0 ? "3.4" : "3.5", DataOf(node),
                 [
                     $"--name=n{node}", $"--initial-cluster={members}", "--initial-cluster-token=restored",
-                    $"--initial-advertise-peer-urls={PeerUrl(node)}", $"--wal-dir={DataOf(node)}.wal",
+                    $"--initial-advertise-peer-urls={PeerUrl(node)}", $"--wal-dir={DataOf(node)}.wal", .. raise,
                 ]);
         }
 
@@ -74,9 +79,9 @@ public sealed class EtcdRunbookTests : IDisposable
             node, $"--wal-dir={DataOf(node)}.wal", $"--initial-cluster-token=stale{node}",
             "--initial-cluster-state=existing")));
 
-        Assert.Equal((2, "1"), await GetAsync(2, Root));
+        Assert.Equal((bump + 2, "1"), await GetAsync(2, Root));
         await CtlAsync(0, "put", "a", "2", Root);
-        Assert.Equal((3, "2"), await GetAsync(1, Root));
+        Assert.Equal((bump + 3, "2"), await GetAsync(1, Root));
         var listed = JsonNode.Parse(await CtlAsync(1, "member", "list", "-w=json", Root));
         Assert.Equal(3, listed?["members"]?.AsArray().Count);
         Assert.Contains("user name is empty", (await Assert.ThrowsAnyAsync<Exception>(() => GetAsync(0))).Message);
@@ -181,12 +186,14 @@ public sealed class EtcdRunbookTests : IDisposable
         return ReadyAsync(node, _nodes[^1]);
     }
 
-    private Task ReadyAsync(int node, KvorumProcess process) => Wait.UntilAsync($"n{node}", Wait.Usual, async () =>
+    private async Task ReadyAsync(int node, KvorumProcess process)
     {
-        Assert.False(process.HasExited, process.Errors);
         using var http = new HttpClient();
-        return await Record.ExceptionAsync(() => http.GetStringAsync(new Uri($"{ClientUrl(node)}/readyz"))) is null;
-    });
+        var url = new Uri($"{ClientUrl(node)}/readyz");
+        var failure = await Record.ExceptionAsync(() => Wait.UntilAsync($"n{node}", Wait.Usual, async () =>
+            process.HasExited || await Record.ExceptionAsync(() => http.GetStringAsync(url)) is null));
+        Assert.True(failure is null && !process.HasExited, $"{failure?.Message}\n{process.Errors}");
+    }
 
     private async Task StopAsync()
     {
