@@ -126,6 +126,55 @@ public sealed class RestoreTests
         }
     });
 
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public Task A_busy_cluster_that_restarts_is_not_taken_for_another() => Cluster.RunAsync(3, async cluster =>
+    {
+        using var client = await ConnectAsync(cluster);
+        await AssertOneHistoryAsync(client, async () =>
+        {
+            cluster.Nodes.ToList().ForEach(node => node.Kill());
+            cluster.Nodes.ToList().ForEach(node => node.Start());
+            await cluster.LeaderAsync();
+        });
+    });
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task A_busy_etcd_is_not_taken_for_another()
+    {
+        using var etcd = await EtcdProcess.StartAsync();
+        using var client = new KvorumClient(etcd.ClientUrl);
+        await AssertOneHistoryAsync(client, () => Task.CompletedTask);
+    }
+
+    /// <summary>Concurrent calls whose responses are reordered, or concern a past or future revision.</summary>
+    private static async Task AssertOneHistoryAsync(KvorumClient client, Func<Task> between)
+    {
+        await using var held = await new DistributedLock(client, "lock", LongTtl).AcquireAsync();
+        var (first, replaced) = (await client.PutAsync("a", "0"), client.ClusterReplaced);
+        var future = client.Watch(KeyRange.Of("a"), new() { FromRevision = first + 150 }).FirstAsync().AsTask();
+
+        await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => CallAsync()));
+        await between();
+        await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => CallAsync()));
+
+        Assert.Equal(first + 150, (await future.WaitAsync(Wait.Usual)).Changes[0].Revision);
+        Assert.Equal((false, false), (replaced.IsCancellationRequested, held.Lost.IsCancellationRequested));
+
+        async Task CallAsync()
+        {
+            for (var round = 0; round < 10; round++)
+            {
+                await client.GetAsync("a", new ReadOptions { Consistency = ReadConsistency.Local });
+                await client.GetAsync("a", new ReadOptions { AtRevision = first });
+                await client.CommitAsync(new Transaction().If(Condition.Missing("a")).Then(Step.Delete("a")));
+                await client.DeleteAsync("missing");
+                await client.PutAsync("a", "1");
+            }
+        }
+    }
+
     private static async Task<KvorumClient> ConnectAsync(Cluster cluster)
     {
         await cluster.LeaderAsync();

@@ -9,6 +9,23 @@ public sealed class SizeTests(ClusterFixture nodes)
 
     private readonly KvorumClient _client = nodes.Client;
 
+    [Theory]
+    [InlineData(1, 32_768)]
+    [InlineData(2, 20_000)]
+    [InlineData(9, 4_000)]
+    public async Task A_response_whose_last_row_takes_it_past_32_KiB_is_read(int rows, int bytes)
+    {
+        var (prefix, value) = ($"past/{rows}/", new string('v', bytes));
+        for (var row = 0; row < rows; row++)
+        {
+            await _client.PutAsync($"{prefix}{row}", value);
+        }
+
+        var found = await _client.ListAsync(KeyRange.Prefix(prefix));
+
+        Assert.Equal(Enumerable.Repeat(value, rows), found.Items.Select(item => item.Text));
+    }
+
     [Fact]
     [Trait("Campaign", "sample")]
     public async Task Keys_and_values_of_every_size_are_read_listed_and_watched_as_they_were_written()

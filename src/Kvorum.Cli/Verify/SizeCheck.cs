@@ -36,7 +36,8 @@ internal sealed class SizeCheck(ProcessCluster cluster, Random random, Cancellat
     {
         Step[] steps = [step];
         await Eventually.GetAsync(
-            $"a {(isRest ? "REST" : "gRPC")} {step.Kind} of {size} bytes on {node.Name}",
+            $"a {(isRest ? "REST" : "gRPC")} {step.Kind} of {size} bytes, with a key of {step.Key.Length}, on "
+                + node.Name,
             () => isRest
                 ? KeyRequests.SendRestAsync(cluster.Http, node.ClientUrl, steps, cancel)
                 : KeyRequests.SendGrpcAsync(cluster.Pinned[node], steps, cancel),

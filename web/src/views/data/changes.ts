@@ -16,8 +16,9 @@ export interface Change {
 
 export type Told =
   | { is: 'changes'; changes: Change[]; revision: number }
-  /** All is told up to here. */
+  /** The watch has begun, on a node at this revision. */
   | { is: 'created'; revision: number }
+  /** All is told up to here. */
   | { is: 'progress'; revision: number }
   /** It cannot go on from where it was asked to: history begins later. */
   | { is: 'compacted'; revision: number }
