@@ -20,6 +20,9 @@ public sealed partial class RocksEngine
     private RowHeader _loadedHeader;
     private bool _hasLoaded;
 
+    /// <summary>Rows may have been dropped since space was last reclaimed, also by an earlier process.</summary>
+    private bool _hasWaste = true;
+
     public void PutRecord(RecordTable table, ReadOnlySpan<byte> id, ReadOnlySpan<byte> content) =>
         _staging.Put(Keys.Plain(_generation, TableOf(table), id), content);
 
@@ -40,11 +43,25 @@ public sealed partial class RocksEngine
 
     public bool DoMaintenance()
     {
-        if (IsLoading || _supersededFrom > _newest.State.Compacted)
+        if (IsLoading)
         {
             return false;
         }
 
+        var hasMore = _supersededFrom <= _newest.State.Compacted && DropCompacted();
+        if (!hasMore && _hasWaste && _reclaimAboveBytes < long.MaxValue && BytesUsed > _reclaimAboveBytes)
+        {
+            Enter(_newest.State); // The published view predates the drops, and would keep their rows.
+            _reclaimer.Request();
+            _hasWaste = false;
+        }
+
+        return hasMore;
+    }
+
+    /// <returns>Whether more rows may be left to drop.</returns>
+    private bool DropCompacted()
+    {
         var dropped = 0;
         using var cursor = _database.OpenCursor(_database.NewestReads);
         var isAtKey = cursor.Seek(Keys.Superseded(_generation, new Revision(_supersededFrom, 0), Obsolete.Row));
@@ -66,6 +83,7 @@ public sealed partial class RocksEngine
             _database.Write(_batch);
         }
 
+        _hasWaste |= dropped > 0;
         return dropped >= DroppedRowsMax;
     }
 

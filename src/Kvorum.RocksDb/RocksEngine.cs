@@ -22,6 +22,8 @@ public sealed partial class RocksEngine : IDeltaEngine
     private readonly long _buffersBytesMax;
     private readonly Database _database;
     private readonly Staging _staging;
+    private readonly SpaceReclaimer _reclaimer;
+    private readonly long _reclaimAboveBytes;
 
     /// <summary>What goes around the staging: loaded rows, and what compaction drops.</summary>
     private readonly Batch _batch = new();
@@ -50,6 +52,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         _buffersBytesMax = options.WriteBuffersMax * options.WriteBufferBytes;
         _database = database;
         _staging = new Staging(database);
+        (_reclaimer, _reclaimAboveBytes) = (new SpaceReclaimer(database), options.ReclaimAboveBytes);
         try
         {
             var stored = database.Get(database.NewestReads, Keys.State);
@@ -285,6 +288,7 @@ public sealed partial class RocksEngine : IDeltaEngine
             return;
         }
 
+        _reclaimer.Dispose();
         _staging.Dispose();
         _batch.Dispose();
         _newest.LetGo();

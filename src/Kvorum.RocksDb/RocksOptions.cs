@@ -34,6 +34,9 @@ public sealed record RocksOptions
     /// <summary>Whether blocks are compressed (LZ4). Default true.</summary>
     public bool IsCompressed { get; init; } = true;
 
+    /// <summary>Above this size, the space of compacted history is freed at once. Default: no such size.</summary>
+    public long ReclaimAboveBytes { get; init; } = long.MaxValue;
+
     private static long MemoryBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
     /// <exception cref="ArgumentOutOfRangeException">An option is out of range; the message names it.</exception>

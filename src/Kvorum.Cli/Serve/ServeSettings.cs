@@ -273,7 +273,12 @@ internal sealed record ServeSettings
         SlowSyncMax = SlowSyncMax,
         Engine = EngineChoice.Of(
             Engine, Path.GetFullPath(Required(DataDir)),
-            new RocksOptions { BlockCacheBytes = EngineCacheBytes, WriteBufferBytes = EngineBufferBytes }),
+            new RocksOptions
+            {
+                BlockCacheBytes = EngineCacheBytes,
+                WriteBufferBytes = EngineBufferBytes,
+                ReclaimAboveBytes = QuotaBackendBytes ?? long.MaxValue,
+            }),
         EngineBytesMax = QuotaBackendBytes,
         HistoryAge = HistoryAge,
         HistoryRevisions = HistoryRevisions,

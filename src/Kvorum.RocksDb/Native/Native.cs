@@ -21,6 +21,13 @@ internal static unsafe partial class Native
     public static partial void rocksdb_flush(nint database, nint options, byte** error);
 
     [LibraryImport(RocksLibrary.Name)]
+    public static partial void rocksdb_compact_range(
+        nint database, nint start, nuint startLength, nint limit, nuint limitLength);
+
+    [LibraryImport(RocksLibrary.Name)]
+    public static partial void rocksdb_disable_manual_compaction(nint database);
+
+    [LibraryImport(RocksLibrary.Name)]
     public static partial nint rocksdb_flushoptions_create();
 
     [LibraryImport(RocksLibrary.Name)]
