@@ -98,8 +98,16 @@ public sealed partial class KvorumClient
 
     /// <summary>Calls the HTTP API of one node, once. The node need not be among the endpoints.</summary>
     internal Task<Attempt<RestResponse>> SendToAsync(
-        Uri node, RestRequest request, TimeSpan limit, CancellationToken cancel) => _caller.Pool.At(node)
-        .SendAsync(request, _options.SafeAmong([node]) is [] ? null : _caller.Login.Basic, limit, cancel);
+        Uri node, RestRequest request, TimeSpan limit, CancellationToken cancel) =>
+        _caller.Pool.At(node).SendAsync(request, PasswordFor(node), limit, cancel);
+
+    /// <summary>Asks one node for the hash of its keys, by gRPC: the JSON gateway has no certificate users.</summary>
+    internal Task<Attempt<V3.HashKVResponse>> HashAtAsync(
+        Uri node, long revision, TimeSpan limit, CancellationToken cancel) => _caller.Pool.At(node).AskAsync(
+        EtcdMethods.HashKv, MessageBody.Frame(new V3.HashKVRequest { Revision = revision }), stamp: null,
+        PasswordFor(node), limit, _ => { }, cancel);
+
+    private string? PasswordFor(Uri node) => _options.SafeAmong([node]) is [] ? null : _caller.Login.Basic;
 
     private static async Task<long> CopyAsync(
         MessageReader<V3.SnapshotResponse> reader, Stream output, Action<SnapshotProgress> onProgress,

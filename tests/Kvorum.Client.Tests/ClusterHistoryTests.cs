@@ -27,6 +27,21 @@ public sealed class ClusterHistoryTests
         Assert.False(_history.Now.Replaced.IsCancellationRequested);
     }
 
+    [Theory]
+    [InlineData("ab@10", false)]
+    [InlineData("ab@9", true)] // The source took writes after the cut-over.
+    [InlineData("ac@10", true)]
+    [InlineData("ab@", true)]
+    public void A_migration_continues_the_history_that_it_has_copied(string migrated, bool ends)
+    {
+        Observe(_history.Now, 0xab, 10);
+        var before = _history.Now;
+
+        _history.Observe(before, 2, 12, new HistoryHints("a=1", migrated), isLinearizable: true);
+
+        Assert.Equal(ends, before.Replaced.IsCancellationRequested);
+    }
+
     [Fact]
     public void Responses_that_overtake_each_other_end_no_history()
     {
@@ -44,5 +59,5 @@ public sealed class ClusterHistoryTests
 
     private void Observe(
         HistoryMark sent, ulong cluster, long revision, string? incarnations = null, bool isLinearizable = true) =>
-        _history.Observe(sent, cluster, revision, incarnations, isLinearizable);
+        _history.Observe(sent, cluster, revision, new HistoryHints(incarnations), isLinearizable);
 }

@@ -89,6 +89,24 @@ public sealed class RealEtcdTests
         Assert.NotEqual(0, snapshot.Length);
     }
 
+    [Fact]
+    public async Task Calls_that_avoid_a_login_keep_the_password_out_of_the_log()
+    {
+        using var etcd = await EtcdProcess.StartAsync("--bcrypt-cost=4");
+        var options = Options(etcd.ClientUrl) with { User = "root", Password = "secret" };
+        using KvorumClient admin = new(options), reader = new(options), saver = new(options);
+        await admin.Auth.AddUserAsync("root", "secret");
+        await admin.Auth.GrantRoleAsync("root", "root");
+        await admin.Auth.EnableAsync();
+
+        Assert.Null(await reader.GetAsync("a", new ReadOptions { Consistency = ReadConsistency.Local }));
+        await saver.SaveSnapshotAsync(Stream.Null);
+
+        etcd.Process.Kill();
+        Assert.Contains("invalid auth token", etcd.Process.Errors);
+        Assert.DoesNotContain(Convert.ToBase64String("root:secret"u8), etcd.Process.Errors);
+    }
+
     private static KvorumClientOptions Options(string endpoints) => new()
     {
         Endpoints = KvorumClientOptions.ParseEndpoints(endpoints),

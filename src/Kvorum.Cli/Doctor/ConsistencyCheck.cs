@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Client;
 using Kvorum.Server.Doctor;
@@ -141,31 +139,16 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
         }
     }
 
-    /// <summary>etcd v3 API, HashKVRequest, by its JSON gateway.</summary>
     private async Task<KeysHash> HashAsync(NodeReport node, long revision, CancellationToken cancel)
     {
-        var body = new JsonObject { ["revision"] = revision.ToString(CultureInfo.InvariantCulture) };
-        var call = new RestRequest(HttpMethod.Post, "/v3/maintenance/hashkv", body);
         var endpoint = node.Endpoint ?? endpoints[0]; // A node that has answered has one.
-        var attempt = await client.SendToAsync(endpoint, call, Left, cancel).ConfigureAwait(false);
-        if (attempt.Answer?.AccessError is { } refusal)
-        {
-            throw refusal;
-        }
-
-        if (attempt.Answer is not { IsSuccess: true } answer)
-        {
-            return new KeysHash(node.Name, "", "", attempt.Problem);
-        }
-
-        using var document = JsonDocument.Parse(answer.Body);
-        var root = document.RootElement;
-        return new KeysHash(
-            node.Name,
-            root.TryGetProperty("hash", out var hash) ? hash.ToString() : "",
-            root.TryGetProperty("compact_revision", out var compacted) ? compacted.ToString() : "",
-            Problem: null);
+        var attempt = await client.HashAtAsync(endpoint, revision, Left, cancel).ConfigureAwait(false);
+        return attempt.Answer is { } answer
+            ? new KeysHash(node.Name, answer.Hash.ToString(CultureInfo.InvariantCulture), answer.CompactRevision, null)
+            : AuthErrors.RefusalOf(attempt.Problem) is { } refusal
+                ? throw refusal
+                : new KeysHash(node.Name, "", 0, attempt.Problem);
     }
 
-    private sealed record KeysHash(string Node, string Hash, string CompactedRevision, string? Problem);
+    private sealed record KeysHash(string Node, string Hash, long CompactedRevision, string? Problem);
 }

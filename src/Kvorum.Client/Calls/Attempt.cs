@@ -10,8 +10,7 @@ namespace Kvorum.Client;
 internal readonly record struct Attempt<TResponse>(
     AttemptOutcome Outcome, TResponse? Answer, GrpcStatusCode Code, string Problem)
 {
-    /// <summary>The response's <see cref="KvorumMetadata.Incarnations"/>.</summary>
-    public string? Incarnations { get; init; }
+    public HistoryHints Hints { get; init; }
 
     public static Attempt<TResponse> Done(TResponse answer) =>
         new(AttemptOutcome.Answered, answer, GrpcStatusCode.Ok, "");

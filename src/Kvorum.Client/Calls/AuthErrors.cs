@@ -10,8 +10,9 @@ internal static class AuthErrors
     private const string NoUser = "etcdserver: user name is empty";
 
     /// <summary>The request had no effect, and may succeed with a new token.</summary>
+    /// <remarks>etcd's maintenance calls begin the message of an invalid token with "auth".</remarks>
     public static bool NeedsLogin(string detail) => Is(detail, NoUser)
-        || Is(detail, "etcdserver: invalid auth token") || Is(detail, "etcdserver: revision of auth store is old");
+        || Is(detail, ": invalid auth token") || Is(detail, "etcdserver: revision of auth store is old");
 
     /// <summary>The exception for a status message or a watch's cancel reason; null for other errors.</summary>
     public static KvorumRefusedException? RefusalOf(string detail, string what = "request") => detail switch

@@ -279,7 +279,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     {
         if (ClusterHistory.HeaderOf(attempt.Answer) is { } header)
         {
-            History.Observe(sent, header.ClusterId, header.Revision, attempt.Incarnations, call.IsLinearizable);
+            History.Observe(sent, header.ClusterId, header.Revision, attempt.Hints, call.IsLinearizable);
         }
 
         if (leader is null || !Pool.PreferLeader(leader))

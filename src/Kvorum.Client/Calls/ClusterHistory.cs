@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using Kvorum.Protocol.Grpc;
 using Microsoft.Extensions.Logging;
 using V3 = Kvorum.Protocol.Etcd;
 
@@ -43,9 +44,8 @@ internal sealed class ClusterHistory(ILogger logger)
     };
 
     /// <param name="sent">As of before the request.</param>
-    /// <param name="incarnations">The response's <see cref="Protocol.Grpc.KvorumMetadata.Incarnations"/>.</param>
     /// <param name="isLinearizable">The revision cannot be that of a node that lags.</param>
-    public void Observe(HistoryMark sent, ulong cluster, long revision, string? incarnations, bool isLinearizable)
+    public void Observe(HistoryMark sent, ulong cluster, long revision, HistoryHints hints, bool isLinearizable)
     {
         string? evidence;
         lock (_lock)
@@ -55,10 +55,10 @@ internal sealed class ClusterHistory(ILogger logger)
                 return; // It may be a late response of the former cluster.
             }
 
-            evidence = _cluster != 0 && cluster != 0 && cluster != _cluster
+            evidence = _cluster != 0 && cluster != 0 && cluster != _cluster && !hints.Continues(_cluster, _revision)
                 ? string.Create(CultureInfo.InvariantCulture, $"its id changed from {_cluster:x16} to {cluster:x16}")
                 : isLinearizable && revision < sent.Revision ? "its revision went back"
-                : AreAllReplaced(_incarnations, incarnations) ? "all its members have other data directories"
+                : AreAllReplaced(_incarnations, hints.Incarnations) ? "all its members have other data directories"
                 : null;
             if (evidence is not null)
             {
@@ -68,7 +68,7 @@ internal sealed class ClusterHistory(ILogger logger)
 
             _cluster = cluster != 0 ? cluster : _cluster;
             _revision = Math.Max(_revision, revision);
-            _incarnations = incarnations ?? _incarnations;
+            _incarnations = hints.Incarnations ?? _incarnations;
         }
 
         if (evidence is not null && revision < sent.Revision)
@@ -97,6 +97,23 @@ internal sealed class ClusterHistory(ILogger logger)
 
         static string IdOf(string member) => member.Split('=')[0];
     }
+}
+
+/// <summary>A response's <see cref="KvorumMetadata.Incarnations"/> and <see cref="KvorumMetadata.Migrated"/>.</summary>
+internal readonly record struct HistoryHints(string? Incarnations, string? Migrated = null)
+{
+    public static HistoryHints Of(HttpResponseMessage response)
+    {
+        return new HistoryHints(Header(KvorumMetadata.Incarnations), Header(KvorumMetadata.Migrated));
+
+        string? Header(string name) =>
+            response.Headers.NonValidated.TryGetValues(name, out var values) ? values.ToString() : null;
+    }
+
+    /// <summary>Whether a migration has copied that cluster's history, at least up to this revision.</summary>
+    public bool Continues(ulong cluster, long revision) => Migrated?.Split('@') is [var source, var last]
+        && source == cluster.ToString("x", CultureInfo.InvariantCulture)
+        && long.TryParse(last, NumberStyles.None, CultureInfo.InvariantCulture, out var copied) && copied >= revision;
 }
 
 /// <param name="Replaced">Fires when the history has ended.</param>

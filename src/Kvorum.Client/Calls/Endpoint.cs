@@ -143,14 +143,8 @@ internal sealed class Endpoint : IDisposable
     public async Task<HttpResponseMessage> OpenAsync(
         string path, HttpContent requests, string? authorization, CancellationToken cancel)
     {
-        if (!_hasResponded)
-        {
-            // The ping interval is fixed per connection, so it must be known before a stream picks one.
-            using var check = Request(EtcdMethods.HealthCheckPath, new byte[GrpcFraming.HeaderBytes]);
-            using var response = await CallAsync(check, authorization: null, cancel).ConfigureAwait(false);
-            await response.Content.CopyToAsync(Stream.Null, cancel).ConfigureAwait(false);
-        }
-
+        // The ping interval is fixed per connection, so it must be known before a stream picks one.
+        await IdentifyAsync(cancel).ConfigureAwait(false);
         var request = Request(path, requests);
         request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
         request.Headers.TryAddWithoutValidation(KvorumMetadata.Hints, "1");
@@ -162,9 +156,6 @@ internal sealed class Endpoint : IDisposable
         _http.Dispose();
         _etcdHttp.Dispose();
     }
-
-    public static string? IncarnationsOf(HttpResponseMessage response) =>
-        response.Headers.NonValidated.TryGetValues(KvorumMetadata.Incarnations, out var list) ? list.ToString() : null;
 
     /// <summary>What an exception of the framework's HTTP client is about.</summary>
     public static string ReasonOf(HttpRequestException e) =>
@@ -194,9 +185,27 @@ internal sealed class Endpoint : IDisposable
             },
         });
 
+    /// <summary>Finds out whether this is etcd, unless a response has shown it.</summary>
+    private async Task IdentifyAsync(CancellationToken cancel)
+    {
+        if (!_hasResponded)
+        {
+            using var check = Request(EtcdMethods.HealthCheckPath, new byte[GrpcFraming.HeaderBytes]);
+            using var response = await CallAsync(check, authorization: null, cancel).ConfigureAwait(false);
+            await response.Content.CopyToAsync(Stream.Null, cancel).ConfigureAwait(false);
+        }
+    }
+
     private async Task<HttpResponseMessage> CallAsync(
         HttpRequestMessage request, string? authorization, CancellationToken cancel)
     {
+        if (authorization?.StartsWith("Basic ", StringComparison.Ordinal) == true)
+        {
+            // etcd logs every token that it rejects. It rejects this one too, and the caller then logs in.
+            await IdentifyAsync(cancel).ConfigureAwait(false);
+            authorization = _isEtcd ? "password-withheld" : authorization;
+        }
+
         // etcd 3.4 verifies a token even while authentication is off.
         authorization = _isEtcd && authorization == Login.Placeholder ? null : authorization;
         var response = await ExchangeAsync(request, authorization, cancel).ConfigureAwait(false);
@@ -263,7 +272,7 @@ internal sealed class Endpoint : IDisposable
         if (code is GrpcStatusCode.Ok)
         {
             return answer is not null
-                ? Attempt<TResponse>.Done(answer) with { Incarnations = IncarnationsOf(response) }
+                ? Attempt<TResponse>.Done(answer) with { Hints = HistoryHints.Of(response) }
                 : Attempt<TResponse>.Failed(hadNoEffect: false, "the response contained no message");
         }
 

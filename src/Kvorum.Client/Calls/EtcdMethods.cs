@@ -51,6 +51,8 @@ internal static class EtcdMethods
     public static readonly GrpcMethod<MemberListResponse> MemberList =
         new(Cluster, "MemberList", MemberListResponse.Parser);
 
+    public static readonly GrpcMethod<HashKVResponse> HashKv = new(Maintenance, "HashKV", HashKVResponse.Parser);
+
     public static readonly GrpcMethod<SnapshotResponse> Snapshot =
         new(Maintenance, "Snapshot", SnapshotResponse.Parser);
 }

@@ -26,8 +26,8 @@ internal sealed class WatchStream : IDisposable
 
     public bool IsOpen => _reader is not null;
 
-    /// <summary>The node's <see cref="KvorumMetadata.Incarnations"/>, once the stream is open.</summary>
-    public string? Incarnations => _response is null ? null : Endpoint.IncarnationsOf(_response);
+    /// <summary>Empty until the stream is open.</summary>
+    public HistoryHints Hints => _response is null ? default : HistoryHints.Of(_response);
 
     /// <summary>Begins the watch; completes when the node has confirmed it.</summary>
     /// <exception cref="TimeoutException">It has not in time.</exception>

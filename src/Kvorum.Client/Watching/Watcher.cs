@@ -125,8 +125,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             {
                 var answer = await stream.ReadAsync().ConfigureAwait(false);
                 var (cluster, revision) = (answer.Header?.ClusterId ?? 0, answer.Header?.Revision ?? 0);
-                var incarnations = answer.Created ? stream.Incarnations : null; // They are as old as the stream.
-                _caller.History.Observe(_opened, cluster, revision, incarnations, isLinearizable: false);
+                var hints = answer.Created ? stream.Hints : default; // They are as old as the stream.
+                _caller.History.Observe(_opened, cluster, revision, hints, isLinearizable: false);
                 if (answer is { Created: true, Canceled: false })
                 {
                     await CheckHistoryAsync(stream, revision, cancel).ConfigureAwait(false);

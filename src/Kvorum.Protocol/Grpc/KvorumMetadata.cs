@@ -15,7 +15,7 @@ public static class KvorumMetadata
     /// <summary>"true" on a Range with a limit: the caller ignores the count, so the rest is not scanned.</summary>
     public const string SkipCount = "kvorum-skip-count";
 
-    /// <summary>Asks for <see cref="Leader"/> and <see cref="Incarnations"/>.</summary>
+    /// <summary>Asks for <see cref="Leader"/>, <see cref="Incarnations"/> and <see cref="Migrated"/>.</summary>
     public const string Hints = "kvorum-hints";
 
     /// <summary>In an answer: the URL of the leader, when another node answers.</summary>
@@ -25,6 +25,9 @@ public static class KvorumMetadata
     /// In a voter's response: "MEMBER=TAG,..." for the members it has met. A tag changes with the data directory.
     /// </summary>
     public const string Incarnations = "kvorum-incarnations";
+
+    /// <summary>After a migration: "SOURCE@REVISION", the source's cluster id and last revision.</summary>
+    public const string Migrated = "kvorum-migrated";
 
     /// <summary>"true" in the response to Snapshot: the file has all keys and leases, but no old revisions.</summary>
     public const string OmitsHistory = "kvorum-omits-history";

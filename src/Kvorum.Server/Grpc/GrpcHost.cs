@@ -147,6 +147,12 @@ internal sealed class GrpcHost
             http.Response.Headers[KvorumMetadata.Incarnations] = incarnations;
         }
 
+        if (_context.Gate.Migration is { Phase: Kv.MigrationPhase.Finished } migration)
+        {
+            http.Response.Headers[KvorumMetadata.Migrated] =
+                FormattableString.Invariant($"{migration.Source:x}@{migration.Revision}");
+        }
+
         if (status.Leader is { } leader && leader != status.Node && _context.ClientUrlOf(leader) is { } url)
         {
             http.Response.Headers[KvorumMetadata.Leader] = url;

@@ -71,6 +71,8 @@ internal sealed class RequestGate
 
     public NodeStatus Status => _node.Status;
 
+    public Migration? Migration => _node.Migration;
+
     public long Revision => RunningNode.Revision;
 
     public IKvorum RunningNode => _closedBecause is { } reason ? throw new NodeStoppedException(reason) : _node;
