@@ -1,5 +1,6 @@
-// Every check of a change: dotnet run eng/check.cs -- [--long] [STEP...]
+// Every check of a change: dotnet run eng/check.cs -- [--long] [--no-skips] [STEP...]
 // Without --long each long campaign contributes a sample. Named steps run alone, on what is built.
+// With --no-skips, a skipped step fails, as does a skipped test that no other step has passed.
 // The steps after 'release' test its native program; without it, KVORUM_PROGRAM or else the Debug build.
 #:property PublishAot=false
 #:property GenerateDocumentationFile=true
@@ -21,7 +22,11 @@ const string HasNode =
 const string HasToolchain = "(type gcc || type clang) && type git objdump dpkg-deb";
 const string HasContainers = "((EUID == 0)) && type podman runc nft";
 
+// The only reason for which --no-skips lets a test go unrun: no installation can bring back a clone's history.
+const string ExpectedSkip = "This clone lacks commit";
+
 var isLong = args.Contains("--long");
+var maySkip = !args.Contains("--no-skips");
 string[] onRocksDb = isLong
     ? ["Kill", "Snapshot", "LostDisk", "Member", "FailedSync", "Pause", "Up", "LabCommand"]
     : ["Snapshot", "LostDisk", "FailedSync"];
@@ -101,15 +106,16 @@ Step[] steps =
         {Build} src/Kvorum.Cli -c Release -p:Mutants=true &&
         finds 58 partition 'history: stale read' && finds 74 kill watch: && finds 75 none lease:
         """,
-        (isLong ? "true" : "false", "--long")),
+        IsLong: true),
     new("recordings", "cd web && KVORUM_RECORDINGS=\"$RESULTS/tours\" npm run recordings", (HasNode, "Node.js")),
 ];
 
-var asked = args.Where(argument => argument != "--long").ToArray();
+var asked = args.Where(argument => argument is not ("--long" or "--no-skips")).ToArray();
 if (!File.Exists("Kvorum.slnx") || asked.Except(steps.Select(step => step.Name)).Any())
 {
     var names = string.Join(' ', steps.Select(step => $"[{step.Name}]"));
-    Console.Error.WriteLine($"Usage, in the repository's root: dotnet run eng/check.cs -- [--long] {names}");
+    Console.Error.WriteLine(
+        $"Usage, in the repository's root: dotnet run eng/check.cs -- [--long] [--no-skips] {names}");
     return 2;
 }
 
@@ -117,13 +123,18 @@ var results = Directory.CreateTempSubdirectory("kvorum-check-");
 var total = Stopwatch.StartNew();
 var failedSteps = new ConcurrentBag<string>();
 var background = new List<(Step Step, Task Done)>();
-foreach (var step in steps.Where(step => asked.Length == 0 || asked.Contains(step.Name)))
+foreach (var step in steps.Where(step => asked.Length == 0 ? isLong || !step.IsLong : asked.Contains(step.Name)))
 {
     await Task.WhenAll(background.Where(other => Place(other.Step.Before) <= Place(step.Name))
         .Select(other => other.Done));
     if (step.Needs is var (probe, what) && !Run($"({probe}) &> /dev/null"))
     {
-        Console.WriteLine($"== {step.Name}: skipped, it needs {what}");
+        Console.WriteLine($"== {step.Name}: {(maySkip ? "skipped" : "FAILED")}, it needs {what}");
+        if (!maySkip)
+        {
+            failedSteps.Add(step.Name);
+        }
+
         continue;
     }
 
@@ -141,8 +152,11 @@ await Task.WhenAll(background.Select(other => other.Done));
 var tests = results.GetFiles().Where(file => file.Extension is ".trx" or ".xml").SelectMany(Read).ToList();
 results.Delete(recursive: true);
 List("slowest tests", tests.OrderByDescending(test => test.Seconds).Take(20));
-List("skipped tests", tests.Where(test => test.Outcome == "NotExecuted"));
+var passedNames = tests.Where(test => test.Outcome == "Passed").Select(test => test.Name).ToHashSet();
+var skipped = tests.FindAll(test => test.Outcome == "NotExecuted" && !passedNames.Contains(test.Name));
+List("tests that no step has run", skipped);
 var failed = tests.FindAll(test => test.Outcome is not ("Passed" or "NotExecuted"));
+failed.AddRange(skipped.Where(test => !maySkip && test.Message?.Contains(ExpectedSkip) != true));
 List("failed tests", failed);
 var passed = tests.Count(test => test.Outcome == "Passed");
 Console.WriteLine($"Took {total.Elapsed.TotalSeconds:F0} s. Failed steps: [{string.Join(", ", failedSteps)}]");
@@ -175,6 +189,7 @@ bool Run(string script)
           export KVORUM_TEST_CLONE=$RESULTS/clone KVORUM_TEST_RELEASE=$RESULTS/release
         fi
         export KVORUM_ETCD_SEED=$((SEED % 1000000000)) KVORUM_FUZZ_SEED=$SEED
+        export KVORUM_PROCEDURE_SEED=$KVORUM_ETCD_SEED
         export {(isLong ? "KVORUM_LONG=1 KVORUM_KILLS=220 KVORUM_FUZZ_INPUTS=125000" : "KVORUM_ETCD_REQUESTS=3000")}
         """;
     var start = new ProcessStartInfo("bash", ["-c", $"{prelude}\n{script}"]);
@@ -217,7 +232,8 @@ static void List(string title, IEnumerable<Result> tests)
 
 /// <param name="Needs">A command that succeeds where the step can run, and what it looks for.</param>
 /// <param name="Before">The step runs in the background, at low priority, and this later step waits for it.</param>
+/// <param name="IsLong">The step runs only with --long, or by name.</param>
 internal sealed record Step(
-    string Name, string Script, (string Probe, string What)? Needs = null, string? Before = null);
+    string Name, string Script, (string Probe, string What)? Needs = null, string? Before = null, bool IsLong = false);
 
 internal sealed record Result(string? Name, string? Outcome, double Seconds, string? Message);

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Installs the programs that tests use, and extends PATH. Usage: source eng/tools.sh FOLDER [--long]
+# Installs the programs that tests use, and extends PATH. Usage, under `set -e`: source eng/tools.sh FOLDER [--long]
 tools=$1
 
 # Whether all these programs are there.
@@ -14,81 +14,82 @@ has_node() {
     2> /dev/null
 }
 
-# strace injects disk faults into real processes, curl is the client a user has, zsh and fish complete commands, etcdctl
-# and python3-etcd3 are those of etcd's users, podman and nftables run clusters and part
-# them. Tests that need a tool skip with a reason where it is missing, so a machine without apt still gets its result.
-install_tools() {
-  local missing=() tool
-  for tool in strace curl zsh fish chromium; do
-    command -v "$tool" > /dev/null || missing+=("$tool")
+# Runs a command that uses the network, up to three times. Without the tool, the whole run fails.
+fetch() {
+  local what=$1
+  shift
+  for _ in 1 2 3; do
+    if "$@" < /dev/null > "$tools/fetch.log" 2>&1; then return 0; fi
   done
-  has git || missing+=(git)
-  { has gcc objdump && [[ -f /usr/include/stdlib.h ]]; } || missing+=(gcc libc6-dev binutils) # For the native program.
-  command -v etcdctl > /dev/null || missing+=(etcd-client)
-  command -v redis-cli > /dev/null || missing+=(redis-tools) # The libraries of redis-server come with it, too.
-  command -v ip > /dev/null || missing+=(iproute2)
-  if ((EUID != 0)); then
-    : # Only root may run containers.
-  elif ! has nft podman runc podman-compose || [[ ! -x /usr/lib/podman/netavark ]]; then
-    missing+=(nftables podman runc podman-compose netavark aardvark-dns iptables)
-  fi
-  /usr/bin/python3 -c 'import etcd3' 2> /dev/null || missing+=(python3-etcd3)
-  has_node || has micromamba || missing+=(nodejs npm)
-  if ((${#missing[@]} == 0)); then return 0; fi
+  tail -n 20 "$tools/fetch.log"
+  printf 'Could not install %s.\n0 passed, 1 failed\n' "$what"
+  return 1
+}
+
+apt_install() {
   local as_root=()
   if ((EUID != 0)); then as_root=(sudo -n); fi
   as_root+=(timeout -k 10 600 env DEBIAN_FRONTEND=noninteractive)
-  if ! { "${as_root[@]}" apt-get update -q \
-    && "${as_root[@]}" apt-get install -q -y --no-install-recommends "${missing[@]}"; } \
-    < /dev/null > "$tools/apt.log" 2>&1; then
-    tail -n 5 "$tools/apt.log" || true
-    echo "Could not install ${missing[*]}: the tests that need them will be skipped."
-  fi
+  # An unrelated source may be unreachable; the installation fails if it needs that source.
+  "${as_root[@]}" apt-get update -q || true
+  "${as_root[@]}" apt-get install -q -y --no-install-recommends "$@"
 }
 
-# etcd itself answers beside Kvorum in one of the tests, and Redis servers keep mirrors. Their packages would start
-# services that take ports 2379 and 6379 and stay, so their programs alone are unpacked, for this run.
-unpack() {
-  local package=$1 program=$2
-  shift 2
-  if command -v "$program" > /dev/null; then return 0; fi
-  local folder="$tools/$package"
-  mkdir -p "$folder"
-  if ! (cd "$folder" && apt-get download -q "$package" "$@" && for file in *.deb; do dpkg-deb -x "$file" .; done) \
-    < /dev/null > "$tools/$package.log" 2>&1; then
-    tail -n 5 "$tools/$package.log" || true
-    echo "Could not unpack $package: the tests that need it will be skipped."
-  fi
-  export PATH="$PATH:$folder/usr/bin"
+# strace injects disk faults into real processes, zsh and fish complete commands, etcdctl and python3-etcd3 are etcd's
+# clients, gcc links the native program, and podman and nftables run and partition clusters.
+install_packages() {
+  # Release 0.1 loads the system's RocksDB. The libraries of redis-server come with redis-tools.
+  local packages=(debian-archive-keyring libc6-dev '?name(^librocksdb[0-9])' netavark aardvark-dns python3-etcd3) pair
+  for pair in strace curl zsh fish chromium git gcc openssl podman runc podman-compose iptables objdump:binutils \
+    etcdctl:etcd-client redis-cli:redis-tools ip:iproute2 nft:nftables systemd-analyze:systemd \
+    kubectl:kubernetes-client; do
+    has "${pair%:*}" || packages+=("${pair#*:}")
+  done
+  has_node || has micromamba || packages+=(nodejs npm)
+  fetch "${packages[*]}" apt_install "${packages[@]}"
 }
 
-# Debian's Node.js may be too old for the dashboard's tools; conda-forge has newer ones.
-fetch_node() {
-  if has_node || ! has micromamba; then return 0; fi
-  local folder="$tools/node"
-  if timeout -k 10 300 micromamba create -y -p "$folder" -c conda-forge nodejs=22 < /dev/null > "$tools/node.log" 2>&1; then
-    export PATH="$folder/bin:$PATH"
-  else
-    tail -n 5 "$tools/node.log" || true
-  fi
+# Unpacks packages into a folder. Installing these would start services that keep ports 2379 and 6379.
+unpack() (
+  mkdir -p "$tools/$1" && cd "$tools/$1" && shift && timeout -k 10 300 apt-get download -q "$@" || exit
+  for file in *.deb; do dpkg-deb -x "$file" . || exit; done
+)
+
+# unpack_program PROGRAM PACKAGE...
+unpack_program() {
+  if has "$1"; then return 0; fi
+  fetch "$1" unpack "$@"
+  export PATH="$PATH:$tools/$1/usr/bin"
 }
 
-# Only a long campaign runs Kubernetes' API server, which Debian does not package.
-fetch_kubernetes() {
-  if has kube-apiserver kubectl || ! has micromamba; then return 0; fi
-  local folder="$tools/kubernetes"
-  if timeout -k 10 600 micromamba create -y -p "$folder" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 \
-    < /dev/null > "$tools/kubernetes.log" 2>&1; then
-    export PATH="$PATH:$folder/bin"
-  else
-    tail -n 5 "$tools/kubernetes.log" || true
-  fi
+# Debian 13 has etcd 3.5. A private apt configuration reads that suite from the system's mirror.
+unpack_etcd35() {
+  local apt="$tools/apt" mirror
+  # shellcheck disable=SC2016 # apt expands it.
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
+  mkdir -p "$apt/lists/partial" && touch "$apt/status"
+  echo "deb $mirror trixie main" > "$apt/sources.list"
+  cat > "$apt/apt.conf" << END
+Dir::Etc::sourcelist "$apt/sources.list"; Dir::Etc::sourceparts "-"; Dir::Cache "$apt";
+Dir::State::lists "$apt/lists"; Dir::State::status "$apt/status";
+END
+  timeout -k 10 300 apt-get -c "$apt/apt.conf" update -q && unpack etcd35 -c "$apt/apt.conf" etcd-server etcd-client
 }
 
-install_tools
-fetch_node
-if [[ " $* " == *" --long "* ]]; then fetch_kubernetes; fi
+# from_conda FOLDER PACKAGE...
+from_conda() {
+  fetch "${*:2}" timeout -k 10 600 micromamba create -y -p "$tools/$1" -c conda-forge "${@:2}"
+  export PATH="$tools/$1/bin:$PATH"
+}
+
+install_packages
+has_node || from_conda node nodejs=22 # Debian's may be too old for the dashboard's tools.
+if [[ " $* " == *" --long "* ]] && ! has kube-apiserver; then
+  from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34
+fi
 # Before Debian 13, promtool is part of the package prometheus.
-unpack "$(apt-cache show promtool > /dev/null 2>&1 && echo promtool || echo prometheus)" promtool
-unpack etcd-server etcd
-unpack redis-server redis-server redis-tools
+unpack_program promtool "$(apt-cache show promtool > /dev/null 2>&1 && echo promtool || echo prometheus)"
+unpack_program etcd etcd-server
+unpack_program redis-server redis-server redis-tools
+fetch "etcd 3.5" unpack_etcd35
+export KVORUM_TEST_ETCD35="$tools/etcd35/usr/bin"

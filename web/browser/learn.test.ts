@@ -100,9 +100,9 @@ test.each([
   expect(await page.getByRole('alert').textContent()).toContain(message);
 });
 
-test.runIf(process.env.KVORUM_LONG).each([
+test.each(process.env.KVORUM_LONG ? [
   ['desktop', 'light'], ['desktop', 'dark'], ['phone', 'light'], ['phone', 'dark'],
-] as const)('every recorded step can be played on a %s, %s', async (device, colorScheme) => {
+] as const : [])('every recorded step can be played on a %s, %s', async (device, colorScheme) => {
   const { page, errors } = await openPage(browser, url(''), { colorScheme, ...(device === 'phone' && { ...phone, isPhone: true }) });
   for (const { id, tour } of takes) {
     const outcomes: boolean[] = [];

@@ -189,7 +189,7 @@ test.each(isLong ? tours : tours.slice(0, 1))('each step of $id says what the no
 /** A step, from 0, before which the tour has an active fault. The membership tour injects none. */
 const faulty: Record<string, number> = { election: 3, replication: 2, 'leader-crash': 3, 'minority-partition': 3, 'split-vote': 2, snapshot: 2 };
 
-test.runIf(isLong).each(tours)('$id can be finished after a reload and a heal in the middle', async (tour) => {
+test.each(isLong ? tours : [])('$id can be finished after a reload and a heal in the middle', async (tour) => {
   const middle = faulty[tour.id] ?? tour.steps.length - 1;
   const { page } = await openPage(browser, url(`/#/lab/tour/${tour.id}/${middle + 1}`));
   const arrive = () => page.getByRole('heading', { name: tour.steps[middle]?.title }).waitFor({ timeout: 2 * patience }).catch(withTourText(page));
@@ -210,7 +210,7 @@ test.runIf(isLong).each(tours)('$id can be finished after a reload and a heal in
   await until('the original members', async () => await members() === 5);
 });
 
-test.runIf(isLong).each(['a reload', 'leaving'])('%s while a node is still joining does not leave it behind', async (exit) => {
+test.each(isLong ? ['a reload', 'leaving'] : [])('%s while a node is still joining does not leave it behind', async (exit) => {
   const { page } = await openPage(browser, url('/#/lab/tour/membership/1'));
   await button(page, 'Start a node that joins').click();
   await page.waitForFunction(() => sessionStorage.length > 0);
