@@ -1,0 +1,90 @@
+using System.Net.Security;
+using System.Net.Sockets;
+using Kvorum.SystemTests.Released;
+using Kvorum.SystemTests.Running;
+
+namespace Kvorum.SystemTests.Procedures;
+
+/// <summary>Planned work on a healthy cluster: restarts, upgrades, engines and certificates.</summary>
+internal static class Maintenance
+{
+    public static async Task RestartAllAsync(Deployment deployment)
+    {
+        var members = await deployment.StartAsync();
+        Array.ForEach(members, member => member.Process.Kill());
+        Array.ForEach(members, member => member.Start());
+    }
+
+    public static async Task UpgradeAsync(Deployment deployment, string commit)
+    {
+        var released = await ReleasedBuild.ProgramAsync(commit);
+        await deployment.StartAsync(member => member.Program = released);
+        await ReplaceProgramAsync(deployment, KvorumProcess.Binary);
+        await deployment.KvorumAsync("upgrade", "finalize");
+        var status = await deployment.JsonAsync("upgrade", "status");
+        Assert.Equal(Kv.ClusterVersion.Latest, (int?)status["cluster_version"]);
+    }
+
+    public static async Task RollBackAsync(Deployment deployment, string commit)
+    {
+        var released = await ReleasedBuild.ProgramAsync(commit);
+        await deployment.StartAsync(member => member.Program = released);
+        await ReplaceProgramAsync(deployment, KvorumProcess.Binary);
+        await ReplaceProgramAsync(deployment, released);
+    }
+
+    /// <summary>Leaves a cluster of mixed engines.</summary>
+    public static async Task ConvertAsync(Deployment deployment)
+    {
+        var member = (await deployment.StartAsync())[0];
+        await member.StopAsync();
+        member.Engine = member.Engine == "memory" ? "rocksdb" : "memory";
+        await Deployment.RunAsync(
+            KvorumProcess.Binary, ["engine", "convert", $"--data-dir={member.DataDir}", $"--to={member.Engine}"]);
+        member.Start();
+    }
+
+    /// <summary>Trusts a new CA, installs its certificates and drops the old CA. Restarts force handshakes.</summary>
+    public static async Task RotateAsync(Deployment deployment)
+    {
+        var members = await deployment.StartAsync();
+        foreach (var (step, member) in deployment.Credentials.Rotation().Zip(members))
+        {
+            step();
+            await deployment.RestartAsync(member);
+        }
+
+        // The first node has run since before the new certificates.
+        using var socket = new TcpClient("127.0.0.1", members[0].Port);
+        await using var stream = new SslStream(socket.GetStream());
+        var options = deployment.Credentials.AnonymousTls();
+        options.TargetHost = "localhost";
+        await stream.AuthenticateAsClientAsync(options);
+        Assert.Equal("CN=Next servers", stream.RemoteCertificate?.Issuer);
+    }
+
+    /// <summary>etcd's runbook: update the member's URL, restart it with certificates, check the health.</summary>
+    public static async Task SecurePeersAsync(Deployment deployment)
+    {
+        foreach (var member in await deployment.StartAsync(member => member.HasPeerTls = false))
+        {
+            member.HasPeerTls = true;
+            var id = await deployment.IdOfAsync(member);
+            await deployment.EtcdctlAsync("member", "update", id, $"--peer-urls={member.PeerUrl}");
+            await deployment.RestartAsync(member);
+        }
+    }
+
+    /// <summary>The followers first, then the former leader.</summary>
+    private static async Task ReplaceProgramAsync(Deployment deployment, string program)
+    {
+        var leader = await deployment.LeaderAsync();
+        foreach (var follower in deployment.Running.Where(member => member != leader))
+        {
+            await deployment.RestartAsync(follower, member => member.Program = program);
+        }
+
+        await deployment.KvorumAsync("leader", "move");
+        await deployment.RestartAsync(leader, member => member.Program = program);
+    }
+}

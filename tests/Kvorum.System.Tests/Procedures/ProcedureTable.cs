@@ -1,0 +1,50 @@
+using Kvorum.SystemTests.Released;
+
+namespace Kvorum.SystemTests.Procedures;
+
+/// <param name="Run">Starts a cluster, follows the manual, and leaves running exactly the intended members.</param>
+/// <param name="Needs">The setups in which the procedure exists; null for all.</param>
+internal sealed record Procedure(string Name, Func<Deployment, Task> Run, Func<Setup, bool>? Needs = null)
+{
+    public bool AppliesTo(Setup setup) => Needs?.Invoke(setup) ?? true;
+}
+
+/// <summary>Every procedure of the manual. A new one is a row here.</summary>
+internal static class ProcedureTable
+{
+    public static Procedure[] Rows { get; } =
+    [
+        new("bootstrap and restart", Maintenance.RestartAllAsync),
+        new("join", Membership.JoinAsync),
+        new("member add", Membership.AddAsync),
+        new("member add as a learner, move and promote", Membership.MoveLearnerAsync),
+        new("etcdctl member remove and add", Membership.ReplaceWithEtcdctlAsync),
+        new("member replace of a dead node", Membership.ReplaceDeadAsync),
+        new("member replace by a learner", Membership.ReplaceByLearnerAsync),
+        new("member remove of the leader", Membership.RemoveLeaderAsync),
+        new("move a member", Membership.MoveAsync),
+        new("move a member with etcdctl", Membership.MoveWithEtcdctlAsync),
+        new("move all members", Membership.MoveAllAsync),
+        new("rename a member", Membership.RenameAsync),
+        new("wiped disk", Recovery.WipeAsync),
+        new("backup and restore", Recovery.RestoreAsync),
+        new("scheduled backup and restore", Recovery.RestoreScheduledAsync),
+        new("loss of quorum", Recovery.RestoreFromSurvivorAsync),
+        new("forced new cluster", Recovery.ForceAsync),
+        new("lost root password", Recovery.ResetRootAsync, setup => setup.HasPasswords),
+        new("quota exceeded", Recovery.FreeSpaceAsync, setup => setup.ValueBytesMax < 1024),
+        new("upgrade from 0.1", one => Maintenance.UpgradeAsync(one, ReleasedBuild.First), setup => !setup.HasUsers),
+        new("upgrade from 0.2", one => Maintenance.UpgradeAsync(one, ReleasedBuild.Second), CanReadOn02),
+        new("rollback to 0.1", one => Maintenance.RollBackAsync(one, ReleasedBuild.First), setup => !setup.HasUsers),
+        new("rollback to 0.2", one => Maintenance.RollBackAsync(one, ReleasedBuild.Second), CanReadOn02),
+        new("engine conversion", Maintenance.ConvertAsync),
+        new("certificate rotation", Maintenance.RotateAsync, setup => setup.Tls != TlsKind.None),
+        new("peers to TLS", Maintenance.SecurePeersAsync, setup => setup.Tls != TlsKind.None),
+        new("import from etcd", FromEtcd.ImportAsync),
+        new("etcdutl snapshot restore", FromEtcd.RestoreWithEtcdutlAsync),
+        new("migrate from etcd", FromEtcd.MigrateAsync),
+    ];
+
+    /// <summary>Release 0.2 fails some gRPC responses above 32 KiB.</summary>
+    private static bool CanReadOn02(Setup setup) => setup.ValueBytesMax < 1024;
+}

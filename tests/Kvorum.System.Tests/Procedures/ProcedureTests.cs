@@ -1,0 +1,81 @@
+using System.Globalization;
+using Kvorum.SystemTests.Running;
+
+namespace Kvorum.SystemTests.Procedures;
+
+/// <summary>
+/// Runs the <see cref="ProcedureTable"/> under a live application: each procedure once, or all pairs with KVORUM_LONG.
+/// KVORUM_PROCEDURE_SEED varies the choice. KVORUM_PROCEDURE instead runs every combination whose name contains it.
+/// </summary>
+public sealed class ProcedureTests
+{
+    [Fact]
+    public void The_sample_has_every_procedure_and_every_value_of_each_dimension() => Assert.All(
+        Enumerable.Range(0, 5).Select(Combinations.Sample),
+        sample => Assert.Equal(Values(Combinations.All), Values(sample)));
+
+    [Fact]
+    public void The_long_run_has_every_possible_pair() => Assert.Equal(
+        Combinations.All.SelectMany(one => one.Pairs).ToHashSet(),
+        Combinations.AllPairs(seed: 1).SelectMany(one => one.Pairs).ToHashSet());
+
+    private static HashSet<(int, int)> Values(IEnumerable<Combination> combinations) =>
+        [.. combinations.SelectMany(one => one.Choices.Index())];
+
+    private static TheoryData<string> Chosen(int half)
+    {
+        var seed = int.Parse(
+            Environment.GetEnvironmentVariable("KVORUM_PROCEDURE_SEED") ?? "0", CultureInfo.InvariantCulture);
+        var chosen = Environment.GetEnvironmentVariable("KVORUM_PROCEDURE") is { } part
+            ? Combinations.All.Where(one => $"{one}".Contains(part, StringComparison.Ordinal))
+            : Environment.GetEnvironmentVariable("KVORUM_LONG") is null
+                ? Combinations.Sample(seed)
+                : Combinations.AllPairs(seed);
+        return [.. chosen.Where((_, i) => i % 2 == half)
+            .Select(one => new TheoryDataRow<string>($"{one}") { TestDisplayName = $"Procedure {one}" })];
+    }
+
+    private static async Task RunAsync(string name)
+    {
+        var combination = Combinations.All.Single(one => $"{one}" == name);
+        await using var deployment = new Deployment(combination.Setup);
+        try
+        {
+            await combination.Procedure.Run(deployment);
+            await deployment.SettledAsync();
+            await deployment.Workload.CheckAsync();
+            await deployment.KvorumAsync("check", "consistency");
+            using var root = deployment.Credentials.Connect(Credentials.Root, deployment.Endpoints.Split(','));
+            Assert.Null(await root.GetAsync(AnonymousProbe.Intruder));
+            await deployment.Probe.CheckAsync(deployment.Running[0].ClientUrl);
+            var (password, logs) = (deployment.Credentials.RootPassword, deployment.Logs(lines: int.MaxValue));
+            Assert.DoesNotContain(password, logs);
+            Assert.DoesNotContain(Client.Login.BasicOf(Credentials.Root, password), logs);
+        }
+        catch (Exception e) when (e is not Xunit.Sdk.SkipException)
+        {
+            throw new ClusterStoryException(e, deployment.Logs(lines: 25));
+        }
+    }
+
+    /// <summary>Classes run in parallel, and a procedure mostly waits.</summary>
+    [Trait("Campaign", "sample")]
+    public sealed class FirstHalf
+    {
+        public static TheoryData<string> Names { get; } = Chosen(half: 0);
+
+        [Theory(SkipTestWithoutData = true)]
+        [MemberData(nameof(Names))]
+        public Task Nothing_is_lost_or_exposed(string combination) => RunAsync(combination);
+    }
+
+    [Trait("Campaign", "sample")]
+    public sealed class SecondHalf
+    {
+        public static TheoryData<string> Names { get; } = Chosen(half: 1);
+
+        [Theory(SkipTestWithoutData = true)]
+        [MemberData(nameof(Names))]
+        public Task Nothing_is_lost_or_exposed(string combination) => RunAsync(combination);
+    }
+}

@@ -1,0 +1,117 @@
+using Kvorum.Client;
+using Kvorum.SystemTests.Running;
+
+namespace Kvorum.SystemTests.Procedures;
+
+/// <summary>The procedures that follow an accident, mostly those of docs/guide/backup.md.</summary>
+internal static class Recovery
+{
+    public static async Task WipeAsync(Deployment deployment)
+    {
+        await deployment.StartAsync();
+        var member = await deployment.LeaderAsync();
+        member.Destroy();
+        await deployment.Workload.ProgressAsync();
+        member.Start();
+    }
+
+    public static async Task RestoreAsync(Deployment deployment)
+    {
+        var members = await deployment.StartAsync();
+        var (position, file) = (deployment.Workload.Position, deployment.At("backup.db"));
+        await deployment.KvorumAsync("snapshot", "save", file);
+        await Deployment.RunAsync(KvorumProcess.Binary, ["snapshot", "inspect", file]);
+        await deployment.Workload.ProgressAsync();
+        await RestoreAllAsync(deployment, members, file, position);
+    }
+
+    public static async Task RestoreScheduledAsync(Deployment deployment)
+    {
+        var members = await deployment.StartAsync();
+        var (position, folder) = (deployment.Workload.Position, Directory.CreateDirectory(deployment.At("backups")));
+        await deployment.RestartAsync(members[0], member => member.Flags = [.. member.Flags, $"--backup-dir={folder}"]);
+        await Wait.UntilAsync("a scheduled backup", Wait.Usual, () => folder.GetFiles("n1-*.db").Length > 0);
+        await RestoreAllAsync(deployment, members, folder.GetFiles("n1-*.db")[0].FullName, position);
+    }
+
+    public static async Task RestoreFromSurvivorAsync(Deployment deployment)
+    {
+        var members = await deployment.StartAsync();
+        var (position, file) = (await LoseMajorityAsync(deployment), deployment.At("survivor.db"));
+        await deployment.KvorumAsync("snapshot", "save", file);
+        await RestoreAllAsync(deployment, members, file, position);
+    }
+
+    public static async Task ForceAsync(Deployment deployment)
+    {
+        await deployment.StartAsync();
+        var position = await LoseMajorityAsync(deployment);
+        var survivor = deployment.Running.Single();
+        await survivor.StopAsync();
+        deployment.Workload.AllowLossSince(position);
+        survivor.Start("--force-new-cluster");
+        await deployment.SettledAsync();
+        Membership.Join(deployment, deployment.NewMember());
+    }
+
+    public static async Task ResetRootAsync(Deployment deployment)
+    {
+        var members = await deployment.StartAsync();
+        var file = deployment.At("password");
+        await File.WriteAllTextAsync(file, deployment.Credentials.RootPassword = "another-password");
+        await Deployment.RunAsync(
+            KvorumProcess.Binary,
+            [
+                "auth", "reset-root", $"--data-dir={members[1].DataDir}", $"--endpoints={members[1].ClientUrl}",
+                $"--new-password-file={file}",
+                .. deployment.Credentials.CommandFlags().Where(flag => flag.Split('=')[0] != "--user"),
+            ]);
+    }
+
+    public static async Task FreeSpaceAsync(Deployment deployment)
+    {
+        const int Quota = 24 << 20;
+        await deployment.StartAsync(member => member.Flags = [$"--quota-backend-bytes={Quota}"]);
+        deployment.Workload.AllowReload();
+        using var root = deployment.Credentials.Connect(Credentials.Root, deployment.Endpoints.Split(','));
+        var (value, count) = (new byte[1 << 20], 0);
+        await Wait.UntilAsync("the NOSPACE alarm", 2 * Wait.Usual, async () =>
+        {
+            new Random(count).NextBytes(value);
+            var error = await Record.ExceptionAsync(() => root.PutAsync($"ballast/{count++}", value));
+            return error?.Message.Contains("space exceeded", StringComparison.Ordinal) == true;
+        });
+
+        var deleted = await root.CommitAsync(new Transaction().Then(Step.Delete(KeyRange.Prefix("ballast/"))));
+        await deployment.KvorumAsync("compact", $"{deleted.Revision}");
+        await Wait.UntilAsync("the size to fall", 2 * Wait.Usual, async () =>
+            (await deployment.JsonAsync("status")).AsArray().All(node => (long)node!["db_bytes"]! < Quota / 2));
+        await deployment.EtcdctlAsync("alarm", "disarm");
+    }
+
+    /// <summary>Destroys all nodes but a follower. Returns the position that the follower is known to have.</summary>
+    private static async Task<int> LoseMajorityAsync(Deployment deployment)
+    {
+        var (survivor, position) = (await deployment.FollowerAsync(), deployment.Workload.Position);
+        await deployment.ServingAsync();
+        deployment.Running.Where(member => member != survivor).ToList().ForEach(member => member.Destroy());
+        return position;
+    }
+
+    private static async Task RestoreAllAsync(Deployment deployment, Member[] members, string file, int position)
+    {
+        await deployment.StopAllAsync();
+        deployment.Workload.AllowLossSince(position);
+        foreach (var member in members)
+        {
+            if (Directory.Exists(member.DataDir))
+            {
+                Directory.Delete(member.DataDir, recursive: true);
+            }
+
+            await Deployment.RunAsync(KvorumProcess.Binary, ["snapshot", "restore", file, .. member.Settings]);
+        }
+
+        Array.ForEach(members, member => member.Start());
+    }
+}
