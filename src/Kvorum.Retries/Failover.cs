@@ -73,7 +73,7 @@ public sealed class Failover
 
     /// <summary>
     /// Whether every round leaves time for another one: the last endpoint of a round may be the one that hangs, while
-    /// another has been elected meanwhile. The simulator's recorded plans are of clients without it.
+    /// another has been elected meanwhile. The client, the command line and the simulator set it.
     /// </summary>
     public bool LeavesTime { get; init; }
 

@@ -17,6 +17,16 @@ public class DistanceTests
     }
 
     [Theory]
+    [InlineData(135_000)]
+    [InlineData(145_000)]
+    public void Clients_as_distant_as_the_nodes_are_served(int delay)
+    {
+        var plan = Join(siteDelay: 0);
+        var settings = new SimSettings { DelayMin = delay, DelayMean = 100, Clients = 16 };
+        Assert.Null(Simulation.Run(plan with { Seed = 7, Settings = settings, Faults = [] }).Violation);
+    }
+
+    [Theory]
     [InlineData(70, 75_000, "V4")]
     [InlineData(71, 150_000, "V5")]
     public void A_timeout_that_assumes_a_local_network_is_found(int mutant, int siteDelay, string rule)

@@ -11,7 +11,10 @@ internal sealed class SimClient
 {
     private const long PatienceMin = 2_000_000;
 
-    /// <summary>From this one-way delay on, equal shares of the timeout may be too short for an attempt.</summary>
+    /// <summary>The shipped client's default timeout.</summary>
+    private const long DistantPatienceMin = 10_000_000;
+
+    /// <summary>With this delay on every link, one attempt can outlast its share of a short timeout.</summary>
     private const int DistantDelayMin = 20_000;
 
     /// <summary>Operations that wait for the one under way; more are given up unasked.</summary>
@@ -110,7 +113,7 @@ internal sealed class SimClient
         _failover = new Failover(
             _asked.Count, TimeSpan.FromMicroseconds(Patience), _chance.Below(_asked.Count))
         {
-            LeavesTime = _settings.SiteDelay + _settings.DelayMin >= DistantDelayMin,
+            LeavesTime = true,
         };
         _stamp = Stamp(_current);
         _history.Ledger.Sent(_place, _current.Steps, _stamp);
@@ -123,8 +126,9 @@ internal sealed class SimClient
     /// What must be answered may need every node of a bare majority, be its disk slow for once: no client is so short
     /// of time there.
     /// </summary>
-    private long Patience =>
-        _mustSucceed ? Math.Max(_settings.RequestTimeout, PatienceMin) : _settings.RequestTimeout;
+    private long Patience => !_mustSucceed
+        ? _settings.RequestTimeout
+        : Math.Max(_settings.RequestTimeout, _settings.DelayMin >= DistantDelayMin ? DistantPatienceMin : PatienceMin);
 
     private bool HasIdentity => _settings.AuthChangesPerMinute > 0;
 
