@@ -43,6 +43,9 @@ internal sealed class ClusterHistory(ILogger logger)
         _ => null,
     };
 
+    /// <summary>Whether earlier responses came from a cluster with another id.</summary>
+    public bool IsNew(ulong cluster) => Volatile.Read(ref _cluster) is var known && known != 0 && known != cluster;
+
     /// <param name="sent">As of before the request.</param>
     /// <param name="isLinearizable">The revision cannot be that of a node that lags.</param>
     public void Observe(HistoryMark sent, ulong cluster, long revision, HistoryHints hints, bool isLinearizable)

@@ -125,11 +125,13 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             {
                 var answer = await stream.ReadAsync().ConfigureAwait(false);
                 var (cluster, revision) = (answer.Header?.ClusterId ?? 0, answer.Header?.Revision ?? 0);
-                var hints = answer.Created ? stream.Hints : default; // They are as old as the stream.
-                _caller.History.Observe(_opened, cluster, revision, hints, isLinearizable: false);
-                if (answer is { Created: true, Canceled: false })
+                if (!answer.Created)
                 {
-                    await CheckHistoryAsync(stream, revision, cancel).ConfigureAwait(false);
+                    _caller.History.Observe(_opened, cluster, revision, hints: default, isLinearizable: false);
+                }
+                else if (!answer.Canceled)
+                {
+                    await CheckHistoryAsync(stream, cluster, revision, cancel).ConfigureAwait(false);
                 }
 
                 if (Take(answer, endpoint) is { } told)
@@ -165,24 +167,22 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
 
     /// <summary>Ends the watch if its position belongs to a cluster that was restored or replaced.</summary>
     /// <param name="revision">The node's, as it confirmed the watch.</param>
-    private async Task CheckHistoryAsync(WatchStream stream, long revision, CancellationToken cancel)
+    private async Task CheckHistoryAsync(WatchStream stream, ulong cluster, long revision, CancellationToken cancel)
     {
+        if (_caller.History.IsNew(cluster))
+        {
+            // A node that lags does not know yet whether a migration continues the former cluster.
+            await ReadLinearizablyAsync(cancel).ConfigureAwait(false);
+        }
+
+        _caller.History.Observe(_opened, cluster, revision, stream.Hints, isLinearizable: false);
         if (Revision < 0)
         {
             _replaced = _caller.History.Now.Replaced; // It has no position yet.
         }
         else if (revision < Math.Min(Revision, _opened.Revision) && !_replaced.IsCancellationRequested)
         {
-            // The node lags, or the revision went back. A linearizable read shows which.
-            var read = new V3.RangeRequest { Key = Messages.ToPb(_range.From), CountOnly = true };
-            try
-            {
-                await _caller.ReadAsync(EtcdMethods.Range, read, _standsWithin, cancel).ConfigureAwait(false);
-            }
-            catch (KvorumClientException e)
-            {
-                throw new IOException(e.Message, e);
-            }
+            await ReadLinearizablyAsync(cancel).ConfigureAwait(false); // The node lags, or the revision went back.
         }
 
         if (_replaced.IsCancellationRequested)
@@ -192,6 +192,20 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         }
 
         _opened = _opened with { Replaced = _replaced }; // This stream may be what began that history.
+    }
+
+    /// <summary>Its response shows the client's history where the cluster stands.</summary>
+    private async Task ReadLinearizablyAsync(CancellationToken cancel)
+    {
+        var read = new V3.RangeRequest { Key = Messages.ToPb(_range.From), CountOnly = true };
+        try
+        {
+            await _caller.ReadAsync(EtcdMethods.Range, read, _standsWithin, cancel).ConfigureAwait(false);
+        }
+        catch (KvorumClientException e)
+        {
+            throw new IOException(e.Message, e);
+        }
     }
 
     /// <summary>A node reports a compaction before any progress.</summary>

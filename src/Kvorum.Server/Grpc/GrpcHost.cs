@@ -23,6 +23,7 @@ internal sealed class GrpcHost
     private readonly FrozenSet<string> _services;
     private readonly ServerContext _context;
     private readonly IncarnationHint _incarnations = new();
+    private readonly Func<object, Task> _addMigration;
     private readonly ILogger _logger;
 
     public GrpcHost(IEnumerable<CountedMethod> methods, ServerContext context, ILogger logger)
@@ -30,6 +31,7 @@ internal sealed class GrpcHost
         _methods = methods.ToFrozenDictionary(one => one.Method.Path, StringComparer.Ordinal);
         _services = _methods.Values.Select(one => one.Method.Service).ToFrozenSet(StringComparer.Ordinal);
         _context = context;
+        _addMigration = AddMigrationAsync;
         _logger = logger;
     }
 
@@ -147,16 +149,23 @@ internal sealed class GrpcHost
             http.Response.Headers[KvorumMetadata.Incarnations] = incarnations;
         }
 
-        if (_context.Gate.Migration is { Phase: Kv.MigrationPhase.Finished } migration)
-        {
-            http.Response.Headers[KvorumMetadata.Migrated] =
-                FormattableString.Invariant($"{migration.Source:x}@{migration.Revision}");
-        }
-
+        http.Response.OnStarting(_addMigration, http.Response);
         if (status.Leader is { } leader && leader != status.Node && _context.ClientUrlOf(leader) is { } url)
         {
             http.Response.Headers[KvorumMetadata.Leader] = url;
         }
+    }
+
+    /// <summary>Runs as the response starts: a node that lags may apply the migration during the call.</summary>
+    private Task AddMigrationAsync(object response)
+    {
+        if (_context.Gate.Migration is { Phase: Kv.MigrationPhase.Finished } migration)
+        {
+            ((HttpResponse)response).Headers[KvorumMetadata.Migrated] =
+                FormattableString.Invariant($"{migration.Source:x}@{migration.Revision}");
+        }
+
+        return Task.CompletedTask;
     }
 
     private static void RefuseCompression(HttpRequest request)

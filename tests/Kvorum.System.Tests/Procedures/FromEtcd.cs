@@ -41,7 +41,8 @@ internal static class FromEtcd
         await Wait.UntilAsync("the comparison", 2 * Wait.Usual, async () =>
         {
             Assert.False(copy.HasExited, copy.Errors);
-            var status = await Deployment.RunAsync(KvorumProcess.Binary, ["migrate", "status", .. target]);
+            using var status = KvorumProcess.Start(["migrate", "status", .. target]);
+            await status.WaitForExitAsync(Wait.Usual); // It fails until the nodes are up.
             return status.Output.Contains("compared", StringComparison.Ordinal);
         });
 
