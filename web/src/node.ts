@@ -79,9 +79,11 @@ export async function askAs(authorization: string | null, path: string, request:
   const isRaw = body === undefined || typeof body === 'string' || body instanceof Blob || body instanceof ArrayBuffer
     || ArrayBuffer.isView(body);
   const limit = timeout === Infinity ? new AbortController().signal : AbortSignal.timeout(timeout);
+  // With this query, a node whose gateway is disabled still serves the dashboard.
+  const target = path.startsWith('v3/') ? `${path}?kvorum` : path;
   let response: Response;
   try {
-    response = await fetch(nodeUrl(path, request.root), {
+    response = await fetch(nodeUrl(target, request.root), {
       method,
       headers: isRaw ? headers : { 'Content-Type': 'application/json', ...headers },
       body: isRaw ? (body as BodyInit | undefined) : JSON.stringify(body),

@@ -34,7 +34,7 @@ internal static class EtcdCommandLine
 
         // etcd's systemd units pass no arguments.
         var isEtcd = isNamedEtcd || (args is [var first, ..]
-            ? NameOf(first) is not null
+            ? NameOf(first) is { } name && !IsObsolete(name)
             : variable(SystemdNotifier.Variable) is not null
                 && EtcdFlagTable.All.Any(flag => variable(flag.Variable) is not null));
 
@@ -54,7 +54,7 @@ internal static class EtcdCommandLine
                 continue;
             }
 
-            var value = args[i].Split('=', 2).ElementAtOrDefault(1);
+            var value = args[i].Split('=', 2).ElementAtOrDefault(1) ?? (IsObsolete(name) ? "true" : null);
             if (value is null && i + 1 < args.Length
                 && !(EtcdFlagTable.IsSwitch(name) ? args[i + 1].StartsWith('-') : NameOf(args[i + 1]) is not null))
             {
@@ -69,6 +69,9 @@ internal static class EtcdCommandLine
             });
         }
     }
+
+    /// <summary>Such a flag never takes the next word, and 'kvorum -v' must not start a node.</summary>
+    private static bool IsObsolete(string name) => EtcdFlagTable.Find(name)?.Row == EtcdFlagTable.Obsolete;
 
     private static string? NameOf(string word)
     {

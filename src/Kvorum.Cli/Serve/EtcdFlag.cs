@@ -5,7 +5,7 @@ internal enum Treatment
 {
     Honored,
 
-    /// <summary>Accepted with a warning. Never for a flag that affects security or durability.</summary>
+    /// <summary>Accepted with a warning. Never for a flag whose absence would lose data or split a cluster.</summary>
     Ignored,
 
     Refused,
@@ -26,8 +26,11 @@ internal sealed record EtcdFlagRow(Treatment Treatment, string Flags, string Not
     /// <summary>The setting that honored flags stand for, if its name differs.</summary>
     public string? Setting { get; init; }
 
-    /// <summary>The value of refused flags that asks for what Kvorum does anyway.</summary>
+    /// <summary>The value that asks for what Kvorum does anyway.</summary>
     public string? Unless { get; init; }
+
+    /// <summary>etcd ignores the flags once a member has data. Before that, ignoring them splits the cluster.</summary>
+    public bool IsForFirstStart { get; init; }
 
     public IEnumerable<EtcdFlag> Expand() =>
         from flag in Flags.Split(' ')
@@ -51,7 +54,8 @@ internal sealed record EtcdFlag(string Name, string Key, string? ValueName, Etcd
     public string Variable => $"ETCD_{Name.Replace('-', '_').ToUpperInvariant()}";
 
     /// <summary>Reports a value of a flag that is not honored.</summary>
-    public void Judge(GivenSetting value, ICollection<string> warnings, ICollection<string> errors)
+    /// <param name="isIdle">etcd would ignore it too, so it is not refused.</param>
+    public void Judge(GivenSetting value, bool isIdle, ICollection<string> warnings, ICollection<string> errors)
     {
         var text = Server.TypedText.Clean(value.Text);
         try
@@ -71,7 +75,7 @@ internal sealed record EtcdFlag(string Name, string Key, string? ValueName, Etcd
             return;
         }
 
-        if (Row.Treatment is Treatment.Ignored)
+        if (isIdle || Row.Treatment is Treatment.Ignored)
         {
             warnings.Add($"--{Name} has no effect ({value.Source}). {Row.Note}");
         }
@@ -84,6 +88,7 @@ internal sealed record EtcdFlag(string Name, string Key, string? ValueName, Etcd
 
     private string Canonical(string text) => ValueName switch
     {
+        _ when Row == EtcdFlagTable.Obsolete => text,
         null => SettingText.Boolean(text) ? "true" : "false",
         "N" => $"{Amount.Count(text, 0, long.MaxValue)}",
         "TIME" => $"{Amount.GoDuration(text, TimeSpan.Zero)}",

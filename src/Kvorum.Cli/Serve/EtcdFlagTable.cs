@@ -6,9 +6,9 @@ namespace Kvorum.Cli.Serve;
 internal static class EtcdFlagTable
 {
     public static EtcdFlagRow Obsolete { get; } = new(
-        Refused, "cluster-active-size=TEXT cluster-remove-delay=TEXT cluster-sync-interval=TEXT config=TEXT force "
-        + "max-result-buffer=TEXT max-retry-attempts=TEXT peer-heartbeat-interval=TEXT peer-election-timeout=TEXT "
-        + "retry-interval=TEXT snapshot v vv", "Obsolete, and ignored by etcd: remove it.");
+        Refused, "cluster-active-size cluster-remove-delay cluster-sync-interval config force max-result-buffer "
+        + "max-retry-attempts peer-heartbeat-interval peer-election-timeout retry-interval snapshot v vv",
+        "Obsolete: remove it. A node that is started as etcd only warns.");
 
     public static IReadOnlyList<EtcdFlagRow> Rows { get; } = [.. HonoredRows(), .. IgnoredRows(), .. RefusedRows()];
 
@@ -40,6 +40,7 @@ internal static class EtcdFlagTable
         new(Honored, "quota-backend-bytes cors", "The default differs."),
         new(Honored, "max-request-bytes max-txn-ops", "Reduced to 32 MiB, 1/24 of the memory and 65,535 operations."),
         new(Honored, "listen-client-http-urls", "The client URLs keep serving HTTP too."),
+        new(Honored, "enable-grpc-gateway", "Kvorum's REST API and dashboard stay on."),
         new(Honored, "snapshot-count", "The memory engine also waits until the log outgrows the last snapshot."),
         new(Honored, "[experimental-]snapshot-catchup-entries [experimental-]snapshot-catch-up-entries",
             "Sets --trailing-entries.") { Setting = "trailing-entries" },
@@ -66,6 +67,10 @@ internal static class EtcdFlagTable
         new(Ignored, "initial-election-tick-advance raft-read-timeout=TIME raft-write-timeout=TIME "
             + "[experimental-]downgrade-check-time=TIME experimental-set-member-localaddr "
             + "next-cluster-version-compatible", "Kvorum has its own peer protocol."),
+        new(Ignored, "[experimental-]peer-skip-client-san-verification",
+            "A peer's source address is never checked; use --peer-cert-allowed-hostname.") { Unless = "true" },
+        new(Ignored, "unsafe-no-fsync", "Writes are always synced; for tests, put --data-dir on a tmpfs.")
+        { Unless = "false" },
         new(Ignored, "[experimental-]max-learners=N", "A cluster has at most 16 members, learners included."),
         new(Ignored, "grpc-keepalive-min-time=TIME", "Clients may ping at any rate."),
         new(Ignored, "socket-reuse-address socket-reuse-port", "A port can be reused once its node has stopped."),
@@ -90,13 +95,11 @@ internal static class EtcdFlagTable
     [
         new(Refused, "discovery=TEXT discovery-proxy=TEXT discovery-srv=TEXT discovery-srv-name=TEXT "
             + "discovery-token=TEXT discovery-endpoints=TEXT discovery-cert=TEXT discovery-key=TEXT "
-            + "discovery-cacert=TEXT discovery-user=TEXT discovery-password=TEXT", "Use --initial-cluster or --join."),
-        new(Refused, "proxy=TEXT", "Give clients all endpoints, or use a TCP load balancer.") { Unless = "off" },
-        new(Refused, "unsafe-no-fsync", "For tests, put --data-dir on a tmpfs.") { Unless = "false" },
-        new(Refused, "enable-grpc-gateway", "Restrict access with authentication or client certificates.")
-        { Unless = "true" },
-        new(Refused, "[experimental-]peer-skip-client-san-verification",
-            "A peer's source address is never checked; use --peer-cert-allowed-hostname.") { Unless = "true" },
+            + "discovery-cacert=TEXT discovery-user=TEXT discovery-password=TEXT",
+            "Use --initial-cluster or --join. A member that has data only warns.") { IsForFirstStart = true },
+        new(Refused, "proxy=TEXT",
+            "Give clients all endpoints, or use a TCP load balancer. A member that has data only warns.")
+        { Unless = "off", IsForFirstStart = true },
         Obsolete,
     ];
 }

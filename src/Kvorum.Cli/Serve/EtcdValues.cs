@@ -16,9 +16,10 @@ internal static class EtcdValues
                 "initial-cluster" when isEtcd || TextOf("initial-cluster-state") == "existing" => OneUrlEach(text),
                 _ when !value.IsFromEtcdFile => text,
                 "auto-compaction-retention" when TextOf("auto-compaction-mode") == "revision" => Revisions(text),
-                "unsafe-no-fsync" when text == "true" => "false",
                 "client-cert-auth" when text == "true" && !HasTls("") => "false",
                 "peer-client-cert-auth" when text == "true" && !HasTls("peer-") => "false",
+                "client-cert-allowed-cn" or "client-cert-allowed-hostname" when !HasTls("") => null,
+                "peer-cert-allowed-cn" or "peer-cert-allowed-hostname" when !HasTls("peer-") => null,
                 _ => WithinLimits(key, text),
             };
             if (adapted == text)

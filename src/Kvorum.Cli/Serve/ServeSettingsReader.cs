@@ -66,20 +66,13 @@ internal static class ServeSettingsReader
         }
 
         EtcdValues.Adapt(given, isEtcd, warnings);
-        foreach (var flag in EtcdFlagTable.All.Where(flag => flag.Row.Treatment is not Treatment.Honored))
-        {
-            if (flag.Name == flag.Key && given.TryGetValue(flag.Key, out var value))
-            {
-                flag.Judge(value, warnings, errors);
-            }
-        }
-
         var settings = Apply(given, errors);
         if (isEtcd)
         {
             settings = settings.WithEtcdDefaults(given.ContainsKey);
         }
 
+        JudgeOtherFlags(given, settings, isEtcd, warnings, errors);
         if (settings.InitialClusterToken != TypedText.Clean(settings.InitialClusterToken))
         {
             warnings.Add(
@@ -114,6 +107,24 @@ internal static class ServeSettingsReader
         {
             errors.Add($"{setting.Flag}: expected {e.Message}, found {SettingText.Shown(value.Text)} ({value.Source})");
             return settings;
+        }
+    }
+
+    private static void JudgeOtherFlags(
+        Dictionary<string, GivenSetting> given, ServeSettings settings, bool isEtcd, ICollection<string> warnings,
+        List<string> errors)
+    {
+        var path = settings.DataDir ?? settings.DefaultDataDir;
+        foreach (var flag in EtcdFlagTable.All.Where(flag => flag.Row.Treatment is not Treatment.Honored))
+        {
+            if (flag.Name == flag.Key && given.TryGetValue(flag.Key, out var value))
+            {
+                // For 'kvorum serve', --config is more likely a mistake for --config-file.
+                var isIdle = flag.Row.IsForFirstStart
+                    ? DataPathCheck.HoldsNode(path) || DataPathCheck.EtcdDatabaseIn(path) is not null
+                    : isEtcd && flag.Row == EtcdFlagTable.Obsolete;
+                flag.Judge(value, isIdle, warnings, errors);
+            }
         }
     }
 

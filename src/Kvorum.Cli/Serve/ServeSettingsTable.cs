@@ -112,6 +112,11 @@ internal static class ServeSettingsTable
             (settings, text) => settings.WithClientPort(port => port with { MetricsUrls = SettingText.OwnUrls(text) })),
         new("host-whitelist", "HOSTS", "Host headers allowed in plaintext HTTP requests.", "*",
             (settings, text) => settings.WithClientPort(port => port with { AllowedHosts = SettingText.Words(text) })),
+        Switch("enable-grpc-gateway", "Serve etcd's JSON gateway under /v3/.",
+            (settings, isOn) => settings.WithClientPort(port => port with { HasGateway = isOn })) with
+        {
+            DefaultText = "true",
+        },
         new("max-request-bytes", "BYTES", "The largest request, up to 32MiB.", "1536KiB",
             (settings, text) => settings with { RequestBytesMax = Amount.Bytes(text, 1, long.MaxValue) }),
         new("max-txn-ops", "COUNT", "Operations in a transaction's branch, up to 65535.", "128",

@@ -10,8 +10,6 @@ internal static class SettingText
     /// <summary>The most URLs or members in one setting.</summary>
     public const int ListMax = 64;
 
-    private const int NameLengthMax = 64;
-
     public static string NotEmpty(string text, string what) =>
         string.IsNullOrWhiteSpace(text) ? throw new FormatException($"{what}, not empty") : text;
 
@@ -20,12 +18,8 @@ internal static class SettingText
     public static string DataDirectory(string text) =>
         TypedPath.Resolve(NotEmpty(text, "a directory"), DataPathCheck.HoldsNode);
 
-    /// <summary>Names stand in lists of members and in log lines: no separators, no spaces.</summary>
     public static string Name(string text) =>
-        text.Length is > 0 and <= NameLengthMax
-        && text.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
-            ? text
-            : throw new FormatException($"1 to {NameLengthMax} letters, digits, '-', '_' or '.'");
+        MemberName.IsValid(text) ? text : throw new FormatException(MemberName.Expected);
 
     public static IReadOnlyList<Uri> Urls(string text)
     {

@@ -53,8 +53,8 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
     /// <summary>etcd reads YAML 1.1, which has more words for booleans.</summary>
     private static string SwitchOf(string value) => value.ToLowerInvariant() switch
     {
-        "yes" or "y" or "on" => "true",
-        "no" or "n" or "off" => "false",
+        "yes" or "y" or "on" or "true" => "true",
+        "no" or "n" or "off" or "false" => "false",
         _ => value,
     };
 
@@ -109,7 +109,7 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
     private void Add(string key, SettingsNode value, Dictionary<string, GivenSetting> given)
     {
         var name = NameOf(key);
-        if (name == "client-cert-allowed-cn" || IsSection(name))
+        if (IsSection(name))
         {
             // etcd restricts access by these, so they are never ignored.
             errors.AddRange(value.IsEmpty ? [] : [$"--config-file: '{key}' in '{path}' has an unsupported value"]);

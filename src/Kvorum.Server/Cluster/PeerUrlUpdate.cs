@@ -75,8 +75,8 @@ internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer
                 ["peerURLs"] = new JsonArray(JsonValue.Create(MemberUrl.WithPort(_own))),
             };
             using var body = new StringContent(request.ToJsonString(), Encoding.UTF8, "application/json");
-            using var response = await http.PostAsync(new Uri($"{clientUrl}/v3/cluster/member/update"), body, stop)
-                .ConfigureAwait(false);
+            var route = new Uri($"{clientUrl}/v3/cluster/member/update{EtcdPaths.OwnQuery}");
+            using var response = await http.PostAsync(route, body, stop).ConfigureAwait(false);
             response.EnsureSuccessStatusCode();
             logger.ToldAddress(MemberUrl.WithPort(_own));
             return null;

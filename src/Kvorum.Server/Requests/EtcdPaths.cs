@@ -5,6 +5,12 @@ namespace Kvorum.Server;
 /// <summary>Recognizes the request paths of etcd's API.</summary>
 internal static class EtcdPaths
 {
+    /// <summary>
+    /// Marks Kvorum's own requests, which a disabled gateway still serves. It grants no permission, and earlier
+    /// releases ignore it.
+    /// </summary>
+    public const string OwnQuery = "?kvorum";
+
     public static readonly string[] GatewayPrefixes = ["/v3/", "/v3beta/", "/v3alpha/"];
 
     /// <summary>Whether a path belongs to the JSON gateway, served or not.</summary>

@@ -12,6 +12,9 @@ internal sealed record ClientPortOptions
     /// <summary>The hosts that plaintext HTTP requests may name; * for any.</summary>
     public IReadOnlyList<string> AllowedHosts { get; init; } = ["*"];
 
+    /// <summary>Whether the JSON gateway serves others than the dashboard and the members.</summary>
+    public bool HasGateway { get; init; } = true;
+
     /// <summary>HTTP/2 streams per connection, if the memory budget allows that many; 0: what it allows.</summary>
     public long StreamsMax { get; init; }
 

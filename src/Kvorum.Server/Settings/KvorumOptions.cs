@@ -7,7 +7,7 @@ namespace Kvorum.Server;
 public sealed class KvorumOptions
 {
     /// <summary>
-    /// This node's name, unique in its cluster and the same at each start: letters, digits, '-', '_' and '.'. Default:
+    /// This node's name, unique in its cluster and the same at each start: letters, digits and any of -_.:@+. Default:
     /// the name given to <c>AddKvorum</c>, else "node"; required once there are other <see cref="Members"/>.
     /// </summary>
     public string? Name { get; set; }

@@ -28,7 +28,7 @@ internal static class OptionCheck
     public static void Validate(ServerOptions options)
     {
         Require(options.Name.Length > 0, "name", "a name", "nothing");
-        Require(options.Name.All(IsNameCharacter), "name", "letters, digits, '-', '_' or '.'", $"\"{options.Name}\"");
+        Require(options.Name.All(MemberName.IsCharacter), "name", MemberName.Characters, $"\"{options.Name}\"");
         Require(options.DataPath.Length > 0, "data-dir", "a directory", "nothing");
         Require(!File.Exists(options.DataPath), "data-dir", "a directory", $"the file {options.DataPath}");
         ValidateUrls(
@@ -137,8 +137,8 @@ internal static class OptionCheck
             $"at most {ServerLimits.MembersMax} members", $"{members.Count}");
         foreach (var member in members)
         {
-            Require(member.Name.Length > 0 && member.Name.All(IsNameCharacter), Option,
-                "names of letters, digits, '-', '_' or '.'", $"\"{member.Name}\"");
+            Require(member.Name.Length > 0 && member.Name.All(MemberName.IsCharacter), Option,
+                $"names of {MemberName.Characters}", $"\"{member.Name}\"");
             ValidateUrls(Option, [member.PeerUrl], mayBeAnyPort: members.Count == 1);
         }
 
@@ -260,8 +260,6 @@ internal static class OptionCheck
                 .FirstOrDefault(group => group.Count() > 1);
         Require(twice is null, option, expected, $"\"{twice?.Key}\" twice");
     }
-
-    private static bool IsNameCharacter(char value) => char.IsAsciiLetterOrDigit(value) || value is '-' or '_' or '.';
 
     public static void Require(bool holds, string option, string expected, string found)
     {

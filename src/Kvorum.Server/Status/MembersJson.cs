@@ -26,10 +26,9 @@ internal static class MembersJson
         ReadOnlySpan<string> known = ["name", "peerUrl", "clientUrls", "learner"];
         JsonInput.CheckObject(root, "Body", mayStayLearner ? known : known[..^1]);
         var name = TextOf(JsonInput.Required(root, "name", "Body"), "name");
-        if (name.Length is 0 or > RestLimits.MemberNameMax
-            || !name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.'))
+        if (!MemberName.IsValid(name))
         {
-            throw JsonInput.Wrong("name", $"1 to {RestLimits.MemberNameMax} letters, digits, '-', '_' or '.'");
+            throw JsonInput.Wrong("name", MemberName.Expected);
         }
 
         var peerUrl = UrlOf(JsonInput.Required(root, "peerUrl", "Body"), "peerUrl");

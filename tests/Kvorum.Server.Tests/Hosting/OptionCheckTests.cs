@@ -21,7 +21,8 @@ public sealed class OptionCheckTests
 
     [Fact]
     public void A_name_with_an_equals_sign_is_named() =>
-        Refused(Good with { Name = "a=b" }, "--name: expected letters, digits, '-', '_' or '.', found \"a=b\".");
+        Refused(
+            Good with { Name = "a=b" }, "--name: expected letters, digits and the characters -_.:@+, found \"a=b\".");
 
     [Fact]
     public void A_name_outside_the_initial_cluster_is_named() => Refused(

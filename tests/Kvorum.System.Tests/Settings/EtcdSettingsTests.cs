@@ -25,6 +25,7 @@ public sealed class EtcdSettingsTests : IDisposable
             ["true|false"] = "true",
             ["TIME"] = "7s",
             ["MS"] = "700",
+            ["enable-grpc-gateway"] = "false",
             ["heartbeat-interval"] = "70",
             ["initial-cluster"] = "default=http://127.0.0.1:2380,b=http://127.0.0.1:7",
             ["initial-cluster-state"] = "existing",
@@ -69,7 +70,13 @@ public sealed class EtcdSettingsTests : IDisposable
     [InlineData("unsafe-no-fsync", "false", "nothing", "")]
     [InlineData("proxy", "off", "nothing", "")]
     [InlineData("discovery", "", "nothing", "")]
-    [InlineData("unsafe-no-fsync", "T", "error", "not supported unless it is false")]
+    [InlineData("unsafe-no-fsync", "T", "warning", "always synced")]
+    [InlineData("experimental-peer-skip-client-san-verification", "false", "warning", "never checked")]
+    [InlineData("proxy", "on", "error", "not supported unless it is off")]
+    [InlineData("config", "a.yml", "error", "Obsolete")]
+    [InlineData("name", "größe:1@a+b", "nothing", "")]
+    [InlineData("name", "a/b", "error", "letters, digits")]
+    [InlineData("name", "名名名名名名名名名名名名名名名名名名名名名名", "error", "64 bytes")]
     [InlineData("discovery-srv", "example.com", "error", "Use --initial-cluster")]
     [InlineData("max-wals", "five", "error", "a whole number")]
     [InlineData("pre-vote", "ture", "error", "true or false")]
@@ -102,12 +109,13 @@ public sealed class EtcdSettingsTests : IDisposable
     public void Other_command_lines_keep_their_meaning()
     {
         Assert.All(
-            (string[][])[[], ["--version"], ["put", "-name", "-v"]],
+            (string[][])[[], ["--version"], ["-v"], ["--config", "a"], ["put", "-name", "-v"]],
             args => Assert.Equal(
                 args, EtcdCommandLine.Translate(args, false, name => name == "ETCD_NAME" ? "a" : null)));
         Assert.Equal("serve", EtcdCommandLine.Translate([], false, _ => "set")[0]);
         Assert.NotEmpty(Parse(EtcdCommandLine.Translate(["--nmae", "a"], true, _ => null)).Errors);
         Assert.NotEmpty(Parse(EtcdCommandLine.Translate(["--name", "--data-dir=a"], true, _ => null)).Errors);
+        Assert.NotEmpty(Parse(EtcdCommandLine.Translate(["--config", "a.yml"], true, _ => null)).Errors);
         var (settings, _) = Parse(EtcdCommandLine.Translate(["serve", "-name", "a"], false, _ => null));
         Assert.Equal(("a", false), (settings.Name, settings.AllowInsecure));
     }
@@ -188,6 +196,7 @@ public sealed class EtcdSettingsTests : IDisposable
     [InlineData("unsafe-no-fsync: yes", "name: default", 1)]
     [InlineData("client-transport-security: {client-cert-auth: true, auto-tls: false}", "name: default", 1)]
     [InlineData("peer-transport-security: {client-cert-auth: true, cert-file: }", "name: default", 1)]
+    [InlineData("client-transport-security: {client-cert-auth: True, allowed-cn: [a]}", "name: default", 2)]
     [InlineData("cipher-suites: [\n  TLS_AES_128_GCM_SHA256\n]", "cipher-suites: TLS_AES_128_GCM_SHA256", 0)]
     public void In_the_place_of_etcd_its_files_work(string content, string plain, int warnings)
     {
@@ -204,7 +213,9 @@ public sealed class EtcdSettingsTests : IDisposable
     public void A_restriction_in_the_file_of_etcd_is_never_ignored()
     {
         var path = _directory.At("etcd.conf.yml");
-        File.WriteAllText(path, "client-transport-security: {allowed-cn: [a]}");
+        File.WriteAllText(path, "client-transport-security: {cert-file: /c, allowed-cn: [a, b]}");
+        Assert.Equal("a,b", Read([], new() { ["ETCD_CONFIG_FILE"] = path }).ClientTls.AllowedCommonName);
+        File.WriteAllText(path, "client-transport-security: [allowed-cn]");
         Assert.Throws<UsageException>(() => Read([], new() { ["ETCD_CONFIG_FILE"] = path }));
     }
 
@@ -227,7 +238,7 @@ public sealed class EtcdSettingsTests : IDisposable
         Assert.Equal((6UL, 2), (settings.TrailingEntries, settings.SnapshotCount));
         Assert.Contains("ETCD_NMAE", Assert.Single(_warnings), StringComparison.Ordinal);
         Assert.Equal(1, Read(new(flags) { [EtcdCommandLine.AsEtcd] = "true" }).SnapshotCount);
-        Assert.Throws<UsageException>(() => Read([], new() { ["ETCD_UNSAFE_NO_FSYNC"] = "true" }));
+        Assert.Throws<UsageException>(() => Read([], new() { ["ETCD_DISCOVERY_SRV"] = "a" }));
     }
 
     [Theory]

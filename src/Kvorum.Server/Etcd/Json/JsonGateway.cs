@@ -91,7 +91,8 @@ internal sealed class JsonGateway
     public async Task HandleAsync(HttpContext http)
     {
         ProblemWriter.ForbidSniffing(http.Response);
-        if (!_methods.TryGetValue(http.Request.Path.Value ?? "", out var found))
+        var isServed = _context.Options.ClientPort.HasGateway || http.Request.QueryString.Value == EtcdPaths.OwnQuery;
+        if (!isServed || !_methods.TryGetValue(http.Request.Path.Value ?? "", out var found))
         {
             await FailAsync(http, GrpcStatusCode.NotFound, "Not Found", isStream: false).ConfigureAwait(false);
             return;
