@@ -67,7 +67,8 @@ public sealed class LoginTests : IAsyncLifetime
         await Assert.ThrowsAsync<KvorumRefusedException>(() => client.GetAsync("k"));
         await Assert.ThrowsAsync<KvorumRefusedException>(() => client.SaveSnapshotAsync(Stream.Null));
 
-        Assert.Equal(2 * (Login.RenewalsMax + 1), Count("Authenticate"));
+        // The snapshot's first attempt sends the password and needs no login.
+        Assert.Equal(Login.RenewalsMax + 1 + Login.RenewalsMax, Count("Authenticate"));
     }
 
     [Theory]
@@ -111,7 +112,8 @@ public sealed class LoginTests : IAsyncLifetime
 
         await client.GetAsync("k", new ReadOptions { Consistency = ReadConsistency.Local });
 
-        Assert.Equal(("Range", "Basic YWxpY2U6czNjcmV0"), Assert.Single(_calls));
+        // The health check shows that this is not etcd, which would log the password.
+        Assert.Equal([("Check", ""), ("Range", "Basic YWxpY2U6czNjcmV0")], _calls);
     }
 
     [Fact]
