@@ -155,18 +155,17 @@ internal sealed class ConsoleLogger(ConsoleLoggerFactory factory, string categor
         using (var json = new Utf8JsonWriter(buffer, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
         {
             json.WriteStartObject();
+            json.WriteString("time", TextOf(time));
             json.WriteString("level", NameOf(level));
+            json.WriteString("category", category);
+            json.WriteNumber("event", id.Id);
+            json.WriteString("message", message);
 
             // etcd's names, for the collectors that were set up for it.
             json.WriteString("ts", TextOf(time, "ffffff"));
             json.WriteString("logger", category);
             json.WriteString("caller", $"{category}:{id.Id}");
             json.WriteString("msg", message);
-
-            json.WriteString("time", TextOf(time));
-            json.WriteString("category", category);
-            json.WriteNumber("event", id.Id);
-            json.WriteString("message", message);
             if (exception is not null)
             {
                 json.WriteString("exception", exception.ToString());

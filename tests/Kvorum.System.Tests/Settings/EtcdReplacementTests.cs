@@ -146,7 +146,7 @@ public sealed class EtcdReplacementTests : IDisposable
     {
         var fields = Assert.IsType<JsonObject>(JsonNode.Parse(line));
         Assert.Equal(
-            ["level", "ts", "logger", "caller", "msg", "time", "category", "event", "message"],
+            ["time", "level", "category", "event", "message", "ts", "logger", "caller", "msg"],
             fields.Select(field => field.Key));
         Assert.Matches(@"^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{6}Z$", $"{fields["ts"]}");
         return $"{fields["msg"]}";
