@@ -45,7 +45,6 @@ install_packages() {
     kubectl:kubernetes-client; do
     has "${pair%:*}" || packages+=("${pair#*:}")
   done
-  has_node || has micromamba || packages+=(nodejs npm)
   fetch "${packages[*]}" apt_install "${packages[@]}"
 }
 
@@ -83,7 +82,7 @@ from_conda() {
 }
 
 install_packages
-has_node || from_conda node nodejs=22 # Debian's may be too old for the dashboard's tools.
+has_node || from_conda node nodejs=22 # Debian 12's is too old for the dashboard's tools.
 if [[ " $* " == *" --long "* ]] && ! has kube-apiserver; then
   from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34
 fi

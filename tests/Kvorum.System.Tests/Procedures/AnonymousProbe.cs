@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Security;
+using System.Text;
 
 namespace Kvorum.SystemTests.Procedures;
 
@@ -21,13 +22,15 @@ internal sealed class AnonymousProbe(SslClientAuthenticationOptions tls, bool is
 {
     public const string Intruder = "intruder";
 
+    private const string GrpcRange = "/etcdserverpb.KV/Range";
+
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(20);
 
     private readonly HttpClient _http = new(new SocketsHttpHandler { SslOptions = tls, UseProxy = false });
     private readonly CancellationTokenSource _stop = new();
     private readonly Dictionary<string, Task> _loops = [];
     private readonly ConcurrentDictionary<string, bool> _served = [];
-    private int _refusals;
+    private int _responses;
 
     public ProbeRules Rules { get; set; }
 
@@ -42,10 +45,10 @@ internal sealed class AnonymousProbe(SslClientAuthenticationOptions tls, bool is
     /// <summary>An open cluster must serve the same requests, or their refusal would prove nothing.</summary>
     public async Task CheckAsync(string url)
     {
+        Assert.True(!isGuarded || _responses > 0, "The anonymous probe reached no node during the procedure.");
         await Task.WhenAll(Requests(url).Select(SendAsync));
         Assert.True(isGuarded || _served.Count == Requests(url).Length, $"An open node served only {Served()}.");
         Assert.True(!isGuarded || _served.IsEmpty, $"An anonymous caller was served: {Served()}.");
-        Assert.True(!isGuarded || _refusals > 0, "The anonymous probe reached no node.");
     }
 
     public async ValueTask DisposeAsync()
@@ -56,12 +59,24 @@ internal sealed class AnonymousProbe(SslClientAuthenticationOptions tls, bool is
         _stop.Dispose();
     }
 
-    private static Request[] Requests(string url) =>
-    [
-        new(HttpMethod.Get, $"{url}/v1/kv/{Deployment.Secret}?consistency=local", null),
-        new(HttpMethod.Post, $"{url}/v3/kv/range", """{"key":"YXBwL3NlY3JldA==","serializable":true}"""),
-        new(HttpMethod.Put, $"{url}/v1/kv/{Intruder}", "here"),
-    ];
+    private static Request[] Requests(string url)
+    {
+        var key = Encoding.UTF8.GetBytes(Deployment.Secret);
+        var json = $"\"key\":\"{Convert.ToBase64String(key)}\"";
+        byte[] range = [0x0A, (byte)key.Length, .. key, 0x38, 1]; // The key, and "serializable".
+        return
+        [
+            new(HttpMethod.Get, $"{url}/v1/kv/{Deployment.Secret}?consistency=local", Leak: "classified"),
+            new(HttpMethod.Put, $"{url}/v1/kv/{Intruder}", "here"u8.ToArray()),
+            Json("kv/range", $"{{{json},\"serializable\":true}}") with { Leak = "\"kvs\"" },
+            Json("watch", $"{{\"create_request\":{{{json}}}}}") with { Sign = "\"created\":true}" },
+            Json("maintenance/snapshot", "{}") with { Sign = "\"blob\"" },
+            new(HttpMethod.Post, url + GrpcRange, [0, 0, 0, 0, (byte)range.Length, .. range], "classified", "\n"),
+        ];
+
+        Request Json(string path, string body) =>
+            new(HttpMethod.Post, $"{url}/v3/{path}", Encoding.UTF8.GetBytes(body));
+    }
 
     private string Served() => $"[{string.Join(", ", _served.Keys)}]";
 
@@ -71,43 +86,74 @@ internal sealed class AnonymousProbe(SslClientAuthenticationOptions tls, bool is
         {
             // The risky moments are those after a start, until the node refuses for the right reason.
             var isSteady = await SendAsync(request);
-            await Task.Delay(isSteady ? 15 * Interval : Interval);
+            await Task.Delay(isSteady ? 25 * Interval : Interval);
         }
     }
 
-    /// <returns>Whether a node demanded credentials or a certificate.</returns>
+    /// <returns>Whether a node was reached, and was past its start.</returns>
     private async Task<bool> SendAsync(Request request)
     {
         var rules = Rules;
-        if (rules == ProbeRules.Off || (rules == ProbeRules.SecretOnly && request.Method == HttpMethod.Put))
+        if (rules == ProbeRules.Off || (rules == ProbeRules.SecretOnly && request.Leak is null))
         {
             return false;
         }
 
-        using var message = new HttpRequestMessage(request.Method, request.Url);
-        message.Content = request.Body is null ? null : new StringContent(request.Body);
+        using var message = request.ToMessage();
         try
         {
-            using var response = await _http.SendAsync(message, _stop.Token);
-            var body = await response.Content.ReadAsStringAsync(_stop.Token);
-            var isServed = rules == ProbeRules.Strict
-                ? response.IsSuccessStatusCode || response.StatusCode == HttpStatusCode.NotFound
-                : body == "classified" || body.Contains("\"kvs\"", StringComparison.Ordinal);
+            using var response = await _http.SendAsync(message, HttpCompletionOption.ResponseHeadersRead, _stop.Token);
+            Interlocked.Increment(ref _responses);
+            var start = await ReadStartAsync(response);
+            var isServed = (rules == ProbeRules.Strict ? request.Sign : request.Leak) is { } sign
+                ? response.IsSuccessStatusCode && start.Contains(sign, StringComparison.Ordinal)
+                : response.IsSuccessStatusCode || response.StatusCode == HttpStatusCode.NotFound;
             if (isServed)
             {
                 _served[$"{request.Method} {request.Url}: {(int)response.StatusCode}"] = true;
             }
 
-            Interlocked.Increment(ref _refusals);
-            return response.StatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden;
+            return response.Headers.TryGetValues("grpc-status", out var status)
+                ? status.First() != "14"
+                : response.StatusCode != HttpStatusCode.ServiceUnavailable;
         }
         catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
         {
             var wasConnected = e is not HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError };
-            Interlocked.Add(ref _refusals, wasConnected ? 1 : 0);
+            Interlocked.Add(ref _responses, wasConnected ? 1 : 0);
             return wasConnected;
         }
     }
 
-    private sealed record Request(HttpMethod Method, string Url, string? Body);
+    /// <summary>Reads to the end of the first line or 4 KiB, since a stream may never end.</summary>
+    private async Task<string> ReadStartAsync(HttpResponseMessage response)
+    {
+        var (body, buffer, length) = (await response.Content.ReadAsStreamAsync(_stop.Token), new byte[4096], 0);
+        while (!buffer.AsSpan(0, length).Contains((byte)'\n') && length < buffer.Length
+            && await body.ReadAsync(buffer.AsMemory(length), _stop.Token) is > 0 and var read)
+        {
+            length += read;
+        }
+
+        return Encoding.Latin1.GetString(buffer, 0, length);
+    }
+
+    /// <param name="Leak">Text that only a response with the secret has.</param>
+    /// <param name="Sign">Text that only a successful response has; null if the HTTP status tells.</param>
+    private sealed record Request(
+        HttpMethod Method, string Url, byte[]? Body = null, string? Leak = null, string? Sign = null)
+    {
+        public HttpRequestMessage ToMessage()
+        {
+            var message = new HttpRequestMessage(Method, Url) { Content = new ByteArrayContent(Body ?? []) };
+            if (Url.EndsWith(GrpcRange, StringComparison.Ordinal))
+            {
+                message.Version = HttpVersion.Version20;
+                message.VersionPolicy = HttpVersionPolicy.RequestVersionExact;
+                message.Content.Headers.ContentType = new("application/grpc");
+            }
+
+            return message;
+        }
+    }
 }

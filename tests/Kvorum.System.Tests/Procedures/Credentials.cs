@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using Kvorum.Client;
 using Kvorum.Server.Tests.Security;
 
@@ -13,6 +14,7 @@ internal sealed class Credentials : IDisposable
 {
     public const string Root = "root";
     public const string Application = "app";
+    public const string Leaver = "leaver";
 
     private readonly Setup _setup;
     private readonly TestCertificates _clients = new("Clients");
@@ -22,12 +24,11 @@ internal sealed class Credentials : IDisposable
     private readonly Dictionary<string, Server.TlsFiles> _users = [];
     private readonly string _clientTrust;
     private readonly string _systemTrust;
-    private readonly string _jwt;
 
     public Credentials(Setup setup)
     {
         _setup = setup;
-        foreach (var name in (string[])[Root, Application, "stranger"])
+        foreach (var name in (string[])[Root, Application, Leaver, "stranger"])
         {
             _users[name] = _clients.Issue(name, purposes: TestCertificates.ForClients);
         }
@@ -37,9 +38,7 @@ internal sealed class Credentials : IDisposable
         Trust("peers.pem", _peers);
         Install("server", _clients, TestCertificates.ForServers);
         Install("peer", _peers);
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        _jwt = $"jwt,sign-method=ES256,ttl=10m,priv-key={_clients.Write("jwt.key", key.ExportECPrivateKeyPem())},"
-            + $"pub-key={_clients.Write("jwt.pub", key.ExportSubjectPublicKeyInfoPem())}";
+        ChangeJwtKey();
     }
 
     public string RootPassword { get; set; } = "root-password";
@@ -54,7 +53,9 @@ internal sealed class Credentials : IDisposable
         .. _setup.Tls == TlsKind.None ? [] : TlsFlags("--", "server", _clientTrust),
         .. hasPeerTls ? TlsFlags("--peer-", "peer", At("peers.pem")) : [],
         .. _setup.HasPasswords ? ["--bcrypt-cost=4"] : (string[])[],
-        .. _setup.Auth == AuthKind.Jwt ? [$"--auth-token={_jwt}"] : (string[])[],
+        .. _setup.Auth == AuthKind.Jwt
+            ? [$"--auth-token=jwt,sign-method=ES256,ttl=10m,priv-key={At("jwt.key")},pub-key={At("jwt.pub")}"]
+            : (string[])[],
     ];
 
     /// <summary>What <c>--join</c> needs to act as root.</summary>
@@ -90,6 +91,35 @@ internal sealed class Credentials : IDisposable
 
     /// <summary>Passes the handshake, as no user, if there are users to stop it afterwards.</summary>
     public SslClientAuthenticationOptions AnonymousTls() => TlsOf(_setup.HasUsers ? CertificateOf("stranger") : null);
+
+    public SslClientAuthenticationOptions LeaverTls() => TlsOf(_users[Leaver]);
+
+    /// <summary>Nodes read the key as they start.</summary>
+    public void ChangeJwtKey()
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        _clients.Write("jwt.key", key.ExportECPrivateKeyPem());
+        _clients.Write("jwt.pub", key.ExportSubjectPublicKeyInfoPem());
+    }
+
+    /// <summary>Replaces the clients' revocation list, and returns its path. Nodes check no list's signature.</summary>
+    public string Revoke(params string[] users)
+    {
+        var list = new CertificateRevocationListBuilder();
+        foreach (var user in users)
+        {
+            using var certificate = X509CertificateLoader.LoadCertificateFromFile(_users[user].CertificatePath!);
+            list.AddEntry(certificate);
+        }
+
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var der = list.Build(
+            new X500DistinguishedName("CN=Clients"), X509SignatureGenerator.CreateForECDsa(key), users.Length,
+            DateTimeOffset.UtcNow.AddDays(1), HashAlgorithmName.SHA256,
+            X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier([1]));
+        File.Move(_clients.Write("new.crl", PemEncoding.WriteString("X509 CRL", der)), At("clients.crl"), true);
+        return At("clients.crl");
+    }
 
     /// <summary>The steps that move the nodes to new CAs while they run.</summary>
     public Action[] Rotation() =>

@@ -30,6 +30,8 @@ internal sealed class Deployment : IAsyncDisposable
 
     public AnonymousProbe Probe { get; }
 
+    public bool EnablesAuthUnderLoad { get; set; }
+
     public Workload Workload => _workload ?? throw new InvalidOperationException("No cluster was started.");
 
     public IReadOnlyList<Member> Running => _members.FindAll(member => member.IsRunning);
@@ -75,6 +77,11 @@ internal sealed class Deployment : IAsyncDisposable
     {
         using var root = Credentials.Connect(Credentials.Root, Running.Select(member => member.ClientUrl));
         await RetryAsync("the first write", () => root.PutAsync(Secret, "classified"));
+        if (EnablesAuthUnderLoad)
+        {
+            await StartWorkloadAsync();
+        }
+
         if (Setup.HasUsers)
         {
             foreach (var user in (string[])[Credentials.Root, Credentials.Application])
@@ -91,9 +98,7 @@ internal sealed class Deployment : IAsyncDisposable
 
         await ServingAsync();
         Probe.Rules = ProbeRules.Strict;
-        var urls = Enumerable.Range(0, AddressCount).Select(i => ClientUrlAt(_firstPort + (2 * i)));
-        _workload = new Workload(Credentials.Connect(Credentials.Application, urls), Setup.ValueBytesMax);
-        await _workload.StartAsync();
+        await (EnablesAuthUnderLoad ? Workload.ProgressAsync() : StartWorkloadAsync());
     }
 
     /// <summary>Waits until each running node serves a linearizable read to the application.</summary>
@@ -217,6 +222,13 @@ internal sealed class Deployment : IAsyncDisposable
         await (_workload?.DisposeAsync() ?? default);
         Credentials.Dispose();
         _directory.Dispose();
+    }
+
+    private Task StartWorkloadAsync()
+    {
+        var urls = Enumerable.Range(0, AddressCount).Select(i => ClientUrlAt(_firstPort + (2 * i)));
+        _workload = new Workload(Credentials.Connect(Credentials.Application, urls), Setup.ValueBytesMax);
+        return _workload.StartAsync();
     }
 
     private IEnumerable<string> Connection(string timeout) =>

@@ -5,24 +5,34 @@ namespace Kvorum.SystemTests.Procedures;
 /// <summary>The ways from etcd to Kvorum. The workload begins on a real etcd, with users and certificates.</summary>
 internal static class FromEtcd
 {
-    public static Task ImportAsync(Deployment deployment) => FromSnapshotAsync(deployment, async (member, file) =>
+    public static async Task ImportAsync(Deployment deployment)
     {
-        await Deployment.RunAsync(KvorumProcess.Binary, ["import", file, .. member.Settings]);
-        member.Start();
-    });
+        await StartEtcdAsync(deployment);
+        await MoveAsync(deployment, nodes: 3, ImportAndStartAsync);
+    }
 
-    public static Task RestoreWithEtcdutlAsync(Deployment deployment) =>
-        FromSnapshotAsync(deployment, async (member, file) =>
+    public static async Task RestoreWithEtcdutlAsync(Deployment deployment)
+    {
+        await StartEtcdAsync(deployment);
+        await MoveAsync(deployment, nodes: 3, async (member, file) =>
         {
-            string[] known = ["--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls"];
-            await Deployment.RunAsync(
-                Tool.OfEtcd35("etcdutl"),
-                [
-                    "snapshot", "restore", file, "--bump-revision=1000000", "--mark-compacted",
-                    .. member.EtcdSettings.Where(flag => known.Contains(flag.Split('=')[0])),
-                ]);
+            await EtcdutlAsync(member, file, "--bump-revision=1000000", "--mark-compacted");
             member.StartAsEtcd();
         });
+    }
+
+    /// <summary>The way back that docs/guide/migrate.md describes, and then forward again.</summary>
+    public static async Task GoBackAsync(Deployment deployment)
+    {
+        await deployment.StartAsync();
+        await MoveAsync(deployment, nodes: 1, async (member, file) =>
+        {
+            await EtcdutlAsync(member, file);
+            member.StartEtcd(Tool.OfEtcd35("etcd"));
+        });
+        await deployment.Workload.ProgressAsync();
+        await MoveAsync(deployment, nodes: 2, ImportAndStartAsync);
+    }
 
     public static async Task MigrateAsync(Deployment deployment)
     {
@@ -70,18 +80,37 @@ internal static class FromEtcd
         return etcd;
     }
 
-    /// <summary>The writers pause between the snapshot and etcd's stop, so no write may be lost.</summary>
-    private static async Task FromSnapshotAsync(Deployment deployment, Func<Member, string, Task> restoreAndStart)
+    private static async Task ImportAndStartAsync(Member member, string file)
     {
-        var (etcd, file) = (await StartEtcdAsync(deployment), deployment.At("etcd.db"));
+        await Deployment.RunAsync(KvorumProcess.Binary, ["import", file, .. member.Settings]);
+        member.Start();
+    }
+
+    private static Task<KvorumProcess> EtcdutlAsync(Member member, string file, params string[] flags)
+    {
+        string[] known = ["--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls"];
+        var settings = member.EtcdSettings.Where(flag => known.Contains(flag.Split('=')[0]));
+        return Deployment.RunAsync(Tool.OfEtcd35("etcdutl"), ["snapshot", "restore", file, .. flags, .. settings]);
+    }
+
+    /// <summary>Moves to new nodes. The writers pause from the snapshot to the stop, so no write is lost.</summary>
+    private static async Task MoveAsync(Deployment deployment, int nodes, Func<Member, string, Task> restoreAndStart)
+    {
+        var (source, file) = (deployment.Running[0], deployment.At($"for-{nodes}.db"));
         await deployment.Workload.PauseAsync(async () =>
         {
-            await deployment.EtcdctlAsync("snapshot", "save", file);
-            await etcd.StopAsync();
+            await deployment.ServingAsync();
+            await Deployment.RunAsync(
+                Tool.OfEtcd35("etcdctl"),
+                [
+                    "snapshot", "save", file, $"--endpoints={source.ClientUrl}", "--dial-timeout=25s",
+                    .. deployment.Credentials.CommandFlags(),
+                ]);
+            await deployment.StopAllAsync();
         });
 
         deployment.Workload.AllowLossSince(deployment.Workload.Position + 1);
-        Member[] members = [deployment.NewMember(), deployment.NewMember(), deployment.NewMember()];
+        Member[] members = [.. Enumerable.Range(0, nodes).Select(_ => deployment.NewMember())];
         Deployment.Introduce(members);
         foreach (var member in members)
         {

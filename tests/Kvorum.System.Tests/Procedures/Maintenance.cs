@@ -63,6 +63,36 @@ internal static class Maintenance
         Assert.Equal("CN=Next servers", stream.RemoteCertificate?.Issuer);
     }
 
+    /// <summary>A revoked certificate loses its open connection, and the application notices nothing.</summary>
+    public static async Task RevokeAsync(Deployment deployment)
+    {
+        var list = deployment.Credentials.Revoke();
+        var members = await deployment.StartAsync(member => member.Flags = [$"--client-crl-file={list}"]);
+        using var http = new HttpClient(
+            new SocketsHttpHandler { SslOptions = deployment.Credentials.LeaverTls(), UseProxy = false });
+        Uri[] urls = [.. members.Select(member => new Uri($"{member.ClientUrl}/livez"))];
+        await Task.WhenAll(urls.Select(http.GetStringAsync));
+        deployment.Credentials.Revoke(Credentials.Leaver);
+        await Task.WhenAll(urls.Select(url => Wait.UntilAsync($"{url} to refuse", Wait.Usual, async () =>
+            await Record.ExceptionAsync(() => http.GetStringAsync(url)) is HttpRequestException { StatusCode: null })));
+    }
+
+    public static async Task ChangeJwtKeyAsync(Deployment deployment)
+    {
+        var members = await deployment.StartAsync();
+        deployment.Credentials.ChangeJwtKey();
+        foreach (var member in members)
+        {
+            await deployment.RestartAsync(member);
+        }
+    }
+
+    public static Task EnableAuthAsync(Deployment deployment)
+    {
+        deployment.EnablesAuthUnderLoad = true;
+        return deployment.StartAsync();
+    }
+
     /// <summary>etcd's runbook: update the member's URL, restart it with certificates, check the health.</summary>
     public static async Task SecurePeersAsync(Deployment deployment)
     {

@@ -27,6 +27,7 @@ internal static class ProcedureTable
         new("move all members", Membership.MoveAllAsync),
         new("rename a member", Membership.RenameAsync),
         new("wiped disk", Recovery.WipeAsync),
+        new("damaged log", Recovery.RepairLogAsync),
         new("backup and restore", Recovery.RestoreAsync),
         new("scheduled backup and restore", Recovery.RestoreScheduledAsync),
         new("loss of quorum", Recovery.RestoreFromSurvivorAsync),
@@ -39,10 +40,14 @@ internal static class ProcedureTable
         new("rollback to 0.2", one => Maintenance.RollBackAsync(one, ReleasedBuild.Second), CanReadOn02),
         new("engine conversion", Maintenance.ConvertAsync),
         new("certificate rotation", Maintenance.RotateAsync, setup => setup.Tls != TlsKind.None),
+        new("certificate revocation", Maintenance.RevokeAsync, setup => setup.Tls == TlsKind.Mutual),
+        new("JWT key change", Maintenance.ChangeJwtKeyAsync, setup => setup.Auth == AuthKind.Jwt),
+        new("enable authentication", Maintenance.EnableAuthAsync, setup => setup.HasUsers),
         new("peers to TLS", Maintenance.SecurePeersAsync, setup => setup.Tls != TlsKind.None),
         new("import from etcd", FromEtcd.ImportAsync),
         new("etcdutl snapshot restore", FromEtcd.RestoreWithEtcdutlAsync),
         new("migrate from etcd", FromEtcd.MigrateAsync),
+        new("back to etcd", FromEtcd.GoBackAsync),
     ];
 
     /// <summary>Release 0.2 fails some gRPC responses above 32 KiB.</summary>

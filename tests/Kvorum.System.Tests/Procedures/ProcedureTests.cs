@@ -31,6 +31,7 @@ public sealed class ProcedureTests
             : Environment.GetEnvironmentVariable("KVORUM_LONG") is null
                 ? Combinations.Sample(seed)
                 : Combinations.AllPairs(seed);
+        Assert.NotEmpty(chosen);
         return [.. chosen.Where((_, i) => i % 2 == half)
             .Select(one => new TheoryDataRow<string>($"{one}") { TestDisplayName = $"Procedure {one}" })];
     }

@@ -15,6 +15,19 @@ internal static class Recovery
         member.Start();
     }
 
+    public static async Task RepairLogAsync(Deployment deployment)
+    {
+        await deployment.StartAsync();
+        var member = await deployment.LeaderAsync();
+        await deployment.RestartAsync(member, _ =>
+        {
+            var segment = Directory.GetFiles(Path.Combine(member.DataDir, "wal")).Order(StringComparer.Ordinal).First();
+            using var file = File.OpenHandle(segment, access: FileAccess.Write);
+            RandomAccess.Write(file, Enumerable.Repeat((byte)0xA5, 512).ToArray(), fileOffset: 512);
+        });
+        Assert.Contains("The log is damaged", member.Log);
+    }
+
     public static async Task RestoreAsync(Deployment deployment)
     {
         var members = await deployment.StartAsync();

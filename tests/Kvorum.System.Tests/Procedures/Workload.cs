@@ -68,7 +68,7 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
 
     /// <summary>
     /// The cluster is down, and a new one will start from its state at <paramref name="position"/> or later. The
-    /// writes since then may be lost, and the lease and the held lock may end if the application is told.
+    /// writes since then may be lost, and the application must be told that its lease and held lock have ended.
     /// </summary>
     public void AllowLossSince(int position) =>
         (_expendable, _mayReload, _isReplaced) = (position..(_sent + 1), true, true);
@@ -96,8 +96,10 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
 
         long[] tokens = [.. _tokens];
         Assert.All(tokens.Zip(tokens.Skip(1)), pair => Assert.True(pair.First < pair.Second, "A token went back."));
-        Assert.True(_isReplaced || !_lease.Lost.IsCancellationRequested, "The lease was lost.");
-        Assert.True(_isReplaced || !_held.Lost.IsCancellationRequested, "The held lock was lost.");
+        await Deployment.EventuallyAsync(
+            () => $"the lease and the held lock to {(_isReplaced ? "end" : "last")}",
+            () => Task.FromResult(
+                new[] { _lease.Lost, _held.Lost }.All(lost => lost.IsCancellationRequested == _isReplaced)));
         Assert.True(_lease.Lost.IsCancellationRequested || (await client.GetAsync("app/leased"))?.LeaseId == _lease.Id);
         await using var rival = await new DistributedLock(client, "app/held").TryAcquireAsync(TimeSpan.Zero);
         Assert.True(rival is null || _held.Lost.IsCancellationRequested, "A rival took the held lock.");
