@@ -112,7 +112,18 @@ public sealed class DictionaryFailoverTests
 
         await Wait.UntilAsync("the copy to know that nobody leads", Wait.Usual, () => !live.IsCurrent);
         Assert.Equal(1, live["a"]);
-        Assert.ThrowsAny<KvorumClientException>(() => strict["a"]);
-        await Assert.ThrowsAnyAsync<KvorumClientException>(() => live.SetAsync("a", 2));
+        var failures = Task.Run(async () =>
+        {
+            Assert.ThrowsAny<KvorumClientException>(() => strict["a"]);
+            await Assert.ThrowsAnyAsync<KvorumClientException>(() => live.SetAsync("a", 2));
+        });
+
+        // Meanwhile the watch keeps returning to the survivor.
+        await Wait.UntilAsync("both calls to time out", Wait.Usual, () => failures.IsCompleted || live.IsCurrent);
+        Assert.False(live.IsCurrent);
+        await failures;
+
+        cluster.Nodes[0].Start();
+        await Wait.UntilAsync("a current copy", Wait.Usual, () => live.IsCurrent);
     });
 }

@@ -63,4 +63,15 @@ internal sealed class EtcdNode(ServerContext context)
             },
             null, period, period);
     }
+
+    /// <summary>
+    /// Clients take a confirmed watch as proof of a leader, so it waits for one, or for its guard to end the call.
+    /// </summary>
+    public async Task WaitForLeaderIfAskedAsync(GrpcCall call)
+    {
+        while (Status.Leader is null && call.Metadata(KvorumMetadata.HasLeader) == "true")
+        {
+            await Task.Delay(Context.Options.HeartbeatInterval, Context.Time, call.Cancel).ConfigureAwait(false);
+        }
+    }
 }

@@ -120,10 +120,9 @@ public sealed class EtcdClusterTests : IAsyncLifetime
         var ended = await Assert.ThrowsAsync<GrpcException>(watch.ReadAsync);
         Assert.Equal(noLeader, (ended.Code, ended.Detail));
 
-        // One that begins now might begin in the middle of an election: it is not refused at once.
+        // One that begins now might begin in the middle of an election: it waits, unconfirmed, and then ends.
         using var late = await _nodes[0].WatchAsync(("hasleader", "true"));
         await late.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("q") } });
-        Assert.True((await late.NextAsync()).Created);
         ended = await Assert.ThrowsAsync<GrpcException>(late.ReadAsync);
         Assert.Equal(noLeader, (ended.Code, ended.Detail));
         var serializable = new RangeRequest { Key = Bytes("q"), Serializable = true };
