@@ -8,6 +8,21 @@ namespace Kvorum.SystemTests;
 public sealed class ClientCommandTests
 {
     [Fact]
+    public Task Health_waits_for_a_node_only_if_given_a_timeout() => Cluster.RunAsync(1, async cluster =>
+    {
+        var node = await cluster.LeaderAsync();
+        node.Kill();
+        string[] health = ["health", "--endpoints", node.ClientUrl];
+        using var waiting = KvorumProcess.Start([.. health, "--timeout", "2m"]);
+        var refused = (4, $"{node.ClientUrl}: Connection refused");
+        Assert.Equal(refused, await RunAsync(health));
+        Assert.Equal(refused, await RunAsync([.. health, "--timeout", "5s"]));
+
+        node.Start();
+        Assert.Equal(0, await waiting.WaitForExitAsync(Wait.Usual));
+    });
+
+    [Fact]
     public Task Commands_work_on_any_endpoint_and_fail_over() => Cluster.RunAsync(3, async cluster =>
     {
         await cluster.LeaderAsync();

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Serve;
@@ -12,6 +13,8 @@ internal static class HealthCommand
     private const string FailedCheck = "[-]";
     private const string Reason = " failed: ";
 
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+
     public static Command Create()
     {
         var live = new Option<bool>("--live")
@@ -24,13 +27,32 @@ internal static class HealthCommand
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var (timeout, path) = (cluster.Options.Timeout, parsed.GetValue(live) ? "/livez" : "/readyz");
-            var states = await Task.WhenAll(cluster.Options.Endpoints.Select(
-                endpoint => AskAsync(cluster, endpoint, path, timeout, cancel))).ConfigureAwait(false);
+            var waits = parsed.GetValue<string?>("--timeout") is not null;
+            var states = await Task.WhenAll(cluster.Options.Endpoints.Select(endpoint => waits
+                ? WaitAsync(cluster, endpoint, path, timeout, cancel)
+                : AskAsync(cluster, endpoint, path, timeout, cancel))).ConfigureAwait(false);
             Print(parsed.Format(), states);
             ErrorText.SuggestIfAllRefused(states.Select(state => state.Failure));
             return states.All(state => state.Failure is null) ? ExitCode.Done
                 : states.Any(state => state.HasAnswered) ? ExitCode.Failed : ExitCode.Unavailable;
         });
+    }
+
+    private static async Task<State> WaitAsync(
+        KvorumClient cluster, Uri endpoint, string path, TimeSpan timeout, CancellationToken cancel)
+    {
+        var clock = Stopwatch.StartNew();
+        var state = await AskAsync(cluster, endpoint, path, timeout, cancel).ConfigureAwait(false);
+        while (state.Failure is not null && timeout - clock.Elapsed - Pause is var left && left > Pause)
+        {
+            await Task.Delay(Pause, cancel).ConfigureAwait(false);
+            var next = await AskAsync(cluster, endpoint, path, left, cancel).ConfigureAwait(false);
+
+            // An attempt that the deadline cut short says less than the one before it.
+            state = next.HasAnswered || clock.Elapsed < timeout - Pause ? next : state;
+        }
+
+        return state;
     }
 
     private static async Task<State> AskAsync(
