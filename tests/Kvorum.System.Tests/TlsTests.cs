@@ -60,6 +60,34 @@ public sealed class TlsTests
     }
 
     [Fact]
+    public async Task An_open_watch_says_that_its_certificate_is_no_longer_accepted()
+    {
+        using var directory = new TemporaryDirectory();
+        using var ours = new TestCertificates();
+        using var others = new TestCertificates("Other");
+        var (files, client) = (ours.Issue("node"), ours.Issue("client"));
+        var (port, trusted) = (FreePorts.Block(2), directory.At("trusted.crt"));
+        var url = $"https://127.0.0.1:{port}";
+        File.Copy(ours.RootPath, trusted);
+        using var node = KvorumProcess.Start(
+            "serve", "--data-dir", directory.At("data"), "--listen-client-urls", url,
+            "--listen-peer-urls", $"http://127.0.0.1:{port + 1}",
+            "--cert-file", files.CertificatePath!, "--key-file", files.KeyPath!, "--trusted-ca-file", trusted);
+        using var watch = KvorumProcess.Start(
+            "watch", "a", "--endpoints", url, "--timeout", "30s",
+            "--cacert", ours.RootPath, "--cert", client.CertificatePath!, "--key", client.KeyPath!);
+        await SaysAsync("Watching from revision");
+
+        File.Copy(others.RootPath, trusted, overwrite: true);
+        await SaysAsync($"{url}: the node rejected the client certificate");
+        File.Copy(ours.RootPath, trusted, overwrite: true);
+        await SaysAsync("Watch reconnected");
+
+        Task SaysAsync(string text) =>
+            Wait.UntilAsync(text, Wait.Usual, () => watch.Errors.Contains(text, StringComparison.Ordinal));
+    }
+
+    [Fact]
     public async Task A_write_whose_handshake_does_not_end_was_surely_not_applied()
     {
         using var silent = new TcpListener(IPAddress.Loopback, 0);

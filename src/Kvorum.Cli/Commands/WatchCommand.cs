@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Cli.Client;
 using Kvorum.Cli.Keys;
+using Kvorum.Cli.Serve;
 using Kvorum.Client;
 
 namespace Kvorum.Cli.Commands;
@@ -40,7 +41,7 @@ internal static class WatchCommand
             var options = new WatchOptions { FromRevision = start, WithPrevious = parsed.GetValue(previous) };
             await Console.Error.WriteLineAsync($"Watching from revision {start}; press Ctrl-C to stop.")
                 .ConfigureAwait(false);
-            await PrintAsync(cluster.Watch(range, options), parsed.GetRequiredValue(output), stop)
+            await PrintAsync(cluster, cluster.Watch(range, options), parsed.GetRequiredValue(output), stop)
                 .ConfigureAwait(false);
         }));
         return command;
@@ -52,34 +53,61 @@ internal static class WatchCommand
         return (await cluster.ListAsync(range, options, cancel).ConfigureAwait(false)).Revision + 1;
     }
 
-    private static async Task PrintAsync(Watcher watcher, string format, CancellationToken stop)
+    private static async Task PrintAsync(KvorumClient cluster, Watcher watcher, string format, CancellationToken stop)
     {
-        using var breaks = TellBreaks(watcher);
-        await foreach (var told in watcher.WithCancellation(stop).ConfigureAwait(false))
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        var breaks = TellBreaksAsync(cluster.Options, watcher, end.Token);
+        try
         {
-            foreach (var change in told.Changes)
+            await foreach (var told in watcher.WithCancellation(stop).ConfigureAwait(false))
             {
-                Console.WriteLine(format == OutputFormat.Json ? Json(change) : Text(change));
+                foreach (var change in told.Changes)
+                {
+                    Console.WriteLine(format == OutputFormat.Json ? Json(change) : Text(change));
+                }
             }
+        }
+        finally
+        {
+            await end.CancelAsync().ConfigureAwait(false);
+            await breaks.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
     /// <summary>A watch goes on by itself; whoever waits for news should know that nobody brings any.</summary>
-    private static Timer TellBreaks(Watcher watcher)
+    private static async Task TellBreaksAsync(KvorumClientOptions options, Watcher watcher, CancellationToken end)
     {
-        var wasConnected = true;
-        return new Timer(
-            _ =>
+        var (wasConnected, told) = (true, Array.Empty<string>());
+        using var timer = new PeriodicTimer(BreakTold);
+        while (await timer.WaitForNextTickAsync(end).ConfigureAwait(false))
+        {
+            if (watcher.IsConnected != wasConnected)
             {
-                if (watcher.IsConnected != wasConnected)
-                {
-                    wasConnected = !wasConnected;
-                    Console.Error.WriteLine(wasConnected
-                        ? "Watch reconnected; no changes were missed."
-                        : "Watch disconnected; retrying.");
-                }
-            },
-            null, BreakTold, BreakTold);
+                wasConnected = !wasConnected;
+                await Console.Error.WriteLineAsync(wasConnected
+                    ? "Watch reconnected; no changes were missed."
+                    : "Watch disconnected; retrying.").ConfigureAwait(false);
+            }
+
+            var causes = wasConnected ? [] : await FindCausesAsync(options, end).ConfigureAwait(false);
+            foreach (var cause in causes.Except(told))
+            {
+                await Console.Error.WriteLineAsync(cause).ConfigureAwait(false);
+            }
+
+            told = causes;
+        }
+    }
+
+    /// <summary>Uses a new client, because a client diagnoses only endpoints that have never responded.</summary>
+    private static async Task<string[]> FindCausesAsync(KvorumClientOptions options, CancellationToken cancel)
+    {
+        using var fresh = new KvorumClient(options);
+        var attempts = await Task.WhenAll(options.Endpoints.Select(
+            url => fresh.SendToAsync(url, RestRequest.Get("/version"), BreakTold, cancel))).ConfigureAwait(false);
+        return [.. options.Endpoints.Zip(attempts)
+            .Where(one => one.Second.Answer is null)
+            .Select(one => $"{ServeSettings.UrlText(one.First)}: {one.Second.Problem}")];
     }
 
     private static string Text(KeyChange change)
