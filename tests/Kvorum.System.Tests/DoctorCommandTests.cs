@@ -83,6 +83,16 @@ public sealed class DoctorCommandTests
     });
 
     [Fact]
+    public Task A_dead_endpoint_of_no_member_leaves_the_check_conclusive() => Cluster.RunAsync(1, async cluster =>
+    {
+        var (node, former) = (await cluster.LeaderAsync(), $"http://127.0.0.1:{FreePorts.Block(1)}");
+        using var check = await KvorumProcess.RunAsync(
+            ["check", "consistency", "--endpoints", $"{former},{node.ClientUrl}"]);
+        Assert.Equal(0, check.ExitCode);
+        Assert.Contains($"{former} does not respond and is not a member", check.Errors, StringComparison.Ordinal);
+    });
+
+    [Fact]
     public Task A_replica_that_differs_is_named() => Cluster.RunAsync(3, async cluster =>
     {
         await cluster.LeaderAsync();

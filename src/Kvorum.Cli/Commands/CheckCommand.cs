@@ -30,6 +30,13 @@ internal static class CheckCommand
                 result = result with { Mirrors = await mirrorCheck.RunAsync(cancel).ConfigureAwait(false) };
             }
 
+            foreach (var node in result.Ignored)
+            {
+                await Console.Error.WriteLineAsync(
+                    $"{node.Title} does not respond and is not a member's address; remove it from --endpoints.")
+                    .ConfigureAwait(false);
+            }
+
             if (parsed.Format() is not OutputFormat.Table and var format)
             {
                 OutputFormat.Print(format, Json(result));

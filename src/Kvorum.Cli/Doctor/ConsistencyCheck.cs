@@ -16,6 +16,9 @@ internal sealed record ConsistencyResult(
     /// <summary>One for each node that has a Redis mirror; null when nobody asked for them.</summary>
     public IReadOnlyList<MirrorResult>? Mirrors { get; init; }
 
+    /// <summary>Endpoints that did not respond and belong to no member, such as that of a replaced one.</summary>
+    public IReadOnlyList<NodeReport> Ignored { get; init; } = [];
+
     public bool AreNodesEqual => State is not { IsEqual: false } && Keys is not { IsEqual: false };
 
     /// <summary>Null: not decided, because a node or mirror is missing or nothing could be compared.</summary>
@@ -63,8 +66,9 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
         }
 
         _clock.Restart(); // A node that hung must not take the time of the others.
-        var missing = view.Nodes.Where(node => node.Problem is not null)
-            .Select(node => (node.Title, node.Problem ?? "")).ToList();
+        var areAllHere = view.Membership?.Members.All(member => nodes.Any(node => node.NodeId == member.Id)) == true;
+        var silent = view.Nodes.Where(node => node.Problem is not null).ToArray();
+        var missing = (areAllHere ? [] : silent).Select(node => (node.Title, node.Problem ?? "")).ToList();
         var state = await CompareStatesAsync(nodes, cancel).ConfigureAwait(false);
         var (keys, problem) = await CompareKeysAsync(nodes, cancel).ConfigureAwait(false);
         if (problem is not null)
@@ -72,7 +76,7 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
             missing.Add(problem.Value);
         }
 
-        return new ConsistencyResult(state, keys, missing);
+        return new ConsistencyResult(state, keys, missing) { Ignored = areAllHere ? silent : [] };
     }
 
     private async Task<HashComparison?> CompareStatesAsync(NodeReport[] nodes, CancellationToken cancel)
