@@ -31,6 +31,7 @@ public sealed class AuthCommandTests : IDisposable
             await ExpectAsync(0, "OK", "KVORUM_NEW_PASSWORD=new kvorum auth reset-root --data-dir n1");
             Assert.False(File.Exists(_directory.At("n1/recovery-token")));
             await ExpectAsync(1, "invalid user name or password", "kvorum get k");
+            await ExpectAsync(0, "kept", "kvorum auth disable --user root:new && KVORUM_USER= kvorum get k");
         });
         await UpAsync([], () => ExpectAsync(0, "kept", "kvorum get k --user root:new"));
     }
@@ -80,6 +81,33 @@ public sealed class AuthCommandTests : IDisposable
                 0, "\"calls\": 5,",
                 "kvorum bench --endpoints $KVORUM_ENDPOINTS --clients 1 --total 5 --output json --user alice:a");
         });
+    }
+
+    [Fact]
+    public async Task A_node_that_requires_authentication_names_the_way_out_and_stays_closed_after_disabling()
+    {
+        var (open, closed) = ($"http://127.0.0.1:{_port}", $"http://127.0.0.1:{_port + 2}");
+        string[] peers = [$"http://127.0.0.1:{_port + 1}", $"http://127.0.0.1:{_port + 3}"];
+        using var first = Serve("n1", open, peers[0]);
+        using var second = Serve("n2", closed, peers[1], "--require-auth");
+        _connect = $"export KVORUM_ENDPOINTS={closed} KVORUM_NEW_PASSWORD=r";
+        const string Cause = "(--require-auth). Start one member without that flag";
+        await ExpectAsync(0, "ok", $"kvorum health --timeout 50s --endpoints {open},{closed}");
+
+        await ExpectAsync(0, Cause, "kvorum auth enable 2>&1 | tail -n 1");
+        await ExpectAsync(0, Cause, $"curl -s {closed}/v1/kv/a");
+        await ExpectAsync(1, "awaits auth", $"kvorum status --output simple --endpoints {open}");
+        await ExpectAsync(0, "OK", $"kvorum auth enable --endpoints {open} && kvorum auth disable --user root:r");
+        await ExpectAsync(1, Cause, "kvorum get k");
+        await ExpectAsync(0, "OK", $"kvorum auth enable --endpoints {open} && kvorum put k v --user root:r");
+
+        KvorumProcess Serve(string name, string url, string peer, params string[] flags) => KvorumProcess.Start(
+            KvorumProcess.Binary,
+            [
+                "serve", "--name", name, "--data-dir", _directory.At(name), "--listen-client-urls", url,
+                "--listen-peer-urls", peer, "--initial-cluster", $"n1={peers[0]},n2={peers[1]}", .. flags,
+            ],
+            _environment);
     }
 
     public void Dispose() => _directory.Dispose();

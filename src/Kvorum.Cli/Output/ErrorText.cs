@@ -1,4 +1,5 @@
 using Kvorum.Client;
+using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Cli;
 
@@ -21,6 +22,7 @@ internal static class ErrorText
 
     public static string Of(KvorumClientException error) => error.Message + error switch
     {
+        { Message: KvorumMetadata.AuthRequired } => "",
         KvorumRefusedException { Reason: "Unauthenticated" } => $"{Environment.NewLine}Pass --user NAME (or "
             + "KVORUM_USER), and the password at the prompt, with --password-file or in KVORUM_PASSWORD.",
         KvorumRefusedException { Reason: "PermissionDenied" } => $"{Environment.NewLine}'kvorum user get NAME' shows "

@@ -200,8 +200,11 @@ internal static class ServeSettingsTable
         new("audit-writes", "true|false", "Also record writes in the audit log.", "false",
             (settings, text) => settings.WithAuth(auth => auth with { AuditsWrites = SettingText.Boolean(text) }))
         { IsSwitch = true },
-        new("require-auth", "true|false", "Refuse clients until authentication has been enabled.", "false",
+        new("require-auth", "true|false", "Refuse clients while authentication is off.", "false",
             (settings, text) => settings.WithAuth(auth => auth with { IsRequired = SettingText.Boolean(text) }))
+        { IsSwitch = true },
+        new("await-auth", "true|false", "Refuse clients until authentication is first enabled.", "false",
+            (settings, text) => settings.WithAuth(auth => auth with { IsAwaited = SettingText.Boolean(text) }))
         { IsSwitch = true },
         new("join-user", "NAME", "User with the root role, for --join.", "root",
             (settings, text) => settings.WithAuth(auth => auth with { JoinUser = text })),

@@ -13,6 +13,9 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
 
     private readonly string _passwordPath = Path.GetFullPath(Path.Combine(dataDir, "root-password"));
 
+    /// <summary>From then on, authentication is off only if root has disabled it, and new nodes must serve.</summary>
+    private volatile bool _wasSecured;
+
     /// <summary>Null for plaintext.</summary>
     public LocalCertificates? Certificates { get; } = isSecure ? new LocalCertificates(dataDir) : null;
 
@@ -24,7 +27,9 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
     /// <summary>Null if the user keeps root's password elsewhere.</summary>
     public string? PasswordPath => File.Exists(_passwordPath) ? _passwordPath : null;
 
-    public string[] ServeFlags => Certificates is null ? [] : [.. Certificates.ServeFlags, "--require-auth"];
+    public string[] ServeFlags => Certificates is null ? []
+        : _wasSecured ? Certificates.ServeFlags
+        : [.. Certificates.ServeFlags, "--await-auth"];
 
     public string[] JoinFlags =>
         PasswordPath is { } path ? ["--join-user", AuthClient.Root, "--join-password-file", path] : [];
@@ -50,7 +55,7 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
             await Console.Error.WriteLineAsync("Enabled authentication.").ConfigureAwait(false);
         }
 
-        NeedsLogin = true;
+        (NeedsLogin, _wasSecured) = (true, true);
         if (PasswordPath is not null)
         {
             await WarnIfOutdatedAsync(client.Options).ConfigureAwait(false);

@@ -31,7 +31,7 @@ internal sealed class NodeStatus(IEnumerable<LocalNode> endpoints, LocalAccess a
             return new NodeReport { Endpoint = url, Problem = attempt.Problem };
         }
 
-        // A node with --require-auth also refuses before authentication is enabled.
+        // A node with --await-auth also refuses before authentication is enabled.
         if (!access.NeedsLogin && (await GetAsync("/v1/auth").ConfigureAwait(false)).Answer is { IsSuccess: true } auth
             && JsonNode.Parse(auth.Body)?["enabled"]?.GetValue<bool>() == true)
         {

@@ -17,6 +17,8 @@ internal static class AuthErrors
     /// <summary>The exception for a status message or a watch's cancel reason; null for other errors.</summary>
     public static KvorumRefusedException? RefusalOf(string detail, string what = "request") => detail switch
     {
+        _ when detail.Contains(KvorumMetadata.AuthRequired, StringComparison.Ordinal) =>
+            Unauthenticated(KvorumMetadata.AuthRequired),
         _ when Is(detail, NoUser) => Unauthenticated("The cluster requires a user name and a password."),
         _ when NeedsLogin(detail) => Unauthenticated($"The cluster rejected the credentials: {detail}."),
         _ when Is(detail, "authentication failed, invalid user ID or password") =>

@@ -45,6 +45,11 @@ public static class KvorumMetadata
     /// </summary>
     public const string HasLeader = "hasleader";
 
+    /// <summary>Why a node refuses every client while authentication is off. Clients look for this text.</summary>
+    public const string AuthRequired =
+        "Authentication is not enabled, and this node refuses all clients until it is (--require-auth). Start one "
+        + "member without that flag, and run 'kvorum auth enable' there.";
+
     /// <summary>How the refusal of a command begins whose session nobody knows.</summary>
     public const string UnknownSession = "kvorum: unknown session";
 }

@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Server;
 
@@ -13,6 +14,9 @@ internal enum Refusal
     CredentialsChanged,
     PermissionDenied,
     TooManyLogins,
+
+    /// <summary>Authentication is off, and the node serves nobody without it.</summary>
+    AuthRequired,
 }
 
 internal sealed class CallerRefusedException(Refusal refusal) : KvorumException(MessageOf(refusal))
@@ -24,6 +28,7 @@ internal sealed class CallerRefusedException(Refusal refusal) : KvorumException(
     private static string MessageOf(Refusal refusal) => refusal switch
     {
         Refusal.NoCredentials => "Authentication is enabled: send a user and password (Basic) or a token (Bearer).",
+        Refusal.AuthRequired => KvorumMetadata.AuthRequired,
         Refusal.InvalidToken => "The token is malformed, expired or revoked. Log in again.",
         Refusal.WrongPassword => "The user name or password is wrong.",
         Refusal.CredentialsChanged => "The user's credentials have changed. Log in again.",

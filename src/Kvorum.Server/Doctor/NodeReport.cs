@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Server.Doctor;
 
@@ -107,6 +108,7 @@ internal sealed record NodeReport
     /// <summary>One word for people: what to look at first.</summary>
     public string Health => this switch
     {
+        { Problem: KvorumMetadata.AuthRequired } => "awaits auth",
         { Problem: not null } => "unreachable",
         { State: "Stopped" } => "stopped",
         { MayVote: false } => "does not vote",

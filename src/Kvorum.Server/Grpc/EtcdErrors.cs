@@ -103,6 +103,9 @@ internal static class EtcdErrors
     private static GrpcException Of(Refusal refusal) => refusal switch
     {
         Refusal.NoCredentials => Of(CommandStatus.UserEmpty),
+
+        // Released clients recognize a refusal by etcd's text at the end.
+        Refusal.AuthRequired => Invalid($"kvorum: {KvorumMetadata.AuthRequired} {Of(CommandStatus.UserEmpty).Detail}"),
         Refusal.InvalidToken => new(GrpcStatusCode.Unauthenticated, "etcdserver: invalid auth token"),
         Refusal.WrongPassword => Invalid("etcdserver: authentication failed, invalid user ID or password"),
         Refusal.CredentialsChanged => Invalid("etcdserver: revision of auth store is old"),

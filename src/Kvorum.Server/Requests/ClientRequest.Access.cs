@@ -37,6 +37,9 @@ internal partial class ClientRequest
     /// <summary>Null with authentication off, for members, and without valid credentials.</summary>
     public AuthUser? User => Auth is { IsEnabled: true } state ? _principal?.UserIn(state, _gate.Budget.Time) : null;
 
+    /// <inheritdoc cref="RequestGate.AwaitsAuth"/>
+    public bool AwaitsAuth => _gate.AwaitsAuth;
+
     /// <summary>Range reads skip the keys that the caller may not read, instead of failing.</summary>
     public bool IsListing { get; set; }
 
@@ -119,7 +122,7 @@ internal partial class ClientRequest
     {
         if (Auth is not { IsEnabled: true } state)
         {
-            return _gate.AwaitsAuth && !_gate.Tokens.IsRecovery(_credentials) ? Refusal.NoCredentials : Refusal.None;
+            return _gate.AwaitsAuth && !_gate.Tokens.IsRecovery(_credentials) ? Refusal.AuthRequired : Refusal.None;
         }
 
         if ((_principal ?? Identify(state)) is not { } principal)
@@ -149,7 +152,7 @@ internal partial class ClientRequest
     /// <summary>For log views and events. Members see all of them, and filter them for their own callers.</summary>
     public bool MayRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
         _principal == Principal.Member
-        || (IsAuthKnown && (!Auth.IsEnabled || User?.Permits(KeyAccess.Read, key, end) == true));
+        || (IsAuthKnown && (Auth.IsEnabled ? User?.Permits(KeyAccess.Read, key, end) == true : !AwaitsAuth));
 
     /// <inheritdoc cref="AuthMonitor.Subscribe"/>
     public IDisposable OnAuthChanged(Action changed) => _gate.Monitor.Subscribe(changed);

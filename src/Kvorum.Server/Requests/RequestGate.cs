@@ -9,6 +9,7 @@ namespace Kvorum.Server;
 /// </summary>
 internal sealed class RequestGate
 {
+    private readonly bool _requiresAuth;
     private volatile IKvorum _node;
     private volatile string? _closedBecause;
     private volatile bool _awaitsAuth;
@@ -20,7 +21,7 @@ internal sealed class RequestGate
     {
         (_node, Timeout) = (node, options.RequestTimeout);
         (TrustsCertificates, AuditsWrites) = (options.ClientTls.DemandsCertificate, options.Auth.AuditsWrites);
-        _awaitsAuth = options.Auth.IsRequired;
+        (_requiresAuth, _awaitsAuth) = (options.Auth.IsRequired, options.Auth.IsAwaited);
         Budget = new MemoryBudget(
             options.BudgetBytes, options.AnswerBytesMax,
             TimeSpan.FromTicks(Math.Min(Timeout.Ticks, ServerLimits.MemoryWaitMax.Ticks)), time);
@@ -45,8 +46,8 @@ internal sealed class RequestGate
     /// <inheritdoc cref="IKvorum.LoggedAuth"/>
     public AuthState? LoggedAuth => IsAuthKnown ? Auth : _node.LoggedAuth;
 
-    /// <summary>Authentication is required, and this process has not seen it enabled yet.</summary>
-    public bool AwaitsAuth => _awaitsAuth;
+    /// <summary>Clients are refused while authentication is off.</summary>
+    public bool AwaitsAuth => _requiresAuth || _awaitsAuth;
 
     public Passwords Passwords { get; }
 

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using Kvorum.Protocol.Grpc;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
@@ -30,7 +31,9 @@ internal static class AuthRoutes
         JsonInput.CheckObject(body.RootElement, "Body", "name", "password");
         var token = await ClientRequest.Of(http).LogInAsync(Text("name"), Text("password"), isRevocable: true)
             .ConfigureAwait(false)
-            ?? throw new ProblemException(Problem.AuthDisabled, "Requests need no credentials.");
+            ?? throw new ProblemException(
+                Problem.AuthDisabled,
+                ClientRequest.Of(http).AwaitsAuth ? KvorumMetadata.AuthRequired : "Requests need no credentials.");
         await SendAsync(http, new() { ["token"] = token }).ConfigureAwait(false);
 
         string Text(string name) =>

@@ -21,10 +21,13 @@ public sealed record AuthOptions
     public bool AuditsWrites { get; init; }
 
     /// <summary>
-    /// Refuses all clients until authentication is enabled. Only the holder of a recovery token, who can write to the
+    /// Refuses all clients while authentication is off. Only the holder of a recovery token, who can write to the
     /// data directory, can enable it through this node.
     /// </summary>
     public bool IsRequired { get; init; }
+
+    /// <summary>Like <see cref="IsRequired"/>, but only until this process has seen authentication enabled.</summary>
+    public bool IsAwaited { get; init; }
 
     /// <summary>A user with the root role, for joining a cluster that has authentication on. Default root.</summary>
     public string JoinUser { get; init; } = "root";

@@ -39,6 +39,7 @@ internal static partial class OptionNames
         ["audit-log"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.AuditLogPath)}",
         ["audit-writes"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.AuditsWrites)}",
         ["require-auth"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.IsRequired)}",
+        ["await-auth"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.IsAwaited)}",
         ["join-user"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.JoinUser)}",
         ["join-password-file"] = $"{nameof(KvorumOptions.Auth)}.{nameof(AuthOptions.JoinPassword)}",
         ["cors"] = nameof(KvorumOptions.AllowedOrigins),

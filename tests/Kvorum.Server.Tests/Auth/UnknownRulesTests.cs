@@ -103,6 +103,8 @@ public sealed class UnknownRulesTests
         await AssertClosedAsync();
         await cluster.OkAsync(Owner, "POST /v3/auth/enable", new { });
         await cluster.OkAsync(Root, "PUT /v1/kv/a", 1);
+        await cluster.OkAsync(Root, "POST /v3/auth/disable", new { });
+        await AssertClosedAsync();
 
         async Task AssertClosedAsync()
         {
