@@ -103,7 +103,7 @@ public sealed class KeyCommandTests(CommandFixture kvorum)
             ("REVISION: expected a whole number of 1 or more, found 'new'", ["compact", "new"]),
             ("KEY: expected at least one character", ["watch", ""]),
             ("ID: expected a hexadecimal lease id", ["lease", "show", "xyz"]),
-            ("TTL: expected a whole number from 1", ["lease", "grant", "0"]),
+            ("TTL: expected a whole number of seconds from 1", ["lease", "grant", "0"]),
         ];
         foreach (var (expected, arguments) in cases)
         {
