@@ -131,6 +131,12 @@ public sealed class KvMachine
     /// <summary>The memory that the rows in the result of the last entry take.</summary>
     public long LastResultBytes => _kv.Budget.MemoryBytesUsed;
 
+    /// <summary>
+    /// The last entry's result may be a former user's, and its sender must not get it. Replicas can differ in this, so
+    /// it affects neither the result nor the state hash.
+    /// </summary>
+    public bool IsLastResultWithheld { get; private set; }
+
     /// <summary>Whether the result of a session's command is recorded. On the applying thread.</summary>
     public bool HasApplied(SessionStamp stamp) => _sessions.AnswerOf(stamp.Client, stamp.Sequence) is not null;
 
@@ -186,6 +192,7 @@ public sealed class KvMachine
         _kv.Budget = ResultBytesMax is { } max
             ? new ResponseBudget(long.MaxValue, Math.Max(max, ResultBytesMin))
             : ResponseBudget.Fixed;
+        IsLastResultWithheld = false;
         CommandResult result = default;
         switch (entry.Kind)
         {
@@ -326,10 +333,8 @@ public sealed class KvMachine
                 return new CommandResult(CommandStatus.SequenceReused, _kv.Revision); // A forged fingerprint.
             }
 
-            if (user is not null && result.Revision != 0 && MayBeOfFormerUser(stamp, user, result, envelope, input))
-            {
-                return new CommandResult(CommandStatus.SequenceReused, _kv.Revision);
-            }
+            IsLastResultWithheld =
+                user is not null && result.Revision != 0 && MayBeOfFormerUser(stamp, user, result, envelope, input);
 
             // A refusal was not recorded under this sequence, so it has no revision of its own.
             return result.Revision == 0 ? result with { Revision = _kv.Revision } : result;
@@ -351,7 +356,6 @@ public sealed class KvMachine
     /// A fingerprint holds only a user's name, so a user who was deleted and created again matches the former user's
     /// results. Stored state cannot tell them apart without a new cluster version, but this replica can if it applied
     /// the creation or the command itself. Otherwise it withholds stored data from a user who may not run the command.
-    /// The outcome changes no state, and only the node that received the request uses it.
     /// </summary>
     private bool MayBeOfFormerUser(
         SessionStamp stamp, AuthUser user, in CommandResult result, in CommandEnvelope envelope, ByteReader body)

@@ -143,16 +143,18 @@ public sealed class AuthTests : IDisposable
         RestartAt(1);
         _test.Do(Change(ChangePassword, "bob"));
         Assert.NotNull(_test.As("bob", put).Detail);
+        Assert.False(_test.Machine.IsLastResultWithheld);
 
         _test.Do(Change(DeleteUser, "bob"), Change(AddUser, "bob"));
         _test.Do(Change(GrantRole, "bob", isPermitted ? "bob" : "alice"));
         RestartAt(2);
 
-        Assert.Equal(new CommandResult(SequenceReused, 3), _test.As("bob", put));
+        Assert.Equal(Ok, _test.As("bob", put).Status); // The state hash covers it, so all replicas must agree.
+        Assert.True(_test.Machine.IsLastResultWithheld);
         _test.Do(Change(GrantRole, "bob", "bob"));
         var own = put with { Session = new(7, 2) };
         Assert.Equal((4, 4), (_test.As("bob", own).Revision, _test.As("bob", own).Revision));
-        Assert.Equal(Ok, _test.As("bob", own).Status);
+        Assert.Equal((Ok, false), (_test.As("bob", own).Status, _test.Machine.IsLastResultWithheld));
 
         void RestartAt(int step)
         {

@@ -250,10 +250,16 @@ internal sealed class Applier
     {
         var start = _time.GetTimestamp();
         var resultBytes = 0L;
+        List<int>? withheld = null;
         for (var i = 0; i < span.Length; i++)
         {
             _results[i] = _machine.Apply(span[i]);
             resultBytes += _machine.LastResultBytes;
+            if (_machine.IsLastResultWithheld)
+            {
+                (withheld ??= []).Add(i);
+            }
+
             if (resultBytes > KvMachine.ResultBytesMin || _watches.IsBatchFull)
             {
                 span = span[..(i + 1)];
@@ -277,6 +283,11 @@ internal sealed class Applier
         Report();
         (_metrics.KeysPut, _metrics.KeysDeleted) = _machine.KeysChanged;
         Observer?.Applied(span, _results.AsSpan(0, span.Length), _machine.StateHash);
+        foreach (var i in withheld ?? Enumerable.Empty<int>())
+        {
+            _results[i] = new CommandResult(CommandStatus.SequenceReused, _machine.Revision);
+        }
+
         _proposals.Settle(span, _results);
         _reads.Applied(_machine.Applied, _completions);
         _completions.Flush();

@@ -163,6 +163,10 @@ public sealed class AccessRuleTests
         Assert.Equal(1, (await cluster.OkAsync(Root, "GET /keys/app/list"))?.AsArray().Count);
         await cluster.RevokeAppAsync();
         Assert.Equal(first, await SwapAsync(Alice));
+
+        await cluster.AdminAsync("user/delete", new { name = "alice" });
+        await cluster.AddUserAsync("alice", "app");
+        Assert.Contains("sequence reused", (await SwapAsync(Alice)).Text, StringComparison.Ordinal);
     }
 
     [Fact]
