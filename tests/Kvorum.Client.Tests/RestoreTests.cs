@@ -48,6 +48,20 @@ public sealed class RestoreTests
     });
 
     [Fact]
+    public Task A_client_that_only_watches_from_the_first_key_notices() => Cluster.RunAsync(1, async cluster =>
+    {
+        using var client = await ConnectAsync(cluster);
+        var watch = client.Watch(KeyRange.Between("", "m"));
+        var reading = watch.CountAsync().AsTask();
+        await Wait.UntilAsync("the watch", Wait.Usual, () => watch.IsConnected);
+
+        await cluster.RecoverAsync(Recovery.Restore, await cluster.BackUpAsync());
+
+        var error = await Assert.ThrowsAsync<KvorumCompactedException>(() => reading.WaitAsync(Wait.Usual));
+        Assert.True(error.IsClusterReplaced);
+    });
+
+    [Fact]
     public Task A_new_cluster_with_the_same_id_and_revision_is_noticed() => Cluster.RunAsync(1, async cluster =>
     {
         using var client = await ConnectAsync(cluster);

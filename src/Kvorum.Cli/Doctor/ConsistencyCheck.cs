@@ -66,7 +66,8 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
         }
 
         _clock.Restart(); // A node that hung must not take the time of the others.
-        var areAllHere = view.Membership?.Members.All(member => nodes.Any(node => node.NodeId == member.Id)) == true;
+        var areAllHere = view.Membership?.Members is { Count: > 0 } members // A node that repairs its log lists none.
+            && members.All(member => nodes.Any(node => node.NodeId == member.Id));
         var silent = view.Nodes.Where(node => node.Problem is not null).ToArray();
         var missing = (areAllHere ? [] : silent).Select(node => (node.Title, node.Problem ?? "")).ToList();
         var state = await CompareStatesAsync(nodes, cancel).ConfigureAwait(false);

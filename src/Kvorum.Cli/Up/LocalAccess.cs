@@ -7,6 +7,8 @@ namespace Kvorum.Cli.Up;
 /// <summary>What it takes to connect to a local cluster: TLS with --secure, and root's password.</summary>
 internal sealed class LocalAccess(string dataDir, bool isSecure)
 {
+    public const string AwaitAuth = "--await-auth";
+
     private const int PasswordDigits = 32;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
@@ -29,7 +31,7 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
 
     public string[] ServeFlags => Certificates is null ? []
         : _wasSecured ? Certificates.ServeFlags
-        : [.. Certificates.ServeFlags, "--await-auth"];
+        : [.. Certificates.ServeFlags, AwaitAuth];
 
     public string[] JoinFlags =>
         PasswordPath is { } path ? ["--join-user", AuthClient.Root, "--join-password-file", path] : [];

@@ -211,6 +211,9 @@ internal static class UpRun
         {
             using var client = access.Connect(nodes);
             await Task.WhenAny(access.SecureAsync(client, nodes), stop).Unwrap().ConfigureAwait(false);
+
+            // A node that restarts after 'auth disable' must serve like the others.
+            nodes.ForEach(node => node.Command = [.. node.Command.Where(flag => flag != LocalAccess.AwaitAuth)]);
         }
 
         return !stop.IsCompleted;

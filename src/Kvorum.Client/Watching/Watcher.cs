@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
 
@@ -197,7 +198,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// <summary>Its response shows the client's history where the cluster stands.</summary>
     private async Task ReadLinearizablyAsync(CancellationToken cancel)
     {
-        var read = new V3.RangeRequest { Key = Messages.ToPb(_range.From), CountOnly = true };
+        var key = Messages.ToPb(_range.From);
+        var read = new V3.RangeRequest { Key = key.IsEmpty ? ByteString.CopyFrom(0) : key, CountOnly = true };
         try
         {
             await _caller.ReadAsync(EtcdMethods.Range, read, _standsWithin, cancel).ConfigureAwait(false);

@@ -18,7 +18,6 @@ internal sealed class WatchService(EtcdNode node)
         MessageReader<V3.WatchRequest> requests, MessageWriter<V3.WatchResponse> responses, GrpcCall call)
     {
         using var guard = node.GuardLeaderIfAsked(call);
-        await node.WaitForLeaderIfAskedAsync(call).ConfigureAwait(false);
         using var stream = new WatchStream(node, responses, call);
         await stream.RunAsync(requests).ConfigureAwait(false);
     }

@@ -258,6 +258,7 @@ internal sealed class WatchStream : IDisposable
         var made = new StreamWatcher(id, watcher, create) { ToldAt = _node.Context.Time.GetTimestamp() };
         _watchers.Add(id, made);
         _lagging++;
+        await _node.WaitForLeaderIfAskedAsync(_call).ConfigureAwait(false); // The watcher collects events meanwhile.
         _responses.Add(new V3.WatchResponse
         {
             Header = _node.Header(watcher.MadeAtRevision),

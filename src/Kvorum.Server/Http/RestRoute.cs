@@ -201,7 +201,7 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
     }
 
     private static string TextOf(string what, ReadOnlySpan<char> name) =>
-        Percent.TryDecodeForm(name, out var bytes) && System.Text.Unicode.Utf8.IsValid(bytes)
+        Percent.TryDecode(name, out var bytes) && System.Text.Unicode.Utf8.IsValid(bytes)
             ? System.Text.Encoding.UTF8.GetString(bytes)
             : throw new ProblemException(
                 Problem.BadTarget, $"{what}: expected a percent-encoded name, found {Problem.Quote(name)}.");
