@@ -3,7 +3,7 @@
 
 // Kvorum beside etcd, by turns, under etcd's own load generator:
 //
-//   dotnet run -c Release bench/compare-etcd.cs [rounds, default 5] [page] [cluster] [reads] [chart] [node]
+//   dotnet run -c Release bench/compare-etcd.cs [rounds, default 5] [page] [cluster] [chart] [node]
 //
 // Needs 'etcd', 'etcdctl' and etcd's 'benchmark' in the PATH, and the published program as KVORUM_BINARY (default
 // out/kvorum). Both stores run on loopback with their defaults, in new directories under the current one, and sync
@@ -11,23 +11,24 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
-using System.Text.Json;
 using System.Text.RegularExpressions;
 
 const string Put = "put --key-size 8 --val-size 256 --key-space-size 100000 --sequential-keys";
 const string Read = "range a";
+const string Watch = "--conns 10 --clients 10 watch --streams 10 --watch-per-stream 100 --watched-key-total 1 "
+    + "--put-total 1000 --put-rate 100000";
 
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
 var rounds = args.Length > 0 ? int.Parse(args[0], null) : 5;
 var page = args.Length > 1 ? args[1] : Path.Combine("docs", "benchmarks.md");
-var parts = args.Length > 2 ? args[2..] : ["cluster", "reads", "chart", "node"];
+var parts = args.Length > 2 ? args[2..] : ["cluster", "chart", "node"];
 if (parts.Any(part => part != "node"))
 {
     using Store kvorum = new(isEtcd: false, nodes: 3), etcd = new(isEtcd: true, nodes: 3);
     Store[] both = [kvorum, etcd];
+    var firstReads = ByTurns(both, ManyReads); // etcd reads faster before a burst of writes than after it.
     Array.ForEach(both, store => store.Load($"{Put} --clients 1000 --conns 100", 400_000));
-    Run("cluster", () => Cluster(both));
-    Run("reads", () => Reads(both));
+    Run("cluster", () => Cluster(both, firstReads));
     Run("chart", () => Chart(both));
 }
 
@@ -60,43 +61,31 @@ List<T>[] ByTurns<T>(Store[] both, Func<Store, T> measure)
     return results;
 }
 
-string Cluster(Store[] both)
+Result ManyReads(Store store) => store.Load($"{Read} --clients 1000 --conns 100", 40_000, atLeader: false);
+
+string Cluster(Store[] both, List<Result>[] firstReads)
 {
     var peak = both.Select(store => new List<double> { store.Memory("VmHWM") }).ToArray();
     var put = ByTurns(both, store => store.Load(Put, 2_000));
     var puts100 = ByTurns(both, store => store.Load($"{Put} --clients 100 --conns 100", 15_000, atLeader: false));
     var puts1000 = ByTurns(both, store => store.Load($"{Put} --clients 1000 --conns 100", 40_000));
-    Array.ForEach(both, store => store.Settle());
     var read = ByTurns(both, store => store.Load(Read, 3_000));
-    var reads = ByTurns(both, store => store.Load($"{Read} --clients 1000 --conns 100", 40_000, atLeader: false));
+    var reads = ByTurns(both, ManyReads);
+    var events = ByTurns(both, store => store.Measure(Watch, calls: 1_000_000));
     return Table(
-        Row("put, 1 caller: median latency (µs)", put, result => result.Median, "≤ 0.45"),
-        Row("put, 1 caller: server CPU (µs)", put, result => result.Cpu, "≤ 0.5"),
-        Row("put, 100 callers on 100 connections: per second", puts100, result => result.Rate, "≥ 2.5"),
-        Row("put, 1,000 callers at the leader: per second", puts1000, result => result.Rate, "≥ 3"),
-        Row("put, 1,000 callers at the leader: server CPU (µs)", puts1000, result => result.Cpu, "≤ 0.18"),
-        Row("linearizable read, 1 caller: median latency (µs)", read, result => result.Median, "≤ 0.45"),
-        Row("linearizable read, 1,000 callers: per second", reads, result => result.Rate, "≥ 6"),
+        Row("put, 1 caller: median latency (µs)", put, result => result.Median),
+        Row("put, 1 caller: server CPU (µs)", put, result => result.Cpu),
+        Row("put, 100 callers on 100 connections: per second", puts100, result => result.Rate),
+        Row("put, 1,000 callers at the leader: per second", puts1000, result => result.Rate),
+        Row("put, 1,000 callers at the leader: server CPU (µs)", puts1000, result => result.Cpu),
+        Row("linearizable read, 1 caller: median latency (µs)", read, result => result.Median),
+        Row("linearizable read, 1,000 callers, before any puts: per second", firstReads, result => result.Rate),
+        Row("linearizable read, 1,000 callers: per second", reads, result => result.Rate),
+        Row("linearizable read, 1,000 callers: server CPU (µs)", reads, result => result.Cpu),
         Row("linearizable read, 1,000 callers: generator CPU (µs)", reads, result => result.ClientCpu),
-        Row("peak memory of the largest node (MiB)", peak, mebibytes => mebibytes, "≤ 0.7"));
-}
-
-// etcd's read rate depends on its last batch of writes, and Kvorum's on the cost of the generator.
-string Reads(Store[] both)
-{
-    List<string> rows = [];
-    foreach (var (isOwn, isSettled) in new[] { (false, true), (true, true), (true, false) })
-    {
-        Array.ForEach(both, store => store.LoadWithKvorum("--op put --clients 1000 --total 10000"));
-        Array.ForEach(isSettled ? both : [], store => store.Settle());
-        var rates = ByTurns(both, store => isOwn
-            ? store.LoadWithKvorum("--op range --clients 1000 --total 40000 --filled")
-            : store.Load($"{Read} --clients 1000 --conns 100", 40_000, atLeader: false).Rate);
-        var name = $"{(isOwn ? "`kvorum bench`" : "etcd's generator")}, after {(isSettled ? "single" : "many")} writes";
-        rows.Add(Row($"reads per second: {name}", rates, rate => rate));
-    }
-
-    return Table([.. rows]);
+        Row("1,000 watchers of one key: events per second", events, result => result.Rate),
+        Row("1,000 watchers of one key: server CPU per event (ns)", events, result => result.Cpu * 1000),
+        Row("peak memory of the largest node (MiB)", peak, mebibytes => mebibytes));
 }
 
 string Chart(Store[] both)
@@ -167,13 +156,13 @@ string OneNode()
     var snapshots = ByTurns(both, store => Millis(() => store.Control($"snapshot save {store.Home}/saved.db")));
     var watches = ByTurns(both, store => Millis(() => store.WatchUntil("the-last-event"u8)));
     return Table(
-        Row("first response after the start (ms)", starts, start => start.Response, "< 1"),
-        Row("first write after the start (ms)", starts, start => start.Write, "< 1"),
-        Row("idle memory (MiB)", idleMemory, mebibytes => mebibytes, "30 MiB"),
-        Row("idle CPU (µs per second)", idleCpu, micros => micros, "≤ 1"),
+        Row("first response after the start (ms)", starts, start => start.Response),
+        Row("first write after the start (ms)", starts, start => start.Write),
+        Row("idle memory (MiB)", idleMemory, mebibytes => mebibytes),
+        Row("idle CPU (µs per second)", idleCpu, micros => micros),
         Row("empty data directory (MiB)", disk, mebibytes => mebibytes),
-        Row("500,000 keys: `etcdctl snapshot save` (ms)", snapshots, millis => millis, "≤ 1"),
-        Row("500,000 keys: `etcdctl watch` from revision 1 (ms)", watches, millis => millis, "≤ 0.7"));
+        Row("500,000 keys: `etcdctl snapshot save` (ms)", snapshots, millis => millis),
+        Row("500,000 keys: `etcdctl watch` from revision 1 (ms)", watches, millis => millis));
 }
 
 static double Millis(Action action)
@@ -184,14 +173,14 @@ static double Millis(Action action)
 }
 
 static string Table(params string[] rows) =>
-    $"| Measure | Kvorum | etcd | Ratio | Target |\n|---|---:|---:|---:|---:|\n{string.Join('\n', rows)}";
+    $"| Measure | Kvorum | etcd | Ratio |\n|---|---:|---:|---:|\n{string.Join('\n', rows)}";
 
-static string Row<T>(string name, List<T>[] sides, Func<T, double> figure, string target = "")
+static string Row<T>(string name, List<T>[] sides, Func<T, double> figure)
 {
     var (ours, theirs) = (Median(sides[0], figure), Median(sides[1], figure));
     var all = sides.Select(side => string.Join(' ', side.Select(result => $"{figure(result):F0}")));
     Console.Error.WriteLine($"{name}: {string.Join(" / ", all)}");
-    return $"| {name} | {ours:N0} | {theirs:N0} | {ours / theirs:0.00} | {target} |";
+    return $"| {name} | {ours:N0} | {theirs:N0} | {ours / theirs:0.00} |";
 }
 
 static double Median<T>(List<T> results, Func<T, double> figure)
@@ -263,41 +252,23 @@ internal sealed class Store : IDisposable
         return (response, watch.Elapsed.TotalMilliseconds);
     }
 
-    /// <summary>
-    /// etcd 3.4 copies its write buffer for every read, at the size of its largest recent batch. It drops that buffer
-    /// after a commit without keys, such as that of a lease.
-    /// </summary>
-    public void Settle()
-    {
-        for (var commit = 0; commit < 3; commit++)
-        {
-            Thread.Sleep(250);
-            Control("lease grant 3600");
-        }
+    public Result Load(string arguments, int calls, bool atLeader = true) =>
+        Measure($"{arguments} --total {calls}", calls, atLeader);
 
-        Thread.Sleep(250);
-    }
-
-    public Result Load(string arguments, int calls, bool atLeader = true)
+    /// <summary>Runs the generator. Of several summaries, the last one counts.</summary>
+    public Result Measure(string arguments, int calls, bool atLeader = true)
     {
         var endpoints = atLeader ? Leader() : Endpoints;
         var (servers, client) = (ServerMicros(), StatMicros("self", field: 13));
-        var report = Output("benchmark", $"{arguments} --total {calls} --precise --endpoints {endpoints}");
+        var report = Output("benchmark", $"{arguments} --precise --endpoints {endpoints}");
         return report.Contains("Error distribution", StringComparison.Ordinal)
             ? throw new IOException($"Calls failed: {report}")
             : new Result(
                 Figure("Requests/sec:"), Figure("50% in") * 1e6, Figure("99% in") * 1e6,
                 (ServerMicros() - servers) / calls, (StatMicros("self", field: 13) - client) / calls);
 
-        double Figure(string label) => double.Parse(Regex.Match(report, $@"{label}\s+(\S+)").Groups[1].Value, null);
-    }
-
-    public double LoadWithKvorum(string arguments)
-    {
-        var urls = string.Join(',', _ports.Select(port => $"http://127.0.0.1:{port}"));
-        using var json = JsonDocument.Parse(
-            Output(Kvorum, $"bench --output json --keys 10000 --endpoints {urls} {arguments}"));
-        return json.RootElement.GetProperty("load")[0].GetProperty("calls_per_second").GetDouble();
+        double Figure(string label) =>
+            double.Parse(Regex.Matches(report, $@"{label}\s+(\S+)")[^1].Groups[1].Value, null);
     }
 
     public string Control(string arguments) => Output("etcdctl", $"--endpoints {Endpoints} {arguments}");
