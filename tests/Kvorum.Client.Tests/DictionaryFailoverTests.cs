@@ -110,18 +110,16 @@ public sealed class DictionaryFailoverTests
         cluster.Nodes[0].Kill();
         cluster.Nodes[1].Kill();
 
+        // The survivor confirms watches until its election timeout, which is long over when this read has timed out.
+        Assert.ThrowsAny<KvorumClientException>(() => strict["a"]);
         await Wait.UntilAsync("the copy to know that nobody leads", Wait.Usual, () => !live.IsCurrent);
         Assert.Equal(1, live["a"]);
-        var failures = Task.Run(async () =>
-        {
-            Assert.ThrowsAny<KvorumClientException>(() => strict["a"]);
-            await Assert.ThrowsAnyAsync<KvorumClientException>(() => live.SetAsync("a", 2));
-        });
+        var failure = Assert.ThrowsAnyAsync<KvorumClientException>(() => live.SetAsync("a", 2));
 
         // Meanwhile the watch keeps returning to the survivor.
-        await Wait.UntilAsync("both calls to time out", Wait.Usual, () => failures.IsCompleted || live.IsCurrent);
+        await Wait.UntilAsync("the write to time out", Wait.Usual, () => failure.IsCompleted || live.IsCurrent);
         Assert.False(live.IsCurrent);
-        await failures;
+        await failure;
 
         cluster.Nodes[0].Start();
         await Wait.UntilAsync("a current copy", Wait.Usual, () => live.IsCurrent);
