@@ -30,11 +30,14 @@ internal sealed class MembershipWatch(
     /// The current membership has had this process's peer URL. A later change is an operator's 'member update' ahead of
     /// a restart, and must stay: peers may have no other way to find the restarted node.
     /// </summary>
-    private bool _isPeerUrlPublished;
+    private volatile bool _isPeerUrlPublished;
     private TimeSpan _tellAgainAfter = TimeSpan.Zero;
 
     /// <summary>Ends when this node is no member any more, with a message for people.</summary>
     public Task<string> Removed => _removed.Task;
+
+    /// <summary>Until then, this node replaces any other peer URL that the membership lists for it.</summary>
+    public bool IsPeerUrlPublished => _isPeerUrlPublished;
 
     public async Task RunAsync(CancellationToken stop)
     {

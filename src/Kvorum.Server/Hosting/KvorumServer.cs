@@ -61,6 +61,9 @@ public sealed partial class KvorumServer : IAsyncDisposable
     /// </summary>
     public Task<string> Removed => _watch.Removed;
 
+    /// <inheritdoc cref="MembershipWatch.IsPeerUrlPublished"/>
+    internal bool IsPeerUrlPublished => _watch.IsPeerUrlPublished;
+
     /// <summary>Stops taking requests, hands leadership over, closes everything.</summary>
     public Task StopAsync()
     {

@@ -22,16 +22,11 @@ public sealed class PeerTlsMigrationTests
         {
             var url = new Uri($"{scheme}://127.0.0.1:{cluster.PeerPort(node)}");
             var id = servers[node - 1].Node.Status.Node;
-
-            // A node that has only just started publishes its own URL once, which may undo the first update.
-            for (var attempt = 0; attempt < 2 && servers.Any(one => one.Context.PeerUrlOf(id) != url); attempt++)
-            {
-                await SendUntilDoneAsync(
-                    cluster, HttpMethod.Post, node, "/v3/cluster/member/update",
-                    $$"""{"ID":"{{id}}","peerURLs":["{{MemberUrl.WithPort(url)}}"]}""");
-                await AssertHealthyAsync(cluster, servers, $"{node}-{scheme}-updated-{attempt}");
-            }
-
+            await LabCluster.WaitAsync($"n{node} to publish its peer URL", () => servers[node - 1].IsPeerUrlPublished);
+            await SendUntilDoneAsync(
+                cluster, HttpMethod.Post, node, "/v3/cluster/member/update",
+                $$"""{"ID":"{{id}}","peerURLs":["{{MemberUrl.WithPort(url)}}"]}""");
+            await AssertHealthyAsync(cluster, servers, $"{node}-{scheme}-updated");
             Assert.All(servers, server => Assert.Equal(url, server.Context.PeerUrlOf(id)));
 
             await servers[node - 1].StopAsync();
