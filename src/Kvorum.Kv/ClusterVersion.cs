@@ -18,6 +18,9 @@ public static class ClusterVersion
     /// <summary>Migrations, and commands above <see cref="CommandLimits.Default"/>.</summary>
     public const int Migration = 4;
 
+    /// <summary>The cluster drops its oldest history when it runs out of space and no retention is set.</summary>
+    public const int Unattended = 5;
+
     /// <summary>The highest version that this build supports.</summary>
-    public static int Latest => Migration;
+    public static int Latest => Unattended;
 }
