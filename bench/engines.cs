@@ -113,8 +113,7 @@ string Table()
 {
     var text = new StringBuilder();
     text.AppendLine(CultureInfo.InvariantCulture, $"""
-        {DateTime.Now:yyyy-MM-dd}, {keys:N0} keys, {Environment.ProcessorCount} cores, load average {load0} before and
-        {LoadAverage()} after.
+        {keys:N0} keys, {Environment.ProcessorCount} cores, load average {load0} before and {LoadAverage()} after.
 
         | One node | {string.Join(" | ", columns.Select(column => column.Name))} |
         | --- |{string.Concat(columns.Select(_ => " --- |"))}

@@ -164,8 +164,7 @@ void Write()
 
     var head = string.Create(CultureInfo.InvariantCulture, $"""
 
-        {DateTime.Now:yyyy-MM-dd}, {Environment.ProcessorCount} cores, load average {load0} before and {LoadAverage()}
-        after.
+        {Environment.ProcessorCount} cores, load average {load0} before and {LoadAverage()} after.
 
         | Median (lowest to highest) of {Rounds} rounds of {RoundSeconds} s | |
         | --- | --- |
