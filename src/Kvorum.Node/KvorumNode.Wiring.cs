@@ -96,7 +96,8 @@ public sealed partial class KvorumNode
         _refusals = new RefusalLog(time, names, logger);
         _admin = new AdminDesk(executor, names, seed >> 1);
         _fence = new VersionFence(options, recovery, transport, logger);
-        _board = new StatusBoard(options, _ledger, _fence, recovery, _room);
+        _judge = new ImpairmentJudge(options, logger);
+        _board = new StatusBoard(options, _ledger, _fence, recovery, _room, _judge);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
         // Each worker's turn is guarded: what it throws ends the node, never just the turn.
@@ -241,6 +242,7 @@ public sealed partial class KvorumNode
                 ? new RoundTrips(
                     _time, Metrics, Math.Max(1, interval.Ticks / _options.TickInterval.Ticks))
                 : null,
+            Judge = _judge,
             Board = _board,
             Recorder = _recorder,
             Metrics = Metrics,

@@ -38,6 +38,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly TickClock _clock;
     private readonly RaftOptions _raftOptions;
+    private readonly ImpairmentJudge _judge;
     private readonly StatusBoard _board;
     private readonly LeaseClock _leases;
     private readonly LeaseCheckpoints _checkpoints;

@@ -82,6 +82,9 @@ public sealed partial class RaftNode
     /// <summary>How far the state machine is known to have come.</summary>
     public LogIndex AppliedIndex => _applied;
 
+    /// <summary>The last entry that is on this node's disk.</summary>
+    public LogIndex DurableIndex => _writes.Durable;
+
     /// <summary>The last <see cref="CommitInterest"/>.</summary>
     public bool AwaitsCommits { get; private set; } = true;
 

@@ -252,6 +252,27 @@ public sealed record NodeStatus
     /// <summary>The node refuses log entries for lack of disk space. Clears by itself when space is freed.</summary>
     public bool IsDiskFull { get; init; }
 
+    /// <summary>Why this node cannot keep up, if so. Published also while its disk hangs.</summary>
+    public Impairment Impairment { get; init; }
+
+    /// <summary>How long the node has been impaired, for any reason; zero when it is not.</summary>
+    public TimeSpan ImpairmentAge { get; init; }
+
+    /// <summary>
+    /// The node is impaired and another member can do better: it refuses writes and linearizable reads with
+    /// <see cref="NodeImpairedException"/>, and its server ends watches. Never true in a cluster of one.
+    /// </summary>
+    public bool IsRefusing { get; init; }
+
+    /// <summary>How long the log sync in progress has taken; zero when there is none.</summary>
+    public TimeSpan SyncAge { get; init; }
+
+    /// <summary>How long the oldest committed entry in this node's log has waited to be applied.</summary>
+    public TimeSpan ApplyAge { get; init; }
+
+    /// <summary>How long ago the leader reported a commit index that this node has still not applied.</summary>
+    public TimeSpan BehindAge { get; init; }
+
     public required int SessionCount { get; init; }
 
     /// <summary>

@@ -179,6 +179,9 @@ public sealed record NodeOptions
     /// <summary>Sees what the replica does, for the simulator's invariants; null in a live node.</summary>
     internal ReplicaObserver? Observer { get; init; }
 
+    /// <summary>Replaces <see cref="ImpairmentJudge.LimitTicks"/> in tests and in the simulator.</summary>
+    internal TimeSpan? ImpairedAfter { get; init; }
+
     /// <summary>The highest cluster version; the simulator lowers it to run a node as an older build.</summary>
     internal int SupportedVersion { get; init; } = ClusterVersion.Latest;
 

@@ -14,6 +14,18 @@ internal sealed class SyncClock(TimeProvider time)
     private long _begunAt;
     private bool _isUnderWay;
 
+    /// <summary>How long the sync under way has taken; zero when there is none.</summary>
+    public TimeSpan Age
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _isUnderWay ? time.GetElapsedTime(_begunAt) : TimeSpan.Zero;
+            }
+        }
+    }
+
     public void Begin()
     {
         lock (_lock)

@@ -113,6 +113,11 @@ internal sealed class Replica
         // Messages before ticks: after a pause a leader's sign of life is read before the timeout is believed.
         foreach (var input in _inputs)
         {
+            if (input is Receive received)
+            {
+                Parts.Judge.OnReceived(received.Message);
+            }
+
             if (!_room.IsFull)
             {
                 Step(input);
@@ -151,7 +156,7 @@ internal sealed class Replica
     {
         _published = _raft.Membership;
         FollowMembers();
-        Parts.Board.Update(_raft, _applier.StateHash, _now);
+        Parts.Board.Update(_raft, _applier.StateHash);
     }
 
     /// <summary>
@@ -228,6 +233,7 @@ internal sealed class Replica
             Step(new TransferLeadership());
         }
 
+        JudgeImpairment();
         _proposals.Expire(_now);
         _reads.Expire(_now);
         _admin.Expire(_now);
@@ -248,6 +254,14 @@ internal sealed class Replica
         {
             _proposals.Add(expired);
         }
+    }
+
+    private void JudgeImpairment()
+    {
+        var vitals = new Vitals(
+            _raft.LastEntry.Index, _raft.DurableIndex, _raft.CommitIndex, _raft.AppliedIndex, Parts.Syncs.Age,
+            _room.IsRefusing, _raft.Leader is not null, _raft.Role is Role.Leader, _raft.Membership.Members.Count == 1);
+        _hasNews |= Parts.Judge.Tick(_now, vitals);
     }
 
     private void SubmitProposals()

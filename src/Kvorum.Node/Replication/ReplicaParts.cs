@@ -66,6 +66,8 @@ internal sealed class ReplicaParts
     /// <summary>Null: nothing is measured.</summary>
     public required RoundTrips? RoundTrips { get; init; }
 
+    public required ImpairmentJudge Judge { get; init; }
+
     public required StatusBoard Board { get; init; }
 
     public required FlightRecorder Recorder { get; init; }

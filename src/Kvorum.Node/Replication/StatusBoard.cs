@@ -13,20 +13,23 @@ internal sealed class StatusBoard
     private readonly VersionFence _fence;
     private readonly NodeRecovery _recovery;
     private readonly LogRoom _room;
+    private readonly ImpairmentJudge _judge;
     private ulong[] _connected = []; // Replaced, never changed: whoever has it may read on.
     private readonly List<(Func<NodeStatus, bool> Condition, TaskCompletionSource Done)> _waiters = [];
     private Membership? _membership;
     private MemberStatus[]? _members; // Of that membership; the same array as long as nothing in it changes.
     private NodeStatus _current;
-    private long _lastQuorumTick;
 
-    public StatusBoard(NodeOptions options, PeerLedger ledger, VersionFence fence, NodeRecovery recovery, LogRoom room)
+    public StatusBoard(
+        NodeOptions options, PeerLedger ledger, VersionFence fence, NodeRecovery recovery, LogRoom room,
+        ImpairmentJudge judge)
     {
         _options = options;
         _ledger = ledger;
         _fence = fence;
         _recovery = recovery;
         _room = room;
+        _judge = judge;
         _current = Empty();
     }
 
@@ -41,14 +44,9 @@ internal sealed class StatusBoard
         }
     }
 
-    public void Update(RaftNode raft, (LogIndex Index, ulong Hash, int Sessions) state, long now)
+    public void Update(RaftNode raft, (LogIndex Index, ulong Hash, int Sessions) state)
     {
         var engine = _recovery.Machine.Engine;
-        if (raft.Leader is not null)
-        {
-            _lastQuorumTick = now;
-        }
-
         var status = Current with
         {
             Role = (NodeRole)raft.Role,
@@ -83,7 +81,7 @@ internal sealed class StatusBoard
             ClusterVersion = _recovery.Machine.ClusterVersion,
             RequiredVersion = _fence.Own.Required,
         };
-        Publish(status);
+        Publish(_judge.Describe(status));
     }
 
     /// <summary>The replica has not begun: its log is being mended, as <paramref name="reason"/> says.</summary>

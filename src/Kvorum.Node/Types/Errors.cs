@@ -29,6 +29,23 @@ public sealed class DiskFullException()
     public override bool IsSafeToRetry => true;
 }
 
+/// <summary>This node could not answer in time, and another member can; nothing was proposed.</summary>
+public sealed class NodeImpairedException(Impairment impairment)
+    : KvorumException($"This node cannot answer: {CauseOf(impairment)}. Nothing was changed; retry on another member.")
+{
+    public Impairment Impairment { get; } = impairment;
+
+    public override bool IsSafeToRetry => true;
+
+    internal static string CauseOf(Impairment impairment) => impairment switch
+    {
+        Impairment.DiskFull => "its disk is full",
+        Impairment.DiskHung => "its disk does not finish a sync",
+        Impairment.ApplyStalled => "it is slow to apply committed entries",
+        _ => "it is far behind the leader",
+    };
+}
+
 /// <summary>An alarm says that the nodes do not have the same state: nothing is read until it is lifted.</summary>
 public sealed class ClusterCorruptException()
     : KvorumException("Alarm CORRUPT: the nodes' states differ. Reads fail until the alarm is cleared.")

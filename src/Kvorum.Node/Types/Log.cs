@@ -129,6 +129,12 @@ internal static partial class Log
         "Repaired the log up to entry {Last}, term {Term}. No data was lost. The damaged files are in {Aside}.")]
     public static partial void LogMended(ILogger logger, ulong last, ulong term, string aside);
 
+    [LoggerMessage(1320, LogLevel.Warning, "This node is impaired: {Cause}. {Advice}")]
+    public static partial void Impaired(ILogger logger, string cause, string advice);
+
+    [LoggerMessage(1321, LogLevel.Information, "This node has recovered; it was impaired for {Seconds} s.")]
+    public static partial void ImpairmentEnded(ILogger logger, long seconds);
+
     [LoggerMessage(1100, LogLevel.Error,
         "The disk is full: the log cannot be written. The node is not ready until space is freed. {Reason}")]
     public static partial void LogWriteBlocked(ILogger logger, string reason);

@@ -1,0 +1,19 @@
+namespace Kvorum.Node;
+
+/// <summary>Why a running node cannot keep up with its cluster. Each ends by itself when its cause is gone.</summary>
+public enum Impairment
+{
+    None = 0,
+
+    /// <summary>The disk has no room for more log entries.</summary>
+    DiskFull = 1,
+
+    /// <summary>A sync of the log does not return.</summary>
+    DiskHung = 2,
+
+    /// <summary>Entries that the leader committed long ago have not arrived.</summary>
+    FarBehind = 3,
+
+    /// <summary>Committed entries have arrived, but wait long to be applied.</summary>
+    ApplyStalled = 4,
+}

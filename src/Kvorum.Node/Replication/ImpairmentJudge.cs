@@ -1,0 +1,150 @@
+using Kvorum.Raft;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Node;
+
+/// <summary>What <see cref="ImpairmentJudge"/> sees of a node in one tick.</summary>
+/// <param name="SyncAge">How long the sync in progress has taken; zero for none.</param>
+/// <param name="IsAlone">There is no other member that clients could use.</param>
+internal readonly record struct Vitals(
+    LogIndex Last, LogIndex Durable, LogIndex Commit, LogIndex Applied, TimeSpan SyncAge, bool IsDiskFull,
+    bool HasLeader, bool IsLeader, bool IsAlone);
+
+/// <summary>
+/// The one place that decides whether this node is impaired, and whether it sends its clients elsewhere. Ages are
+/// counted in ticks, which skip a pause of the process, so a pause alone impairs nothing. The replica's thread calls it;
+/// any thread reads the verdict.
+/// </summary>
+internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
+{
+    /// <summary>Warnings are at least this many times <see cref="LimitTicks"/> apart.</summary>
+    private const int WarningPauseLimits = 2;
+
+    private readonly Backlog _unapplied = new();
+    private readonly Backlog _unreached = new();
+    private volatile Impairment _impairment;
+    private volatile bool _isRefusing;
+    private volatile bool _isRefusingWrites;
+    private Impairment _logged;
+    private LogIndex _leaderCommit;
+    private long _now;
+    private long _since;
+    private long _warnedAt = long.MinValue / 2;
+
+    /// <summary>Ticks with a leader: without one nobody can catch up.</summary>
+    private long _ledTicks;
+    private long _syncTicks;
+    private long _lastSyncTicks;
+    private long _applyTicks;
+    private long _behindTicks;
+
+    /// <summary>The age of pending work at which a node is impaired. It grows with the election timeout.</summary>
+    public long LimitTicks { get; } = options.ImpairedAfter is { } after
+        ? after.Ticks / options.TickInterval.Ticks
+        : Math.Max(TimeSpan.FromSeconds(5).Ticks / options.TickInterval.Ticks, 5L * options.ElectionTicks);
+
+    public Impairment Impairment => _impairment;
+
+    /// <inheritdoc cref="NodeStatus.IsRefusing"/>
+    public bool IsRefusing => _isRefusing;
+
+    /// <summary>Also true on a full follower that is still current: it would not see its own write.</summary>
+    public bool IsRefusingWrites => _isRefusingWrites;
+
+    /// <summary>Heartbeats name only what this node has acknowledged; these messages tell what it lacks.</summary>
+    public void OnReceived(Message message) => _leaderCommit = LogIndex.Max(_leaderCommit, message switch
+    {
+        AppendEntries append => append.Commit,
+        ReadIndexReply { Accepted: true } reply => reply.Index,
+        InstallSnapshot install => install.Snapshot.LastIncluded.Index,
+        _ => LogIndex.Zero,
+    });
+
+    /// <returns>Whether the verdict changed.</returns>
+    public bool Tick(long now, in Vitals vitals)
+    {
+        var before = (_impairment, _isRefusing, _isRefusingWrites);
+        Measure(now, vitals);
+        _since = _impairment is Impairment.None ? now : _since;
+        _impairment = Diagnose(vitals);
+
+        // Where the others are no better off, waiting serves a client better than a refusal. They depend on the leader,
+        // and they have moved on without this disk only if they committed what it lacks.
+        _isRefusing = !vitals.IsAlone && _impairment switch
+        {
+            Impairment.None => false,
+            Impairment.ApplyStalled => true,
+            _ when vitals.IsLeader => false,
+            Impairment.DiskFull => _isRefusing || _leaderCommit > vitals.Last,
+            Impairment.DiskHung => _isRefusing || _leaderCommit > vitals.Durable,
+            _ => true,
+        };
+        _isRefusingWrites = _isRefusing || (_impairment is Impairment.DiskFull && !vitals.IsLeader && !vitals.IsAlone);
+        Report();
+        return before != (_impairment, _isRefusing, _isRefusingWrites);
+    }
+
+    public NodeStatus Describe(NodeStatus status) => status with
+    {
+        Impairment = _impairment,
+        ImpairmentAge = _impairment is Impairment.None ? TimeSpan.Zero : TimeOf(_now - _since),
+        IsRefusing = _isRefusing,
+        SyncAge = TimeOf(_syncTicks),
+        ApplyAge = TimeOf(_applyTicks),
+        BehindAge = TimeOf(_behindTicks),
+    };
+
+    private TimeSpan TimeOf(long ticks) => TimeSpan.FromTicks(ticks * options.TickInterval.Ticks);
+
+    private void Measure(long now, in Vitals vitals)
+    {
+        _now = now;
+        _ledTicks += vitals.HasLeader ? 1 : 0;
+        var syncTicks = Math.Min(_syncTicks + 1, vitals.SyncAge.Ticks / options.TickInterval.Ticks);
+        _lastSyncTicks = vitals.SyncAge == TimeSpan.Zero ? 0 : syncTicks < _syncTicks ? _syncTicks : _lastSyncTicks;
+        _syncTicks = syncTicks;
+        _applyTicks = _unapplied.Age(now, vitals.Commit, vitals.Applied);
+        _behindTicks = _unreached.Age(_ledTicks, _leaderCommit, vitals.Applied);
+    }
+
+    /// <summary>An impairment ends at a lower age than it starts at, so that the verdict does not flap.</summary>
+    private Impairment Diagnose(in Vitals vitals)
+    {
+        var isHung = _impairment is Impairment.DiskHung
+            ? Math.Max(_syncTicks, _lastSyncTicks) >= LimitTicks / 2
+            : _syncTicks >= LimitTicks;
+        var lagTicksMax = _impairment is Impairment.None ? LimitTicks : LimitTicks / 4;
+        return vitals.IsDiskFull ? Impairment.DiskFull
+            : isHung ? Impairment.DiskHung
+            : _applyTicks >= (_impairment is Impairment.ApplyStalled ? lagTicksMax : LimitTicks) ? Impairment.ApplyStalled
+            : _behindTicks >= lagTicksMax ? Impairment.FarBehind
+            : Impairment.None;
+    }
+
+    private void Report()
+    {
+        if (_impairment == _logged)
+        {
+            return;
+        }
+
+        if (_impairment is Impairment.None)
+        {
+            Log.ImpairmentEnded(logger, (long)TimeOf(_now - _since).TotalSeconds);
+            _logged = Impairment.None;
+        }
+        else if (_now - _warnedAt >= WarningPauseLimits * LimitTicks)
+        {
+            Log.Impaired(logger, NodeImpairedException.CauseOf(_impairment), AdviceFor(_impairment));
+            (_logged, _warnedAt) = (_impairment, _now);
+        }
+    }
+
+    private static string AdviceFor(Impairment impairment) => impairment switch
+    {
+        Impairment.DiskFull => "Free space on the data directory's volume; no restart is needed.",
+        Impairment.DiskHung => "Check the device and the kernel log, or replace the member.",
+        Impairment.FarBehind => "If it does not catch up, check its link to the leader and its disk.",
+        _ => "If it does not catch up, check its CPU, memory and disk.",
+    };
+}
