@@ -8,18 +8,20 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Client;
 
-/// <summary>Puts a cluster into the places where ASP.NET Core and the generic host look for such things.</summary>
+/// <summary>
+/// Registers a Kvorum client, and its cache, health check and configuration provider, with a generic host.
+/// </summary>
 public static class KvorumClientHosting
 {
-    /// <summary>Where a cache keeps its keys unless it is told otherwise.</summary>
+    /// <summary>The default key prefix of the cache.</summary>
     public const string DefaultCacheName = "cache";
 
     /// <summary>The default of Microsoft's caches on databases.</summary>
     private static readonly TimeSpan DefaultSlidingExpiration = TimeSpan.FromMinutes(20);
 
     /// <summary>
-    /// Makes one <see cref="KvorumClient"/> for the whole program; it logs where the program logs. A program that has
-    /// one already keeps it.
+    /// Registers a singleton <see cref="KvorumClient"/> that uses the application's logging. Does nothing if one is
+    /// already registered.
     /// </summary>
     /// <param name="endpoints">
     /// Client URLs separated by commas, such as <c>http://host:2379</c>, or a
@@ -28,7 +30,10 @@ public static class KvorumClientHosting
     public static IServiceCollection AddKvorumClient(this IServiceCollection services, string endpoints) =>
         services.AddKvorumClient(ClusterAddress.Parse(endpoints));
 
-    /// <summary>The same with options. Wrong ones fail the host's start, unless another client is in effect.</summary>
+    /// <summary>
+    /// Registers a singleton client with these options. Invalid options fail the host's start, unless another client is
+    /// in effect.
+    /// </summary>
     public static IServiceCollection AddKvorumClient(this IServiceCollection services, KvorumClientOptions options)
     {
         var earlier = ClientOf(services);
@@ -43,7 +48,7 @@ public static class KvorumClientHosting
         return services;
     }
 
-    /// <summary>The same with options that are made when the client is first asked for.</summary>
+    /// <summary>Registers a singleton client whose options are created when it is first resolved.</summary>
     public static IServiceCollection AddKvorumClient(
         this IServiceCollection services, Func<IServiceProvider, KvorumClientOptions> options)
     {
@@ -59,13 +64,13 @@ public static class KvorumClientHosting
     }
 
     /// <summary>
-    /// Makes the cluster the program's <see cref="IDistributedCache"/>, by the client of <c>AddKvorumClient</c>. Every
-    /// write is on the disks of a majority and stays in the history until that is compacted: a cache for small things
-    /// that should outlive a node, not for pages.
+    /// Registers an <see cref="IDistributedCache"/> that uses the client of <c>AddKvorumClient</c>. Every write is
+    /// synced on a majority and stays in the history until compaction, so the cache suits small, durable items and not
+    /// whole pages.
     /// </summary>
-    /// <param name="name">Its keys stand below <c>name/</c>; nothing else may.</param>
+    /// <param name="name">Entries are stored under <c>name/</c>, which nothing else may use.</param>
     /// <param name="defaultSlidingExpiration">
-    /// For what is stored without any expiration: it ends when nobody asks for it for so long. Null for 20 minutes.
+    /// The sliding expiration of entries that are stored without any. Null for 20 minutes.
     /// </param>
     public static IServiceCollection AddKvorumCache(
         this IServiceCollection services, string name = DefaultCacheName, TimeSpan? defaultSlidingExpiration = null)
@@ -81,10 +86,10 @@ public static class KvorumClientHosting
     }
 
     /// <summary>
-    /// Adds a check that asks the cluster, by the client of <c>AddKvorumClient</c>: a read that a majority confirms.
+    /// Adds a health check that performs a linearizable read through the client of <c>AddKvorumClient</c>.
     /// </summary>
-    /// <param name="failureStatus">What it reports when the cluster does not answer; null for unhealthy.</param>
-    /// <param name="timeout">How long the cluster may take; null for as long as the client waits.</param>
+    /// <param name="failureStatus">The status to report if the read fails; null for unhealthy.</param>
+    /// <param name="timeout">The check's timeout; null for the client's.</param>
     public static IHealthChecksBuilder AddKvorum(
         this IHealthChecksBuilder builder, string name = "kvorum-client", HealthStatus? failureStatus = null,
         IEnumerable<string>? tags = null, TimeSpan? timeout = null)
@@ -96,24 +101,24 @@ public static class KvorumClientHosting
     }
 
     /// <summary>
-    /// Reads settings from the cluster and follows them: <c>shop/Logging/LogLevel/Default</c> with prefix <c>shop</c>
-    /// is <c>Logging:LogLevel:Default</c>, a moment after it was written.
+    /// Adds a configuration source that reloads when its keys change. With the prefix <c>shop</c>, the key
+    /// <c>shop/Logging/LogLevel/Default</c> sets <c>Logging:LogLevel:Default</c>.
     /// </summary>
     /// <param name="endpoints">
     /// Client URLs separated by commas, such as <c>http://host:2379</c>, or a
     /// <see cref="KvorumClientOptions.Parse">connection string</see>.
     /// </param>
-    /// <param name="prefix">The settings stand below <c>prefix/</c>, each value as plain text.</param>
+    /// <param name="prefix">Settings are stored under <c>prefix/</c>, as plain text.</param>
     /// <param name="optional">
-    /// When no node answers in time, begin without these settings and take them as soon as one does; else that is an
-    /// error.
+    /// If true and no node responds in time, the application starts without these settings and loads them later. If
+    /// false, startup fails.
     /// </param>
     public static IConfigurationBuilder AddKvorum(
         this IConfigurationBuilder builder, string endpoints, string prefix, bool optional = false) =>
         builder.AddKvorum(ClusterAddress.Parse(endpoints), prefix, optional);
 
-    /// <summary>The same with more to say.</summary>
-    /// <param name="client">Its timeout is how long the program waits for the settings when it starts.</param>
+    /// <summary>Adds a configuration source that reloads when its keys change, with full client options.</summary>
+    /// <param name="client">The client's options. Their timeout limits how long startup waits for the settings.</param>
     public static IConfigurationBuilder AddKvorum(
         this IConfigurationBuilder builder, KvorumClientOptions client, string prefix, bool optional = false)
     {

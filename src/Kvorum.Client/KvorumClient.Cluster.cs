@@ -9,7 +9,7 @@ public sealed partial class KvorumClient
 {
     private const int HashBytes = SHA256.HashSizeInBytes;
 
-    /// <summary>Who belongs to the cluster.</summary>
+    /// <summary>Lists the members of the cluster.</summary>
     public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(
         CallOptions? options = null, CancellationToken cancel = default)
     {
@@ -21,13 +21,13 @@ public sealed partial class KvorumClient
     }
 
     /// <summary>
-    /// Copies the whole store as it is on one node, while others go on writing, and checks what arrived against its
-    /// SHA-256. The copy is a database file of etcd with the checksum at its end.
+    /// Downloads a consistent snapshot from one node without blocking writes, and verifies its SHA-256 checksum. The
+    /// snapshot is an etcd database file followed by the checksum.
     /// </summary>
-    /// <param name="output">Written from its present place on; of no use unless this returns.</param>
-    /// <returns>The revision of the store that was copied; 0 from etcd, which does not report it.</returns>
-    /// <exception cref="KvorumUnavailableException">No node began to send one, or it broke off on the way.</exception>
-    /// <exception cref="InvalidDataException">What arrived is not what was sent.</exception>
+    /// <param name="output">Written from its current position. Discard the contents if the call fails.</param>
+    /// <returns>The snapshot's revision; 0 from etcd, which does not report it.</returns>
+    /// <exception cref="KvorumUnavailableException">No node began the transfer, or it was interrupted.</exception>
+    /// <exception cref="InvalidDataException">The received data is corrupt.</exception>
     /// <exception cref="IOException"><paramref name="output"/> cannot be written.</exception>
     public async Task<long> SaveSnapshotAsync(
         Stream output, IProgress<SnapshotProgress>? progress = null, CancellationToken cancel = default)

@@ -7,10 +7,10 @@ namespace Kvorum.Client;
 /// <content>Leases, and watching.</content>
 public sealed partial class KvorumClient
 {
-    /// <summary>Makes a lease and renews it until it is disposed.</summary>
+    /// <summary>Grants a lease and renews it until it is disposed.</summary>
     /// <param name="ttl">
-    /// How long its keys outlive this program, in whole seconds, rounded up; the cluster has a minimum of about one and
-    /// a half election timeouts.
+    /// How long the lease lasts without a renewal, rounded up to whole seconds. The cluster's minimum is about 1.5
+    /// election timeouts.
     /// </param>
     public async Task<Lease> GrantLeaseAsync(
         TimeSpan ttl, CallOptions? options = null, CancellationToken cancel = default)
@@ -20,14 +20,16 @@ public sealed partial class KvorumClient
         return new Lease(_caller, id, granted, asked);
     }
 
-    /// <summary>Makes a lease that nobody renews: its keys end after <paramref name="ttl"/>.</summary>
-    /// <returns>Its id.</returns>
+    /// <summary>
+    /// Grants a lease that the client does not renew, so its keys expire after <paramref name="ttl"/>.
+    /// </summary>
+    /// <returns>The lease's id.</returns>
     public async Task<long> GrantFixedLeaseAsync(
         TimeSpan ttl, CallOptions? options = null, CancellationToken cancel = default) =>
         (await GrantAsync(ttl, DrawLeaseId(), options, cancel).ConfigureAwait(false)).Id;
 
-    /// <summary>Renews a lease once, whoever made it.</summary>
-    /// <returns>How long it lasts from now on; null when there is none.</returns>
+    /// <summary>Renews any lease once, including one that another client granted.</summary>
+    /// <returns>The lease's new time to live; null if it does not exist.</returns>
     public async Task<TimeSpan?> RenewLeaseAsync(
         long id, CallOptions? options = null, CancellationToken cancel = default)
     {
@@ -37,8 +39,8 @@ public sealed partial class KvorumClient
         return answer.TTL > 0 ? TimeSpan.FromSeconds(answer.TTL) : null;
     }
 
-    /// <summary>Ends a lease and deletes its keys.</summary>
-    /// <returns>Whether there was one.</returns>
+    /// <summary>Revokes a lease and deletes its keys.</summary>
+    /// <returns>Whether the lease existed.</returns>
     public async Task<bool> RevokeLeaseAsync(
         long id, CallOptions? options = null, CancellationToken cancel = default)
     {
@@ -55,8 +57,8 @@ public sealed partial class KvorumClient
         }
     }
 
-    /// <summary>A lease with its keys.</summary>
-    /// <returns>Null when there is none.</returns>
+    /// <summary>Reads a lease's time to live and keys.</summary>
+    /// <returns>Null if the lease does not exist.</returns>
     public async Task<LeaseState?> FindLeaseAsync(
         long id, CallOptions? options = null, CancellationToken cancel = default)
     {
@@ -68,7 +70,7 @@ public sealed partial class KvorumClient
             [.. answer.Keys.Select(key => new Bytes(key.Memory))]);
     }
 
-    /// <summary>The ids of all leases, rising.</summary>
+    /// <summary>Lists the ids of all leases in ascending order.</summary>
     public async Task<IReadOnlyList<long>> ListLeasesAsync(
         CallOptions? options = null, CancellationToken cancel = default)
     {
@@ -77,7 +79,7 @@ public sealed partial class KvorumClient
         return [.. answer.Leases.Select(lease => lease.ID).Order()];
     }
 
-    /// <summary>Tells of changes as they happen; connects when it is enumerated.</summary>
+    /// <summary>Streams the changes to a range of keys. The watch connects when it is enumerated.</summary>
     /// <example>
     /// <code>
     /// await foreach (var told in client.Watch(KeyRange.Prefix("settings/")))

@@ -6,17 +6,16 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Client;
 
 /// <summary>
-/// A client of a Kvorum cluster. One for a program is enough; thread-safe. It asks the leader when it knows it, goes on
-/// with another node when one does not answer, and sends writes so that they take effect once however often they were
-/// sent.
+/// A client of a Kvorum cluster. It is thread-safe, so create one per application. It prefers the leader, fails over
+/// when a node does not respond, and retries writes without applying them twice.
 /// </summary>
 /// <remarks>
-/// <para>What any call may throw, and what is true then:</para>
+/// <para>Any call can throw these exceptions:</para>
 /// <list type="bullet">
-/// <item><see cref="KvorumUnavailableException"/>: nobody could serve it in time; nothing was changed.</item>
-/// <item><see cref="KvorumOutcomeUnknownException"/>: a write was sent, and its fate is not known.</item>
-/// <item><see cref="KvorumRefusedException"/>: the cluster refused it; nothing was changed.</item>
-/// <item><see cref="OperationCanceledException"/>: the caller gave up; a write may be applied.</item>
+/// <item><see cref="KvorumUnavailableException"/>: no node could serve it in time; nothing was changed.</item>
+/// <item><see cref="KvorumOutcomeUnknownException"/>: a write may have been applied, or may still be.</item>
+/// <item><see cref="KvorumRefusedException"/>: the cluster rejected it; nothing was changed.</item>
+/// <item><see cref="OperationCanceledException"/>: the caller cancelled it; a write may still be applied.</item>
 /// </list>
 /// </remarks>
 public sealed partial class KvorumClient : IDisposable
@@ -27,18 +26,21 @@ public sealed partial class KvorumClient : IDisposable
     private readonly KvorumClientOptions _options;
     private readonly Caller _caller;
 
+    /// <summary>Creates a client, which connects on its first call.</summary>
     /// <param name="endpoints">
     /// Client URLs separated by commas, such as <c>http://host:2379</c>, or a
     /// <see cref="KvorumClientOptions.Parse">connection string</see>.
     /// </param>
-    /// <exception cref="ArgumentException">A URL or setting is wrong.</exception>
+    /// <exception cref="ArgumentException">A URL or setting is invalid.</exception>
     public KvorumClient(string endpoints)
         : this(ClusterAddress.Parse(endpoints))
     {
     }
 
-    /// <summary>Connects with the first call, not now.</summary>
-    /// <exception cref="ArgumentException">An option is wrong; the message names it and what was expected.</exception>
+    /// <summary>Creates a client, which connects on its first call.</summary>
+    /// <exception cref="ArgumentException">
+    /// An option is invalid; the message names it and what was expected.
+    /// </exception>
     public KvorumClient(KvorumClientOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -67,7 +69,7 @@ public sealed partial class KvorumClient : IDisposable
     internal ILogger Logger => _caller.Logger;
 
     /// <summary>Reads a key.</summary>
-    /// <returns>Null when there is none.</returns>
+    /// <returns>Null if the key does not exist.</returns>
     public async Task<KeyValue?> GetAsync(Bytes key, ReadOptions? options = null, CancellationToken cancel = default)
     {
         var answer = await RangeAsync(Messages.ToPb(KeyRange.Of(Required(key)), options), options, cancel)
@@ -75,7 +77,7 @@ public sealed partial class KvorumClient : IDisposable
         return answer.Kvs.Count > 0 ? Messages.FromPb(answer.Kvs[0]) : null;
     }
 
-    /// <summary>Reads a range of keys at one revision, as many as fit into one answer.</summary>
+    /// <summary>Reads a range of keys at one revision, as many as fit in one response.</summary>
     public async Task<KeyPage> ListAsync(
         KeyRange range, ListOptions? options = null, CancellationToken cancel = default)
     {
@@ -84,10 +86,9 @@ public sealed partial class KvorumClient : IDisposable
     }
 
     /// <summary>
-    /// Reads a whole range by key, however large, page by page: all of it as it was at one revision, the newest unless
-    /// told otherwise.
+    /// Reads a range of any size in key order, page by page. All pages come from one revision, by default the latest.
     /// </summary>
-    /// <exception cref="KvorumCompactedException">It was compacted while the range was read: begin anew.</exception>
+    /// <exception cref="KvorumCompactedException">The revision was compacted during the scan; start again.</exception>
     public async IAsyncEnumerable<KeyValue> ScanAsync(
         KeyRange range, ReadOptions? options = null, [EnumeratorCancellation] CancellationToken cancel = default)
     {
@@ -117,7 +118,7 @@ public sealed partial class KvorumClient : IDisposable
     }
 
     /// <summary>Writes a key. Completes when a majority of the nodes has it on disk.</summary>
-    /// <returns>The revision of the store that holds it.</returns>
+    /// <returns>The revision of the write.</returns>
     public async Task<long> PutAsync(
         Bytes key, Bytes value, PutOptions? options = null, CancellationToken cancel = default)
     {
@@ -141,12 +142,12 @@ public sealed partial class KvorumClient : IDisposable
     }
 
     /// <summary>Deletes a key. Completes when a majority of the nodes has that on disk.</summary>
-    /// <returns>Whether there was one.</returns>
+    /// <returns>Whether the key existed.</returns>
     public async Task<bool> DeleteAsync(Bytes key, CallOptions? options = null, CancellationToken cancel = default) =>
         await DeleteAsync(KeyRange.Of(Required(key)), options, cancel).ConfigureAwait(false) > 0;
 
-    /// <summary>Deletes a range of keys at one revision.</summary>
-    /// <returns>How many there were.</returns>
+    /// <summary>Atomically deletes a range of keys.</summary>
+    /// <returns>The number of keys deleted.</returns>
     public async Task<long> DeleteAsync(
         KeyRange range, CallOptions? options = null, CancellationToken cancel = default)
     {
@@ -160,7 +161,7 @@ public sealed partial class KvorumClient : IDisposable
         return answer.Deleted;
     }
 
-    /// <summary>Runs a transaction: all of a branch happens at one revision, or none of it.</summary>
+    /// <summary>Runs a transaction atomically, at one revision.</summary>
     public async Task<TransactionResult> CommitAsync(
         Transaction transaction, CallOptions? options = null, CancellationToken cancel = default)
     {
@@ -171,14 +172,14 @@ public sealed partial class KvorumClient : IDisposable
         return TransactionResult.FromPb(await answer.ConfigureAwait(false));
     }
 
-    /// <summary>Forgets how the store was before a revision. What is there now stays.</summary>
-    /// <exception cref="KvorumCompactedException">That was done already.</exception>
+    /// <summary>Discards the history before a revision. Current values are kept.</summary>
+    /// <exception cref="KvorumCompactedException">The revision is already compacted.</exception>
     public Task CompactAsync(long revision, CallOptions? options = null, CancellationToken cancel = default) =>
         _caller.WriteAsync(
             EtcdMethods.Compact, new V3.CompactionRequest { Revision = revision, Physical = true }, options?.Timeout,
             cancel);
 
-    /// <summary>Closes all connections; calls and watches under way end.</summary>
+    /// <summary>Closes all connections, which ends calls and watches in progress.</summary>
     public void Dispose() => _caller.Dispose();
 
     /// <summary>Reads a range in key order at one revision, in one or more pages; only the first has a count.</summary>

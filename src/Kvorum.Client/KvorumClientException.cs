@@ -1,9 +1,9 @@
 namespace Kvorum.Client;
 
-/// <summary>A call that did not end as it should: the base of all that this library throws on purpose.</summary>
+/// <summary>The base class of this library's expected failures.</summary>
 public abstract class KvorumClientException(string message, Exception? inner = null) : Exception(message, inner)
 {
-    /// <summary>The request surely had no effect, so that sending it again cannot apply it twice.</summary>
+    /// <summary>Whether the request certainly had no effect, so that a retry cannot apply it twice.</summary>
     public abstract bool IsSafeToRetry { get; }
 }
 
@@ -15,8 +15,8 @@ public sealed class KvorumUnavailableException(string message, Exception? inner 
 }
 
 /// <summary>
-/// A write was sent, and within its time nobody could say what became of it: it may be applied, now or a little later.
-/// Read before you write again.
+/// A write was sent, but no result arrived before the timeout. It may have been applied, or may still be. Read before
+/// writing again.
 /// </summary>
 public sealed class KvorumOutcomeUnknownException(string message, Exception? inner = null)
     : KvorumClientException(message, inner)
@@ -24,9 +24,7 @@ public sealed class KvorumOutcomeUnknownException(string message, Exception? inn
     public override bool IsSafeToRetry => false;
 }
 
-/// <summary>
-/// The cluster understood the request and refused it; nothing was changed. Asked again, it says the same.
-/// </summary>
+/// <summary>The cluster rejected the request; nothing was changed. An unchanged retry fails the same way.</summary>
 public sealed class KvorumRefusedException(string reason, string message, Exception? inner = null)
     : KvorumClientException(message, inner)
 {
@@ -42,8 +40,7 @@ public sealed class KvorumRefusedException(string reason, string message, Except
 }
 
 /// <summary>
-/// The revision asked for is compacted, or belongs to a cluster that was restored or replaced since: the store does not
-/// know any more how it was then.
+/// The requested revision is no longer available, because it was compacted or the cluster was restored or replaced.
 /// </summary>
 public sealed class KvorumCompactedException(long? compactedRevision, Exception? inner = null)
     : KvorumClientException(
@@ -52,7 +49,7 @@ public sealed class KvorumCompactedException(long? compactedRevision, Exception?
             : "The requested revision is compacted.",
         inner)
 {
-    /// <summary>The oldest revision that is still known; null when nobody told.</summary>
+    /// <summary>The oldest revision that is still available; null if the cluster did not report it.</summary>
     public long? CompactedRevision { get; } = compactedRevision;
 
     /// <summary>The cluster was restored or replaced, so changes that were reported before may be undone.</summary>

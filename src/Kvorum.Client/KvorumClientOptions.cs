@@ -5,30 +5,28 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Client;
 
-/// <summary>Where the cluster is, and how long it may take.</summary>
+/// <summary>The endpoints, timeouts and credentials of a client.</summary>
 public sealed record KvorumClientOptions
 {
     /// <summary>
-    /// Client URLs of nodes, at least one: <c>http://host:2379</c> or <c>https://host:2379</c>. With <c>dns+</c> in
-    /// front every address of the host's name is an endpoint; the name is looked up again when none of them answers.
-    /// <c>host:2379</c> means https if <see cref="Tls"/> is set, else http.
+    /// At least one client URL: <c>http://host:2379</c> or <c>https://host:2379</c>. With the prefix <c>dns+</c>, every
+    /// address of the host name is an endpoint, and the name is resolved again when none responds. <c>host:2379</c>
+    /// means HTTPS if <see cref="Tls"/> is set, and HTTP otherwise.
     /// </summary>
     public required IReadOnlyList<Uri> Endpoints { get; init; }
 
-    /// <summary>
-    /// For a whole call that names no time of its own, with all its attempts. Default 5 s; above zero.
-    /// </summary>
+    /// <summary>The default timeout of a call, including retries. Default 5 s; must be positive.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// A connection on which calls wait and nothing arrives for so long is asked for a sign of life, and given up after
-    /// as long again. Default 2 s; at least 1 s. Connections to etcd use at least 10 s.
+    /// How long a connection with pending calls may be silent before it is pinged, and how long the ping may take
+    /// before the connection is closed. Default 2 s; at least 1 s. Connections to etcd use at least 10 s.
     /// </summary>
     public TimeSpan PingInterval { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// For <c>https://</c> endpoints: whom to trust, and what to show them. Null trusts the machine's authorities. <see
-    /// cref="KvorumTls.FromFiles"/> reads it from PEM files.
+    /// The trusted CAs and the client certificate for <c>https://</c> endpoints. Null trusts the system's CAs.
+    /// <see cref="KvorumTls.FromFiles"/> loads them from PEM files.
     /// </summary>
     public SslClientAuthenticationOptions? Tls { get; init; }
 
@@ -41,10 +39,10 @@ public sealed record KvorumClientOptions
     [DebuggerBrowsable(DebuggerBrowsableState.Never)]
     public string? Password { get; init; }
 
-    /// <summary>Hears of nodes that do not answer, and of streams that begin anew. Default nobody.</summary>
+    /// <summary>Receives messages about unreachable nodes and restarted streams. Default: no logging.</summary>
     public ILoggerFactory Loggers { get; init; } = NullLoggerFactory.Instance;
 
-    /// <summary>The clock for timeouts and leases. Default the machine's.</summary>
+    /// <summary>The clock for timeouts and leases. Default: the system clock.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>A fixed token, in place of a login.</summary>
@@ -62,10 +60,8 @@ public sealed record KvorumClientOptions
     /// <summary>Where the user sets a client certificate, for error messages.</summary>
     internal string CertificateSetting { get; init; } = $"{nameof(KvorumClientOptions)}.{nameof(Tls)}";
 
-    /// <summary>
-    /// Reads endpoints as the command line takes them: URLs with commas between; no scheme means http.
-    /// </summary>
-    /// <exception cref="ArgumentException">One of them is no URL.</exception>
+    /// <summary>Parses comma-separated URLs. An endpoint without a scheme uses HTTP.</summary>
+    /// <exception cref="ArgumentException">An endpoint is not a valid URL.</exception>
     public static IReadOnlyList<Uri> ParseEndpoints(string endpoints) => ParseUrls(endpoints, Uri.UriSchemeHttp);
 
     /// <summary>

@@ -5,16 +5,16 @@ using Kvorum.Protocol.Tls;
 
 namespace Kvorum.Client;
 
-/// <summary>TLS from PEM files, as other clients of a cluster have them.</summary>
+/// <summary>Loads a client's TLS settings from PEM files.</summary>
 public static class KvorumTls
 {
-    /// <summary>Reads whom to trust and what to show; later changes of the files are not seen.</summary>
+    /// <summary>Loads the trusted CAs and the client certificate. Later changes to the files are ignored.</summary>
     /// <param name="trustedCaPath">
-    /// Trust anchors: root CAs, intermediate CAs or the nodes' own certificates. Null for those of the machine.
+    /// Trust anchors: root CAs, intermediate CAs or the nodes' own certificates. Null for the system's CAs.
     /// </param>
-    /// <param name="certificatePath">The certificate to show, with its chain; null for none.</param>
-    /// <param name="keyPath">Its private key; null when it is in the same file.</param>
-    /// <exception cref="ArgumentException">A file is missing or holds something else; the message names it.</exception>
+    /// <param name="certificatePath">The client certificate with its chain; null for none.</param>
+    /// <param name="keyPath">Its private key; null if that is in the certificate's file.</param>
+    /// <exception cref="ArgumentException">A file is missing or invalid; the message names it.</exception>
     public static SslClientAuthenticationOptions FromFiles(
         string? trustedCaPath = null, string? certificatePath = null, string? keyPath = null) =>
         Read(

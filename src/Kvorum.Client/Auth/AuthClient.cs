@@ -17,7 +17,7 @@ public sealed class AuthClient
 
     internal AuthClient(Caller caller) => _caller = caller;
 
-    /// <summary>Needs no credentials.</summary>
+    /// <summary>Returns whether authentication is enabled. Needs no credentials.</summary>
     public async Task<AuthStatus> GetStatusAsync(CancellationToken cancel = default)
     {
         var status = await ReadAsync("AuthStatus", new AuthStatusRequest(), AuthStatusResponse.Parser, cancel)
@@ -25,7 +25,7 @@ public sealed class AuthClient
         return new AuthStatus(status.Enabled, (long)status.AuthRevision);
     }
 
-    /// <summary>Requires authentication. The user <c>root</c> must exist, and gets the role <c>root</c>.</summary>
+    /// <summary>Enables authentication. The user <c>root</c> must exist, and is granted the role <c>root</c>.</summary>
     public async Task EnableAsync(CancellationToken cancel = default)
     {
         if (!(await GetUserRolesAsync(Root, cancel).ConfigureAwait(false)).Contains(Root))
@@ -41,7 +41,9 @@ public sealed class AuthClient
         await ChangeAsync("AuthEnable", new AuthEnableRequest(), cancel).ConfigureAwait(false);
     }
 
-    /// <summary>Opens the cluster to everyone who can connect. Users and roles are kept.</summary>
+    /// <summary>
+    /// Disables authentication, so anybody who can connect has full access. Users and roles are kept.
+    /// </summary>
     public Task DisableAsync(CancellationToken cancel = default) =>
         ChangeAsync("AuthDisable", new AuthDisableRequest(), cancel);
 
@@ -60,7 +62,9 @@ public sealed class AuthClient
     public Task DeleteUserAsync(string user, CancellationToken cancel = default) =>
         ChangeAsync("UserDelete", new AuthUserDeleteRequest { Name = Required(user) }, cancel);
 
-    /// <summary>Also revokes the user's tokens, so every client with the old password loses access.</summary>
+    /// <summary>
+    /// Changes a password and revokes the user's tokens, so clients with the old password lose access.
+    /// </summary>
     public Task ChangePasswordAsync(string user, string password, CancellationToken cancel = default) => ChangeAsync(
         "UserChangePassword",
         new AuthUserChangePasswordRequest { Name = Required(user), Password = Required(password) }, cancel);
@@ -69,7 +73,7 @@ public sealed class AuthClient
         (await ReadAsync("UserList", new AuthUserListRequest(), AuthUserListResponse.Parser, cancel)
             .ConfigureAwait(false)).Users;
 
-    /// <summary>Users may read their own roles.</summary>
+    /// <summary>Returns a user's roles. Users may read their own.</summary>
     public async Task<IReadOnlyList<string>> GetUserRolesAsync(string user, CancellationToken cancel = default)
     {
         var request = new AuthUserGetRequest { Name = Required(user) };
@@ -85,7 +89,7 @@ public sealed class AuthClient
     public Task AddRoleAsync(string role, CancellationToken cancel = default) =>
         ChangeAsync("RoleAdd", new AuthRoleAddRequest { Name = Required(role) }, cancel);
 
-    /// <summary>Also revokes the role from all users.</summary>
+    /// <summary>Deletes a role and revokes it from all users.</summary>
     public Task DeleteRoleAsync(string role, CancellationToken cancel = default) =>
         ChangeAsync("RoleDelete", new AuthRoleDeleteRequest { Role = Required(role) }, cancel);
 
@@ -93,7 +97,7 @@ public sealed class AuthClient
         (await ReadAsync("RoleList", new AuthRoleListRequest(), AuthRoleListResponse.Parser, cancel)
             .ConfigureAwait(false)).Roles;
 
-    /// <summary>Users may read the permissions of their own roles.</summary>
+    /// <summary>Returns a role's permissions. Users may read those of their own roles.</summary>
     public async Task<IReadOnlyList<RolePermission>> GetPermissionsAsync(
         string role, CancellationToken cancel = default)
     {

@@ -1,12 +1,12 @@
 namespace Kvorum.Client;
 
 /// <summary>One change of a <see cref="DistributedDictionary{TValue}"/>.</summary>
-/// <param name="Value">The new value; after a removal the one that was removed.</param>
+/// <param name="Value">The new value, or for a removal the last value.</param>
 /// <param name="IsRemoved">
-/// The key is no longer in the dictionary: it was removed, its time was over, or what was written there is no value.
+/// The key left the dictionary: it was deleted, expired, or overwritten with a value that cannot be deserialized.
 /// </param>
 /// <param name="Revision">
-/// The revision that made the change; of a removal that was found by comparing, one at which the key was gone.
+/// The revision of the change. For a removal detected by reloading, a revision at which the key was absent.
 /// </param>
 public sealed record DictionaryChange<TValue>(string Key, TValue Value, bool IsRemoved, long Revision)
     where TValue : notnull

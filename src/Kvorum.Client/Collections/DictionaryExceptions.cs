@@ -1,23 +1,21 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// What stands at a key is no value of the dictionary's type. The bytes are untouched; write the key anew or remove it.
+/// A stored value cannot be deserialized as the collection's type. It is left unchanged; overwrite or delete the key.
 /// </summary>
 public sealed class KvorumUnreadableValueException(string key, long revision, string message, Exception? inner = null)
     : KvorumClientException(message, inner)
 {
-    /// <summary>The key in the cluster, with the dictionary's name in front.</summary>
+    /// <summary>The full key in the cluster, including the collection's name.</summary>
     public string Key { get; } = key;
 
-    /// <summary>The revision that wrote it.</summary>
+    /// <summary>The revision that wrote the value.</summary>
     public long Revision { get; } = revision;
 
     public override bool IsSafeToRetry => true;
 }
 
-/// <summary>
-/// Others changed a key again and again between reading and writing it; this update was not written.
-/// </summary>
+/// <summary>An update kept conflicting with other writers of the key, and was not written.</summary>
 public sealed class KvorumContentionException(string message) : KvorumClientException(message)
 {
     public override bool IsSafeToRetry => true;

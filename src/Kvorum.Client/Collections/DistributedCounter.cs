@@ -3,16 +3,14 @@ using System.Globalization;
 
 namespace Kvorum.Client;
 
-/// <summary>A number that many programs add to. Thread-safe.</summary>
+/// <summary>A 64-bit counter that processes share. Thread-safe.</summary>
 /// <remarks>
-/// <para><b>Guaranteed</b>: each addition that has returned counts once, whatever nodes die, and returns the sum right
-/// after it, so that of all additions of 1 no two return the same number: good for handing out ids.</para>
-/// <para><b>Not guaranteed</b>: after a <see cref="KvorumOutcomeUnknownException"/> or a cancelled call the addition
-/// may count or not; once at most.</para>
-/// <para>
-/// The number stands in one key, as decimal text; a missing key is 0. Additions of one object travel together, so that
-/// a thousand at once cost one or two writes. Programs write by turns: the more there are, the longer each waits.
-/// </para>
+/// <para>Each completed addition counts exactly once, even if nodes fail, and returns the total immediately after it.
+/// Additions of 1 therefore return distinct numbers, which can serve as ids.</para>
+/// <para>After a <see cref="KvorumOutcomeUnknownException"/> or a cancellation, the addition counts either once or not
+/// at all.</para>
+/// <para>The total is stored in one key as decimal text; a missing key is 0. Concurrent additions on one object are
+/// batched into one or two writes. Processes contend for the key, so latency grows with their number.</para>
 /// </remarks>
 public sealed class DistributedCounter
 {
@@ -36,7 +34,7 @@ public sealed class DistributedCounter
     /// <summary>The number as it was written or found last, to try with; only who adds looks at it.</summary>
     private Reading _last = new(0, 0);
 
-    /// <param name="key">The key that holds the number.</param>
+    /// <param name="key">The key that stores the total.</param>
     public DistributedCounter(KvorumClient client, string key)
     {
         ArgumentNullException.ThrowIfNull(client);
@@ -45,14 +43,12 @@ public sealed class DistributedCounter
         _key = key;
     }
 
-    /// <summary>Adds to the number; may be negative.</summary>
-    /// <returns>The number with this addition.</returns>
-    /// <exception cref="OverflowException">The sum is no 64-bit number; nothing was added.</exception>
-    /// <exception cref="KvorumUnreadableValueException">
-    /// The key holds something else than a number; nothing was added.
-    /// </exception>
+    /// <summary>Adds to the counter. The amount may be negative.</summary>
+    /// <returns>The total after this addition.</returns>
+    /// <exception cref="OverflowException">The total would not fit in 64 bits; nothing was added.</exception>
+    /// <exception cref="KvorumUnreadableValueException">The key does not hold a number; nothing was added.</exception>
     /// <exception cref="KvorumUnavailableException">
-    /// No node could serve it in time, or others always came first; nothing was added.
+    /// The cluster was unavailable or contention was too high; nothing was added.
     /// </exception>
     public Task<long> AddAsync(long delta = 1, CancellationToken cancel = default)
     {
@@ -80,13 +76,13 @@ public sealed class DistributedCounter
         return addition.Done.Task.WaitAsync(cancel);
     }
 
-    /// <summary>Reads the number: every addition that has returned before is in it.</summary>
-    /// <exception cref="KvorumUnreadableValueException">The key holds something else than a number.</exception>
+    /// <summary>Reads the total, including every addition that completed before this call.</summary>
+    /// <exception cref="KvorumUnreadableValueException">The key does not hold a number.</exception>
     public async Task<long> GetAsync(CancellationToken cancel = default) =>
         ToReading(await _client.GetAsync(_key, options: null, cancel).ConfigureAwait(false)).Number;
 
-    /// <summary>Begins at 0 again; no addition is lost between the number returned and the new beginning.</summary>
-    /// <returns>The number until now.</returns>
+    /// <summary>Atomically reads the total and resets it to 0.</summary>
+    /// <returns>The total before the reset.</returns>
     public async Task<long> ResetAsync(CancellationToken cancel = default)
     {
         var reset = new Transaction().Then(Step.Get(_key), Step.Delete(_key));

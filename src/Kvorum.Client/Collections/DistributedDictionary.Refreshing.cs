@@ -4,10 +4,9 @@ namespace Kvorum.Client;
 public sealed partial class DistributedDictionary<TValue>
 {
     /// <summary>
-    /// Brings the copy up to date, whatever its policy: it shows every write that was acknowledged to anybody before
-    /// this call.
+    /// Updates the local copy, whatever the refresh policy, so that it has every write acknowledged before this call.
     /// </summary>
-    /// <exception cref="KvorumUnavailableException">It did not come about in time; the copy may be older.</exception>
+    /// <exception cref="KvorumUnavailableException">The refresh timed out; the copy may be stale.</exception>
     public async Task RefreshAsync(CancellationToken cancel = default)
     {
         ObjectDisposedException.ThrowIf(Volatile.Read(ref _isDisposed) != 0, this);

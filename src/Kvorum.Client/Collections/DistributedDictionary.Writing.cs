@@ -13,31 +13,30 @@ public sealed partial class DistributedDictionary<TValue>
     private const int UpdatePauseMsMax = 64;
 
     /// <summary>
-    /// Reads one value from the cluster, with every write that was acknowledged to anybody before this call
-    /// (linearizable). The copy may show it a moment later.
+    /// Reads one value from the cluster with a linearizable read. The local copy may briefly lag behind the result.
     /// </summary>
-    /// <returns>Null when there is no such key: <c>(await prices.ReadAsync("tea"))?.Value</c>.</returns>
-    /// <exception cref="KvorumUnreadableValueException">What the key holds is no such value.</exception>
+    /// <returns>Null if the key does not exist: <c>(await prices.ReadAsync("tea"))?.Value</c>.</returns>
+    /// <exception cref="KvorumUnreadableValueException">The stored value cannot be deserialized.</exception>
     public async Task<StoredValue<TValue>?> ReadAsync(string key, CancellationToken cancel = default) =>
         await _client.GetAsync(At(key), options: null, cancel).ConfigureAwait(false) is { } found
             ? _codec.Decode(found)
             : null;
 
     /// <summary>
-    /// Writes a value. Completes when a majority of the nodes has it on disk and this program's own copy shows it;
-    /// other programs see it some milliseconds later.
+    /// Writes a value. Completes when a majority of the nodes has it on disk and the local copy shows it. Other
+    /// processes see it shortly afterwards.
     /// </summary>
     /// <param name="ttl">
-    /// The key ends so long after this write, in whole seconds, rounded up, and at least one and a half election
-    /// timeouts; null for never. Each write sets it anew.
+    /// The key's time to live, rounded up to whole seconds and at least 1.5 election timeouts; null for no expiry. Each
+    /// write replaces the previous expiry.
     /// </param>
-    /// <returns>The revision that holds it.</returns>
+    /// <returns>The revision of the write.</returns>
     /// <remarks>
-    /// Where no node can tell the copy of the write within <see cref="KvorumClientOptions.Timeout"/>, this completes
-    /// all the same, and says so in the log. A frozen copy stays as it is.
+    /// If the local copy does not receive the write within <see cref="KvorumClientOptions.Timeout"/>, the call logs
+    /// this and still succeeds. A frozen copy is not updated.
     /// </remarks>
     /// <exception cref="KvorumClientException">
-    /// It was not written, or nobody knows: <see cref="KvorumClientException.IsSafeToRetry"/> tells.
+    /// The write failed or its outcome is unknown; see <see cref="KvorumClientException.IsSafeToRetry"/>.
     /// </exception>
     public async Task<long> SetAsync(
         string key, TValue value, TimeSpan? ttl = null, CancellationToken cancel = default)
@@ -55,8 +54,10 @@ public sealed partial class DistributedDictionary<TValue>
         return revision;
     }
 
-    /// <summary>Removes a key. Completes when a majority has that on disk and the own copy shows it.</summary>
-    /// <returns>Whether there was one.</returns>
+    /// <summary>
+    /// Removes a key. Completes when the removal is durable on a majority and visible in the local copy.
+    /// </summary>
+    /// <returns>Whether the key existed.</returns>
     public async Task<bool> RemoveAsync(string key, CancellationToken cancel = default)
     {
         var at = At(key);
@@ -69,16 +70,16 @@ public sealed partial class DistributedDictionary<TValue>
         return wasThere;
     }
 
-    /// <summary>Writes a value unless the key has one.</summary>
-    /// <returns>The value the key has now: of all who do this at once, everyone gets the same.</returns>
+    /// <summary>Returns the key's value, or atomically adds one if the key is missing.</summary>
+    /// <returns>The stored value. Concurrent callers all get the same one.</returns>
     public Task<TValue> GetOrAddAsync(string key, TValue value, CancellationToken cancel = default) =>
         GetOrAddAsync(key, () => value, cancel);
 
-    /// <summary>Writes a value unless the key has one.</summary>
+    /// <summary>Returns the key's value, or atomically adds one if the key is missing.</summary>
     /// <param name="make">
-    /// Runs when the key is missing; what it makes is dropped when another program is faster.
+    /// Creates the value if the key is missing. Its result is discarded if another writer adds the key first.
     /// </param>
-    /// <returns>The value the key has now: of all who do this at once, everyone gets the same.</returns>
+    /// <returns>The stored value. Concurrent callers all get the same one.</returns>
     public async Task<TValue> GetOrAddAsync(string key, Func<TValue> make, CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(make);
@@ -112,17 +113,18 @@ public sealed partial class DistributedDictionary<TValue>
     }
 
     /// <summary>
-    /// Replaces a value by what is made of it, so that no update of others is lost: when another program was faster,
-    /// the new value is read and changed again (compare-and-swap). A time to live goes on.
+    /// Atomically updates a value by compare-and-swap, and retries if another writer changes it first. The key keeps
+    /// its expiry.
     /// </summary>
-    /// <param name="change">Runs once for each try, so it may do nothing but compute.</param>
+    /// <param name="change">Computes the new value. It runs once per attempt, so it must have no side effects.</param>
     /// <returns>The value written.</returns>
-    /// <exception cref="KeyNotFoundException">There is no such key.</exception>
+    /// <exception cref="KeyNotFoundException">The key does not exist.</exception>
     /// <exception cref="KvorumContentionException">
-    /// 100 times others were faster; nothing was written. It takes that many programs that write one key without a
-    /// pause.
+    /// 100 attempts conflicted with other writers; nothing was written.
     /// </exception>
-    /// <exception cref="KvorumOutcomeUnknownException">It may be applied: read before you try again.</exception>
+    /// <exception cref="KvorumOutcomeUnknownException">
+    /// The update may have been applied; read before retrying.
+    /// </exception>
     public Task<TValue> UpdateAsync(string key, Func<TValue, TValue> change, CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(change);
@@ -134,7 +136,7 @@ public sealed partial class DistributedDictionary<TValue>
             cancel);
     }
 
-    /// <summary>As <see cref="UpdateAsync"/>; a missing key is added.</summary>
+    /// <summary>Like <see cref="UpdateAsync"/>, but adds the key if it is missing.</summary>
     /// <param name="added">The value for a missing key.</param>
     public Task<TValue> AddOrUpdateAsync(
         string key, TValue added, Func<TValue, TValue> change, CancellationToken cancel = default)
@@ -144,8 +146,8 @@ public sealed partial class DistributedDictionary<TValue>
     }
 
     /// <summary>
-    /// Runs a transaction over several keys, of this dictionary and of others: all of it happens at one revision, or
-    /// none. Completes when a majority has it on disk and this copy shows it.
+    /// Runs an atomic transaction on keys of this and other dictionaries. Completes when it is durable on a majority
+    /// and visible in this dictionary's local copy.
     /// </summary>
     /// <example>
     /// <code>
@@ -167,7 +169,10 @@ public sealed partial class DistributedDictionary<TValue>
         return done;
     }
 
-    /// <summary>The key holds what <see cref="ReadAsync"/> returned; null: it is missing.</summary>
+    /// <summary>
+    /// A condition that the key is unchanged since <see cref="ReadAsync"/> returned <paramref name="seen"/>. Null means
+    /// that it is still missing.
+    /// </summary>
     public Condition IsUnchanged(string key, StoredValue<TValue>? seen) =>
         Condition.ModRevision(_codec.KeyOf(key), seen?.Revision ?? 0);
 
@@ -176,7 +181,7 @@ public sealed partial class DistributedDictionary<TValue>
     public Condition IsMissing(string key) => Condition.Missing(_codec.KeyOf(key));
 
     /// <summary>Writes a value as part of a transaction.</summary>
-    /// <param name="leaseId">The key ends with this lease; 0 for none.</param>
+    /// <param name="leaseId">The lease to attach the key to; 0 for none.</param>
     public Step SetStep(string key, TValue value, long leaseId = 0) =>
         Step.Put(_codec.KeyOf(key), _codec.Encode(value), leaseId);
 

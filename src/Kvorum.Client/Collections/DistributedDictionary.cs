@@ -6,8 +6,8 @@ using System.Text.Json.Serialization.Metadata;
 namespace Kvorum.Client;
 
 /// <summary>
-/// A dictionary that many programs share: it lives in the cluster, and each program has a copy of it that follows every
-/// change. Reads cost no network; writes are in the cluster, and in this copy, when they complete. Thread-safe.
+/// A dictionary that processes share through the cluster. Each process keeps a local copy, which by default follows
+/// every change, so reads use no network. A completed write is durable and visible in that copy. Thread-safe.
 /// </summary>
 /// <example>
 /// <code>
@@ -17,19 +17,13 @@ namespace Kvorum.Client;
 /// </code>
 /// </example>
 /// <remarks>
-/// <para>
-/// Key <c>tea</c> of the dictionary <c>prices</c> is the key <c>prices/tea</c> of the cluster. No name may be the
-/// beginning of another one: <c>a</c> would hold what is in <c>a/b</c>.
-/// </para>
-/// <para>
-/// The copy holds every key with its value as an object. Each enumeration shows one revision, whatever happens
-/// meanwhile. The objects are shared by all who read: do not change them, set a new one.
-/// </para>
-/// <para>
-/// A key that holds something the serializer cannot read, or that is no text, is left out of enumerations,
-/// <see cref="Count"/> and <see cref="ContainsKey"/>, logged and named by <see cref="UnreadableKeys"/>. Whoever asks
-/// for its value is told so by a <see cref="KvorumUnreadableValueException"/>.
-/// </para>
+/// <para>The entry <c>tea</c> of the dictionary <c>prices</c> is stored under the key <c>prices/tea</c>. Do not nest
+/// names: the dictionary <c>a</c> would include the entries of <c>a/b</c>.</para>
+/// <para>The copy holds all values in deserialized form, and each enumeration sees a single revision. Readers share the
+/// value objects, so write a new value instead of mutating one.</para>
+/// <para>An entry whose key is not text or whose value cannot be deserialized is logged, listed in
+/// <see cref="UnreadableKeys"/>, and omitted from enumeration, <see cref="Count"/> and <see cref="ContainsKey"/>.
+/// Reading its value throws <see cref="KvorumUnreadableValueException"/>.</para>
 /// </remarks>
 [SuppressMessage("Design", "CA1000", Justification = "Opened by its type, as a constructor would be.")]
 public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<string, TValue>, IAsyncDisposable
@@ -54,23 +48,23 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
         _policy = policy;
     }
 
-    /// <summary>The beginning of its keys in the cluster, without the '/' behind it.</summary>
+    /// <summary>The prefix of the dictionary's keys in the cluster, without the trailing slash.</summary>
     public string Name => _codec.Name;
 
     /// <summary>The revision of the store that the copy shows. Only a restore can lower it.</summary>
     public long Revision => _copy.Picture.Revision;
 
     /// <summary>
-    /// A node that hears the leader tells of every change, and has told all it knows. False while no such node is
-    /// found, and always with a policy that does not follow. A node that stands still is noticed after twice <see
-    /// cref="KvorumClientOptions.PingInterval"/>.
+    /// Whether the local copy is caught up with a node that has a leader. Always false with the refresh policies
+    /// <c>Frozen</c> and <c>AtMostEvery</c>. An unresponsive node is detected after twice
+    /// <see cref="KvorumClientOptions.PingInterval"/>.
     /// </summary>
     public bool IsCurrent => _copy.IsCurrent;
 
-    /// <summary>Keys that are left out because what they hold cannot be read, or because they are no text.</summary>
+    /// <summary>The keys that are omitted because they are not text or their values cannot be deserialized.</summary>
     public IReadOnlyCollection<string> UnreadableKeys => [.. _copy.Picture.Unreadable.Keys];
 
-    /// <summary>How many keys have a value.</summary>
+    /// <summary>The number of readable entries in the local copy.</summary>
     public int Count => Fresh().Values.Count;
 
     public IEnumerable<string> Keys => Fresh().Values.Keys;
@@ -79,14 +73,15 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
 
     private bool Follows => _policy.Kind is RefreshKind.Live or RefreshKind.Always;
 
-    /// <exception cref="KeyNotFoundException">There is no such key.</exception>
-    /// <exception cref="KvorumUnreadableValueException">What it holds is no such value.</exception>
+    /// <summary>Gets a value from the local copy.</summary>
+    /// <exception cref="KeyNotFoundException">The key does not exist.</exception>
+    /// <exception cref="KvorumUnreadableValueException">The stored value cannot be deserialized.</exception>
     public TValue this[string key] => TryGetValue(key, out var value)
         ? value
         : throw new KeyNotFoundException($"Dictionary '{Name}' has no key '{key}' at revision {Revision}.");
 
-    /// <summary>Reads the dictionary and begins to follow it; its values are JSON.</summary>
-    /// <param name="name">Where its keys stand: below <c>name/</c>. It need not exist.</param>
+    /// <summary>Loads a dictionary with JSON values, and keeps it up to date according to the refresh policy.</summary>
+    /// <param name="name">Entries are stored under <c>name/</c>. The dictionary need not exist yet.</param>
     /// <exception cref="KvorumClientException">The cluster could not be read.</exception>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
@@ -94,14 +89,14 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
         KvorumClient client, string name, RefreshPolicy refresh = default, CancellationToken cancel = default) =>
         OpenAsync(client, name, new JsonValueSerializer<TValue>(), refresh, cancel);
 
-    /// <summary>The same with a source-generated context, which trimming and compiling ahead of time need.</summary>
+    /// <summary>Opens a dictionary with source-generated JSON metadata, for trimmed and AOT applications.</summary>
     /// <param name="type">Such as <c>ShopJson.Default.Price</c>.</param>
     public static Task<DistributedDictionary<TValue>> OpenAsync(
         KvorumClient client, string name, JsonTypeInfo<TValue> type, RefreshPolicy refresh = default,
         CancellationToken cancel = default) =>
         OpenAsync(client, name, new JsonValueSerializer<TValue>(type), refresh, cancel);
 
-    /// <summary>The same with values in a form of your own.</summary>
+    /// <summary>Opens a dictionary with a custom serializer.</summary>
     public static async Task<DistributedDictionary<TValue>> OpenAsync(
         KvorumClient client, string name, IValueSerializer<TValue> serializer, RefreshPolicy refresh = default,
         CancellationToken cancel = default)
@@ -112,10 +107,11 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
         return opened;
     }
 
-    /// <summary>Whether the key has a value that can be read.</summary>
+    /// <summary>Whether the local copy has a readable value for the key.</summary>
     public bool ContainsKey(string key) => Fresh().Values.ContainsKey(key);
 
-    /// <exception cref="KvorumUnreadableValueException">What the key holds is no such value.</exception>
+    /// <summary>Gets a value from the local copy, or returns false if the key does not exist.</summary>
+    /// <exception cref="KvorumUnreadableValueException">The stored value cannot be deserialized.</exception>
     public bool TryGetValue(string key, [MaybeNullWhen(false)] out TValue value)
     {
         var picture = Fresh();
@@ -129,20 +125,22 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
         return picture.Unreadable.TryGetValue(key, out var problem) ? throw problem.ToException() : false;
     }
 
-    /// <summary>All keys with their values, as they are at one revision, in no order.</summary>
+    /// <summary>Enumerates the entries at a single revision, in no particular order.</summary>
     public IEnumerator<KeyValuePair<string, TValue>> GetEnumerator() =>
         Fresh().Values.Select(pair => KeyValuePair.Create(pair.Key, pair.Value.Value)).GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>Changes from when this is enumerated, by whomever they are made, as this copy takes them in.</summary>
-    /// <param name="beginsWithAll">First tell all that is there, so that there is no gap between the two.</param>
+    /// <summary>
+    /// Streams the changes of all writers as they reach the local copy, from the start of the enumeration.
+    /// </summary>
+    /// <param name="beginsWithAll">Yields the existing entries first, with no gap before the changes.</param>
     /// <remarks>
-    /// Each key's last value is told for sure. A reader that falls 10,000 changes behind, or a copy that was cut off
-    /// for so long that history is compacted, is told the difference: values that were replaced in between are left
-    /// out. The enumeration ends when the dictionary is disposed.
+    /// The latest value of each key is always reported. If the reader falls 10,000 changes behind, or the copy must
+    /// reload after a compaction, it gets the net difference without intermediate values. The enumeration ends when the
+    /// dictionary is disposed.
     /// </remarks>
-    /// <exception cref="ObjectDisposedException">The client was closed.</exception>
+    /// <exception cref="ObjectDisposedException">The client was disposed.</exception>
     public async IAsyncEnumerable<DictionaryChange<TValue>> Changes(
         bool beginsWithAll = false, [EnumeratorCancellation] CancellationToken cancel = default)
     {
@@ -163,7 +161,7 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
         }
     }
 
-    /// <summary>Stops following. The copy stays readable as it is; the cluster keeps the dictionary.</summary>
+    /// <summary>Stops updating the local copy, which stays readable. The data in the cluster is unaffected.</summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)

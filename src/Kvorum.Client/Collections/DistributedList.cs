@@ -4,20 +4,14 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-/// <summary>
-/// A list that many programs append to at once and follow as it grows. Thread-safe; keeps nothing in memory.
-/// </summary>
+/// <summary>A list that processes can append to and follow concurrently. Thread-safe; keeps no local copy.</summary>
 /// <remarks>
-/// <para><b>Guaranteed</b>: an item whose append has returned is in the list once, after all whose append had returned
-/// before, and stays there until it is removed, whatever nodes die. Items appended together stand together. Everybody
-/// sees the same order.</para>
-/// <para><b>Not guaranteed</b>: after a <see cref="KvorumOutcomeUnknownException"/> or a cancelled call an item may be
-/// there or not, now or a little later; once at most.</para>
-/// <para>
-/// Each item is a key below <c>NAME/</c>. To append costs one write, however long the list is and however many append;
-/// to read it costs reading all of it. There is no access by index: who wants to go on somewhere remembers a <see
-/// cref="ListPosition"/>.
-/// </para>
+/// <para>After an append completes, its items are in the list exactly once, after those of all earlier completed
+/// appends, even if nodes fail. Items appended together are adjacent, and all readers see the same order.</para>
+/// <para>After a <see cref="KvorumOutcomeUnknownException"/> or a cancellation, an item is appended either once,
+/// possibly later, or not at all.</para>
+/// <para>Each item is a key under <c>NAME/</c>. An append costs one write, whatever the list's length; a read loads the
+/// whole list. There is no access by index: save a <see cref="ListPosition"/> to resume from an item.</para>
 /// </remarks>
 public sealed class DistributedList<T>
     where T : notnull
@@ -27,7 +21,7 @@ public sealed class DistributedList<T>
     private readonly string _prefix;
     private readonly KeyRange _range;
 
-    /// <param name="name">Items have keys below <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
     public DistributedList(KvorumClient client, string name)
@@ -35,15 +29,15 @@ public sealed class DistributedList<T>
     {
     }
 
-    /// <param name="name">Items have keys below <c>NAME/</c>, which nothing else may use.</param>
-    /// <param name="type">From a source-generated context: works without reflection.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="type">Source-generated JSON metadata, for trimmed and AOT applications.</param>
     public DistributedList(KvorumClient client, string name, JsonTypeInfo<T> type)
         : this(client, name, new JsonValueSerializer<T>(type))
     {
     }
 
-    /// <param name="name">Items have keys below <c>NAME/</c>, which nothing else may use.</param>
-    /// <param name="serializer">How values become bytes and come back.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="serializer">Converts values to and from bytes.</param>
     public DistributedList(KvorumClient client, string name, IValueSerializer<T> serializer)
     {
         ArgumentNullException.ThrowIfNull(client);
@@ -55,11 +49,11 @@ public sealed class DistributedList<T>
     }
 
     /// <summary>Appends an item. Completes when a majority of the nodes has it on disk.</summary>
-    /// <returns>Where it stands.</returns>
+    /// <returns>The item's position.</returns>
     public Task<ListPosition> AppendAsync(T item, CancellationToken cancel = default) => AppendAsync([item], cancel);
 
-    /// <summary>Appends 1 to 128 items, which stand together in this order; all or none of them.</summary>
-    /// <returns>Where the first one stands.</returns>
+    /// <summary>Atomically appends 1 to 128 items, adjacent and in this order.</summary>
+    /// <returns>The first item's position.</returns>
     public async Task<ListPosition> AppendAsync(IReadOnlyList<T> items, CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(items);
@@ -68,27 +62,31 @@ public sealed class DistributedList<T>
         return new ListPosition(result.Revision, 0);
     }
 
-    /// <summary>Reads the whole list as it is at one revision, into memory.</summary>
-    /// <exception cref="KvorumUnreadableValueException">An item cannot be read; the message names its key.</exception>
+    /// <summary>Reads the whole list into memory, at a single revision.</summary>
+    /// <exception cref="KvorumUnreadableValueException">
+    /// An item cannot be deserialized; the message names its key.
+    /// </exception>
     public async Task<IReadOnlyList<ListItem<T>>> ReadAsync(CancellationToken cancel = default) =>
         (await ReadAsync(default, cancel).ConfigureAwait(false)).Items;
 
-    /// <summary>How many items there are.</summary>
+    /// <summary>Counts the items.</summary>
     public Task<long> CountAsync(CancellationToken cancel = default) =>
         _client.CountAsync(_range, options: null, cancel);
 
     /// <summary>
-    /// Tells every item after a position in the order of the list, then goes on with new ones as they come: each once,
-    /// none left out. It begins by reading the list.
+    /// Reads the list, yields the items after a position in order, and then yields new items as they are appended,
+    /// without gaps or duplicates.
     /// </summary>
-    /// <param name="after">The last one that is not to be told; left out, all are.</param>
+    /// <param name="after">The position of the last item already seen; null to start with the first item.</param>
     /// <remarks>
-    /// An item that is removed before it was told may be left out. A reader may be slow: what it has not taken waits in
-    /// the cluster, not here.
+    /// An item that is removed before it is yielded may be skipped. A slow reader is safe, because unread items stay in
+    /// the cluster.
     /// </remarks>
-    /// <exception cref="KvorumUnreadableValueException">An item cannot be read; the message names its key.</exception>
+    /// <exception cref="KvorumUnreadableValueException">
+    /// An item cannot be deserialized; the message names its key.
+    /// </exception>
     /// <exception cref="KvorumCompactedException">
-    /// The cluster was restored or replaced: items that were told may be gone, and positions may repeat.
+    /// The cluster was restored or replaced: yielded items may be gone, and positions may repeat.
     /// </exception>
     public async IAsyncEnumerable<ListItem<T>> FollowAsync(
         ListPosition? after = null, [EnumeratorCancellation] CancellationToken cancel = default)
@@ -120,15 +118,15 @@ public sealed class DistributedList<T>
     }
 
     /// <summary>Removes an item.</summary>
-    /// <returns>Whether it was there.</returns>
+    /// <returns>Whether the item existed.</returns>
     public Task<bool> RemoveAsync(ListItem<T> item, CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(item);
         return _client.DeleteAsync(item.Key, options: null, cancel);
     }
 
-    /// <summary>Removes all items at one revision.</summary>
-    /// <returns>How many there were.</returns>
+    /// <summary>Atomically removes all items.</summary>
+    /// <returns>The number of items removed.</returns>
     public Task<long> ClearAsync(CancellationToken cancel = default) =>
         _client.DeleteAsync(_range, options: null, cancel);
 

@@ -4,25 +4,21 @@ using System.Text.Json.Serialization.Metadata;
 namespace Kvorum.Client;
 
 /// <summary>
-/// A queue between programs: each item goes to one consumer, the oldest first. Thread-safe; several consumers may share
-/// an object.
+/// A first-in, first-out queue that processes share. Each item goes to one consumer at a time. Thread-safe; several
+/// consumers may share an instance.
 /// </summary>
 /// <remarks>
-/// <para><b>Guaranteed</b>: an item whose enqueue has returned stays until a consumer has it, whatever nodes die, and
-/// no two consumers get it.</para>
-/// <para>There are two ways to consume:</para>
+/// <para>After an enqueue completes, the item stays in the queue until a consumer gets it, even if nodes fail. There
+/// are two ways to consume:</para>
 /// <list type="bullet">
-/// <item><see cref="DequeueAsync"/> gives an item <b>at most once</b>: it is gone from the queue before the consumer
-/// has it, so an item that a consumer had when it died, or whose call ended with a <see
-/// cref="KvorumOutcomeUnknownException"/>, is lost. A cancelled call loses none.</item>
-/// <item><see cref="TakeAsync"/> gives an item <b>at least once</b>: when its consumer dies before completing it, it
-/// goes back to its place in the queue, and somebody else gets it. Costs three writes more.</item>
+/// <item><see cref="DequeueAsync"/> delivers <b>at most once</b>. It removes the item first, so a consumer crash or a
+/// <see cref="KvorumOutcomeUnknownException"/> loses the item. Cancellation does not.</item>
+/// <item><see cref="TakeAsync"/> delivers <b>at least once</b>. If the consumer fails before completing the item, it
+/// returns to its place in the queue. This costs three more writes.</item>
 /// </list>
-/// <para>
-/// Items are keys below <c>NAME/items/</c>, those taken have another below <c>NAME/taken/</c>. A consumer reads up to
-/// 16 items ahead, for which a node looks at all keys of the queue: some ten thousand items are fine, millions are not.
-/// Each new item wakes every consumer that waits.
-/// </para>
+/// <para>Items are keys under <c>NAME/items/</c>, and taken items have a second key under <c>NAME/taken/</c>. A
+/// consumer reads up to 16 items ahead, and each such read scans the queue, so keep the backlog to tens of thousands. A
+/// new item wakes all waiting consumers.</para>
 /// </remarks>
 public sealed class DistributedQueue<T>
     where T : notnull
@@ -43,10 +39,10 @@ public sealed class DistributedQueue<T>
     /// </summary>
     private QueuedItem[] _ahead = [];
 
-    /// <param name="name">Items have keys below <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
     /// <param name="ttl">
-    /// After this an item that was taken goes back when its consumer died. Default <see
-    /// cref="DistributedLock.DefaultTtl"/>; in whole seconds, rounded up.
+    /// How long a failed consumer keeps a taken item before it returns to the queue. Default
+    /// <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
     /// </param>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
@@ -55,20 +51,23 @@ public sealed class DistributedQueue<T>
     {
     }
 
-    /// <param name="name">Items have keys below <c>NAME/</c>, which nothing else may use.</param>
-    /// <param name="type">From a source-generated context: works without reflection.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="type">Source-generated JSON metadata, for trimmed and AOT applications.</param>
     /// <param name="ttl">
-    /// After this an item that was taken goes back when its consumer died. Default <see
-    /// cref="DistributedLock.DefaultTtl"/>; in whole seconds, rounded up.
+    /// How long a failed consumer keeps a taken item before it returns to the queue. Default
+    /// <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
     /// </param>
     public DistributedQueue(KvorumClient client, string name, JsonTypeInfo<T> type, TimeSpan? ttl = null)
         : this(client, name, new JsonValueSerializer<T>(type), ttl)
     {
     }
 
-    /// <param name="name">Items have keys below <c>NAME/</c>, which nothing else may use.</param>
-    /// <param name="serializer">How values become bytes and come back.</param>
-    /// <param name="ttl">As above.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="serializer">Converts values to and from bytes.</param>
+    /// <param name="ttl">
+    /// How long a failed consumer keeps a taken item before it returns to the queue. Default
+    /// <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
+    /// </param>
     public DistributedQueue(KvorumClient client, string name, IValueSerializer<T> serializer, TimeSpan? ttl = null)
     {
         ArgumentNullException.ThrowIfNull(client);
@@ -85,7 +84,7 @@ public sealed class DistributedQueue<T>
     /// <summary>Adds an item at the end. Completes when a majority of the nodes has it on disk.</summary>
     public Task EnqueueAsync(T item, CancellationToken cancel = default) => EnqueueAsync([item], cancel);
 
-    /// <summary>Adds 1 to 128 items at the end, in this order; all or none of them.</summary>
+    /// <summary>Atomically adds 1 to 128 items at the end, in this order.</summary>
     public Task EnqueueAsync(IReadOnlyList<T> items, CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(items);
@@ -93,9 +92,9 @@ public sealed class DistributedQueue<T>
         return _client.CommitAsync(enqueue, options: null, cancel);
     }
 
-    /// <summary>Removes the first item, and waits for one when there is none. At most once: see above.</summary>
+    /// <summary>Removes and returns the first item, waiting if the queue is empty. Delivers at most once.</summary>
     /// <exception cref="KvorumUnreadableValueException">
-    /// The first item cannot be read; the message names its key. It stays until somebody deletes it.
+    /// The first item cannot be deserialized. It blocks the queue until its key, which the message names, is deleted.
     /// </exception>
     public async Task<T> DequeueAsync(CancellationToken cancel = default)
     {
@@ -111,9 +110,9 @@ public sealed class DistributedQueue<T>
         }
     }
 
-    /// <summary>Removes the first item, if there is one. At most once: see above.</summary>
+    /// <summary>Removes and returns the first item, if there is one. Delivers at most once.</summary>
     /// <exception cref="KvorumUnreadableValueException">
-    /// The first item cannot be read; the message names its key. It stays until somebody deletes it.
+    /// The first item cannot be deserialized. It blocks the queue until its key, which the message names, is deleted.
     /// </exception>
     public async Task<(bool Found, T? Item)> TryDequeueAsync(CancellationToken cancel = default)
     {
@@ -122,7 +121,7 @@ public sealed class DistributedQueue<T>
     }
 
     /// <summary>
-    /// Takes the first item to work on it, and waits for one when there is none. At least once: see above.
+    /// Reserves the first item until it is completed, waiting if the queue is empty. Delivers at least once.
     /// </summary>
     /// <example>
     /// <code>
@@ -132,12 +131,12 @@ public sealed class DistributedQueue<T>
     /// </code>
     /// </example>
     /// <exception cref="KvorumUnreadableValueException">
-    /// The first item cannot be read; the message names its key. It stays until somebody deletes it.
+    /// The first item cannot be deserialized. It blocks the queue until its key, which the message names, is deleted.
     /// </exception>
     public async Task<TakenItem<T>> TakeAsync(CancellationToken cancel = default) =>
         (await LeasedWork.RunAsync(_client, _ttl, TakeOnAsync, cancel).ConfigureAwait(false))!; // It never gives up.
 
-    /// <summary>How many items there are, those that consumers have taken included.</summary>
+    /// <summary>Counts the items, including those that are taken but not completed.</summary>
     public Task<long> CountAsync(CancellationToken cancel = default) =>
         _client.CountAsync(KeyRange.Prefix(_items), options: null, cancel);
 

@@ -4,17 +4,14 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-/// <summary>A set that many programs share. Thread-safe; keeps nothing in memory.</summary>
+/// <summary>A set that processes share. Thread-safe; keeps no local copy.</summary>
 /// <remarks>
-/// <para><b>Guaranteed</b>: of all that add the same member at once, exactly one hears that it was new; a member whose
-/// add has returned is there until somebody removes it, whatever nodes die; reads see every change that was
-/// acknowledged before.</para>
-/// <para><b>Not guaranteed</b>: after a <see cref="KvorumOutcomeUnknownException"/> or a cancelled call the change may
-/// have happened or not, now or a little later.</para>
-/// <para>
-/// Each member is a key below <c>NAME/</c>: its JSON, at most 65,000 bytes. Two members are the same when their JSON
-/// is. To add, remove or look for one costs one call, however large the set is.
-/// </para>
+/// <para>If several callers add the same member concurrently, exactly one gets true. A completed change survives node
+/// failures, and reads are linearizable.</para>
+/// <para>After a <see cref="KvorumOutcomeUnknownException"/> or a cancellation, the change may have been applied, or
+/// may still be.</para>
+/// <para>Each member is a key under <c>NAME/</c> that contains its serialized form: JSON by default, and at most 65,000
+/// bytes. Members are equal if these bytes are. Adding, removing or testing a member takes one call.</para>
 /// </remarks>
 public sealed class DistributedSet<T>
     where T : notnull
@@ -24,7 +21,7 @@ public sealed class DistributedSet<T>
     private readonly Bytes _prefix;
     private readonly KeyRange _range;
 
-    /// <param name="name">Members have keys below <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="name">Members are stored under <c>NAME/</c>, which nothing else may use.</param>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
     public DistributedSet(KvorumClient client, string name)
@@ -32,15 +29,15 @@ public sealed class DistributedSet<T>
     {
     }
 
-    /// <param name="name">Members have keys below <c>NAME/</c>, which nothing else may use.</param>
-    /// <param name="type">From a source-generated context: works without reflection.</param>
+    /// <param name="name">Members are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="type">Source-generated JSON metadata, for trimmed and AOT applications.</param>
     public DistributedSet(KvorumClient client, string name, JsonTypeInfo<T> type)
         : this(client, name, new JsonValueSerializer<T>(type))
     {
     }
 
-    /// <param name="name">Members have keys below <c>NAME/</c>, which nothing else may use.</param>
-    /// <param name="serializer">How values become bytes and come back.</param>
+    /// <param name="name">Members are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="serializer">Converts values to and from bytes.</param>
     public DistributedSet(KvorumClient client, string name, IValueSerializer<T> serializer)
     {
         ArgumentNullException.ThrowIfNull(client);
@@ -52,7 +49,7 @@ public sealed class DistributedSet<T>
     }
 
     /// <summary>Adds a member.</summary>
-    /// <returns>Whether it was new.</returns>
+    /// <returns>True if the member was added; false if it was already present.</returns>
     public async Task<bool> AddAsync(T member, CancellationToken cancel = default)
     {
         var key = KeyOf(member);
@@ -61,20 +58,22 @@ public sealed class DistributedSet<T>
     }
 
     /// <summary>Removes a member.</summary>
-    /// <returns>Whether it was there.</returns>
+    /// <returns>Whether the member was present.</returns>
     public Task<bool> RemoveAsync(T member, CancellationToken cancel = default) =>
         _client.DeleteAsync(KeyOf(member), options: null, cancel);
 
-    /// <summary>Whether a member is there.</summary>
+    /// <summary>Whether the set contains a member.</summary>
     public async Task<bool> ContainsAsync(T member, CancellationToken cancel = default) =>
         await _client.CountAsync(KeyRange.Of(KeyOf(member)), options: null, cancel).ConfigureAwait(false) > 0;
 
-    /// <summary>How many members there are.</summary>
+    /// <summary>Counts the members.</summary>
     public Task<long> CountAsync(CancellationToken cancel = default) =>
         _client.CountAsync(_range, options: null, cancel);
 
-    /// <summary>Tells all members as they are at one revision, by their JSON.</summary>
-    /// <exception cref="KvorumUnreadableValueException">A key cannot be read; the message names it.</exception>
+    /// <summary>Yields all members at a single revision, ordered by their serialized bytes.</summary>
+    /// <exception cref="KvorumUnreadableValueException">
+    /// A member cannot be deserialized; the message names its key.
+    /// </exception>
     public async IAsyncEnumerable<T> ReadAsync([EnumeratorCancellation] CancellationToken cancel = default)
     {
         await foreach (var item in _client.ScanAsync(_range, options: null, cancel).ConfigureAwait(false))
@@ -83,8 +82,8 @@ public sealed class DistributedSet<T>
         }
     }
 
-    /// <summary>Removes all members at one revision.</summary>
-    /// <returns>How many there were.</returns>
+    /// <summary>Atomically removes all members.</summary>
+    /// <returns>The number of members removed.</returns>
     public Task<long> ClearAsync(CancellationToken cancel = default) =>
         _client.DeleteAsync(_range, options: null, cancel);
 

@@ -1,6 +1,6 @@
 namespace Kvorum.Client;
 
-/// <summary>How values become bytes and come back. Called from several threads at once.</summary>
+/// <summary>Converts values to and from bytes. Implementations must be thread-safe.</summary>
 /// <example>
 /// <code>
 /// sealed class GuidSerializer : IValueSerializer&lt;Guid&gt;
@@ -13,11 +13,11 @@ namespace Kvorum.Client;
 public interface IValueSerializer<TValue>
     where TValue : notnull
 {
-    /// <summary>What it throws reaches whoever writes the value; nothing is written then.</summary>
+    /// <summary>Converts a value to bytes. An exception propagates to the writer, and nothing is written.</summary>
     Bytes Serialize(TValue value);
 
     /// <summary>
-    /// Any exception means that the bytes are no such value: they are left out and named, and do no other harm.
+    /// Converts bytes to a value. Any exception marks the stored value as unreadable, and leaves it unchanged.
     /// </summary>
     TValue Deserialize(Bytes bytes);
 }

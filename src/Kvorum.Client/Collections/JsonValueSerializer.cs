@@ -4,7 +4,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-/// <summary>Values as JSON, by System.Text.Json.</summary>
+/// <summary>Serializes values as JSON with System.Text.Json.</summary>
 public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
     where TValue : notnull
 {
@@ -17,9 +17,9 @@ public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
         _type = type;
     }
 
-    /// <summary>Finds out by reflection how the type looks.</summary>
+    /// <summary>Creates a serializer that uses reflection.</summary>
     /// <param name="options">
-    /// Null for <see cref="JsonSerializerOptions.Web"/>, which nodes inside of programs use as well: names begin small.
+    /// Null for <see cref="JsonSerializerOptions.Web"/> (camelCase names), which embedded nodes also use.
     /// </param>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]

@@ -1,8 +1,8 @@
 namespace Kvorum.Client;
 
-/// <summary>Where an item of a <see cref="DistributedList{T}"/> stands: later items have higher ones.</summary>
+/// <summary>The position of an item in a <see cref="DistributedList{T}"/>. Later items have higher positions.</summary>
 /// <param name="Revision">The revision of the store that appended it.</param>
-/// <param name="Index">Among the items that were appended together, from 0 on.</param>
+/// <param name="Index">The zero-based index among the items that were appended together.</param>
 public readonly record struct ListPosition(long Revision, int Index) : IComparable<ListPosition>
 {
     public static bool operator <(ListPosition left, ListPosition right) => left.CompareTo(right) < 0;

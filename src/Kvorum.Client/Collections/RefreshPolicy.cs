@@ -1,12 +1,11 @@
 namespace Kvorum.Client;
 
-/// <summary>When the local copy of a <see cref="DistributedDictionary{TValue}"/> takes in what others wrote.</summary>
+/// <summary>When the local copy of a <see cref="DistributedDictionary{TValue}"/> is updated.</summary>
 /// <remarks>
-/// The indexer, <c>Count</c> and their like are synchronous. With <see cref="Live"/> and <see cref="Frozen"/> they
-/// never touch the network. With <see cref="Always"/> and <see cref="AtMostEvery"/> they block their thread while the
-/// copy is refreshed, for as long as a call may take, and throw what a read throws; await <see
-/// cref="DistributedDictionary{TValue}.RefreshAsync"/> or <see cref="DistributedDictionary{TValue}.ReadAsync"/> where
-/// threads are few.
+/// The indexer, <c>Count</c> and similar members are synchronous. With <see cref="Live"/> and <see cref="Frozen"/> they
+/// never use the network. With <see cref="Always"/> and <see cref="AtMostEvery"/> they can block during a refresh, for
+/// up to the client's timeout, and can throw the exceptions of a read. To avoid blocking a thread, await
+/// <see cref="DistributedDictionary{TValue}.RefreshAsync"/> or <see cref="DistributedDictionary{TValue}.ReadAsync"/>.
 /// </remarks>
 public readonly record struct RefreshPolicy
 {
@@ -16,20 +15,13 @@ public readonly record struct RefreshPolicy
         Interval = interval;
     }
 
-    /// <summary>
-    /// At once: a watch tells of each change some milliseconds after it was written. What is used unless told
-    /// otherwise.
-    /// </summary>
+    /// <summary>Updates the copy continuously, through a watch. This is the default.</summary>
     public static RefreshPolicy Live => default;
 
-    /// <summary>
-    /// Before each read, so that it sees every write that was acknowledged to anybody before it began (linearizable).
-    /// </summary>
+    /// <summary>Updates the copy before every read, which makes reads linearizable.</summary>
     public static RefreshPolicy Always { get; } = new(RefreshKind.Always);
 
-    /// <summary>
-    /// Never by itself, not even after own writes: the copy stays as it was when it was opened, or refreshed by hand.
-    /// </summary>
+    /// <summary>Updates the copy only on an explicit refresh, and not even after the dictionary's own writes.</summary>
     public static RefreshPolicy Frozen { get; } = new(RefreshKind.Frozen);
 
     internal RefreshKind Kind { get; }
@@ -37,8 +29,8 @@ public readonly record struct RefreshPolicy
     internal TimeSpan Interval { get; }
 
     /// <summary>
-    /// Before a read that finds the copy older than <paramref name="interval"/>, or without an own write. In between
-    /// nothing is sent at all: for a dictionary that changes often and is read seldom.
+    /// Updates the copy before a read if it is older than <paramref name="interval"/> or lacks one of the dictionary's
+    /// own writes. There is no traffic in between, which suits data that changes often and is rarely read.
     /// </summary>
     public static RefreshPolicy AtMostEvery(TimeSpan interval)
     {

@@ -1,7 +1,7 @@
 namespace Kvorum.Client;
 
-/// <summary>A value as it stands in the cluster.</summary>
-/// <param name="Revision">The revision that wrote it: a later write has a higher one.</param>
-/// <param name="LeaseId">The lease it ends with; 0 for none.</param>
+/// <summary>A value with its metadata in the cluster.</summary>
+/// <param name="Revision">The revision that last wrote the value.</param>
+/// <param name="LeaseId">The lease that the key is attached to; 0 for none.</param>
 public sealed record StoredValue<TValue>(TValue Value, long Revision, long LeaseId)
     where TValue : notnull;

@@ -1,9 +1,8 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// An item of a <see cref="DistributedQueue{T}"/> that this program works on. It is gone when <see
-/// cref="CompleteAsync"/> has returned; disposed without that, or when this program dies, it is in the queue again.
-/// Everything said of a lock holds for it, too.
+/// An item reserved from a <see cref="DistributedQueue{T}"/>. <see cref="CompleteAsync"/> removes it. It returns to the
+/// queue if it is disposed without that, or if this process fails. The reservation has the guarantees of a lock.
 /// </summary>
 public sealed class TakenItem<T> : HeldLock
 {
@@ -19,11 +18,11 @@ public sealed class TakenItem<T> : HeldLock
     public T Value { get; }
 
     /// <summary>
-    /// Removes the item for good. With steps, such as to write a result, they happen at the same revision: so what an
-    /// item leads to in the store happens once, however often the item was taken.
+    /// Removes the item from the queue, and runs the given steps in the same transaction. Their effects therefore
+    /// happen once, however often the item was taken.
     /// </summary>
     /// <exception cref="KvorumLockLostException">
-    /// The item went back to the queue, and somebody else may have it; nothing was changed.
+    /// The item returned to the queue, and another consumer may have it; nothing was changed.
     /// </exception>
     public Task CompleteAsync(IReadOnlyList<Step>? steps = null, CancellationToken cancel = default) =>
         CommitAsync(

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Kvorum.Client;
 
-/// <summary>Strings as they are, in UTF-8 and without quotation marks: what etcdctl and curl write.</summary>
+/// <summary>Stores strings as plain UTF-8 without JSON quotes, as etcdctl and curl write them.</summary>
 public sealed class TextValueSerializer : IValueSerializer<string>
 {
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);

@@ -2,8 +2,8 @@ using System.Text;
 
 namespace Kvorum.Client;
 
-/// <summary>A key or a value: bytes, or text, which is kept as UTF-8.</summary>
-/// <remarks>Bytes given as an array or memory are not copied: do not change them while a call is under way.</remarks>
+/// <summary>A key or value: raw bytes, or text encoded as UTF-8.</summary>
+/// <remarks>An array or memory is not copied, so do not modify it while a call is in progress.</remarks>
 public readonly struct Bytes : IEquatable<Bytes>, IComparable<Bytes>
 {
     public Bytes(ReadOnlyMemory<byte> memory) => Memory = memory;
@@ -38,7 +38,7 @@ public readonly struct Bytes : IEquatable<Bytes>, IComparable<Bytes>
 
     public byte[] ToArray() => Memory.ToArray();
 
-    /// <summary>The order of keys in the store: as unsigned bytes.</summary>
+    /// <summary>Compares as unsigned bytes, which is the order of keys in the store.</summary>
     public int CompareTo(Bytes other) => Span.SequenceCompareTo(other.Span);
 
     public bool Equals(Bytes other) => Span.SequenceEqual(other.Span);
@@ -52,6 +52,6 @@ public readonly struct Bytes : IEquatable<Bytes>, IComparable<Bytes>
         return hash.ToHashCode();
     }
 
-    /// <summary>The bytes as UTF-8 text; what is no UTF-8 becomes U+FFFD.</summary>
+    /// <summary>Decodes the bytes as UTF-8, replacing invalid sequences with U+FFFD.</summary>
     public override string ToString() => Encoding.UTF8.GetString(Span);
 }

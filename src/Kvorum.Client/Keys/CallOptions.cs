@@ -1,59 +1,59 @@
 namespace Kvorum.Client;
 
-/// <summary>What any call can be told.</summary>
+/// <summary>Options that every call accepts.</summary>
 public record CallOptions
 {
     /// <summary>
-    /// For the whole call, with all its attempts; null for <see cref="KvorumClientOptions.Timeout"/>. Above zero.
+    /// The positive timeout of the whole call, including retries; null for <see cref="KvorumClientOptions.Timeout"/>.
     /// </summary>
     public TimeSpan? Timeout { get; init; }
 }
 
-/// <summary>How a read goes.</summary>
+/// <summary>Options for a read.</summary>
 public record ReadOptions : CallOptions
 {
-    /// <summary>How fresh the answer must be; linearizable unless told otherwise.</summary>
+    /// <summary>The consistency of the read. Default: linearizable.</summary>
     public ReadConsistency Consistency { get; init; }
 
-    /// <summary>Read the store as it was at this revision; null for the newest. Older ones may be compacted.</summary>
+    /// <summary>The revision to read at, which must not be compacted; null for the latest.</summary>
     public long? AtRevision { get; init; }
 }
 
-/// <summary>How a page of keys is read.</summary>
+/// <summary>Options for reading a page of keys.</summary>
 public sealed record ListOptions : ReadOptions
 {
-    /// <summary>The most keys to answer; null for as many as fit into one answer (1,000,000 keys, 64 MiB).</summary>
+    /// <summary>The maximum number of keys; null for as many as fit in one response (1,000,000 keys, 64 MiB).</summary>
     public long? Limit { get; init; }
 
     /// <summary>
-    /// Do not count the keys past the limit: a page in key order then costs the same however large the range is, and
-    /// <see cref="KeyPage.Count"/> is only a lower bound.
+    /// Skips counting the keys beyond the limit. The cost of a page in key order is then independent of the range's
+    /// size, and <see cref="KeyPage.Count"/> is only a lower bound.
     /// </summary>
     public bool SkipsCount { get; init; }
 
-    /// <summary>Leave the values out.</summary>
+    /// <summary>Omits the values.</summary>
     public bool IsKeysOnly { get; init; }
 
-    /// <summary>The order of the answer.</summary>
+    /// <summary>The sort order of the results.</summary>
     public KeyOrder Order { get; init; }
 
-    /// <summary>From the last to the first.</summary>
+    /// <summary>Reverses the sort order.</summary>
     public bool IsDescending { get; init; }
 
-    /// <summary>Leave out keys that were created at a later revision; null for none.</summary>
+    /// <summary>Omits keys that were created after this revision; null for no limit.</summary>
     public long? CreateRevisionMax { get; init; }
 }
 
-/// <summary>By what keys are ordered.</summary>
+/// <summary>The field by which keys are sorted.</summary>
 public enum KeyOrder
 {
     /// <summary>By key, as unsigned bytes.</summary>
     Key = 0,
 
-    /// <summary>The oldest key first.</summary>
+    /// <summary>By create revision, oldest first.</summary>
     CreateRevision = 1,
 
-    /// <summary>The key that was written longest ago first.</summary>
+    /// <summary>By mod revision, least recently written first.</summary>
     ModRevision = 2,
 
     /// <summary>By value, as unsigned bytes.</summary>
@@ -63,16 +63,16 @@ public enum KeyOrder
     Version = 4,
 }
 
-/// <summary>How a put goes.</summary>
+/// <summary>Options for a put.</summary>
 public sealed record PutOptions : CallOptions
 {
-    /// <summary>The key ends with this lease; 0 for none. Null leaves an existing key on the lease it has.</summary>
+    /// <summary>The lease to attach the key to; 0 for none. Null keeps an existing key's current lease.</summary>
     public long? LeaseId { get; init; } = 0;
 
     /// <summary>
-    /// The key ends so long after this write, on a lease of its own that nobody renews: in whole seconds, rounded up,
-    /// at least about one and a half election timeouts. Another write of the key takes the limit away, or sets a new
-    /// one. Null for none; not together with <see cref="LeaseId"/>.
+    /// The key's time to live, rounded up to whole seconds and at least about 1.5 election timeouts. The key gets its
+    /// own lease, which is not renewed. A later write of the key removes or replaces the expiry. Null for no expiry.
+    /// Cannot be combined with <see cref="LeaseId"/>.
     /// </summary>
     public TimeSpan? Ttl { get; init; }
 }
@@ -86,23 +86,21 @@ public readonly record struct ReadConsistency
         RevisionMin = atLeast;
     }
 
-    /// <summary>
-    /// Sees every write that was acknowledged, to anybody, before the read began. Needs a quorum, but no disk.
-    /// </summary>
+    /// <summary>Sees every write acknowledged before the read began. Needs a quorum, but no disk write.</summary>
     public static ReadConsistency Linearizable => default;
 
-    /// <summary>What the node asked has; may be old, needs no quorum.</summary>
+    /// <summary>Reads one node's state, which may be stale. Needs no quorum.</summary>
     public static ReadConsistency Local { get; } = new(isLocal: true, 0);
 
-    /// <summary>What the node asked is not confirmed by others.</summary>
+    /// <summary>Whether a node may respond without confirming its state with a quorum.</summary>
     public bool IsLocal { get; }
 
-    /// <summary>The answer is at least as new as this; 0 for any.</summary>
+    /// <summary>The lowest revision that the read accepts; 0 for any.</summary>
     public long RevisionMin { get; }
 
     /// <summary>
-    /// Sees at least this revision: what an earlier call told, so that a reader never goes back in time. Local where
-    /// the node asked is that far, linearizable where it is not.
+    /// Sees this revision or a later one. Pass the revision of an earlier call so that reads never go back in time. The
+    /// read is local if the node has reached the revision, and linearizable otherwise.
     /// </summary>
     public static ReadConsistency AtLeast(long revision)
     {

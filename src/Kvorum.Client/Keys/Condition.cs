@@ -11,9 +11,11 @@ public enum Comparison
     NotEqual = 3,
 }
 
-/// <summary>What must hold of a key for a <see cref="Transaction"/> to take its first branch.</summary>
+/// <summary>
+/// A comparison on a key. A <see cref="Transaction"/> takes its first branch if all its conditions hold.
+/// </summary>
 /// <remarks>
-/// Of a missing key all revisions, the version and the lease are 0; a value it has none, so that fails.
+/// For a missing key, the revisions, version and lease are 0, and every comparison of the value fails.
 /// </remarks>
 public sealed class Condition
 {
@@ -24,26 +26,26 @@ public sealed class Condition
     /// <summary>The key exists.</summary>
     public static Condition Exists(Bytes key) => CreateRevision(key, 0, Comparison.NotEqual);
 
-    /// <summary>There is no such key.</summary>
+    /// <summary>The key does not exist.</summary>
     public static Condition Missing(Bytes key) => CreateRevision(key, 0);
 
-    /// <summary>The key is as a reader saw it: <see cref="KeyValue.ModRevision"/>, 0 for a missing one.</summary>
+    /// <summary>Compares the key's <see cref="KeyValue.ModRevision"/>, which is 0 for a missing key.</summary>
     public static Condition ModRevision(Bytes key, long revision, Comparison how = Comparison.Equal) =>
         Of(key, how, V3.Compare.Types.CompareTarget.Mod, compare => compare.ModRevision = revision);
 
-    /// <summary>The revision that created the key; 0 for a missing one.</summary>
+    /// <summary>Compares the revision that created the key, which is 0 for a missing key.</summary>
     public static Condition CreateRevision(Bytes key, long revision, Comparison how = Comparison.Equal) =>
         Of(key, how, V3.Compare.Types.CompareTarget.Create, compare => compare.CreateRevision = revision);
 
-    /// <summary>The number of writes since the key was created; 0 for a missing one.</summary>
+    /// <summary>Compares the number of writes since the key was created, which is 0 for a missing key.</summary>
     public static Condition Version(Bytes key, long version, Comparison how = Comparison.Equal) =>
         Of(key, how, V3.Compare.Types.CompareTarget.Version, compare => compare.Version = version);
 
-    /// <summary>The value, as unsigned bytes; a missing key has none, so that this fails.</summary>
+    /// <summary>Compares the value as unsigned bytes. Always fails for a missing key.</summary>
     public static Condition Value(Bytes key, Bytes value, Comparison how = Comparison.Equal) =>
         Of(key, how, V3.Compare.Types.CompareTarget.Value, compare => compare.Value = Messages.ToPb(value));
 
-    /// <summary>The lease the key ends with; 0 for none.</summary>
+    /// <summary>Compares the id of the key's lease, which is 0 for none.</summary>
     public static Condition Lease(Bytes key, long leaseId, Comparison how = Comparison.Equal) =>
         Of(key, how, V3.Compare.Types.CompareTarget.Lease, compare => compare.Lease = leaseId);
 

@@ -1,27 +1,27 @@
 namespace Kvorum.Client;
 
-/// <summary>Keys that stand together in the order of the store (etcd v3 API, RangeRequest).</summary>
+/// <summary>A contiguous range of keys, as in etcd's RangeRequest.</summary>
 /// <param name="From">The first key.</param>
 /// <param name="End">
-/// The first key after the range; empty for <paramref name="From"/> alone, one zero byte for no end.
+/// The exclusive end. Empty selects only <paramref name="From"/>, and a single zero byte means no end.
 /// </param>
 public readonly record struct KeyRange(Bytes From, Bytes End)
 {
     private static readonly byte[] Zero = [0];
 
-    /// <summary>Every key there is.</summary>
+    /// <summary>All keys.</summary>
     public static KeyRange All { get; } = new(Zero, Zero);
 
     /// <summary>One key.</summary>
     public static KeyRange Of(Bytes key) => new(key, default);
 
-    /// <summary>Every key that begins so; an empty prefix means all keys.</summary>
+    /// <summary>All keys with this prefix; an empty prefix means all keys.</summary>
     public static KeyRange Prefix(Bytes prefix) => prefix.IsEmpty ? All : new KeyRange(prefix, EndOf(prefix));
 
     /// <summary>This key and all that come after it.</summary>
     public static KeyRange StartingAt(Bytes from) => new(from.IsEmpty ? Zero : from, Zero);
 
-    /// <summary>From the first key up to, and without, the second.</summary>
+    /// <summary>The keys from <paramref name="from"/> (inclusive) to <paramref name="end"/> (exclusive).</summary>
     public static KeyRange Between(Bytes from, Bytes end) => new(from, end);
 
     /// <summary>

@@ -1,10 +1,10 @@
 namespace Kvorum.Client;
 
 /// <summary>A key with its value, as of one revision of the store.</summary>
-/// <param name="CreateRevision">The revision that created the key; a delete and a new put create it anew.</param>
-/// <param name="ModRevision">The revision that wrote it last.</param>
-/// <param name="Version">1 for the write that created it, one more for each write since; 0 when it is deleted.</param>
-/// <param name="LeaseId">The lease it ends with; 0 for none.</param>
+/// <param name="CreateRevision">The revision that created the key, or created it again after a delete.</param>
+/// <param name="ModRevision">The revision that last wrote the key.</param>
+/// <param name="Version">The number of writes since the key was created, starting at 1; 0 for a deleted key.</param>
+/// <param name="LeaseId">The lease that the key is attached to; 0 for none.</param>
 public sealed record KeyValue(
     Bytes Key, Bytes Value, long CreateRevision, long ModRevision, long Version, long LeaseId)
 {

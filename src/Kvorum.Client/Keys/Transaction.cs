@@ -3,8 +3,8 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Reads and writes that happen at one revision, all or none: those after <see cref="Then"/> when every condition
-/// holds, those after <see cref="Else"/> otherwise. Built once; may be committed again.
+/// Reads and writes that run atomically, at one revision: the steps of <see cref="Then"/> if every condition holds, and
+/// those of <see cref="Else"/> otherwise. A transaction can be committed more than once.
 /// </summary>
 /// <example>
 /// <code>
@@ -22,7 +22,7 @@ public sealed class Transaction
     internal bool IsReadOnly => Message.Success.Concat(Message.Failure)
         .All(step => step.RequestCase is V3.RequestOp.RequestOneofCase.RequestRange);
 
-    /// <summary>Adds conditions; without any the first branch is taken.</summary>
+    /// <summary>Adds conditions. Without any, the first branch is taken.</summary>
     public Transaction If(params ReadOnlySpan<Condition> conditions)
     {
         foreach (var condition in conditions)
@@ -33,7 +33,7 @@ public sealed class Transaction
         return this;
     }
 
-    /// <summary>Adds steps for the case that all conditions hold. A key may be written once.</summary>
+    /// <summary>Adds steps to run if all conditions hold. A branch may write each key only once.</summary>
     public Transaction Then(params ReadOnlySpan<Step> steps)
     {
         foreach (var step in steps)
@@ -44,7 +44,7 @@ public sealed class Transaction
         return this;
     }
 
-    /// <summary>Adds steps for the case that a condition fails.</summary>
+    /// <summary>Adds steps to run if any condition fails.</summary>
     public Transaction Else(params ReadOnlySpan<Step> steps)
     {
         foreach (var step in steps)
@@ -77,7 +77,8 @@ public sealed class Step
 
     internal V3.RequestOp Message { get; }
 
-    /// <param name="leaseId">The key ends with this lease; 0 for none.</param>
+    /// <summary>Writes a key.</summary>
+    /// <param name="leaseId">The lease to attach the key to; 0 for none.</param>
     public static Step Put(Bytes key, Bytes value, long leaseId = 0) => new(new V3.RequestOp
     {
         RequestPut = new V3.PutRequest { Key = Messages.ToPb(key), Value = Messages.ToPb(value), Lease = leaseId },
@@ -105,7 +106,9 @@ public sealed class Step
         },
     });
 
-    /// <summary>A transaction inside: its conditions are decided on the state before the outermost one.</summary>
+    /// <summary>
+    /// Runs a nested transaction. Its conditions are evaluated on the state before the outermost transaction.
+    /// </summary>
     public static Step Run(Transaction transaction)
     {
         ArgumentNullException.ThrowIfNull(transaction);
@@ -113,12 +116,12 @@ public sealed class Step
     }
 }
 
-/// <summary>What came of a <see cref="Transaction"/>.</summary>
+/// <summary>The result of a <see cref="Transaction"/>.</summary>
 /// <param name="Succeeded">Every condition held.</param>
-/// <param name="Revision">The revision of the store after it.</param>
+/// <param name="Revision">The store's revision after the transaction.</param>
 /// <param name="Steps">
-/// One for each step of the branch taken, in their order. None when the answer to a first try was lost and had more
-/// than 64 KiB: the cluster remembers then that the transaction was applied, and not what it had read.
+/// One result for each step of the branch taken, in order. Empty if the call was retried after a lost response of over
+/// 64 KiB: the cluster then records that the transaction was applied, but not what it read.
 /// </param>
 public sealed record TransactionResult(bool Succeeded, long Revision, IReadOnlyList<StepResult> Steps)
 {
@@ -137,14 +140,14 @@ public sealed record TransactionResult(bool Succeeded, long Revision, IReadOnlyL
         })]);
 }
 
-/// <summary>What came of one <see cref="Step"/>.</summary>
+/// <summary>The result of one <see cref="Step"/>.</summary>
 /// <param name="Items">What a read found; empty for a write.</param>
-/// <param name="DeletedCount">How many keys a delete took away.</param>
+/// <param name="DeletedCount">The number of keys that a delete removed.</param>
 public sealed record StepResult(IReadOnlyList<KeyValue> Items, long DeletedCount)
 {
-    /// <summary>The key a <see cref="Step.Get"/> read; null when it was missing.</summary>
+    /// <summary>The key that a <see cref="Step.Get"/> read; null if it was missing.</summary>
     public KeyValue? Item => Items.Count > 0 ? Items[0] : null;
 
-    /// <summary>What came of the transaction of a <see cref="Step.Run"/>; null for other steps.</summary>
+    /// <summary>The result of the nested transaction of a <see cref="Step.Run"/>; null for other steps.</summary>
     public TransactionResult? Inner { get; init; }
 }

@@ -4,12 +4,10 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Client;
 
-/// <summary>
-/// A lease that is renewed while this object lives: keys put on it go when the program ends, however it ends.
-/// </summary>
+/// <summary>A lease that the client renews until it is disposed. Its keys are deleted when it ends.</summary>
 /// <remarks>
-/// Disposing it takes its keys away at once. A program that dies, or loses the cluster, keeps them for <see
-/// cref="Ttl"/> after the last renewal.
+/// Disposing it deletes its keys immediately. If the process fails or loses its connection to the cluster, they remain
+/// for <see cref="Ttl"/> after the last renewal.
 /// </remarks>
 public sealed class Lease : IAsyncDisposable
 {
@@ -46,20 +44,20 @@ public sealed class Lease : IAsyncDisposable
         _renewing = RenewAsync(_stop.Token);
     }
 
-    /// <summary>For <see cref="PutOptions.LeaseId"/>.</summary>
+    /// <summary>The lease's id, for <see cref="PutOptions.LeaseId"/>.</summary>
     public long Id { get; }
 
-    /// <summary>How long it lasts without being renewed, in whole seconds; may be more than was asked for.</summary>
+    /// <summary>The granted time to live, in whole seconds. It may be longer than requested.</summary>
     public TimeSpan Ttl { get; }
 
     /// <summary>
-    /// Fires when the lease has ended, or may have: before the cluster lets go of its keys, measured by this machine's
-    /// clock from the moment the last renewal was sent. Also fires with <see cref="KvorumClient.ClusterReplaced"/>,
-    /// because a restore can bring back keys that were deleted and drop others.
+    /// Fires when the lease has ended or may have. Expiry is timed on this machine's clock from when the last
+    /// successful renewal was sent, so it fires before the cluster deletes the expired keys. It also fires with
+    /// <see cref="KvorumClient.ClusterReplaced"/>, because a restore can bring back deleted keys and drop others.
     /// </summary>
     public CancellationToken Lost { get; }
 
-    /// <summary>How long it still lasts for sure; never less than zero.</summary>
+    /// <summary>The minimum time until the lease expires; never negative.</summary>
     public TimeSpan Left
     {
         get
@@ -73,8 +71,7 @@ public sealed class Lease : IAsyncDisposable
     internal bool IsReplaced => _replaced.IsCancellationRequested;
 
     /// <summary>
-    /// Ends the lease and deletes its keys. When the cluster cannot be reached they go by themselves after <see
-    /// cref="Ttl"/>.
+    /// Revokes the lease and deletes its keys. If the cluster is unreachable, they expire after <see cref="Ttl"/>.
     /// </summary>
     public async ValueTask DisposeAsync()
     {

@@ -1,7 +1,7 @@
 namespace Kvorum.Client;
 
-/// <summary>A lease as it stands.</summary>
-/// <param name="Ttl">As granted.</param>
-/// <param name="Left">Until it ends unless it is renewed.</param>
-/// <param name="Keys">The keys on it.</param>
+/// <summary>The current state of a lease.</summary>
+/// <param name="Ttl">The granted time to live.</param>
+/// <param name="Left">The time until it expires, unless it is renewed.</param>
+/// <param name="Keys">The attached keys.</param>
 public sealed record LeaseState(long Id, TimeSpan Ttl, TimeSpan Left, IReadOnlyList<Bytes> Keys);

@@ -1,20 +1,18 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// A lock that one program at a time holds, in the order in which they asked. Thread-safe; each <see
-/// cref="AcquireAsync"/> is a holder of its own, also within one program.
+/// A distributed lock that waiters acquire in order of arrival. Thread-safe and not reentrant: each
+/// <see cref="AcquireAsync"/> is a separate contender, even within one process.
 /// </summary>
 /// <remarks>
-/// <para><b>Guaranteed</b>: at every revision of the store at most one holds the lock, whatever nodes and programs die,
-/// are paused or cut off; guarded writes (<see cref="HeldLock.CommitAsync"/>) of anybody else are refused. Tokens only
-/// rise. A holder that dies gives way after its time to live, one that gives the lock back at once.</para>
-/// <para><b>Not guaranteed</b>: that a holder hears in time that it lost the lock, if its machine stood still. See <see
-/// cref="HeldLock"/> for what to do about it.</para>
-/// <para>
-/// Keys and queue are those of <c>etcdctl lock</c> and of etcd's Lock service, so all of them exclude each other. These
-/// take every key below <c>NAME/</c> for a holder, though: where they are used, too, keep other keys out of there, and
-/// do not call one lock <c>a</c> and another <c>a/b</c>.
-/// </para>
+/// <para>At every revision the lock has at most one holder, even if nodes or processes fail, pause or are disconnected.
+/// The cluster refuses guarded writes (<see cref="HeldLock.CommitAsync"/>) from former holders, and fencing tokens only
+/// increase. A failed holder loses the lock after its time to live.</para>
+/// <para>A paused holder may not learn in time that it has lost the lock. See <see cref="HeldLock"/> for how to guard
+/// against that.</para>
+/// <para><c>etcdctl lock</c> and etcd's Lock service share the same queue. They treat every key under <c>NAME/</c> as a
+/// contender, so if you use them, store nothing else there and do not nest names such as <c>a</c> and
+/// <c>a/b</c>.</para>
 /// </remarks>
 /// <example>
 /// <code>
@@ -29,8 +27,8 @@ public sealed class DistributedLock
 
     /// <param name="name">Holders and waiters have keys below <c>NAME/</c>.</param>
     /// <param name="ttl">
-    /// How long a holder that died keeps the others out. A living one may be paused or cut off for about two thirds of
-    /// it. Default <see cref="DefaultTtl"/>; in whole seconds, rounded up.
+    /// How long a failed holder keeps the lock. A live holder survives a pause or disconnection of about two thirds of
+    /// this. Default <see cref="DefaultTtl"/>; rounded up to whole seconds.
     /// </param>
     public DistributedLock(KvorumClient client, string name, TimeSpan? ttl = null)
     {
@@ -41,9 +39,7 @@ public sealed class DistributedLock
         _queue = new LockQueue(client, name, ttl ?? DefaultTtl, holdersMax: 1);
     }
 
-    /// <summary>
-    /// 10 s: several times what the cluster needs to replace a dead leader, and what a long pause of a program takes.
-    /// </summary>
+    /// <summary>10 s, which outlasts a leader election and a long process pause.</summary>
     public static TimeSpan DefaultTtl { get; } = TimeSpan.FromSeconds(10);
 
     internal Action<KeyValue> OnWaiting
@@ -52,15 +48,17 @@ public sealed class DistributedLock
     }
 
     /// <summary>
-    /// Waits until it is one's turn, however long that takes. Whoever gives up leaves the queue first. A waiter that
-    /// was paused, or cut off from the cluster, for longer than the time to live queues up anew.
+    /// Waits without a time limit and acquires the lock. Cancelling leaves the queue. A waiter that is paused or
+    /// disconnected for longer than the time to live queues again.
     /// </summary>
     /// <exception cref="KvorumUnavailableException">The cluster could not be reached; the lock is not held.</exception>
     public async Task<HeldLock> AcquireAsync(CancellationToken cancel = default) =>
         (await TryAcquireAsync(Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false))!; // Null needs an end.
 
-    /// <summary>Waits for one's turn, but not longer than told; zero takes the lock only if it is free.</summary>
-    /// <returns>Null when somebody else had it all the time.</returns>
+    /// <summary>
+    /// Tries to acquire the lock within <paramref name="wait"/>. Zero acquires it only if it is free.
+    /// </summary>
+    /// <returns>The held lock, or null on timeout.</returns>
     /// <exception cref="KvorumUnavailableException">The cluster could not be reached; the lock is not held.</exception>
     public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancel = default) =>
         await _queue.AcquireAsync(default, wait, cancel).ConfigureAwait(false) is { } place

@@ -3,15 +3,12 @@ using System.Globalization;
 
 namespace Kvorum.Client;
 
-/// <summary>A lock that this program holds, until it is disposed or lost. Thread-safe.</summary>
+/// <summary>A lock that is held until it is disposed or lost. Thread-safe.</summary>
 /// <remarks>
-/// <para>
-/// No lock of a distributed system can stop a holder that was paused for longer than its lease lasts: it wakes up and
-/// goes on, while somebody else holds the lock, until it hears of it. So what must never be written by two holders is
-/// written with <see cref="CommitAsync"/>, <see cref="PutAsync"/> or <see cref="DeleteAsync"/>, which the cluster
-/// refuses once the lock has moved; what stands elsewhere is given <see cref="Token"/> along, and refuses a lower one
-/// than it has seen.
-/// </para>
+/// A holder that is paused for longer than its lease can resume and keep working while another holds the lock. To be
+/// safe, write Kvorum keys with <see cref="CommitAsync"/>, <see cref="PutAsync"/> or <see cref="DeleteAsync"/>, which
+/// the cluster refuses once the lock is lost. Send <see cref="Token"/> to external systems, and have them reject a
+/// token lower than the highest they have seen.
 /// </remarks>
 public class HeldLock : IAsyncDisposable
 {
@@ -34,20 +31,20 @@ public class HeldLock : IAsyncDisposable
         _watching = isWatched ? WatchAsync(place.SeenRevision, _stop.Token) : Task.CompletedTask;
     }
 
-    /// <summary>The key that stands for this holder; the lock is held as long as it exists.</summary>
+    /// <summary>This holder's key. The lock is held as long as the key exists.</summary>
     public Bytes Key { get; }
 
-    /// <summary>The fencing token: higher than that of everybody who held this lock before.</summary>
+    /// <summary>The fencing token, which is higher than that of every earlier holder of this lock.</summary>
     public long Token { get; }
 
     /// <summary>
-    /// Fires when the lock is lost, or may be: its lease was not renewed in time, measured by this machine's clock, or
-    /// its key was deleted. By the former it fires before the cluster gives the lock to somebody else. Fires also when
-    /// the lock was given back, or the cluster was restored or replaced.
+    /// Fires when the lock is lost or may be: its lease was not renewed in time by this machine's clock, or its key was
+    /// deleted. For a missed renewal, it fires before the cluster admits another holder, unless this process is paused.
+    /// It also fires on release, and when the cluster is restored or replaced.
     /// </summary>
     public CancellationToken Lost => _lease.Lost;
 
-    /// <summary>True in the cluster while this lock is held: a condition for transactions of your own.</summary>
+    /// <summary>A condition for your own transactions that is true while this lock is held.</summary>
     public Condition IsHeld => Condition.CreateRevision(Key, Token);
 
     internal long LeaseId => _lease.Id;
@@ -56,7 +53,7 @@ public class HeldLock : IAsyncDisposable
     /// Runs a transaction if the lock is still held at that revision. It may have 127 conditions, and 127 steps in each
     /// branch.
     /// </summary>
-    /// <exception cref="KvorumLockLostException">It is not; neither branch was taken.</exception>
+    /// <exception cref="KvorumLockLostException">The lock is no longer held; neither branch ran.</exception>
     public async Task<TransactionResult> CommitAsync(
         Transaction transaction, CallOptions? options = null, CancellationToken cancel = default)
     {
@@ -84,16 +81,16 @@ public class HeldLock : IAsyncDisposable
     }
 
     /// <summary>Writes a key if the lock is still held.</summary>
-    /// <returns>The revision of the store that holds it.</returns>
-    /// <exception cref="KvorumLockLostException">It is not; nothing was changed.</exception>
+    /// <returns>The revision of the write.</returns>
+    /// <exception cref="KvorumLockLostException">The lock is no longer held; nothing was changed.</exception>
     public async Task<long> PutAsync(
         Bytes key, Bytes value, CallOptions? options = null, CancellationToken cancel = default) =>
         (await CommitAsync(new Transaction().Then(Step.Put(key, value)), options, cancel).ConfigureAwait(false))
             .Revision;
 
     /// <summary>Deletes a key if the lock is still held.</summary>
-    /// <returns>Whether there was one.</returns>
-    /// <exception cref="KvorumLockLostException">It is not; nothing was changed.</exception>
+    /// <returns>Whether the key existed.</returns>
+    /// <exception cref="KvorumLockLostException">The lock is no longer held; nothing was changed.</exception>
     public async Task<bool> DeleteAsync(Bytes key, CallOptions? options = null, CancellationToken cancel = default)
     {
         var result = await CommitAsync(new Transaction().Then(Step.Delete(key)), options, cancel).ConfigureAwait(false);
@@ -101,8 +98,7 @@ public class HeldLock : IAsyncDisposable
     }
 
     /// <summary>
-    /// Gives the lock back: the next one has it when this completes. When the cluster cannot be reached, the next one
-    /// gets it when the lease has ended.
+    /// Releases the lock. If the cluster is unreachable, the lock is released when its lease expires.
     /// </summary>
     public async ValueTask DisposeAsync()
     {

@@ -3,16 +3,16 @@ using System.Runtime.CompilerServices;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Programs agree on one of them that leads; the others stand by, and hear who it is. Thread-safe; each <see
-/// cref="CampaignAsync"/> is a candidate of its own.
+/// Elects one leader among processes, and lets the others observe it. Thread-safe; each <see cref="CampaignAsync"/> is
+/// a separate candidate.
 /// </summary>
 /// <remarks>
-/// <para><b>Guaranteed</b>: at every revision of the store at most one leads, the one that has stood for election the
-/// longest; what others write with <see cref="HeldLock.CommitAsync"/> is refused. A leader that dies is replaced after
-/// its time to live, one that resigns at once.</para>
-/// <para><b>Not guaranteed</b>: that a leader hears in time that it was replaced, if its machine stood still. See <see
-/// cref="HeldLock"/> for what to do about it.</para>
-/// <para>Keys and queue are those of <c>etcdctl elect</c> and of etcd's Election service.</para>
+/// <para>At every revision there is at most one leader: the longest-waiting candidate. The cluster refuses guarded
+/// writes (<see cref="HeldLock.CommitAsync"/>) from former leaders. A failed leader is replaced after its time to live,
+/// and one that resigns immediately.</para>
+/// <para>A paused leader may not learn in time that it was replaced. See <see cref="HeldLock"/> for how to guard
+/// against that.</para>
+/// <para><c>etcdctl elect</c> and etcd's Election service share the same queue.</para>
 /// </remarks>
 /// <example>
 /// <code>
@@ -25,10 +25,10 @@ public sealed class LeaderElection
     private readonly KvorumClient _client;
     private readonly LockQueue _queue;
 
-    /// <param name="name">Candidates have keys below <c>NAME/</c>; a name that no lock has.</param>
+    /// <param name="name">Candidates have keys under <c>NAME/</c>. No lock may use this name.</param>
     /// <param name="ttl">
-    /// How long a leader that died is not replaced. A living one may be paused or cut off for about two thirds of it.
-    /// Default <see cref="DistributedLock.DefaultTtl"/>; in whole seconds, rounded up.
+    /// How long it takes to replace a failed leader. A live leader survives a pause or disconnection of about two
+    /// thirds of this. Default <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
     /// </param>
     public LeaderElection(KvorumClient client, string name, TimeSpan? ttl = null)
     {
@@ -46,10 +46,11 @@ public sealed class LeaderElection
     }
 
     /// <summary>
-    /// Stands for election and waits until elected, however long that takes. Whoever gives up is no candidate any more.
+    /// Joins the election and waits without a time limit until elected. Cancelling withdraws the candidate.
     /// </summary>
-    /// <param name="value">What the others see of a leader, such as its address.</param>
-    /// <exception cref="KvorumUnavailableException">The cluster could not be reached; this program does not lead.
+    /// <param name="value">The value to publish as leader, such as an address.</param>
+    /// <exception cref="KvorumUnavailableException">
+    /// The cluster could not be reached; the caller is not the leader.
     /// </exception>
     public async Task<Leadership> CampaignAsync(Bytes value, CancellationToken cancel = default)
     {
@@ -57,17 +58,17 @@ public sealed class LeaderElection
         return new Leadership(_client, place!); // Null needs an end of patience.
     }
 
-    /// <summary>Who leads now.</summary>
+    /// <summary>Returns the current leader.</summary>
     /// <returns>
-    /// The leader's key with what it proclaimed as value, and its token as <see cref="KeyValue.CreateRevision"/>; null
-    /// when nobody leads.
+    /// The leader's key and published value, with its fencing token as <see cref="KeyValue.CreateRevision"/>; null if
+    /// there is no leader.
     /// </returns>
     public async Task<KeyValue?> LeaderAsync(CallOptions? options = null, CancellationToken cancel = default) =>
         (await FindAsync(options, cancel).ConfigureAwait(false)).Leader;
 
     /// <summary>
-    /// Tells who leads now, and then each time that somebody else does, the leader proclaims another value, or nobody
-    /// leads (null). What lasted for a moment only may be left out; the newest is always told.
+    /// Yields the current leader, and then every change of the leader or its value. Null means that there is no leader.
+    /// Short-lived states may be skipped, but the latest is always reported.
     /// </summary>
     /// <exception cref="KvorumUnavailableException">The cluster could not be reached.</exception>
     public async IAsyncEnumerable<KeyValue?> ObserveAsync([EnumeratorCancellation] CancellationToken cancel = default)

@@ -1,8 +1,8 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// This program leads, until it resigns or <see cref="HeldLock.Lost"/> fires. Everything said of a lock holds for it,
-/// too.
+/// Leadership of an election, held until it is resigned or <see cref="HeldLock.Lost"/> fires. It has the guarantees of
+/// a lock.
 /// </summary>
 public sealed class Leadership : HeldLock
 {
@@ -11,11 +11,11 @@ public sealed class Leadership : HeldLock
     {
     }
 
-    /// <summary>Changes the value that the others see.</summary>
-    /// <exception cref="KvorumLockLostException">This program does not lead any more; nothing was changed.</exception>
+    /// <summary>Changes the leader's published value.</summary>
+    /// <exception cref="KvorumLockLostException">The leadership was lost; nothing was changed.</exception>
     public Task ProclaimAsync(Bytes value, CallOptions? options = null, CancellationToken cancel = default) =>
         CommitAsync(new Transaction().Then(Step.Put(Key, value, LeaseId)), options, cancel);
 
-    /// <summary>The same as disposing it: the next candidate leads when this completes.</summary>
+    /// <summary>Gives up the leadership, so that the next candidate is elected. Equivalent to disposing.</summary>
     public Task ResignAsync() => DisposeAsync().AsTask();
 }

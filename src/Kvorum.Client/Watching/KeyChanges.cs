@@ -2,15 +2,17 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Client;
 
-/// <summary>What a watch tells at once: all changes of one or several whole revisions.</summary>
-/// <param name="Revision">The watch has told everything up to here.</param>
-/// <param name="Changes">In the order of their revisions.</param>
+/// <summary>One batch of a watch: all changes of one or more whole revisions.</summary>
+/// <param name="Revision">The watch has reported every change up to this revision.</param>
+/// <param name="Changes">The changes, in revision order.</param>
 public sealed record KeyChanges(long Revision, IReadOnlyList<KeyChange> Changes);
 
 /// <summary>One change of a key.</summary>
-/// <param name="Current">The key after a put; after a delete only key and revision of the delete.</param>
-/// <param name="Previous">What it was before, when asked for, known and not compacted.</param>
-/// <param name="IsDelete">The key was deleted, or ended with its lease.</param>
+/// <param name="Current">The key after a put. After a delete, only the key and the delete's revision are set.</param>
+/// <param name="Previous">
+/// The key before the change; null unless it was requested, existed and is not compacted.
+/// </param>
+/// <param name="IsDelete">The key was deleted, or its lease ended.</param>
 public sealed record KeyChange(KeyValue Current, KeyValue? Previous, bool IsDelete)
 {
     public Bytes Key => Current.Key;

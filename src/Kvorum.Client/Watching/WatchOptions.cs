@@ -1,26 +1,26 @@
 namespace Kvorum.Client;
 
-/// <summary>What a watch tells, and from when on.</summary>
+/// <summary>Where a watch starts and which changes it reports.</summary>
 public sealed record WatchOptions
 {
     /// <summary>
-    /// The first revision to tell of; null for what comes after the watch stands. One more than the revision of a read
-    /// leaves no gap to it.
+    /// The first revision to report; null for changes after the watch is established. Pass a read's revision plus one
+    /// to continue from that read without a gap.
     /// </summary>
     public long? FromRevision { get; init; }
 
-    /// <summary>Tell what a key was before.</summary>
+    /// <summary>Includes each key's previous value.</summary>
     public bool WithPrevious { get; init; }
 
-    /// <summary>Do not tell of puts.</summary>
+    /// <summary>Omits puts.</summary>
     public bool SkipsPuts { get; init; }
 
-    /// <summary>Do not tell of deletes.</summary>
+    /// <summary>Omits deletes.</summary>
     public bool SkipsDeletes { get; init; }
 
     /// <summary>
-    /// Also yield batches without changes: when the watch stands, again after it broke, and now and then while nothing
-    /// happens. They tell how far the watch is.
+    /// Also yields empty batches that report the watch's revision: when it is established, after it reconnects, and
+    /// periodically while it is idle.
     /// </summary>
     public bool TellsProgress { get; init; }
 

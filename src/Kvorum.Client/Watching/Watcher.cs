@@ -5,12 +5,12 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Changes of keys as they happen: each once, in order, none left out, also when nodes die meanwhile. Enumerate it
-/// once; the end of the enumeration ends the watch.
+/// A stream of key changes, in order and without gaps or duplicates, even if nodes fail. Enumerate it once; ending the
+/// enumeration ends the watch.
 /// </summary>
 /// <remarks>
-/// What is told was committed. A node that is cut off from the others tells it late; after three election timeouts
-/// without a leader the watch goes on at another node.
+/// Only committed changes are reported. A node that is cut off from the cluster reports them late, so the watch moves
+/// to another node after three election timeouts without a leader.
 /// </remarks>
 public sealed class Watcher : IAsyncEnumerable<KeyChanges>
 {
@@ -42,7 +42,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         _replaced = options.Replaced ?? caller.History.Now.Replaced;
     }
 
-    /// <summary>A node that hears a leader tells of changes now.</summary>
+    /// <summary>Whether the watch is currently established on a node that has a leader.</summary>
     public bool IsConnected => _isConnected;
 
     /// <summary>
@@ -50,16 +50,16 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// </summary>
     internal bool IsCurrent => _isConnected && _hasCaughtUp;
 
-    /// <summary>Everything up to this revision was told; -1 before the first word of a node.</summary>
+    /// <summary>The revision up to which all changes have been reported; -1 before the first response.</summary>
     public long Revision => Volatile.Read(ref _revision);
 
     /// <exception cref="KvorumCompactedException">
-    /// The next revision to tell is compacted, or the cluster was restored or replaced: read anew.
+    /// The next revision is compacted, or the cluster was restored or replaced. Read the keys again.
     /// </exception>
     /// <exception cref="KvorumRefusedException">
     /// No node will serve this watch, for example because the user's permission was revoked.
     /// </exception>
-    /// <exception cref="ObjectDisposedException">The client was closed.</exception>
+    /// <exception cref="ObjectDisposedException">The client was disposed.</exception>
     public async IAsyncEnumerator<KeyChanges> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _caller.Closing);
