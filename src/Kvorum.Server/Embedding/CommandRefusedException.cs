@@ -3,7 +3,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>The cluster decided about the command and changed nothing; <see cref="Status"/> says why.</summary>
+/// <summary>The cluster rejected the command and changed nothing; <see cref="Status"/> gives the reason.</summary>
 public sealed class CommandRefusedException(CommandStatus status) : KvorumException(status switch
 {
     CommandStatus.SpaceExceeded =>
@@ -13,7 +13,7 @@ public sealed class CommandRefusedException(CommandStatus status) : KvorumExcept
     _ => $"The command was refused: {status}. Nothing was changed.",
 })
 {
-    /// <summary>Why it was refused.</summary>
+    /// <summary>The reason for the rejection.</summary>
     public CommandStatus Status { get; } = status;
 
     public override bool IsSafeToRetry => true;

@@ -6,18 +6,20 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>Values as JSON, as <see cref="TextKeys"/> has them as text: the same limits, waits and failures.</summary>
+/// <summary>
+/// Reads and writes JSON values, with the same limits, timeouts and exceptions as <see cref="TextKeys"/>.
+/// </summary>
 /// <remarks>
-/// Each call comes twice: with the type's metadata from a source generator, which trimmed programs need, and without
-/// it, by reflection with the settings of the web (<see cref="JsonSerializerOptions.Web"/>).
+/// Each method has two overloads. One takes source-generated metadata, which trimmed applications need. The other uses
+/// reflection with <see cref="JsonSerializerOptions.Web"/>.
 /// </remarks>
 public static class JsonKeys
 {
     private const string Trimming = "Reflection over T; trimmed programs pass a JsonTypeInfo<T>.";
 
-    /// <summary>The object under a key; default when there is no such key.</summary>
-    /// <exception cref="ReadTimeoutException">No quorum confirmed the read in time; never of a local one.</exception>
-    /// <exception cref="JsonException">The value is no JSON of this type.</exception>
+    /// <summary>Reads and deserializes a value; returns the type's default if the key does not exist.</summary>
+    /// <exception cref="ReadTimeoutException">No quorum confirmed a linearizable read in time.</exception>
+    /// <exception cref="JsonException">The value is not valid JSON for this type.</exception>
     public static async Task<T?> GetJsonAsync<T>(
         this IKvorum kvorum, string key, JsonTypeInfo<T> type, Consistency consistency = Consistency.Linearizable,
         CancellationToken cancel = default) =>
@@ -34,9 +36,9 @@ public static class JsonKeys
         kvorum.GetJsonAsync(key, TypeOf<T>(), consistency, cancel);
 
     /// <summary>
-    /// The object with the revision that wrote it, for <c>TryPutJsonAsync</c>; null when there is no such key.
+    /// Reads a value with its revision, for <c>TryPutJsonAsync</c>; returns null if the key does not exist.
     /// </summary>
-    /// <exception cref="JsonException">The value is no JSON of this type.</exception>
+    /// <exception cref="JsonException">The value is not valid JSON for this type.</exception>
     public static async Task<Versioned<T?>?> FindJsonAsync<T>(
         this IKvorum kvorum, string key, JsonTypeInfo<T> type, Consistency consistency = Consistency.Linearizable,
         CancellationToken cancel = default) =>
@@ -52,8 +54,8 @@ public static class JsonKeys
         CancellationToken cancel = default) =>
         kvorum.FindJsonAsync(key, TypeOf<T>(), consistency, cancel);
 
-    /// <summary>Writes an object; as <see cref="TextKeys.PutTextAsync"/>.</summary>
-    /// <returns>The revision that wrote it.</returns>
+    /// <summary>Writes a value as JSON. Completes and fails like <see cref="TextKeys.PutTextAsync"/>.</summary>
+    /// <returns>The revision of the write.</returns>
     public static Task<long> PutJsonAsync<T>(
         this IKvorum kvorum, string key, T value, JsonTypeInfo<T> type, CancellationToken cancel = default) =>
         value is null
@@ -68,11 +70,9 @@ public static class JsonKeys
         this IKvorum kvorum, string key, T value, CancellationToken cancel = default) =>
         kvorum.PutJsonAsync(key, value, TypeOf<T>(), cancel);
 
-    /// <summary>
-    /// Writes an object if nobody has changed the key since a revision; as <see cref="TextKeys.TryPutTextAsync"/>.
-    /// </summary>
-    /// <param name="expectedRevision">As <c>FindJsonAsync</c> told it; 0: only if there is no such key.</param>
-    /// <returns>False when somebody was faster; nothing was changed then.</returns>
+    /// <summary>Writes a value as JSON if the key is unchanged, like <see cref="TextKeys.TryPutTextAsync"/>.</summary>
+    /// <param name="expectedRevision">The revision from <c>FindJsonAsync</c>; 0 if the key must not exist.</param>
+    /// <returns>False if the key's revision differs; nothing was changed.</returns>
     public static Task<bool> TryPutJsonAsync<T>(
         this IKvorum kvorum, string key, T value, long expectedRevision, JsonTypeInfo<T> type,
         CancellationToken cancel = default) =>

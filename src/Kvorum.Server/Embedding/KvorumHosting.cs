@@ -10,10 +10,10 @@ using Microsoft.Extensions.Options;
 
 namespace Kvorum.Server;
 
-/// <summary>Makes a program a member of a cluster (docs/guide/embedding.md).</summary>
+/// <summary>Embeds a Kvorum node in an application (docs/guide/embedding.md).</summary>
 public static class KvorumHosting
 {
-    /// <summary>Where <see cref="MapKvorum"/> puts the routes of a node unless it is told otherwise.</summary>
+    /// <summary>The default route prefix of <see cref="MapKvorum"/>.</summary>
     public const string DefaultPrefix = "/kvorum";
 
     /// <summary>
@@ -24,16 +24,15 @@ public static class KvorumHosting
         ["/etcdserverpb.{service}/{method}", "/v3lockpb.{service}/{method}", "/v3electionpb.{service}/{method}"];
 
     /// <summary>
-    /// Puts a node into this program: it starts before the program's hosted services and its web server, and stops
-    /// after them, handing over what it leads. <see cref="IKvorum"/> can be injected then, and the health checks have
-    /// one called "kvorum". The node takes clock and loggers from the program, reads no configuration and never ends
-    /// the process.
+    /// Adds an embedded node, and registers <see cref="IKvorum"/> and the health check "kvorum". The node starts before
+    /// the application's hosted services and web server, and stops after them, transferring leadership first. It uses
+    /// the application's clock and loggers, reads no configuration and never exits the process.
     /// </summary>
     /// <param name="configure">
-    /// Sets the options; without it the node is a cluster of its own. They are checked when the program starts.
+    /// Sets the options, which are validated at startup. Without it, the node forms a single-node cluster.
     /// </param>
     /// <returns>The same builder.</returns>
-    /// <exception cref="InvalidOperationException">The program has such a node already.</exception>
+    /// <exception cref="InvalidOperationException">Such a node is already registered.</exception>
     public static IHostApplicationBuilder AddKvorum(
         this IHostApplicationBuilder builder, Action<KvorumOptions>? configure = null)
     {
@@ -44,8 +43,8 @@ public static class KvorumHosting
     }
 
     /// <summary>
-    /// The same for one of several nodes in a program: <see cref="IKvorum"/> is injected by its name
-    /// (<c>[FromKeyedServices("name")]</c>), and its health check is called "kvorum-name".
+    /// Adds one of several embedded nodes. Its <see cref="IKvorum"/> is a keyed service
+    /// (<c>[FromKeyedServices("name")]</c>), and its health check is "kvorum-name".
     /// </summary>
     public static IHostApplicationBuilder AddKvorum(
         this IHostApplicationBuilder builder, string name, Action<KvorumOptions>? configure = null)
@@ -58,19 +57,21 @@ public static class KvorumHosting
     }
 
     /// <summary>
-    /// Serves the node's HTTP interfaces on the program's own ports, below a prefix: <c>/kvorum/v1/kv/…</c>,
-    /// <c>/kvorum/v3/…</c>, <c>/kvorum/readyz</c>, <c>/kvorum/metrics</c> and the others of <c>kvorum serve</c>. etcd's
-    /// gRPC services stand at the root, because its clients know no prefix: they need HTTP/2, so a port with TLS or one
-    /// that speaks HTTP/2 only, or <see cref="KvorumOptions.ClientUrls"/>.
+    /// Serves the node's HTTP routes on the application's ports, under a prefix: <c>/kvorum/v1/kv/…</c>,
+    /// <c>/kvorum/v3/…</c>, <c>/kvorum/readyz</c>, <c>/kvorum/metrics</c> and the other routes of <c>kvorum serve</c>.
+    /// etcd's gRPC services are mapped at the root, because its clients support no prefix. They need HTTP/2: use a port
+    /// with TLS, an HTTP/2-only port, or <see cref="KvorumOptions.ClientUrls"/>.
     /// </summary>
     /// <param name="prefix">Segments of letters, digits, '-', '_', '.' and '~'; "/" for none.</param>
-    /// <param name="name">The name given to <c>AddKvorum</c>; such a node serves gRPC at its own port only.</param>
+    /// <param name="name">
+    /// The name given to <c>AddKvorum</c>. A named node serves gRPC only on its own client port.
+    /// </param>
     /// <returns>
-    /// Conventions for all of these routes at once, such as <c>RequireAuthorization()</c> or <c>RequireHost(…)</c>:
-    /// without them whoever reaches the program can read and write.
+    /// A builder for conventions on all these routes, such as <c>RequireAuthorization()</c> or <c>RequireHost(…)</c>.
+    /// Without one, or Kvorum's own authentication, anybody who can reach the application can read and write.
     /// </returns>
-    /// <exception cref="ArgumentException">The prefix is no path.</exception>
-    /// <exception cref="InvalidOperationException">The program has no such node.</exception>
+    /// <exception cref="ArgumentException">The prefix is not a valid path.</exception>
+    /// <exception cref="InvalidOperationException">No such node is registered.</exception>
     public static IEndpointConventionBuilder MapKvorum(
         this IEndpointRouteBuilder endpoints, string prefix = DefaultPrefix, string? name = null)
     {

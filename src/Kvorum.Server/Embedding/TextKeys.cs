@@ -3,23 +3,22 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>Keys and values as text (UTF-8), straight in this process: no network but between the nodes.</summary>
+/// <summary>Reads and writes UTF-8 text keys and values on an embedded node.</summary>
 /// <remarks>
-/// Each call waits at most <see cref="KvorumOptions.RequestTimeout"/> for a leader or a quorum and fails then;
-/// cancelling stops the waiting, not a change that is under way.
-/// Every failure is a <see cref="KvorumException"/>, whose <see cref="KvorumException.IsSafeToRetry"/>
-/// says whether nothing has happened for sure. Keys have 1 to 65,535 bytes, values 1.5 MiB by default; others are an
-/// <see cref="ArgumentException"/>.
+/// Each call waits at most <see cref="KvorumOptions.RequestTimeout"/> for a leader or a quorum. Cancelling ends the
+/// wait but does not withdraw a write. Cluster failures throw a <see cref="KvorumException"/>, whose
+/// <see cref="KvorumException.IsSafeToRetry"/> is true if the call certainly had no effect. Keys have 1 to 65,535 bytes
+/// and values by default at most 1.5 MiB; other sizes throw <see cref="ArgumentException"/>.
 /// </remarks>
 public static class TextKeys
 {
-    /// <summary>The text under a key; null when there is no such key.</summary>
+    /// <summary>Reads a value as text; returns null if the key does not exist.</summary>
     /// <param name="consistency">
-    /// <see cref="Consistency.Linearizable"/> sees every change acknowledged before, wherever it was made;
-    /// <see cref="Consistency.Local"/> is what this node has applied, at once and without the others.
+    /// <see cref="Consistency.Linearizable"/> sees every write acknowledged earlier on any node.
+    /// <see cref="Consistency.Local"/> reads this node's possibly stale state without using the network.
     /// </param>
-    /// <exception cref="ReadTimeoutException">No quorum confirmed the read in time; never of a local one.</exception>
-    /// <exception cref="System.Text.DecoderFallbackException">The value is no text.</exception>
+    /// <exception cref="ReadTimeoutException">No quorum confirmed a linearizable read in time.</exception>
+    /// <exception cref="System.Text.DecoderFallbackException">The value is not valid UTF-8.</exception>
     public static async Task<string?> GetTextAsync(
         this IKvorum kvorum, string key, Consistency consistency = Consistency.Linearizable,
         CancellationToken cancel = default) =>
@@ -28,7 +27,8 @@ public static class TextKeys
             : null;
 
     /// <summary>
-    /// The same with the revision that wrote it, for <see cref="TryPutTextAsync"/> and <see cref="TryDeleteAsync"/>.
+    /// Reads a value as text with its revision, for <see cref="TryPutTextAsync"/> and <see cref="TryDeleteAsync"/>;
+    /// returns null if the key does not exist.
     /// </summary>
     public static async Task<Versioned<string>?> FindTextAsync(
         this IKvorum kvorum, string key, Consistency consistency = Consistency.Linearizable,
@@ -37,35 +37,35 @@ public static class TextKeys
             ? new Versioned<string>(KeyCalls.Utf8.GetString(found.Value), found.ModRevision)
             : null;
 
-    /// <summary>Writes a text. Completes when a majority has it on disk and this node has applied it.</summary>
-    /// <returns>The revision that wrote it.</returns>
-    /// <exception cref="NoLeaderException">No leader in time; nothing was changed.</exception>
-    /// <exception cref="OutcomeUnknownException">The text may have been written, or be written yet.</exception>
+    /// <summary>Writes a text value. Completes when a majority has it on disk and this node has applied it.</summary>
+    /// <returns>The revision of the write.</returns>
+    /// <exception cref="NoLeaderException">No leader was available in time; nothing was changed.</exception>
+    /// <exception cref="OutcomeUnknownException">The write may have been applied, or may still be.</exception>
     /// <exception cref="CommandRefusedException">An alarm forbids it; nothing was changed.</exception>
     public static Task<long> PutTextAsync(
         this IKvorum kvorum, string key, string value, CancellationToken cancel = default) =>
         KeyCalls.PutAsync(kvorum, key, KeyCalls.Utf8.GetBytes(value), cancel);
 
-    /// <summary>Writes a text if nobody has changed the key since a revision (compare and swap).</summary>
+    /// <summary>Writes a text value if the key is unchanged since a revision (compare-and-swap).</summary>
     /// <param name="expectedRevision">
-    /// As <see cref="FindTextAsync"/> told it; 0: only if there is no such key.
+    /// The revision from <see cref="FindTextAsync"/>; 0 if the key must not exist.
     /// </param>
-    /// <returns>False when somebody was faster; nothing was changed then.</returns>
-    /// <exception cref="OutcomeUnknownException">The text may have been written, or be written yet.</exception>
+    /// <returns>False if the key's revision differs; nothing was changed.</returns>
+    /// <exception cref="OutcomeUnknownException">The write may have been applied, or may still be.</exception>
     public static Task<bool> TryPutTextAsync(
         this IKvorum kvorum, string key, string value, long expectedRevision, CancellationToken cancel = default) =>
         KeyCalls.TryAsync(
             kvorum, key, expectedRevision,
             new TxnOperation { Put = new Put(KeyCalls.BytesOf(key), KeyCalls.Utf8.GetBytes(value)) }, cancel);
 
-    /// <summary>Deletes a key, whatever its value is. Fails as <see cref="PutTextAsync"/>.</summary>
-    /// <returns>Whether there was one.</returns>
+    /// <summary>Deletes a key unconditionally. Fails like <see cref="PutTextAsync"/>.</summary>
+    /// <returns>Whether the key existed.</returns>
     public static Task<bool> DeleteAsync(this IKvorum kvorum, string key, CancellationToken cancel = default) =>
         KeyCalls.DeleteAsync(kvorum, key, cancel);
 
-    /// <summary>Deletes a key if nobody has changed it since a revision.</summary>
-    /// <param name="expectedRevision">As <see cref="FindTextAsync"/> told it.</param>
-    /// <returns>False when somebody was faster; nothing was changed then.</returns>
+    /// <summary>Deletes a key if it is unchanged since a revision.</summary>
+    /// <param name="expectedRevision">The revision from <see cref="FindTextAsync"/>.</param>
+    /// <returns>False if the key's revision differs; nothing was changed.</returns>
     public static Task<bool> TryDeleteAsync(
         this IKvorum kvorum, string key, long expectedRevision, CancellationToken cancel = default) =>
         KeyCalls.TryAsync(

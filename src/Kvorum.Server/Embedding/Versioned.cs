@@ -1,5 +1,5 @@
 namespace Kvorum.Server;
 
-/// <summary>A value, and the revision of the key space that wrote it: what a later change can insist on.</summary>
-/// <param name="Revision">More than 0.</param>
+/// <summary>A value with the revision that last wrote it, for use in compare-and-swap.</summary>
+/// <param name="Revision">Always positive.</param>
 public sealed record Versioned<T>(T Value, long Revision);

@@ -2,15 +2,15 @@ using Kvorum.Server.Etcd.Snapshots;
 
 namespace Kvorum.Server;
 
-/// <summary>What an etcd snapshot holds; of an etcd or of Kvorum.</summary>
-/// <param name="Revision">The key space's.</param>
+/// <summary>A summary of a snapshot in etcd's format, saved by etcd or Kvorum.</summary>
+/// <param name="Revision">The store's revision.</param>
 /// <param name="CompactedRevision">The oldest revision that can be read; 0 when nothing was compacted.</param>
-/// <param name="KeyCount">Keys there are at <paramref name="Revision"/>.</param>
-/// <param name="UserCount">Users in it; a cluster that begins with the snapshot keeps them.</param>
-/// <param name="FileBytes">With the hash at the end.</param>
+/// <param name="KeyCount">The number of keys at <paramref name="Revision"/>.</param>
+/// <param name="UserCount">The number of users, which a restored cluster keeps.</param>
+/// <param name="FileBytes">The file's size, including the trailing hash.</param>
 /// <param name="Hash">SHA-256 of the database, in hexadecimal.</param>
-/// <param name="HasHash">The file says so itself, so that damage would have been found.</param>
-/// <param name="Members">Who was in the cluster.</param>
+/// <param name="HasHash">Whether the file includes its hash, so that corruption can be detected.</param>
+/// <param name="Members">The members of the source cluster.</param>
 public sealed record EtcdSnapshot(
     long Revision, long CompactedRevision, long KeyCount, int LeaseCount, int UserCount, long FileBytes, string Hash,
     bool HasHash, IReadOnlyList<EtcdSnapshotMember> Members)
@@ -20,12 +20,12 @@ public sealed record EtcdSnapshot(
     /// <summary>Whether clients of a cluster that starts from the snapshot must authenticate.</summary>
     public bool IsAuthEnabled { get; init; }
 
-    /// <summary>Reads a whole file and checks it as an import would, without making anything of it.</summary>
-    /// <param name="mayLackHash">Take a file that was copied from etcd's data directory instead of saved.</param>
-    /// <param name="progress">Is told on the caller's thread, often.</param>
+    /// <summary>Reads and verifies a whole snapshot as an import would, without importing it.</summary>
+    /// <param name="mayLackHash">Accepts a database copied from etcd's data directory, which has no hash.</param>
+    /// <param name="progress">Called frequently, on the caller's thread.</param>
     /// <exception cref="IOException">The file cannot be read.</exception>
     /// <exception cref="InvalidDataException">
-    /// It is no snapshot, or damaged; the message tells where, as far as that is known.
+    /// The file is not a snapshot or is corrupt; the message gives the offset if it is known.
     /// </exception>
     public static EtcdSnapshot Inspect(
         string path, bool mayLackHash = false, IProgress<EtcdSnapshotProgress>? progress = null)
@@ -43,10 +43,10 @@ public sealed record EtcdSnapshot(
     }
 }
 
-/// <summary>A member of the cluster that a snapshot is of.</summary>
+/// <summary>A member of a snapshot's source cluster.</summary>
 /// <param name="Name">Empty where the file has only its id.</param>
 public sealed record EtcdSnapshotMember(
     ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, bool IsLearner);
 
-/// <summary>How far a snapshot is read, counting each byte for its check and again for its rows.</summary>
+/// <summary>The progress of reading a snapshot. Each byte counts twice: to verify it and to load it.</summary>
 public readonly record struct EtcdSnapshotProgress(long BytesDone, long BytesTotal);

@@ -3,9 +3,9 @@ using Kvorum.Server.Etcd.Snapshots;
 
 namespace Kvorum.Server;
 
-/// <summary>What a node's new directory holds after an import.</summary>
-/// <param name="Revision">The key space's: at least that of the snapshot.</param>
-/// <param name="DetachedKeys">Keys that were on a lease which does not exist; they are on none now.</param>
+/// <summary>The contents of a new data directory after an import.</summary>
+/// <param name="Revision">The store's revision, which is at least the snapshot's.</param>
+/// <param name="DetachedKeys">The number of keys whose lease was missing, and which now have none.</param>
 /// <param name="UserCount">Users, which keep their passwords and roles.</param>
 public sealed record EtcdImportResult(
     long Revision, long KeyCount, int LeaseCount, int DetachedKeys, int UserCount)
@@ -20,32 +20,33 @@ public sealed record EtcdImportResult(
 }
 
 /// <summary>
-/// How a snapshot becomes the beginning of a cluster; the same for each of its nodes, or they are of other clusters.
+/// Options for an import. All nodes of a new cluster must use the same ones, or they form different clusters.
 /// </summary>
 public sealed record EtcdImportOptions
 {
     /// <summary>The largest <see cref="RevisionIncrease"/>.</summary>
     public const long RevisionIncreaseMax = 1_000_000_000_000;
 
-    /// <summary>Take a file that was copied from etcd's data directory instead of saved.</summary>
+    /// <summary>Accepts a database copied from etcd's data directory, which has no hash.</summary>
     public bool MayLackHash { get; init; }
 
     /// <summary>
-    /// By how much revisions go on above the snapshot's, 0 to <see cref="RevisionIncreaseMax"/>: more than were made
-    /// since it was taken, so that no client sees one a second time. Needs <see cref="IsCompacted"/>.
+    /// The amount added to the snapshot's revision, from 0 to <see cref="RevisionIncreaseMax"/>. Choose more than the
+    /// number of writes since the snapshot, so that no client sees a revision twice. Requires
+    /// <see cref="IsCompacted"/>.
     /// </summary>
     public long RevisionIncrease { get; init; }
 
     /// <summary>
-    /// Forget what was before the newest revision. A watcher that comes with an older one is told so, and reads anew;
-    /// otherwise it would not hear that keys are as they were when the snapshot was taken.
+    /// Discards all history. Watches from older revisions then fail as compacted, which makes clients reload instead of
+    /// missing the rollback.
     /// </summary>
     public bool IsCompacted { get; init; }
 
     /// <summary>Count the increase from the <see cref="RestoreRecord"/> if that is above the snapshot.</summary>
     internal bool PassesLastRestore { get; init; }
 
-    /// <summary>Is told on the caller's thread, often, until the snapshot is read.</summary>
+    /// <summary>Called frequently, on the caller's thread, while the snapshot is read.</summary>
     public IProgress<EtcdSnapshotProgress>? Progress { get; init; }
 
     /// <summary>Ends the import with an <see cref="OperationCanceledException"/>; nothing is left behind.</summary>
@@ -66,22 +67,26 @@ public sealed record EtcdImportOptions
         $"{hash}{(IsCompacted ? $"+{RevisionIncrease}" : "")}";
 }
 
-/// <summary>Begins a cluster with what an etcd snapshot holds.</summary>
+/// <summary>Creates the data directories of a new cluster from an etcd snapshot.</summary>
 public static class EtcdImport
 {
     /// <summary>
-    /// Makes the data directory of one node of a new cluster. The same is to be done, with the same file, for each
-    /// member of <see cref="ServerOptions.InitialCluster"/>, before the first is started: nodes that began with other
-    /// files are of other clusters.
+    /// Creates the data directory of one node of a new cluster. Run it with the same file for every member of
+    /// <see cref="ServerOptions.InitialCluster"/> before starting any. Nodes imported from different files belong to
+    /// different clusters.
     /// </summary>
     /// <param name="snapshotPath">
     /// A snapshot (plain, gzip, zip or tar), a pipe, "-" for standard input, or the data directory of a stopped etcd.
     /// </param>
-    /// <exception cref="ArgumentException">An option is wrong; the message names it and what was expected.</exception>
-    /// <exception cref="IOException">
-    /// The directory is not empty, in use or cannot be written, or the snapshot cannot be read. Nothing was made then.
+    /// <exception cref="ArgumentException">
+    /// An option is invalid; the message names it and what was expected.
     /// </exception>
-    /// <exception cref="InvalidDataException">The file is no snapshot, or damaged. Nothing was made.</exception>
+    /// <exception cref="IOException">
+    /// The directory is not empty, in use or not writable, or the snapshot cannot be read. Nothing was created.
+    /// </exception>
+    /// <exception cref="InvalidDataException">
+    /// The file is not a snapshot or is corrupt. Nothing was created.
+    /// </exception>
     public static EtcdImportResult Run(ServerOptions options, string snapshotPath, EtcdImportOptions? import = null)
     {
         import ??= new EtcdImportOptions();

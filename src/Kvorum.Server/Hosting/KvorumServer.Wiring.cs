@@ -12,17 +12,16 @@ namespace Kvorum.Server;
 // request gate, listeners, background work.
 public sealed partial class KvorumServer
 {
-    /// <summary>Opens the node and its ports; returns when both listen.</summary>
+    /// <summary>Starts a node, and completes when it listens on its ports.</summary>
     /// <remarks>
-    /// Checks first whether the ports are free, then asks to be admitted where a new directory joins a cluster (which
-    /// may take a minute), then opens the data directory, then the ports.
+    /// It checks that the ports are free, joins the cluster if requested for a new directory (which can take a minute),
+    /// opens the data directory and then listens.
     /// </remarks>
     /// <exception cref="ArgumentException">
-    /// An option, or a file it names, is wrong; the message names it and what was expected.
+    /// An option or a file that it names is invalid; the message says which and what was expected.
     /// </exception>
     /// <exception cref="IOException">
-    /// A port is busy, the data directory cannot be used, or the cluster does not take this node in; the message says
-    /// which and why.
+    /// A port is busy, the data directory is unusable, or the cluster refuses this node; the message gives the cause.
     /// </exception>
     public static Task<KvorumServer> StartAsync(
         ServerOptions options, ILoggerFactory loggers, CancellationToken cancel) =>

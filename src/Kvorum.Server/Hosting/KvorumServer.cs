@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>A node with its listeners: peers, and clients where they have a port of their own.</summary>
+/// <summary>A node with its peer listener and, if configured, its client listeners.</summary>
 public sealed partial class KvorumServer : IAsyncDisposable
 {
     private readonly NodeHost _host;
@@ -36,10 +36,10 @@ public sealed partial class KvorumServer : IAsyncDisposable
         _logger = logger;
     }
 
-    /// <summary>The node; after a lab stopped it and opened it again, the one there is now.</summary>
+    /// <summary>The current node. It is a new instance after the lab has stopped and restarted it.</summary>
     public KvorumNode Node => _host.Node;
 
-    /// <summary>Where clients are served: the listen URLs, with the ports chosen where they said 0.</summary>
+    /// <summary>The client listen URLs, with the actual port in place of port 0.</summary>
     public IReadOnlyList<Uri> ClientUrls => BoundUrls(_context.Options.ListenClientUrls);
 
     /// <summary>The same for peers.</summary>
@@ -50,21 +50,19 @@ public sealed partial class KvorumServer : IAsyncDisposable
     /// <summary>What routes need that serve clients elsewhere.</summary>
     internal ServerContext Context => _context;
 
-    /// <summary>
-    /// Ends when the node stopped by itself, with the exception that says why; not when a lab made it stop.
-    /// </summary>
+    /// <summary>Faults with the cause if the node stops on an error. A stop by the lab does not complete it.</summary>
     public Task Stopped => _host.Lab?.Node.Stopped ?? Node.Stopped;
 
     /// <summary>
-    /// Ends when this node was removed from its cluster, with a message that says so and what to do; the server still
-    /// runs then, and its caller should stop it.
+    /// Completes with an explanatory message when this node is removed from its cluster. The server keeps running until
+    /// the caller stops it.
     /// </summary>
     public Task<string> Removed => _watch.Removed;
 
     /// <inheritdoc cref="MembershipWatch.IsPeerUrlPublished"/>
     internal bool IsPeerUrlPublished => _watch.IsPeerUrlPublished;
 
-    /// <summary>Stops taking requests, hands leadership over, closes everything.</summary>
+    /// <summary>Stops accepting requests, transfers leadership, and closes all ports and files.</summary>
     public Task StopAsync()
     {
         lock (_stopLock)

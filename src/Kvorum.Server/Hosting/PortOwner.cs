@@ -4,7 +4,7 @@ using System.Net.Sockets;
 
 namespace Kvorum.Server;
 
-/// <summary>Finds out whether a port is free, and who holds it when it is not.</summary>
+/// <summary>Checks whether a port is free, and identifies its owner if not.</summary>
 public static class PortOwner
 {
     /// <summary>
@@ -19,9 +19,7 @@ public static class PortOwner
 
     private static readonly string[] SocketTables = ["/proc/net/tcp", "/proc/net/tcp6"];
 
-    /// <summary>
-    /// A message that names the port of a URL and who holds it; null when it can be had, or is not ours to judge.
-    /// </summary>
+    /// <summary>Describes the process that holds a URL's port; null if the port is free or cannot be checked.</summary>
     public static string? DescribeIfBusy(Uri url)
     {
         var address = IPAddress.TryParse(url.Host.Trim('[', ']'), out var parsed) ? parsed : IPAddress.Loopback;

@@ -3,7 +3,7 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The program's node does not run yet: it starts with the program, before the program's own hosted services. Nothing
+/// The embedded node has not started yet. It starts with the host, before the application's hosted services. Nothing
 /// was proposed.
 /// </summary>
 public sealed class NodeNotStartedException(string name)

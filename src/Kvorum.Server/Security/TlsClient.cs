@@ -5,10 +5,10 @@ using Kvorum.Protocol.Tls;
 
 namespace Kvorum.Server;
 
-/// <summary>The dialling end of TLS.</summary>
+/// <summary>TLS settings for outgoing connections.</summary>
 public static class TlsClient
 {
-    /// <summary>For an HTTP client of a cluster: whom it trusts, and which certificate it shows.</summary>
+    /// <summary>Loads the trusted CAs and the client certificate for an HTTP client.</summary>
     /// <exception cref="ArgumentException">
     /// A file is missing or wrong; the message names it and the flag (--cert, --key or --cacert).
     /// </exception>

@@ -1,17 +1,16 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// A lab: people may break this node and its links on purpose, over <c>/lab</c>, and watch the cluster heal. Never for
-/// data that anybody needs.
+/// Enables fault injection on this node and its links through the <c>/lab</c> routes. Use it only with disposable data.
 /// </summary>
 public sealed record LabOptions
 {
-    /// <summary>Callers on other machines may use it, too. Default: only those on this one.</summary>
+    /// <summary>Accepts lab requests from other machines. Default: only local ones.</summary>
     public bool IsOpenToRemote { get; init; }
 
     /// <summary>
-    /// Asks whoever started this process for what a node cannot do to itself: takes one line, as in docs/http-api.md,
-    /// and returns at once. Null, the default: nobody is there who could.
+    /// Passes a request that the node cannot perform itself, such as a kill or restart, to its supervisor. It receives
+    /// one line as described in docs/http-api.md, and must not block. Default: null, for no supervisor.
     /// </summary>
     public Action<string>? AskOwner { get; init; }
 }

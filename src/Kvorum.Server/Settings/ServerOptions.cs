@@ -1,9 +1,9 @@
 namespace Kvorum.Server;
 
-/// <summary>A member of the initial cluster: a name and where its peers reach it.</summary>
+/// <summary>The name and peer URL of a member of the initial cluster.</summary>
 public sealed record ClusterMember(string Name, Uri PeerUrl);
 
-/// <summary>Settings of a listening node; the command line builds it from flags, environment and file.</summary>
+/// <summary>Options of a standalone node. <c>kvorum serve</c> builds them from its flags, variables and file.</summary>
 public sealed record ServerOptions
 {
     public required string Name { get; init; }
@@ -11,32 +11,32 @@ public sealed record ServerOptions
     public required string DataPath { get; init; }
 
     /// <summary>
-    /// Where clients connect. Clear text on a non-loopback address only with <see cref="AllowInsecure"/>.
+    /// The URLs to listen on for clients. Plaintext on a non-loopback address requires <see cref="AllowInsecure"/>.
     /// </summary>
     public required IReadOnlyList<Uri> ListenClientUrls { get; init; }
 
-    /// <summary>What other nodes and redirects tell clients; at least one.</summary>
+    /// <summary>The client URLs advertised to members and used in redirects; at least one.</summary>
     public required IReadOnlyList<Uri> AdvertiseClientUrls { get; init; }
 
     public required IReadOnlyList<Uri> ListenPeerUrls { get; init; }
 
     /// <summary>
-    /// Every voter of the new cluster, this node included by name; of a node that joins, only itself. Without meaning
-    /// once the directory knows its cluster, but for this node's own address, which may change.
+    /// All voters of a new cluster, including this node by name; for a joining node, only itself. Ignored after the
+    /// first start, except for this node's own address, which may change.
     /// </summary>
     public required IReadOnlyList<ClusterMember> InitialCluster { get; init; }
 
-    /// <summary>Keeps clusters apart that would look alike; part of the cluster id.</summary>
+    /// <summary>
+    /// Distinguishes clusters with the same members; part of the cluster id. Default: "kvorum-cluster".
+    /// </summary>
     public string InitialClusterToken { get; init; } = "kvorum-cluster";
 
-    /// <summary>
-    /// Client URLs of members of a running cluster that this node asks to be added to, when its directory is new.
-    /// </summary>
+    /// <summary>Client URLs of a running cluster to join at the first start.</summary>
     public IReadOnlyList<Uri> JoinUrls { get; init; } = [];
 
     /// <summary>
-    /// The cluster runs already and this node was added to it: with a new directory it asks the others in <see
-    /// cref="InitialCluster"/> who it is, instead of beginning a new cluster.
+    /// This node was already added to a running cluster. At its first start it gets its identity from the other members
+    /// of <see cref="InitialCluster"/> instead of forming a new cluster.
     /// </summary>
     public bool IsExistingCluster { get; init; }
 
@@ -56,7 +56,7 @@ public sealed record ServerOptions
     /// <summary>Largest size of a log segment. Default 64 MiB.</summary>
     public long WalSegmentBytes { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>Bytes of snapshots sent to peers per second, over all of them. Default 64 MiB.</summary>
+    /// <summary>The total rate limit for sending snapshots to peers. Default 64 MiB per second.</summary>
     public long SnapshotBytesPerSecond { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
@@ -72,9 +72,9 @@ public sealed record ServerOptions
     public StorageEngine? Engine { get; init; }
 
     /// <summary>
-    /// Bytes the storage engine may hold; above it this node raises the alarm NOSPACE, and no node takes puts until it
-    /// is lifted. <see cref="long.MaxValue"/>: any. Null, the default: half of the memory this process may use;
-    /// with an <see cref="Engine"/> of another kind, any.
+    /// The store's quota in bytes. Above it, the NOSPACE alarm makes the cluster refuse puts.
+    /// <see cref="long.MaxValue"/> means no limit. Default: half of the process's memory limit, or no limit if
+    /// <see cref="Engine"/> is set.
     /// </summary>
     public long? EngineBytesMax { get; init; }
 
@@ -103,13 +103,13 @@ public sealed record ServerOptions
     public AuthOptions Auth { get; init; } = new();
 
     /// <summary>
-    /// How often a watcher that asks for it hears how far it is while nothing happens. Default 10 min, as etcd's.
+    /// The time between progress notifications of an idle watch that requests them. Default 10 min, as in etcd.
     /// </summary>
     public TimeSpan WatchProgressInterval { get; init; } = ServerLimits.WatchProgressIntervalDefault;
 
     /// <summary>
-    /// Bytes of large answers that may wait for their callers to read them; more are refused.
-    /// Null, the default: about an eighth of the memory this process may use.
+    /// The total bytes of large responses that may wait to be read by clients; further ones are refused. Default: about
+    /// an eighth of the process's memory limit.
     /// </summary>
     public long? AnswerBytesMax { get; init; }
 
@@ -137,26 +137,26 @@ public sealed record ServerOptions
     internal long BudgetBytes { get; init; } = ServerLimits.BudgetBytesDefault;
 
     /// <summary>
-    /// Origins, such as <c>https://ops.example</c>, whose pages may use the client port from a browser; <c>*</c> for
-    /// any. By their names browsers may call this node, too. Default none: only pages that this node serves.
+    /// Origins, such as <c>https://ops.example</c>, that may make browser requests to the client port; <c>*</c> for
+    /// any. Browsers may also address this node by their host names. Default: only pages that this node serves.
     /// </summary>
     public IReadOnlyList<string> AllowedOrigins { get; init; } = [];
 
-    /// <summary>For the https:// URLs among <see cref="ListenClientUrls"/>.</summary>
+    /// <summary>The TLS files for https:// URLs in <see cref="ListenClientUrls"/>.</summary>
     public TlsFiles ClientTls { get; init; } = new();
 
-    /// <summary>For the https:// URLs among <see cref="ListenPeerUrls"/>, and for dialling peers.</summary>
+    /// <summary>The TLS files for https:// URLs in <see cref="ListenPeerUrls"/>, and for connecting to peers.</summary>
     public TlsFiles PeerTls { get; init; } = new();
 
-    /// <summary>Clear text may be spoken on addresses other than loopback.</summary>
+    /// <summary>Allows plaintext on addresses other than loopback.</summary>
     public bool AllowInsecure { get; init; }
 
-    /// <summary>Faults may be made on purpose, over HTTP. Null, the default: nothing of that exists.</summary>
+    /// <summary>Enables fault injection over HTTP. Default: null, which disables it.</summary>
     public LabOptions? Lab { get; init; }
 
     /// <summary>
-    /// A Redis server that is kept equal to what this node has applied:
-    /// <c>redis://[[USER]:PASSWORD@]HOST[:PORT][/DB][?prefix=TEXT]</c>. Null, the default: none.
+    /// A Redis server that mirrors this node's data: <c>redis://[[USER]:PASSWORD@]HOST[:PORT][/DB][?prefix=TEXT]</c>.
+    /// Default: none.
     /// </summary>
     public string? Mirror { get; init; }
 

@@ -2,15 +2,15 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server;
 
-/// <summary>A storage engine to choose instead of the one in memory.</summary>
-/// <param name="Name">What status calls it.</param>
+/// <summary>A storage engine to use instead of the memory engine.</summary>
+/// <param name="Name">The name shown in the node's status.</param>
 /// <param name="Open">Opens it for a node; called once the node's data directory is locked.</param>
 public sealed record StorageEngine(string Name, Func<EngineOwner, IEngine> Open)
 {
-    /// <summary>What the engine in memory is called.</summary>
+    /// <summary>The name of the memory engine.</summary>
     public const string Memory = "memory";
 }
 
-/// <summary>Whose rows an engine keeps.</summary>
+/// <summary>Identifies the node whose data an engine stores.</summary>
 /// <param name="DataPath">The node's data directory.</param>
 public readonly record struct EngineOwner(string DataPath, ulong ClusterId, ulong Node);

@@ -3,27 +3,27 @@ using System.Security.Authentication;
 
 namespace Kvorum.Server;
 
-/// <summary>The files that make TLS, in PEM form. A running server follows them when they change.</summary>
+/// <summary>The PEM files for TLS. A running server reloads them when they change.</summary>
 public sealed record TlsFiles
 {
-    /// <summary>The own certificate, followed by those between it and its root. Null: there is none.</summary>
+    /// <summary>This side's certificate, followed by its intermediates. Null for none.</summary>
     public string? CertificatePath { get; init; }
 
-    /// <summary>The private key of the certificate, without a password.</summary>
+    /// <summary>The certificate's unencrypted private key.</summary>
     public string? KeyPath { get; init; }
 
     /// <summary>
-    /// The certificates that may vouch for the other end. A port with such a file demands a certificate of everybody,
-    /// as etcd does. Null: whom the system trusts vouches.
+    /// The CA certificates that the other side's certificate must chain to. Setting it on a port makes client
+    /// certificates mandatory, as in etcd. Null trusts the system's CAs.
     /// </summary>
     public string? TrustedCaPath { get; init; }
 
-    /// <summary>Everybody who connects must show a certificate; needs <see cref="TrustedCaPath"/>.</summary>
+    /// <summary>Requires a certificate from everybody who connects. Needs <see cref="TrustedCaPath"/>.</summary>
     public bool DemandsCertificate { get; init; }
 
     /// <summary>
-    /// The common name that the other end's certificate must have, or several separated by commas without spaces; needs
-    /// <see cref="TrustedCaPath"/>. Null: any.
+    /// The common names allowed in the other side's certificate, separated by commas without spaces. Needs
+    /// <see cref="TrustedCaPath"/>. Null allows any.
     /// </summary>
     public string? AllowedCommonName { get; init; }
 
