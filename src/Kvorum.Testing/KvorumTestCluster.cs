@@ -6,18 +6,17 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kvorum.Testing;
 
 /// <summary>
-/// A cluster in this process, for tests of programs that use one: real nodes with real logs in a temporary directory,
-/// on ports of the loopback address, and between them a network that can be cut, slowed down and made to lose messages.
+/// An in-process cluster for application tests. Its nodes are real, with logs in a temporary directory and ports on the
+/// loopback address. The network between them can be partitioned, delayed and made to lose messages.
 /// </summary>
 /// <remarks>
-/// The seed repeats chance: in every run the n-th message from one node to another meets the same luck, and
-/// <see cref="PickNode"/> picks in the same order. It does not repeat time: how threads, disks and elections fall out
-/// is up to the machine, so a test that failed once may pass with the same seed. Runs that repeat to the byte are what
-/// Kvorum's own simulator is for (docs/simulator.md).
+/// The seed determines which messages on each link are lost or delayed, and the order of <see cref="PickNode"/>. It
+/// does not control the timing of threads, disks or elections, so a test that failed may pass with the same seed. Only
+/// Kvorum's own simulator (docs/simulator.md) reproduces runs exactly.
 /// </remarks>
 public sealed class KvorumTestCluster : IAsyncDisposable
 {
-    /// <summary>The most nodes of a cluster.</summary>
+    /// <summary>The maximum number of nodes.</summary>
     public const int NodesMax = 9;
 
     private static readonly TimeSpan LeaderWaitMax = TimeSpan.FromSeconds(30);
@@ -40,17 +39,17 @@ public sealed class KvorumTestCluster : IAsyncDisposable
 
     public int Seed { get; }
 
-    /// <summary>All nodes, those that do not run included.</summary>
+    /// <summary>All nodes, including stopped ones.</summary>
     public IReadOnlyList<KvorumTestNode> Nodes => _network.Nodes;
 
-    /// <summary>Starts a cluster; completes when it has a leader and serves.</summary>
+    /// <summary>Starts a cluster, and completes when it has a leader and serves requests.</summary>
     /// <param name="nodes">1 to <see cref="NodesMax"/>.</param>
-    /// <param name="seed">Decides whom faults hit; see the remarks.</param>
+    /// <param name="seed">Seeds the network faults and <see cref="PickNode"/>.</param>
     /// <param name="configure">
-    /// Changes the options of each node, such as <see cref="KvorumOptions.EngineBytesMax"/>; names, addresses and paths
-    /// stay the cluster's own. Unless it says otherwise, a silent leader is replaced after 500 ms.
+    /// Changes each node's options, such as <see cref="KvorumOptions.EngineBytesMax"/>. The cluster sets names,
+    /// addresses and paths itself. The election timeout defaults to 500 ms.
     /// </param>
-    /// <param name="loggers">Receives the nodes' logs; null for nobody.</param>
+    /// <param name="loggers">Receives the nodes' logs; null for no logging.</param>
     /// <exception cref="TimeoutException">No leader within 30 s.</exception>
     public static async Task<KvorumTestCluster> StartAsync(
         int nodes = 3, int seed = 0, Action<KvorumOptions>? configure = null, ILoggerFactory? loggers = null,
@@ -73,9 +72,9 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Starts a node again, with the data it had; completes when it serves, though it may not follow a leader yet.
+    /// Restarts a stopped node with its data. Completes when it accepts requests, possibly before it knows a leader.
     /// </summary>
-    /// <exception cref="InvalidOperationException">It runs.</exception>
+    /// <exception cref="InvalidOperationException">The node is already running.</exception>
     public async Task StartAsync(KvorumTestNode node, CancellationToken cancel = default)
     {
         RequireOwn(node);
@@ -97,7 +96,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops a node as a shutdown does: it hands over what it leads. Changes nothing when it does not run.
+    /// Stops a node gracefully; a leader first transfers leadership. Does nothing if the node is stopped.
     /// </summary>
     public async Task StopAsync(KvorumTestNode node)
     {
@@ -110,8 +109,8 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Takes a node away as kill -9 does: nobody is told, nothing is handed over, the others hear nothing more of it.
-    /// What it had written is there when it starts again. Changes nothing when it does not run.
+    /// Simulates a process crash, like kill -9: the node stops without notifying its peers or transferring leadership.
+    /// Its data remains for a restart. Does nothing if the node is stopped.
     /// </summary>
     public async Task KillAsync(KvorumTestNode node)
     {
@@ -128,8 +127,8 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Cuts the network in two: these nodes, and all others. On each side everything goes on; between them connections
-    /// break and cannot be made, until <see cref="Heal"/>.
+    /// Separates these nodes from all others until <see cref="Heal"/>. Connections between the two groups break, and
+    /// those within a group are unaffected.
     /// </summary>
     public void Partition(params ReadOnlySpan<KvorumTestNode> island)
     {
@@ -146,13 +145,11 @@ public sealed class KvorumTestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Cuts one direction: what <paramref name="from"/> says does not reach <paramref name="to"/>.</summary>
+    /// <summary>Blocks messages in one direction, from <paramref name="from"/> to <paramref name="to"/>.</summary>
     public void Cut(KvorumTestNode from, KvorumTestNode to) => _network.Link(from, to).Cut();
 
-    /// <summary>
-    /// From now on messages between all nodes are lost or late, as the seed decides, until <see cref="Heal"/>.
-    /// </summary>
-    /// <exception cref="ArgumentOutOfRangeException">A value of the faults is out of its range.</exception>
+    /// <summary>Applies message loss and delay to all links until <see cref="Heal"/>.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">A fault's value is out of range.</exception>
     public void Disturb(LinkFaults faults)
     {
         faults.Validate();
@@ -162,16 +159,14 @@ public sealed class KvorumTestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>The same for messages from one node to another.</summary>
+    /// <summary>Applies message loss and delay to one direction of one link.</summary>
     public void Disturb(KvorumTestNode from, KvorumTestNode to, LinkFaults faults)
     {
         faults.Validate();
         _network.Link(from, to).Disturb(faults);
     }
 
-    /// <summary>
-    /// Ends all cuts and faults of the network. The nodes find each other again by themselves, within a second or two.
-    /// </summary>
+    /// <summary>Ends all partitions and link faults. The nodes reconnect within a second or two.</summary>
     public void Heal()
     {
         foreach (var link in _network.Links)
@@ -180,8 +175,8 @@ public sealed class KvorumTestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>One of the nodes that run, drawn from the seed.</summary>
-    /// <exception cref="InvalidOperationException">None runs.</exception>
+    /// <summary>Picks a running node at random, using the seed.</summary>
+    /// <exception cref="InvalidOperationException">No node is running.</exception>
     public KvorumTestNode PickNode()
     {
         KvorumTestNode[] running = [.. Nodes.Where(node => node.IsRunning)];
@@ -191,11 +186,11 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Completes with the node that leads a majority it can speak with: after a partition that is never the old leader
-    /// on the smaller side.
+    /// Waits for a leader that is connected to a majority, and returns it. After a partition, this is never a former
+    /// leader in the minority.
     /// </summary>
     /// <exception cref="TimeoutException">
-    /// There was none within 30 s; the message says what each node knows.
+    /// There was no such leader within 30 s; the message gives each node's state.
     /// </exception>
     public async Task<KvorumTestNode> WaitForLeaderAsync(CancellationToken cancel = default)
     {

@@ -3,7 +3,9 @@ using Kvorum.Server;
 
 namespace Kvorum.Testing;
 
-/// <summary>One node of a <see cref="KvorumTestCluster"/>. Its name, address and data stay when it stops.</summary>
+/// <summary>
+/// One node of a <see cref="KvorumTestCluster"/>. It keeps its name, address and data across restarts.
+/// </summary>
 public sealed class KvorumTestNode
 {
     private volatile RequestGate? _gate;
@@ -20,21 +22,19 @@ public sealed class KvorumTestNode
         Kvorum = new GatedKvorum(() => _gate ?? throw new NodeNotStartedException(name));
     }
 
-    /// <summary>"n1" for the first one.</summary>
+    /// <summary>The node's name: "n1", "n2" and so on.</summary>
     public string Name { get; }
 
     /// <summary>
-    /// The node from inside this process, for code under test that has <see cref="IKvorum"/> injected. One object for
-    /// all of the cluster's life: while the node does not run, its calls fail with <see cref="NodeStoppedException"/>.
+    /// The node's in-process API, for code under test that takes an <see cref="IKvorum"/>. The object stays valid
+    /// across restarts; while the node is stopped, its calls throw <see cref="NodeStoppedException"/>.
     /// </summary>
     public IKvorum Kvorum { get; }
 
-    /// <summary>
-    /// The node over the network, for any client: HTTP and etcd's gRPC on one port, as <c>kvorum serve</c> has them.
-    /// </summary>
+    /// <summary>The node's client URL, which serves HTTP and etcd's gRPC API as <c>kvorum serve</c> does.</summary>
     public Uri ClientUrl { get; }
 
-    /// <summary>Its log and snapshots; goes with the cluster.</summary>
+    /// <summary>The node's data directory, which is deleted when the cluster is disposed.</summary>
     public string DataPath { get; }
 
     public bool IsRunning => _server is not null;

@@ -1,22 +1,18 @@
 namespace Kvorum.Testing;
 
-/// <summary>
-/// What happens to the messages from one node to another; which of them it hits is drawn from the seed.
-/// </summary>
+/// <summary>Message loss and delay on a link. The cluster's seed determines which messages are affected.</summary>
 public sealed record LinkFaults
 {
-    /// <summary>Nothing: messages arrive as fast as this machine carries them.</summary>
+    /// <summary>No loss and no added delay.</summary>
     public static LinkFaults None { get; } = new();
 
-    /// <summary>
-    /// The share of messages that never arrive, from 0 (none, the default) to 1 (all: a silent network).
-    /// </summary>
+    /// <summary>The fraction of messages that are lost, from 0 (the default) to 1.</summary>
     public double LossRate { get; init; }
 
-    /// <summary>The least time a message is under way; default 0.</summary>
+    /// <summary>The minimum delay of a message. Default 0.</summary>
     public TimeSpan DelayMin { get; init; }
 
-    /// <summary>The most, up to 10 s; default 0. Messages do not overtake each other.</summary>
+    /// <summary>The maximum delay of a message, up to 10 s. Default 0. Messages are not reordered.</summary>
     public TimeSpan DelayMax { get; init; }
 
     private static readonly TimeSpan DelayLimit = TimeSpan.FromSeconds(10);
