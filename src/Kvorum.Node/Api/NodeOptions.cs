@@ -2,61 +2,64 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>Settings of a node, validated by <see cref="KvorumNode"/> and fixed for its life.</summary>
+/// <summary>Options of a node. <see cref="KvorumNode"/> validates them, and they cannot change afterwards.</summary>
 public sealed record NodeOptions
 {
     /// <summary>A name for people, in logs and status.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Never 0, different on every node of the cluster.</summary>
+    /// <summary>The node's id: nonzero and unique in the cluster.</summary>
     public required ulong Node { get; init; }
 
     /// <summary>Equal on every node of the cluster; nodes of other clusters are refused.</summary>
     public required ulong ClusterId { get; init; }
 
     /// <summary>
-    /// The voters of a new cluster by id alone, this node included, where only the transport knows addresses; ignored
-    /// when <see cref="InitialMembers"/> are given or once the directory knows better.
+    /// The ids of a new cluster's voters, including this node, for a transport that knows their addresses itself.
+    /// Ignored if <see cref="InitialMembers"/> is set or the data directory records a membership.
     /// </summary>
     public IReadOnlyList<ulong> Voters { get; init; } = [];
 
     /// <summary>
-    /// The voters of a new cluster with their addresses, this node included; ignored once the directory knows better.
-    /// With <see cref="IsJoining"/> they are only whom to contact, and this node need not be among them.
+    /// A new cluster's voters with their addresses, including this node. Ignored once the data directory records a
+    /// membership. With <see cref="IsJoining"/>, these are only the nodes to contact, and need not include this one.
     /// </summary>
     public IReadOnlyList<MemberAddress> InitialMembers { get; init; } = [];
 
     /// <summary>
-    /// This node joins an existing cluster: on a new directory it knows no member, neither votes nor campaigns, and
-    /// waits for the leader to add it.
+    /// This node joins an existing cluster. With a new data directory, it neither votes nor campaigns until the leader
+    /// has added it.
     /// </summary>
     public bool IsJoining { get; init; }
 
-    /// <summary>Where peers reach this node, whatever the membership says; null to go by the membership.</summary>
+    /// <summary>This node's peer URL, overriding the one in the membership; null to use that one.</summary>
     public string? PeerUrl { get; init; }
 
     /// <summary>The data directory; created when missing. One process at a time.</summary>
     public required string DataPath { get; init; }
 
     /// <summary>
-    /// Written into the directory's lock file, for a second process to name the owner, e.g. "pid 4711".
+    /// Describes this process in the directory's lock file, such as "pid 4711", for the error message of a second one.
     /// </summary>
     public string OwnerNote { get; init; } = "another process";
 
-    /// <summary>Makes the storage engine. Default: in memory.</summary>
+    /// <summary>Creates the storage engine. Default: the memory engine.</summary>
     public Func<IEngine> OpenEngine { get; init; } = MemoryEngine.Create;
 
-    /// <summary>Logical time. Default 10 ms.</summary>
+    /// <summary>The length of a tick, the unit of logical time. Default 10 ms.</summary>
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>A leader's heartbeats. Default 10 ticks.</summary>
+    /// <summary>The time between a leader's heartbeats. Default 10 ticks.</summary>
     public int HeartbeatTicks { get; init; } = 10;
 
-    /// <summary>A follower campaigns after this long plus a random share without a leader. Default 100 ticks.</summary>
+    /// <summary>
+    /// The time without a leader after which a follower campaigns, before a random delay is added. Default 100 ticks.
+    /// </summary>
     public int ElectionTicks { get; init; } = 100;
 
     /// <summary>
-    /// The most proposals and reads waiting in the inbox, each. Default 65,536; more are answered "overloaded".
+    /// The limit for queued proposals, and separately for queued reads; further ones are rejected as overloaded.
+    /// Default 65,536.
     /// </summary>
     public int InboxMax { get; init; } = 65_536;
 
@@ -72,11 +75,12 @@ public sealed record NodeOptions
     public long InboxBytesMax { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// A snapshot is taken when the log since the last one passes this and the last snapshot's size. Default 256 MiB.
+    /// A snapshot is taken when the log written since the last one exceeds both this and that snapshot's size. Default
+    /// 256 MiB.
     /// </summary>
     public long SnapshotLogBytes { get; init; } = 256L * 1024 * 1024;
 
-    /// <summary>So many entries count like <see cref="SnapshotLogBytes"/>. Null: only bytes count.</summary>
+    /// <summary>An entry count that triggers a snapshot like <see cref="SnapshotLogBytes"/>; null for none.</summary>
     public long? SnapshotEntries { get; init; }
 
     /// <summary>
@@ -92,8 +96,8 @@ public sealed record NodeOptions
     internal bool DefersCommitNotices { get; init; } = true;
 
     /// <summary>
-    /// The most bytes of snapshots sent to peers per second, over all of them, so that bringing one up to date leaves
-    /// room for the rest. Default 64 MiB.
+    /// The total rate limit for sending snapshots to peers, which leaves bandwidth for replication. Default 64 MiB per
+    /// second.
     /// </summary>
     public long SnapshotBytesPerSecond { get; init; } = 64L * 1024 * 1024;
 
@@ -110,14 +114,14 @@ public sealed record NodeOptions
     public TimeSpan SessionIdleMax { get; init; } = TimeSpan.FromHours(1);
 
     /// <summary>
-    /// How often the leader writes down what is left of leases that were not renewed meanwhile, so that it survives
-    /// restarts. Default 5 min.
+    /// How often the leader records the remaining time of leases that were not renewed, so that it survives restarts.
+    /// Default 5 min.
     /// </summary>
     public TimeSpan LeaseCheckpointInterval { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>
-    /// How often an idle leader asks its peers only to measure how long that takes (<see
-    /// cref="NodeMetrics.RoundTrips"/>). Null, the default: nothing is measured.
+    /// How often an idle leader probes its peers to measure <see cref="NodeMetrics.RoundTrips"/>. Default: null, which
+    /// disables the measurement.
     /// </summary>
     public TimeSpan? RoundTripInterval { get; init; }
 
@@ -142,38 +146,37 @@ public sealed record NodeOptions
     /// <summary>The most entries in one message to a follower. Default 1,024.</summary>
     public int AppendEntriesMax { get; init; } = 1024;
 
-    /// <summary>The most unanswered messages with entries per follower. Default 256.</summary>
+    /// <summary>The maximum number of unacknowledged messages with entries per follower. Default 256.</summary>
     public int InflightMessagesMax { get; init; } = 256;
 
     /// <summary>
-    /// Payload of one chunk of a snapshot sent to a peer, in bytes, at most 1 MiB. Default 64 KiB: arrays of 85,000
-    /// bytes and more are collected with the whole heap only, and a large transfer would fill memory with them.
+    /// The payload size of a snapshot chunk in bytes, at most 1 MiB. The default of 64 KiB keeps chunks off the large
+    /// object heap, where a large transfer would accumulate them until a full collection.
     /// </summary>
     public int SnapshotChunkBytesMax { get; init; } = 64 * 1024;
 
     /// <summary>
-    /// The most chunks of a snapshot under way to one peer, 1 to 64. Default 32: 2 MiB, which a way there and back
-    /// of 40 ms carries at 50 MiB/s.
+    /// The maximum number of snapshot chunks in flight to one peer, from 1 to 64. The default of 32 is 2 MiB, which
+    /// allows 50 MiB/s at a round trip of 40 ms.
     /// </summary>
     public int SnapshotChunksInflightMax { get; init; } = 32;
 
-    /// <summary>Events kept for watchers that keep up, at least 1. Default 65,536.</summary>
+    /// <summary>The number of recent events buffered for watchers, at least 1. Default 65,536.</summary>
     public int WatchRecentEventsMax { get; init; } = WatchLimits.RecentEventsMax;
 
     /// <summary>
-    /// Events that wait for one watcher, at least 1; a watcher with more reads on from the store. Default 1,024.
+    /// The maximum number of events queued for one watcher, at least 1. A watcher that exceeds it catches up from the
+    /// store. Default 1,024.
     /// </summary>
     public int WatchQueuedEventsMax { get; init; } = WatchLimits.QueuedEventsMax;
 
-    /// <summary>
-    /// Where the node writes down what it does, for people who watch it. Null, the default: nothing is recorded.
-    /// </summary>
+    /// <summary>Receives the node's events for the dashboard. Default: null, which records nothing.</summary>
     public Recording? Recording { get; init; }
 
     /// <summary>The largest commands that this node proposes, from the default to the ceiling.</summary>
     public CommandLimits Limits { get; init; } = CommandLimits.Default;
 
-    /// <summary>Null, the default: nobody breaks this node on purpose.</summary>
+    /// <summary>Hooks for fault injection. Default: null, for none.</summary>
     public NodeLab? Lab { get; init; }
 
     /// <summary>Sees what the replica does, for the simulator's invariants; null in a live node.</summary>

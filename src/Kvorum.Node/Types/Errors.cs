@@ -1,9 +1,9 @@
 namespace Kvorum.Node;
 
-/// <summary>An expected failure a caller can act on. Bugs are not of this type: they stop the replica.</summary>
+/// <summary>The base class of expected failures that a caller can handle. Bugs stop the replica instead.</summary>
 public abstract class KvorumException(string message, Exception? inner = null) : Exception(message, inner)
 {
-    /// <summary>Whether the request had no effect for sure, so that sending it again cannot apply it twice.</summary>
+    /// <summary>Whether the request certainly had no effect, so that a retry cannot apply it twice.</summary>
     public abstract bool IsSafeToRetry { get; }
 }
 
@@ -22,7 +22,7 @@ public sealed class OverloadedException(string what)
     public override bool IsSafeToRetry => true;
 }
 
-/// <summary>The leader's disk has no room for more of the log; nothing was proposed. Reads go on.</summary>
+/// <summary>The leader's disk is full; nothing was proposed. Reads continue.</summary>
 public sealed class DiskFullException()
     : KvorumException("The leader's disk is full. Nothing was proposed; free some space.")
 {
@@ -46,14 +46,14 @@ public sealed class NodeImpairedException(Impairment impairment)
     };
 }
 
-/// <summary>An alarm says that the nodes do not have the same state: nothing is read until it is lifted.</summary>
+/// <summary>The CORRUPT alarm is raised because the nodes' states differ. Reads fail until it is cleared.</summary>
 public sealed class ClusterCorruptException()
     : KvorumException("Alarm CORRUPT: the nodes' states differ. Reads fail until the alarm is cleared.")
 {
     public override bool IsSafeToRetry => true;
 }
 
-/// <summary>The command was proposed and its fate is not known: it may still be applied.</summary>
+/// <summary>The command was proposed but its outcome is unknown: it may have been applied, or may still be.</summary>
 public sealed class OutcomeUnknownException(string why)
     : KvorumException($"The outcome is unknown: {why}. The command may still be applied.")
 {

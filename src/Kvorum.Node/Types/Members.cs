@@ -2,11 +2,11 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-/// <summary>Who a member is and where it is reached; replicated with the membership, opaque to consensus.</summary>
-/// <param name="Node">Its id; never 0, never used again after a removal.</param>
-/// <param name="Name">For people; unique in the cluster.</param>
+/// <summary>A member's id, name and URLs. They are replicated with the membership and opaque to consensus.</summary>
+/// <param name="Node">The member's id: nonzero, and never reused after a removal.</param>
+/// <param name="Name">A readable name, unique in the cluster.</param>
 /// <param name="PeerUrl">Where peers reach it, e.g. "http://127.0.0.1:2380".</param>
-/// <param name="ClientUrls">Where clients reach it; may be empty until the node has told.</param>
+/// <param name="ClientUrls">Where clients reach it; may be empty until the node has published them.</param>
 public sealed record MemberAddress(ulong Node, string Name, string PeerUrl, IReadOnlyList<string> ClientUrls)
 {
     internal static MemberAddress Of(MemberRecord record) =>
@@ -15,22 +15,22 @@ public sealed record MemberAddress(ulong Node, string Name, string PeerUrl, IRea
     internal MemberRecord ToRecord() => new(new NodeId(Node), 0, false, null, Name, PeerUrl, ClientUrls);
 }
 
-/// <summary>What may be changed about the membership, one change at a time (thesis ch. 4).</summary>
+/// <summary>The kinds of membership change. One runs at a time (thesis ch. 4).</summary>
 public enum MemberChangeKind
 {
-    /// <summary>A new node joins as a learner; it is promoted by itself once it is in sync</summary>
+    /// <summary>Adds a learner, which is promoted automatically once it has caught up.</summary>
     Add = 1,
 
-    /// <summary>A learner that is in sync becomes a voter.</summary>
+    /// <summary>Makes a learner that has caught up a voter.</summary>
     Promote = 2,
 
     /// <summary>A node leaves; a leader may remove itself and steps down when that is committed.</summary>
     Remove = 3,
 
     /// <summary>
-    /// <see cref="MemberChange.New"/> joins as a learner and, once in sync, takes the place of <see
-    /// cref="MemberChange.Node"/> in one joint change: the number of voters never differs. It may be a learner already:
-    /// then only its goal changes.
+    /// <see cref="MemberChange.New"/> joins as a learner and, once it has caught up, replaces
+    /// <see cref="MemberChange.Node"/> in one joint change, so the number of voters stays the same. The new member may
+    /// already be a learner.
     /// </summary>
     Replace = 4,
 
@@ -38,22 +38,22 @@ public enum MemberChangeKind
     Update = 5,
 }
 
-/// <summary>A wish to change the membership.</summary>
-/// <param name="Node">Whom it concerns; Add: the same as in <paramref name="New"/>.</param>
+/// <summary>A request to change the membership.</summary>
+/// <param name="Node">The member to change. For Add, the id in <paramref name="New"/>.</param>
 /// <param name="New">Add, Replace, Update: the member with its addresses; else null.</param>
-/// <param name="StaysLearner">Add: never promoted by itself.</param>
+/// <param name="StaysLearner">For Add, disables automatic promotion.</param>
 public sealed record MemberChange(MemberChangeKind Kind, ulong Node, MemberAddress? New, bool StaysLearner = false)
 {
     internal MembershipChange ToRaft() =>
         new((MembershipChangeKind)Kind, new NodeId(Node), New?.ToRecord(), StaysLearner);
 }
 
-/// <summary>What a change would come to, or came to.</summary>
-/// <param name="Refusal">Null when allowed, else why not and what to do, for a person.</param>
+/// <summary>The predicted or actual result of a membership change.</summary>
+/// <param name="Refusal">Null if the change is allowed; otherwise the reason and a remedy.</param>
 /// <param name="VotersBefore">Ids of the voters now.</param>
 /// <param name="VotersAfter">Ids of the voters when the change (and the promotion it leads to) is done.</param>
-/// <param name="QuorumAfter">How many of them are a majority.</param>
-/// <param name="FailuresToleratedAfter">How many may fail.</param>
+/// <param name="QuorumAfter">The size of a majority of those voters.</param>
+/// <param name="FailuresToleratedAfter">The number of those voters that may fail.</param>
 public sealed record MemberChangePlan(
     string? Refusal, IReadOnlyList<ulong> VotersBefore, IReadOnlyList<ulong> VotersAfter, int QuorumAfter,
     int FailuresToleratedAfter);

@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// What one watcher has been told and what waits for it. Its events come in order, each once, whole revisions at a
-/// time, and none is left out, however slow it is: one that falls far behind reads on from the store.
+/// A watch on a node. It delivers events in order, in whole revisions and without gaps or duplicates. A watcher that
+/// falls far behind catches up from the store.
 /// </summary>
 public sealed class Watcher : IDisposable
 {
@@ -22,11 +22,11 @@ public sealed class Watcher : IDisposable
     public WatchOptions Options { get; }
 
     /// <summary>
-    /// The revision this node had applied when it began: one without a start is told what comes after it.
+    /// The node's revision when the watch began. A watch without a start revision reports the changes after it.
     /// </summary>
     public long MadeAtRevision { get; }
 
-    /// <summary>Whoever made it may hang something on it.</summary>
+    /// <summary>Arbitrary state for the watcher's creator.</summary>
     public object? Owner { get; set; }
 
     /// <summary>Every event below this revision was handed over, or is queued. Under the hub's lock.</summary>
@@ -55,17 +55,17 @@ public sealed class Watcher : IDisposable
     internal bool IsReady { get; private set; }
 
     /// <summary>
-    /// Takes the next events, when there are some; after it the watcher is told again when there are more. One caller
-    /// at a time, any thread.
+    /// Takes the next events, if any. The watcher's callback runs again when more are available. Call it from any
+    /// thread, but not concurrently.
     /// </summary>
-    /// <param name="events">Receives them.</param>
-    /// <returns>What there is to say beside them.</returns>
+    /// <param name="events">Receives the events.</param>
+    /// <returns>The watcher's progress.</returns>
     public WatchProgress Take(List<KeyEvent> events) => _hub.Take(this, events);
 
-    /// <summary>Every event up to this revision was taken, as of now. Any thread.</summary>
+    /// <summary>The revision up to which all events have been taken. Thread-safe.</summary>
     public long CurrentRevision => _hub.CurrentRevision(this);
 
-    /// <summary>Ends it: nothing more comes. Any thread.</summary>
+    /// <summary>Ends the watch. Thread-safe.</summary>
     public void Dispose() => _hub.Remove(this);
 
     /// <summary>Does this event concern it? Its range is known to fit.</summary>
@@ -85,18 +85,17 @@ public sealed class Watcher : IDisposable
     internal void BeginTake() => IsReady = false;
 }
 
-/// <summary>How far a watcher is.</summary>
-/// <param name="Revision">Every event up to it has been handed over.</param>
-/// <param name="IsCurrent">Nothing waits: it has what this node has applied.</param>
+/// <summary>The progress of a watcher.</summary>
+/// <param name="Revision">All events up to this revision have been delivered.</param>
+/// <param name="IsCurrent">The watcher has every event that this node has applied.</param>
 /// <param name="CompactedRevision">
-/// Not 0: what it still needed is compacted up to here, or the events of the revision before this one are too large for
-/// the node's memory; the watcher has ended.
+/// If not 0, the watch has ended: revisions that it needed are compacted up to this one, or the events of the preceding
+/// revision are too large for the node's memory.
 /// </param>
 public readonly record struct WatchProgress(long Revision, bool IsCurrent, long CompactedRevision)
 {
     /// <summary>
-    /// The watcher was so far behind that all keys of its range were looked at (<see
-    /// cref="WatchOptions.HistoryBytesMax"/>).
+    /// The watcher was so far behind that its whole range was scanned (<see cref="WatchOptions.HistoryBytesMax"/>).
     /// </summary>
     public bool IsFromStore { get; init; }
 }
