@@ -97,7 +97,8 @@ public sealed partial class KvorumNode
         _admin = new AdminDesk(executor, names, seed >> 1);
         _fence = new VersionFence(options, recovery, transport, logger);
         _judge = new ImpairmentJudge(options, logger);
-        _board = new StatusBoard(options, _ledger, _fence, recovery, _room, _judge);
+        _fitness = new FitnessBook(time, options);
+        _board = new StatusBoard(options, _ledger, _fence, _fitness, recovery, _room, _judge);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
         // Each worker's turn is guarded: what it throws ends the node, never just the turn.
@@ -224,6 +225,8 @@ public sealed partial class KvorumNode
             Syncs = _syncs,
             Options = _options,
             Ledger = _ledger,
+            Fitness = _fitness,
+            Fence = _fence,
             Admin = _admin,
             Transport = _transport,
             Contacts =

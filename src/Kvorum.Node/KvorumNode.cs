@@ -29,6 +29,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private readonly FlightRecorder _recorder = new();
     private readonly ReplicaRecorder? _events;
     private readonly PeerLedger _ledger;
+    private readonly FitnessBook _fitness;
     private readonly RefusalLog _refusals;
     private readonly AdminDesk _admin;
     private readonly IWorker _replicaWorker;
@@ -75,6 +76,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     /// invariant).
     /// </summary>
     public Task Stopped => _stopped.Task;
+
+    internal SyncClock Syncs => _syncs;
 
     public Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
     {
@@ -173,6 +176,11 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     internal void OnConnection(ulong peer, bool isUp)
     {
         _board.OnConnection(peer, isUp);
+        if (!isUp)
+        {
+            _fitness.OnLost(peer);
+        }
+
         Post(isUp ? new ConnectionMade(new NodeId(peer)) : new ConnectionLost(new NodeId(peer)));
     }
 
@@ -182,6 +190,12 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         {
             _fence.Receive(peer, notice);
             _replicaWorker.Wake();
+            return true;
+        }
+
+        if (FitnessNotice.Decode(frame.Span) is { } fitness)
+        {
+            _fitness.Receive(peer, fitness);
             return true;
         }
 

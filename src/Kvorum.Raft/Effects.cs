@@ -178,7 +178,11 @@ public readonly record struct ProposeOutcome(ProposeResult Result, EntryId First
 /// A large batch is forwarded in parts, each with its own outcome: the first command of this part.
 /// </param>
 /// <param name="Count">How many commands this part has.</param>
-public readonly record struct ForwardOutcome(ulong RequestId, bool Accepted, EntryId First, int Offset, int Count);
+public readonly record struct ForwardOutcome(ulong RequestId, bool Accepted, EntryId First, int Offset, int Count)
+{
+    /// <summary>Refused only because leadership is moving: the next leader will take it.</summary>
+    public bool IsHandingOver => !Accepted && First != EntryId.Start;
+}
 
 /// <summary>What became of a read barrier.</summary>
 /// <param name="Accepted">True: read once applied up to <paramref name="Index"/>. False: no leader confirmed it; ask

@@ -107,9 +107,12 @@ public sealed record Standing(NodeId Peer, bool MayVote, ulong Incarnation = 0, 
 /// Hand leadership over (thesis §3.10); answered by <see cref="Effects.Admin"/> now or, when the leader is asked,
 /// later.
 /// </summary>
-/// <param name="To">A voter; null for the most advanced one.</param>
+/// <param name="To">A voter; null to choose by <see cref="RankSuccessors"/>, then by progress.</param>
 /// <param name="RequestId">Names the answer; 0: a replica that does not lead asks nobody.</param>
 public sealed record TransferLeadership(NodeId? To = null, ulong RequestId = 0) : Input;
+
+/// <summary>Whom a transfer without a target prefers: the highest rank. A voter that is not listed has 0.</summary>
+public sealed record RankSuccessors(IReadOnlyList<(NodeId Node, int Rank)> Ranks) : Input;
 
 /// <summary>
 /// Change the membership; answered by <see cref="Effects.Admin"/> now or, when the leader is asked, later. Accepted

@@ -130,6 +130,7 @@ public sealed record ForwardProposals(
 /// <param name="Offset">Which part of the batch: its first command.</param>
 /// <param name="Count">How many commands the part has.</param>
 /// <param name="Accepted">False: this node does not lead or is overloaded; nothing was proposed.</param>
+/// <param name="First">In a refusal: the sender's last entry if leadership is moving, else zero.</param>
 public sealed record ForwardReply(
     GroupId Group, NodeId From, NodeId To, Term Term, ulong RequestId, int Offset, int Count, bool Accepted, EntryId First)
     : Message(Group, From, To, Term);

@@ -54,7 +54,7 @@ public sealed partial class RaftNode
         else if (_role == Role.Follower && _leader == lost.Peer)
         {
             RefuseFollowerReads(); // What was asked there is probably lost.
-            if (_hurriedFrom is null)
+            if (_hurriedFrom is null && !_options.CampaignsLate)
             {
                 _hurriedFrom = lost.Peer;
                 _hurriedAttempts = 0;

@@ -114,7 +114,8 @@ public sealed partial class RaftNode
         // A lone voter has nobody to collide with.
         _electionTimeout = IsLoneVoter
             ? 1
-            : _chance.Between(_options.ElectionTicks, (2 * _options.ElectionTicks) - 1);
+            : _chance.Between(_options.ElectionTicks, (2 * _options.ElectionTicks) - 1)
+                + (_options.CampaignsLate ? _options.ElectionTicks : 0);
     }
 
     /// <summary>
@@ -124,7 +125,7 @@ public sealed partial class RaftNode
     private void StartElectionTimer()
     {
         ResetElectionTimer();
-        if (!IsLoneVoter)
+        if (!IsLoneVoter && !_options.CampaignsLate)
         {
             var earliest = Math.Min(2 * _options.HeartbeatTicks, _options.ElectionTicks);
             _electionTimeout = _chance.Between(earliest, _options.ElectionTicks);
@@ -440,6 +441,7 @@ public sealed partial class RaftNode
         if (_lead is { } lead)
         {
             _lead = null;
+            _formerForwards = lead.Forwards;
             _farewells.Clear();
             UpdateReachable();
             RefuseReads(lead);

@@ -6,6 +6,9 @@ public sealed partial class RaftNode
     /// <summary>Payload bytes in one <see cref="ForwardProposals"/>, unless a single command is larger.</summary>
     internal const int ForwardBytesMax = 1024 * 1024;
 
+    /// <summary>Of the last term that this process led, once that is over.</summary>
+    private SeenForwards? _formerForwards;
+
     /// <summary>Where requests can be sent on to: nobody repeats one that is lost.</summary>
     private NodeId? ConnectedLeader =>
         _leader is { } leader && FindPeer(leader) is not { IsUnconnected: true } ? leader : null;
@@ -98,7 +101,7 @@ public sealed partial class RaftNode
         {
             // A copy of a message must not propose twice, and one from another term may be such a copy: it is for
             // nobody.
-            if (forward.Term == _term && lead.IsFirst(forward))
+            if (forward.Term == _term && lead.Forwards.IsFirst(forward))
             {
                 Take(lead, forward, hasRoom);
             }
@@ -108,6 +111,10 @@ public sealed partial class RaftNode
             // "Nothing was proposed" can be said only by one that never led the sender's term: a former leader, before
             // a restart even, may have taken another copy. There the sender hears of the next leader.
             Reply(forward, null);
+        }
+        else if (forward.Term == _lastLedTerm && _formerForwards?.IsFirst(forward) == true)
+        {
+            Reply(forward, null, isHandingOver: true); // It was on its way while this process stepped down.
         }
     }
 
@@ -119,13 +126,13 @@ public sealed partial class RaftNode
             peer.CommitWanted = _log.Last.Index;
         }
 
-        Reply(forward, first);
+        Reply(forward, first, isHandingOver: lead.Transferee is not null);
     }
 
-    private void Reply(ForwardProposals forward, EntryId? first) =>
+    private void Reply(ForwardProposals forward, EntryId? first, bool isHandingOver = false) =>
         _effects.AddSend(new ForwardReply(
             _options.Group, _options.Node, forward.From, _term, forward.RequestId, forward.Offset, forward.Commands.Length,
-            first is not null, first ?? EntryId.Start));
+            first is not null, first ?? (isHandingOver ? _log.Last : EntryId.Start)));
 
     private void OnForwardReply(ForwardReply reply) =>
         _effects.AddForwarded(new ForwardOutcome(reply.RequestId, reply.Accepted, reply.First, reply.Offset, reply.Count));

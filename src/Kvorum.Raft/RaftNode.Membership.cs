@@ -466,7 +466,7 @@ public sealed partial class RaftNode
         foreach (var peer in lead.Peers)
         {
             if ((to is null || peer.Node == to) && peer.Peer is { IsIncoming: true, Counts: true, IsLinkLost: false }
-                && IsActive(peer) && (best is null || peer.Match > best.Match))
+                && IsActive(peer) && (best is null || MeritOf(peer).CompareTo(MeritOf(best)) > 0))
             {
                 best = peer;
             }
@@ -482,6 +482,9 @@ public sealed partial class RaftNode
         lead.IsTimeoutNowSent = false;
         return (AdminResult.Accepted, "");
     }
+
+    private (int Rank, ulong Match) MeritOf(PeerProgress peer) =>
+        (_ranks.FirstOrDefault(rank => rank.Node == peer.Node).Rank, peer.Match.Value);
 
     /// <summary>The largest value a majority has reached, of both sets in a joint membership.</summary>
     private ulong ReachedByVoters(LeaderState lead, ulong own, Func<PeerProgress, ulong> valueOf)

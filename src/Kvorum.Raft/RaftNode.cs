@@ -25,6 +25,7 @@ public sealed partial class RaftNode
     private NodeId? _votedFor;
     private NodeId? _leader;
     private LeaderState? _lead;
+    private IReadOnlyList<(NodeId Node, int Rank)> _ranks = [];
 
     private LogIndex _commit;
     private LogIndex _handedOut;
@@ -87,6 +88,12 @@ public sealed partial class RaftNode
 
     /// <summary>The last <see cref="CommitInterest"/>.</summary>
     public bool AwaitsCommits { get; private set; } = true;
+
+    /// <summary>This replica leads and is handing over.</summary>
+    public bool IsTransferring => _lead?.Transferee is not null;
+
+    /// <summary>Payload bytes that this leader has not yet both applied and made durable; 0 on others.</summary>
+    public long UnsettledBytes => _lead?.UnsettledBytes ?? 0;
 
     /// <summary>Whom this replica gave its vote in <see cref="Term"/>.</summary>
     public NodeId? VotedFor => _votedFor;
@@ -173,6 +180,7 @@ public sealed partial class RaftNode
             case ConnectionMade made: OnConnectionMade(made); break;
             case Standing standing: OnStanding(standing); break;
             case TransferLeadership transfer: OnTransferLeadership(transfer); break;
+            case RankSuccessors successors: _ranks = successors.Ranks; break;
             case ChangeMembers change: OnChangeMembers(change); break;
             default: throw new UnreachableException($"No handler for {input?.GetType().Name}.");
         }

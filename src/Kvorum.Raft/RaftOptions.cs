@@ -34,6 +34,9 @@ public sealed record RaftOptions
     /// </summary>
     public int ElectionTicks { get; init; } = 100;
 
+    /// <summary>Campaigns only after every other voter's timeout, and not sooner for a broken connection.</summary>
+    public bool CampaignsLate { get; init; }
+
     /// <summary>
     /// After a broken connection to the leader a pre-vote starts within 1 to this many ticks. Default 5 (10 to 50 ms).
     /// </summary>

@@ -55,7 +55,7 @@ public sealed class DiskCareTests
         Assert.False(syncs.IsSlowerThan(limit));
         Sync(syncs, 600);
         Assert.True(syncs.IsSlowerThan(limit));
-        syncs.Forget();
+        Sync(syncs, 1);
         Assert.False(syncs.IsSlowerThan(limit));
         for (var i = 0; i < 9; i++)
         {

@@ -30,7 +30,7 @@ internal static class LeaderCommand
     {
         var to = new Argument<string?>("TO")
         {
-            Description = "The new leader. [default: the most up-to-date voter]",
+            Description = "The new leader. [default: an up-to-date voter of the highest priority]",
             Arity = ArgumentArity.ZeroOrOne,
         };
         var command = new Command("move", "Transfer leadership without failing writes.") { to };
@@ -56,7 +56,15 @@ internal static class LeaderCommand
             }
 
             MemberCalls.Demand(answer);
-            return Print(answer, parsed.Format(), leader => $"{leader} is the leader.");
+            var code = Print(answer, parsed.Format(), leader => $"{leader} is the leader.");
+            if ((string?)JsonNode.Parse(answer.Body)?["preferred"] is { } preferred)
+            {
+                await Console.Error.WriteLineAsync(
+                    $"{preferred} has a higher leader priority, so leadership will move there in a few seconds if it "
+                    + "is healthy. To prevent that, change --leader-priority.").ConfigureAwait(false);
+            }
+
+            return code;
         });
     }
 

@@ -194,6 +194,12 @@ internal static class MemberCommand
 
         Terminal.Output().Write(table);
         Console.WriteLine($"According to {report.Node}: {ChangeText.Voters(report)}.");
+        if (report.Members.Any(member => member.LeaderPriority is not (null or Node.NodeOptions.LeaderPriorityDefault)))
+        {
+            var priorities = report.Members.Select(
+                member => $"{member.Name} {(member.LeaderPriority is { } known ? $"{known}" : "unknown")}");
+            Console.WriteLine($"Leader priorities: {string.Join(", ", priorities)}.");
+        }
     }
 
     private static string[] CellsOf(MemberReport member) =>

@@ -47,6 +47,11 @@ internal static class StatusCommand
         ErrorText.SuggestIfAllRefused(view.Nodes.Select(report => report.Problem));
         PrintBackups(view);
         PrintMirrors(view);
+        if (view.Answered.Any(report => report.LeaderPriority != Node.NodeOptions.LeaderPriorityDefault))
+        {
+            var priorities = view.Answered.Select(report => $"{report.Name} {Plain(report.LeaderPriority)}");
+            Console.WriteLine($"Leader priorities: {string.Join(", ", priorities)}.");
+        }
     }
 
     /// <summary>A line for each; clusters without mirrors hear nothing of them.</summary>
@@ -149,6 +154,7 @@ internal static class StatusCommand
             json["role"] = report.State.ToLowerInvariant();
             json["is_leader"] = report.IsLeader;
             json["leader"] = report.Leader;
+            json["leader_priority"] = report.LeaderPriority;
             json["term"] = report.Term;
             json["commit_index"] = report.CommitIndex;
             json["applied_index"] = report.AppliedIndex;

@@ -88,6 +88,10 @@ internal sealed record ServeSettings
 
     public TimeSpan SlowSyncMax { get; init; } = TimeSpan.FromMilliseconds(500);
 
+    public int LeaderPriority { get; init; } = Node.NodeOptions.LeaderPriorityDefault;
+
+    public bool MovesLeaderForLatency { get; init; } = true;
+
     /// <summary>Null: as the directory has it, or in memory.</summary>
     public EngineKind? Engine { get; init; }
 
@@ -170,6 +174,7 @@ internal sealed record ServeSettings
     {
         AllowInsecure = AllowInsecure || !isGiven("allow-insecure"),
         LogFormat = isGiven("log-format") ? LogFormat : LogFormat.Json,
+        MovesLeaderForLatency = MovesLeaderForLatency && isGiven("leader-latency-moves"),
         DataDir = DataDir
             ?? (Directory.Exists($"{Name}.etcd") && !DataPathCheck.HoldsNode(DefaultDataDir) ? $"{Name}.etcd" : null),
         InitialAdvertisePeerUrls = InitialAdvertisePeerUrls
@@ -271,6 +276,8 @@ internal sealed record ServeSettings
         WalSegmentBytes = WalSegmentBytes,
         SnapshotBytesPerSecond = SnapshotBytesPerSecond,
         SlowSyncMax = SlowSyncMax,
+        LeaderPriority = LeaderPriority,
+        MovesLeaderForLatency = MovesLeaderForLatency,
         Engine = EngineChoice.Of(
             Engine, Path.GetFullPath(Required(DataDir)),
             new RocksOptions

@@ -150,8 +150,14 @@ internal static class ServeSettingsTable
             {
                 SnapshotBytesPerSecond = Amount.Bytes(text, 64 << 10, 1L << 40),
             }),
-        new("slow-sync-max", "MS", "Sync latency above which a leader yields to an up-to-date voter.", "500",
+        new("slow-sync-max", "MS", "Sync latency above which a leader yields to a faster voter.", "500",
             (settings, text) => settings with { SlowSyncMax = Amount.Duration(text, 10, 300_000) }),
+        new("leader-priority", "0..100", "The healthy voter with the highest leads; 0: only if no other can.", "1",
+            (settings, text) =>
+                settings with { LeaderPriority = (int)Amount.Count(text, 0, Node.NodeOptions.LeaderPriorityMax) }),
+        new("leader-latency-moves", "true|false", "Yield leadership to a voter that would commit much faster.", "true",
+            (settings, text) => settings with { MovesLeaderForLatency = SettingText.Boolean(text) })
+        { IsSwitch = true },
     ];
 
     private static Setting[] Engine() =>

@@ -332,6 +332,9 @@ public sealed record NodeStatus
     /// <summary>The highest cluster version that this build supports.</summary>
     public int SupportedVersion { get; init; } = Kv.ClusterVersion.Initial;
 
+    /// <summary>This node's <see cref="NodeOptions.LeaderPriority"/>.</summary>
+    public int LeaderPriority { get; init; } = NodeOptions.LeaderPriorityDefault;
+
     /// <summary>
     /// The version that a build must support to open this node's data directory. It is above
     /// <see cref="ClusterVersion"/> while an upgrade is being finalized.
@@ -365,4 +368,7 @@ public readonly record struct MemberStatus(
 
     /// <summary>The highest cluster version that it supported when last connected; null if unknown.</summary>
     public int? SupportedVersion { get; init; }
+
+    /// <summary>Its <see cref="NodeOptions.LeaderPriority"/> as last reported; null if unknown.</summary>
+    public int? LeaderPriority { get; init; }
 }

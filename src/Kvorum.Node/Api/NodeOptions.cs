@@ -5,6 +5,12 @@ namespace Kvorum.Node;
 /// <summary>Options of a node. <see cref="KvorumNode"/> validates them, and they cannot change afterwards.</summary>
 public sealed record NodeOptions
 {
+    /// <summary>The <see cref="LeaderPriority"/> of a node that sets none.</summary>
+    public const int LeaderPriorityDefault = 1;
+
+    /// <summary>The highest <see cref="LeaderPriority"/>.</summary>
+    public const int LeaderPriorityMax = 100;
+
     /// <summary>A name for people, in logs and status.</summary>
     public required string Name { get; init; }
 
@@ -103,9 +109,17 @@ public sealed record NodeOptions
 
     /// <summary>
     /// A leader whose log syncs take longer than this, and than half an election timeout, hands over to a voter that is
-    /// caught up. Default 500 ms.
+    /// at least twice as fast. Default 500 ms.
     /// </summary>
     public TimeSpan SlowSyncMax { get; init; } = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>
+    /// 0 to 100: the healthy voter with the highest priority leads, one with 0 only if no other can. Default 1.
+    /// </summary>
+    public int LeaderPriority { get; init; } = LeaderPriorityDefault;
+
+    /// <summary>Whether a leader hands over to a voter that would commit much faster. Default true.</summary>
+    public bool MovesLeaderForLatency { get; init; } = true;
 
     /// <summary>
     /// Client sessions unused for this long are forgotten. Default 1 hour. Longer than a copy of a request can be under
@@ -188,6 +202,8 @@ public sealed record NodeOptions
     /// <summary>The highest cluster version; the simulator lowers it to run a node as an older build.</summary>
     internal int SupportedVersion { get; init; } = ClusterVersion.Latest;
 
+    internal long ElectionMicroseconds => TickInterval.Ticks * ElectionTicks / TimeSpan.TicksPerMicrosecond;
+
     internal MemoryShares Memory => new(MemoryBytesMax, EngineBytesMax);
 
     /// <summary>The initial cluster, or the contacts of a joining node.</summary>
@@ -204,6 +220,7 @@ public sealed record NodeOptions
         PeerUrl = PeerUrl,
         HeartbeatTicks = HeartbeatTicks,
         ElectionTicks = ElectionTicks,
+        CampaignsLate = LeaderPriority == 0,
         TrailingEntries = TrailingEntries,
         TrailingBytesMax = Memory.TrailingLogBytes,
         CacheBytesMax = Memory.LogCacheBytes,
@@ -252,6 +269,7 @@ public sealed record NodeOptions
         Require(SnapshotEntries is null or > 0, nameof(SnapshotEntries), "at least 1", SnapshotEntries);
         Require(SnapshotBytesPerSecond >= 1, nameof(SnapshotBytesPerSecond), "at least 1", SnapshotBytesPerSecond);
         Require(SlowSyncMax > TimeSpan.Zero, nameof(SlowSyncMax), "more than 0", SlowSyncMax);
+        Require(LeaderPriority is >= 0 and <= LeaderPriorityMax, nameof(LeaderPriority), "0 to 100", LeaderPriority);
         Require(SessionIdleMax >= TimeSpan.FromSeconds(1), nameof(SessionIdleMax), "at least 1 s", SessionIdleMax);
         Require(
             RoundTripInterval is null || RoundTripInterval > TimeSpan.Zero, nameof(RoundTripInterval), "more than 0",

@@ -5,12 +5,11 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class SyncClock(TimeProvider time)
 {
-    /// <summary>The median is of this many syncs; fewer say nothing.</summary>
+    /// <summary>The median is of this many syncs; fewer than half say nothing.</summary>
     public const int SamplesMax = 9;
 
     private readonly Lock _lock = new();
-    private readonly TimeSpan[] _samples = new TimeSpan[SamplesMax];
-    private int _count;
+    private readonly SampleWindow _samples = new(SamplesMax);
     private long _begunAt;
     private bool _isUnderWay;
 
@@ -26,11 +25,26 @@ internal sealed class SyncClock(TimeProvider time)
         }
     }
 
+    /// <summary>
+    /// What a sync takes now, in microseconds: the median, unless the last one was faster or the one under way is
+    /// slower already.
+    /// </summary>
+    public long Microseconds
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return Math.Max(Age.Ticks / TimeSpan.TicksPerMicrosecond, Math.Min(_samples.Median, _samples.Last));
+            }
+        }
+    }
+
     public void Begin()
     {
         lock (_lock)
         {
-            _begunAt = time.GetTimestamp();
+            _begunAt = _isUnderWay ? _begunAt : time.GetTimestamp();
             _isUnderWay = true;
         }
     }
@@ -42,39 +56,10 @@ internal sealed class SyncClock(TimeProvider time)
         {
             _isUnderWay = false;
             var took = time.GetElapsedTime(_begunAt);
-            _samples[_count++ % SamplesMax] = took;
+            _samples.Add(took.Ticks / TimeSpan.TicksPerMicrosecond);
             return took;
         }
     }
 
-    /// <summary>
-    /// Whether the sync under way takes longer than <paramref name="limit"/> already, or most of the last ones did.
-    /// </summary>
-    public bool IsSlowerThan(TimeSpan limit)
-    {
-        lock (_lock)
-        {
-            if (_isUnderWay && time.GetElapsedTime(_begunAt) > limit)
-            {
-                return true;
-            }
-
-            var slow = 0;
-            for (var i = 0; i < SamplesMax; i++)
-            {
-                slow += _samples[i] > limit ? 1 : 0;
-            }
-
-            return slow > SamplesMax / 2;
-        }
-    }
-
-    /// <summary>Begins anew: what was measured led to a decision.</summary>
-    public void Forget()
-    {
-        lock (_lock)
-        {
-            Array.Clear(_samples);
-        }
-    }
+    public bool IsSlowerThan(TimeSpan limit) => Microseconds > limit.Ticks / TimeSpan.TicksPerMicrosecond;
 }

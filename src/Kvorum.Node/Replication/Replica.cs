@@ -27,6 +27,7 @@ internal sealed class Replica
     private readonly LogCompactor _compactor;
     private readonly LogRoom _room;
     private readonly DiskUpkeep _upkeep;
+    private readonly LeaderUpkeep _placement;
     private readonly PeerLedger _ledger;
     private readonly AdminDesk _admin;
     private readonly ITransport _transport;
@@ -75,6 +76,7 @@ internal sealed class Replica
         _compactor = parts.Compactor;
         _room = parts.Room;
         _upkeep = new DiskUpkeep(parts, RequestSnapshot);
+        _placement = new LeaderUpkeep(parts, input => Step(input));
         _ledger = parts.Ledger;
         _incarnation = parts.MetAs;
         _admin = parts.Admin;
@@ -101,6 +103,7 @@ internal sealed class Replica
     /// <summary>Works off everything that waits. Returns whether the caller should publish a new status.</summary>
     public bool Turn()
     {
+        _placement.BeginTurn();
         _inbox.Drain(ref _inputs, ref _newReads);
         var ticks = _clock.TakeTicks();
         var role = _raft.Role;
@@ -148,6 +151,7 @@ internal sealed class Replica
         _admin.Check(_raft);
         FollowMembers();
         _inbox.HoldReads(_reads.Count);
+        _placement.EndTurn();
         return IsStatusDue(ticks, role != _raft.Role || leader != _raft.Leader);
     }
 
@@ -227,12 +231,8 @@ internal sealed class Replica
     {
         Volatile.Write(ref _now, _now + 1);
         Step(Tick.Instance);
-        if (_upkeep.OnTick(_now, _raft) is { } reason)
-        {
-            Log.HandsOverForItsDisk(_logger, reason);
-            Step(new TransferLeadership());
-        }
-
+        _upkeep.OnTick();
+        _placement.OnTick(_now);
         JudgeImpairment();
         _proposals.Expire(_now);
         _reads.Expire(_now);
@@ -478,6 +478,11 @@ internal sealed class Replica
         }
 
         _leader = changed.Leader;
+        if (input is Receive { Message: TimeoutNow or RequestVote { IsTransfer: true } or ForwardReply })
+        {
+            _proposals.OnHandOver(_now + Parts.Options.ElectionTicks);
+        }
+
         _proposals.OnLeaderChanged();
         _admin.OnLeaderChanged(changed.Leader);
     }
@@ -494,6 +499,7 @@ internal sealed class Replica
                 break;
             case RoleChanged changed: Log.RoleChanged(_logger, changed.Role, changed.Term.Value); break;
             case CampaignStarted campaign:
+                _placement.OnCampaign(campaign);
                 Log.CampaignStarted(_logger, campaign.IsPreVote ? "pre-vote" : "vote", campaign.Term.Value, campaign.Reason);
                 break;
             case QuorumLost lost: Log.QuorumLost(_logger, lost.Term.Value); break;

@@ -39,6 +39,10 @@ internal sealed class ReplicaParts
 
     public required PeerLedger Ledger { get; init; }
 
+    public required FitnessBook Fitness { get; init; }
+
+    public required VersionFence Fence { get; init; }
+
     public required AdminDesk Admin { get; init; }
 
     public required ITransport Transport { get; init; }

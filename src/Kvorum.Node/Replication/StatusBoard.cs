@@ -11,6 +11,7 @@ internal sealed class StatusBoard
     private readonly NodeOptions _options;
     private readonly PeerLedger _ledger;
     private readonly VersionFence _fence;
+    private readonly FitnessBook _fitness;
     private readonly NodeRecovery _recovery;
     private readonly LogRoom _room;
     private readonly ImpairmentJudge _judge;
@@ -21,12 +22,13 @@ internal sealed class StatusBoard
     private NodeStatus _current;
 
     public StatusBoard(
-        NodeOptions options, PeerLedger ledger, VersionFence fence, NodeRecovery recovery, LogRoom room,
-        ImpairmentJudge judge)
+        NodeOptions options, PeerLedger ledger, VersionFence fence, FitnessBook fitness, NodeRecovery recovery,
+        LogRoom room, ImpairmentJudge judge)
     {
         _options = options;
         _ledger = ledger;
         _fence = fence;
+        _fitness = fitness;
         _recovery = recovery;
         _room = room;
         _judge = judge;
@@ -171,6 +173,7 @@ internal sealed class StatusBoard
                 IsJoining = record.JoinsByItself && membership.IsLearner(record.Node),
                 Replaces = membership.IsLearner(record.Node) ? record.Replaces?.Value : null,
                 SupportedVersion = _fence.SupportedBy(record.Node.Value),
+                LeaderPriority = _fitness.PriorityOf(record.Node.Value),
                 IsLeaving = membership.IsVoter(record.Node) && !membership.Voters.Contains(record.Node),
             };
             if (!isNew && members[i] != member)
@@ -219,6 +222,7 @@ internal sealed class StatusBoard
         ClusterId = _options.ClusterId,
         Node = _options.Node,
         Name = _options.Name,
+        LeaderPriority = _options.LeaderPriority,
         Incarnation = _ledger.Identity.Incarnation,
         Role = NodeRole.Follower,
         Term = 0,

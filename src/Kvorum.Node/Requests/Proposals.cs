@@ -29,6 +29,9 @@ internal sealed class Proposals(
     private bool _hasGivenUp;
     private int _pauseTicks;
 
+    /// <summary>How many batches at the head of the queue were refused for a transfer; all wait for a moment.</summary>
+    private int _deferred;
+
     /// <summary>A large batch found no room in this turn: small ones, such as lease renewals, overtake it.</summary>
     private bool _isLargeRefused;
 
@@ -110,7 +113,7 @@ internal sealed class Proposals(
     /// <summary>The next batch to propose; null when there is none, or no leader to take it.</summary>
     public Propose? Next(bool hasLeader)
     {
-        if (!hasLeader || _held.First is not { } head)
+        if (!hasLeader || _deferred > 0 || _held.First is not { } head)
         {
             return null;
         }
@@ -208,6 +211,10 @@ internal sealed class Proposals(
         {
             Register(outcome.First, part);
         }
+        else if (outcome.IsHandingOver)
+        {
+            Defer(Slice(batch.Sent, outcome.Offset, outcome.Count));
+        }
         else if (!IsSmall(batch.Bytes, batch.Waiters.Length))
         {
             // The leader may be short of memory. It never takes what it has refused, so this may be sent again.
@@ -228,18 +235,16 @@ internal sealed class Proposals(
         }
     }
 
+    /// <summary>The leader is handing over, and will still say what it did with the batches on their way.</summary>
+    public void OnHandOver(long untilTick) => _forwarded.ForEach(batch => batch.AwaitedUntil ??= untilTick);
+
     /// <summary>
     /// Batches on their way to a leader that is gone have an unknown fate: their callers hear so at once.
     /// </summary>
     public void OnLeaderChanged()
     {
-        foreach (var batch in _forwarded)
-        {
-            Fail(batch.Unanswered(), new OutcomeUnknownException("contact with the leader was lost"));
-            _queue.Release(batch.Waiters.Length, batch.Bytes);
-        }
-
-        _forwarded.Clear();
+        GiveUp(0, isLeaderGone: true);
+        _deferred = 0;
         _hasGivenUp = false;
     }
 
@@ -249,6 +254,8 @@ internal sealed class Proposals(
         Volatile.Write(ref metrics.ProposalsPending, _queue.Count + _pending.Count);
         _pending.Expire(tick, _completions);
         _pauseTicks = Math.Max(0, _pauseTicks - 1);
+        _deferred = 0;
+        GiveUp(tick, isLeaderGone: false);
         ExpireHeld(tick);
         for (var i = _forwarded.Count - 1; i >= 0; i--)
         {
@@ -332,6 +339,32 @@ internal sealed class Proposals(
 
     private static bool IsSmall(long bytes, int commands) => bytes <= commands * (long)Propose.SmallCommandBytes;
 
+    /// <summary>Holds a refused batch again, ahead of newer ones, until the next tick or leader.</summary>
+    private void Defer(ProposalBatch batch)
+    {
+        var next = _held.First;
+        for (var i = 0; i < _deferred; i++)
+        {
+            next = next?.Next;
+        }
+
+        _ = next is null ? _held.AddLast(batch) : _held.AddBefore(next, batch);
+        _queue.Hold(batch.Bytes, batch.Count);
+        _deferred++;
+    }
+
+    private void GiveUp(long tick, bool isLeaderGone)
+    {
+        for (var i = _forwarded.Count - 1; i >= 0; i--)
+        {
+            if (_forwarded[i].AwaitedUntil is { } until ? until <= tick : isLeaderGone)
+            {
+                Fail(_forwarded[i].Unanswered(), new OutcomeUnknownException("contact with the leader was lost"));
+                Remove(i);
+            }
+        }
+    }
+
     private void Remove(int forwarded)
     {
         var batch = _forwarded[forwarded];
@@ -387,6 +420,9 @@ internal sealed class Proposals(
         public long Bytes => sent.Bytes;
 
         public int Answered { get; private set; }
+
+        /// <summary>The tick until which a leader that handed over may still respond.</summary>
+        public long? AwaitedUntil { get; set; }
 
         public bool IsAnswered(int offset) => _isAnswered[offset];
 

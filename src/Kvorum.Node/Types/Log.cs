@@ -112,6 +112,15 @@ internal static partial class Log
     [LoggerMessage(1032, LogLevel.Warning, "Transferring leadership to an up-to-date voter: {Reason}.")]
     public static partial void HandsOverForItsDisk(ILogger logger, string reason);
 
+    [LoggerMessage(1340, LogLevel.Information,
+        "Transferring leadership to {Successor}: its leader priority is {Priority}, and this node's is {OwnPriority}.")]
+    public static partial void HandsOverForPriority(ILogger logger, string successor, long priority, long ownPriority);
+
+    [LoggerMessage(1341, LogLevel.Warning,
+        "Transferring leadership to {Successor}: it would commit in {Latency} ms, and this node needs {OwnLatency} ms. "
+        + "Check this node's network and CPU limit.")]
+    public static partial void HandsOverForLatency(ILogger logger, string successor, long latency, long ownLatency);
+
     [LoggerMessage(1050, LogLevel.Information, "Compacting history up to revision {Revision}.")]
     public static partial void CompactsHistory(ILogger logger, long revision);
 

@@ -155,6 +155,7 @@ public sealed class NodeMetrics
     private (ulong Node, DurationHistogram Times)[] _roundTrips = [];
     private readonly SortedDictionary<ulong, TimeSpan> _recentRoundTrips = [];
     private readonly Lock _recentLock = new();
+    private readonly long[] _leaderMoves = new long[4];
 
     /// <summary>How long a heartbeat and its answer take, by peer; measured while this node leads.</summary>
     public IReadOnlyList<(ulong Node, DurationHistogram Times)> RoundTrips => Volatile.Read(ref _roundTrips);
@@ -167,6 +168,11 @@ public sealed class NodeMetrics
             return _recentRoundTrips.TryGetValue(node, out var time) ? time : null;
         }
     }
+
+    /// <summary>Leadership transfers that this node began by itself for a reason.</summary>
+    public long LeaderMovesFor(LeaderMoveReason reason) => Volatile.Read(ref _leaderMoves[(int)reason]);
+
+    internal void CountLeaderMove(LeaderMoveReason reason) => Interlocked.Increment(ref _leaderMoves[(int)reason]);
 
     internal void SetRecentRoundTrip(ulong node, TimeSpan time)
     {

@@ -8,7 +8,11 @@ namespace Kvorum.Server.Doctor;
 /// <param name="Replaces">A learner's: whose place it takes; null for nobody's.</param>
 internal sealed record MemberReport(
     string Name, string Id, string Kind, bool IsLeader, string? PeerUrl, IReadOnlyList<string> ClientUrls,
-    bool IsConnected, bool MayVote, ulong? EntriesBehind, string? Replaces);
+    bool IsConnected, bool MayVote, ulong? EntriesBehind, string? Replaces)
+{
+    /// <summary>Null when the answering node does not know it.</summary>
+    public int? LeaderPriority { get; init; }
+}
 
 /// <summary>The membership as one node tells it.</summary>
 internal sealed record MembersReport(
@@ -53,7 +57,10 @@ internal sealed record MembersReport(
         member.GetProperty("isConnected").GetBoolean(),
         member.GetProperty("mayVote").GetBoolean(),
         member.TryGetProperty("entriesBehind", out var behind) ? behind.GetUInt64() : null,
-        member.TryGetProperty("replaces", out var replaced) ? replaced.GetString() : null);
+        member.TryGetProperty("replaces", out var replaced) ? replaced.GetString() : null)
+    {
+        LeaderPriority = member.TryGetProperty("leaderPriority", out var priority) ? priority.GetInt32() : null,
+    };
 
     private static string? Text(JsonElement element, string name) => element.GetProperty(name).GetString();
 }

@@ -91,6 +91,8 @@ internal sealed record NodeReport
 
     public long SupportedVersion { get; init; } = 1;
 
+    public long LeaderPriority { get; init; } = 1;
+
     public long RequiredVersion { get; init; } = 1;
 
     /// <summary>Its clock minus ours, to half of <see cref="RoundTrip"/>; null when it does not tell.</summary>
@@ -177,6 +179,7 @@ internal sealed record NodeReport
             Version = Text(status, "version") ?? "",
             ClusterVersion = NumberOrNull(status, "cluster_version") ?? 1,
             SupportedVersion = NumberOrNull(status, "supported_version") ?? 1,
+            LeaderPriority = NumberOrNull(status, "leader_priority") ?? 1,
             RequiredVersion = NumberOrNull(status, "required_version") ?? 1,
             ClockOffset = DateTimeOffset.TryParse(
                 Text(status, "time"), CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)

@@ -59,6 +59,8 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
             JoinUrls = [.. options.JoinUrls.Select(url => WithScheme(url, options))],
             HeartbeatInterval = options.HeartbeatInterval,
             ElectionTimeout = options.ElectionTimeout,
+            LeaderPriority = options.LeaderPriority,
+            MovesLeaderForLatency = options.MovesLeaderForLatency,
             RequestTimeout = options.RequestTimeout,
             SnapshotLogBytes = options.SnapshotLogBytes,
             WalSegmentBytes = options.WalSegmentBytes,

@@ -207,6 +207,8 @@ public sealed partial class KvorumServer
             WalSegmentBytes = options.WalSegmentBytes,
             SnapshotBytesPerSecond = options.SnapshotBytesPerSecond,
             SlowSyncMax = options.SlowSyncMax,
+            LeaderPriority = options.LeaderPriority,
+            MovesLeaderForLatency = options.MovesLeaderForLatency,
             OpenEngine = options.Engine is { } engine
                 ? () => engine.Open(new EngineOwner(options.DataPath, note.ClusterId, note.Node))
                 : MemoryEngine.Create,

@@ -18,6 +18,7 @@ internal static class MetricsPage
         WriteBudget(page, context);
         Mirror.MirrorMetrics.Write(page, context.Mirror?.Current, status.Revision);
         VersionMetrics.Write(page, status, context);
+        LeaderMetrics.Write(page, status, context);
         EtcdMetrics.Write(page, status, context);
         BackupMetrics.Write(page, context.Backup());
         ProcessMetrics.Write(page, context.StartedAt);

@@ -84,6 +84,15 @@ internal sealed class LeaderRoutes(ServerContext context)
             Problem.MemberNotFound, $"to: expected the name of a member, found {Problem.Quote(name)}.");
     }
 
+    /// <summary>The connected voter of the highest priority, if that is higher than the leader's.</summary>
+    private static ulong? Preferred(NodeStatus status)
+    {
+        var priority = status.Members.FirstOrDefault(member => member.Node == status.Leader).LeaderPriority;
+        return status.Members.Where(member => member is { IsVoter: true, IsConnected: true })
+            .Where(member => member.LeaderPriority > priority).OrderByDescending(member => member.LeaderPriority)
+            .Select(member => (ulong?)member.Node).FirstOrDefault();
+    }
+
     private async Task AnswerAsync(HttpContext http)
     {
         var status = context.Status;
@@ -94,6 +103,11 @@ internal sealed class LeaderRoutes(ServerContext context)
             json.WriteString("leader"u8, status.Leader is { } leader ? context.NameOf(leader) : null);
             json.WriteNumber("term"u8, status.Term);
             json.WriteString("clientUrl"u8, status.Leader is { } found ? context.ClientUrlOf(found) : null);
+            if (Preferred(status) is { } preferred)
+            {
+                json.WriteString("preferred"u8, context.NameOf(preferred));
+            }
+
             json.WriteEndObject();
         }
 

@@ -66,6 +66,14 @@ public sealed class KvorumOptions
     public TimeSpan ElectionTimeout { get; set; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
+    /// 0 to 100: the healthy voter with the highest priority leads, one with 0 only if no other can. Default 1.
+    /// </summary>
+    public int LeaderPriority { get; set; } = Node.NodeOptions.LeaderPriorityDefault;
+
+    /// <summary>Whether a leader hands over to a voter that would commit much faster. Default true.</summary>
+    public bool MovesLeaderForLatency { get; set; } = true;
+
+    /// <summary>
     /// How long a request over HTTP, or a call for a text or JSON key, may wait for a leader or a quorum; at most
     /// 5 min. Default: 5 s. The methods of <see cref="Node.IKvorum"/> itself bring their own limit.
     /// </summary>

@@ -56,6 +56,9 @@ internal static class OptionCheck
             options.SlowSyncMax > TimeSpan.Zero, "slow-sync-max", "more than 0 ms",
             $"{options.SlowSyncMax.TotalMilliseconds} ms");
         Require(
+            options.LeaderPriority is >= 0 and <= Node.NodeOptions.LeaderPriorityMax, "leader-priority", "0 to 100",
+            $"{options.LeaderPriority}");
+        Require(
             options.EngineBytesMax is null or > 0, "quota-backend-bytes", "more than 0", $"{options.EngineBytesMax}");
         ValidateHistory(options);
         Require(

@@ -22,6 +22,7 @@ internal static partial class OptionNames
         ["advertise-client-urls"] = nameof(KvorumOptions.AdvertiseClientUrls),
         ["heartbeat-interval"] = nameof(KvorumOptions.HeartbeatInterval),
         ["election-timeout"] = nameof(KvorumOptions.ElectionTimeout),
+        ["leader-priority"] = nameof(KvorumOptions.LeaderPriority),
         ["request-timeout"] = nameof(KvorumOptions.RequestTimeout),
         ["max-request-bytes"] = nameof(KvorumOptions.RequestBytesMax),
         ["max-txn-ops"] = nameof(KvorumOptions.TxnOperationsMax),

@@ -61,9 +61,17 @@ public sealed record ServerOptions
 
     /// <summary>
     /// A leader whose log syncs take longer than this, and than half an election timeout, hands over to a voter that is
-    /// caught up. Default 500 ms.
+    /// at least twice as fast. Default 500 ms.
     /// </summary>
     public TimeSpan SlowSyncMax { get; init; } = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>
+    /// 0 to 100: the healthy voter with the highest priority leads, one with 0 only if no other can. Default 1.
+    /// </summary>
+    public int LeaderPriority { get; init; } = Node.NodeOptions.LeaderPriorityDefault;
+
+    /// <summary>Whether a leader hands over to a voter that would commit much faster. Default true.</summary>
+    public bool MovesLeaderForLatency { get; init; } = true;
 
     /// <summary>
     /// Keeps rows in another way than in memory. The directory must go on with the engine it began with. Null, the

@@ -101,6 +101,11 @@ internal static class MembersJson
         json.WriteEndArray();
         json.WriteBoolean("isConnected"u8, member.IsConnected);
         json.WriteBoolean("mayVote"u8, member.MayVote);
+        if (member.LeaderPriority is { } priority)
+        {
+            json.WriteNumber("leaderPriority"u8, priority);
+        }
+
         if (member.Replaces is { } replaced)
         {
             json.WriteString("replaces"u8, context.NameOf(replaced));

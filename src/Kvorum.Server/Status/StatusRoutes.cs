@@ -83,6 +83,7 @@ internal sealed class StatusRoutes(ServerContext context)
         json.WriteNumber("wal_segment_bytes"u8, context.Options.WalSegmentBytes);
         WriteNumberOrNull(json, "disk_free_bytes"u8, DataDisk.FreeBytes(context.Options.DataPath));
         json.WriteNumber("sessions"u8, status.SessionCount);
+        json.WriteNumber("leader_priority"u8, status.LeaderPriority);
 
         // As text: a number of 64 bits does not survive most readers of JSON.
         json.WriteNumber("cluster_version"u8, status.ClusterVersion);

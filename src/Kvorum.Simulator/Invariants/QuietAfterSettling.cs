@@ -10,6 +10,7 @@ internal sealed class QuietAfterSettling
 
     private long _settledAt = long.MaxValue;
     private int _elections;
+    private int _priority;
 
     /// <summary>The majority is whole from now on, or it is over.</summary>
     /// <param name="settledAt">When it must have settled; <see cref="long.MaxValue"/> when it need not.</param>
@@ -19,9 +20,12 @@ internal sealed class QuietAfterSettling
         _elections = 0;
     }
 
-    public string? Elected(int node, ulong term, long now)
+    public string? Elected(int node, ulong term, long now, int priority)
     {
-        if (now < _settledAt || ++_elections <= ElectionsMax)
+        // A step up in priority may come late, after a member that flapped has proved itself.
+        var isStepUp = priority > _priority;
+        _priority = priority;
+        if (now < _settledAt || isStepUp || ++_elections <= ElectionsMax)
         {
             return null;
         }

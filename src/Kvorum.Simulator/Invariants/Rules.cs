@@ -378,7 +378,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
         Check("R1", _leaders.Led(node, record.Life, view.Term));
         Check("R1", _votes.CheckElection(node, view.Term, record.Membership));
         Check("R3", _committed.CheckLeader(node, view.Term, record.Log));
-        Check("V2", _quiet.Elected(node, view.Term.Value, Now));
+        Check("V2", _quiet.Elected(node, view.Term.Value, Now, settings.PriorityOf(node)));
     }
 
     private void OnCommitted(int node, NodeRecord record, in ReplicaView view, Membership inForce)

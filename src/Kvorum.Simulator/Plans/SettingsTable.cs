@@ -126,6 +126,9 @@ internal static class SettingsTable
         new(
             "auth-changes-per-minute", s => s.AuthChangesPerMinute,
             (s, v) => s with { AuthChangesPerMinute = (int)v }, Max: 60_000),
+        new("leader-priorities", s => s.LeaderPriorities, (s, v) => s with { LeaderPriorities = (int)v }),
+        new("slow-member", s => s.SlowMember, (s, v) => s with { SlowMember = (int)v }, Max: SimSettings.PlacesMax),
+        new("slow-part", s => s.SlowPart, (s, v) => s with { SlowPart = (int)v }, Max: 2),
         new("watchers", s => s.Watchers, (s, v) => s with { Watchers = (int)v }, Max: 16),
         new(
             "beyond-tolerance", s => s.IsBeyondTolerance ? 1 : 0,

@@ -120,6 +120,15 @@ public sealed record SimSettings
     /// <summary>How often an administrator changes a permission; 0 leaves authentication off.</summary>
     public int AuthChangesPerMinute { get; init; }
 
+    /// <summary>A decimal digit for each node, the last for node 1; 0 gives every node the default.</summary>
+    public int LeaderPriorities { get; init; }
+
+    /// <summary>The node that is slow while faults strike; 0 for none.</summary>
+    public int SlowMember { get; init; }
+
+    /// <summary>What is slow on that node: 0 its disk, 1 its links, 2 its process.</summary>
+    public int SlowPart { get; init; }
+
     // The planned faults: at most so many per simulated minute, 0 for off. See FaultKind.
     public IReadOnlyList<FaultRate> Faults { get; init; } = [];
 
@@ -130,6 +139,10 @@ public sealed record SimSettings
 
     /// <summary>When not 0, this mutant was active (builds with -p:Mutants=true only).</summary>
     public int Mutant { get; init; }
+
+    internal int PriorityOf(int place) => LeaderPriorities == 0
+        ? Node.NodeOptions.LeaderPriorityDefault
+        : Enumerable.Range(1, place - 1).Aggregate(LeaderPriorities, (digits, _) => digits / 10) % 10;
 }
 
 /// <summary>How often a kind of fault is planned, per simulated minute, and how long it lasts.</summary>

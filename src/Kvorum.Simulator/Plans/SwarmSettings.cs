@@ -75,10 +75,21 @@ internal static class SwarmSettings
         settings = Watchers(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 3), settings);
         settings = Upgrades(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 38), settings, isCalm);
         settings = Auth(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 39), settings);
+        settings = Placement(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 60), settings);
         var notices = new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 40);
         settings = settings with { DefersCommitNotices = notices.Below(4) != 0 };
         return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
     }
+
+    private static SimSettings Placement(ChanceSource chance, SimSettings settings) =>
+        chance.Below(4) != 0 || settings.IsBeyondTolerance ? settings : settings with
+        {
+            LeaderPriorities = chance.Below(3) == 0
+                ? 0
+                : Enumerable.Range(0, 9).Aggregate(0, (digits, _) => (10 * digits) + chance.Pick([0, 1, 1, 2, 3])),
+            SlowMember = chance.Below(settings.Voters + 1),
+            SlowPart = chance.Below(3),
+        };
 
     private static SimSettings Auth(ChanceSource chance, SimSettings settings) =>
         chance.Below(6) != 0 || settings.IsBeyondTolerance

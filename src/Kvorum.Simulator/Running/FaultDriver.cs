@@ -139,6 +139,7 @@ internal sealed class FaultDriver
         _network.HasNoise = false;
         foreach (var node in _nodes)
         {
+            node.Speed.IsSlowMember = false;
             node.Disk.Quota = long.MaxValue;
             node.Disk.SyncFailsUntil = 0;
             node.Disk.SyncFailures = 0;

@@ -102,6 +102,7 @@ public static class MutantCatalog
         new(73, "admits an old build after the upgrade was finalized", ""),
         new(76, "keeps a revoked permission in the users of its role", ""),
         new(77, "trusts its snapshot's permissions before it replays its log", ""),
+        new(90, "keeps leading with priority 0", ""),
     ];
 
     /// <summary>Switches one seeded bug on in this process, or off with 0.</summary>

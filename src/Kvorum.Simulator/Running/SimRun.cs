@@ -118,6 +118,7 @@ internal sealed class SimRun
         if (!_isSafeHalt)
         {
             Convergence();
+            SettleLeader();
             FullRestart();
             EndLeases();
             TellWatchers();
@@ -253,6 +254,23 @@ internal sealed class SimRun
         RunUntil(_world.Now + SettleTime + _settings.ConvergencePhase, AreReplicasEqual);
         CheckEqual("after everything was healed");
         CheckAddresses();
+    }
+
+    /// <summary>V6. Slow links or a slow process return, so that latency and priority may disagree.</summary>
+    private void SettleLeader()
+    {
+        if (_violation is null && _settings is not { LeaderPriorities: 0, SlowMember: 0 })
+        {
+            var settling = new LeaderSettling(_settings, _nodes, _roster, _world.Now);
+            var slow = Array.Find(_nodes, node => node.Place == _settings.SlowMember && _settings.SlowPart != 0);
+            slow?.Speed.IsSlowMember = true;
+            RunUntil(settling.Deadline, () => settling.Follow(_world.Now));
+            slow?.Speed.IsSlowMember = false;
+            if (settling.Problem(_world.Now) is { } problem)
+            {
+                Violate("V6", $"{problem}: {States()}.");
+            }
+        }
     }
 
     /// <summary>All nodes lose power at once; when they are back, what was acknowledged is there.</summary>

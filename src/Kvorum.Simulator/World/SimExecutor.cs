@@ -39,6 +39,7 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
         private readonly bool _isApply;
         private readonly int _number;
         private bool _isWoken;
+        private SyncClock? _sync;
         private bool _isStopped;
 
         public Worker(SimProcess process, int number, Action turn, bool isLog, bool isApply, TimeSpan? every)
@@ -64,6 +65,12 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
 
             _isWoken = true;
             var speed = Process.Node.Speed;
+            if (_isLog && speed.HasSlowDisk && Process.IsOpen)
+            {
+                // The delay comes before the turn, where the node would not take it for a sync.
+                (_sync = Process.Kvorum.Syncs).Begin();
+            }
+
             Process.World.At(
                 Process.World.Now + (_isLog ? speed.Sync() : _isApply ? speed.Apply() : speed.Wake()), this);
         }
@@ -81,8 +88,13 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
 
         protected override void Execute()
         {
-            _isWoken = false;
+            var sync = _sync;
+            (_isWoken, _sync) = (false, null);
             Turn();
+            if (sync?.Age > TimeSpan.Zero)
+            {
+                sync.End();
+            }
         }
     }
 
@@ -132,6 +144,12 @@ internal abstract class ProcessEvent(SimProcess process) : SimEvent
             return;
         }
 
+        if (Process.Node.Speed.Throttle is > 0 and var wait)
+        {
+            Process.World.At(Process.World.Now + wait, this);
+            return;
+        }
+
         Execute();
         Process.AfterWork();
     }
@@ -152,6 +170,19 @@ internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int place)
     /// <summary>Some syncs take much longer, and applying as well, as the settings say.</summary>
     public bool HasSlowSyncs { get; set; } = true;
 
+    /// <summary>This is the plan's <see cref="SimSettings.SlowMember"/>, and it is slow at present.</summary>
+    public bool IsSlowMember { get; set; } = place == settings.SlowMember;
+
+    public bool HasSlowDisk => IsSlowMember && settings.SlowPart == 0;
+
+    /// <summary>Added to each message that it sends.</summary>
+    public long LinkExtra => IsSlowMember && settings.SlowPart == 1 ? 50_000 : 0;
+
+    /// <summary>How long a throttled process must still wait: it runs for half a tick in every three.</summary>
+    public long Throttle => IsSlowMember && settings.SlowPart == 2
+        ? Math.Max(0, (5L * settings.TickMicroseconds / 2) - (world.Now % (3L * settings.TickMicroseconds)))
+        : 0;
+
     public long Wake() => 1 + _chance.Below(20);
 
     /// <summary>The state machine may be far behind the log: it computes, or the engine stalls.</summary>
@@ -170,6 +201,6 @@ internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int place)
             world.Injected.Add("disk.sync.slow");
         }
 
-        return time + SyncExtra;
+        return time + SyncExtra + (HasSlowDisk ? 6L * settings.ElectionTicks * settings.TickMicroseconds / 10 : 0);
     }
 }

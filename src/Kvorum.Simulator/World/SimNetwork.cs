@@ -220,7 +220,7 @@ internal sealed class SimNetwork
             return;
         }
 
-        Carry(link, connection, bytes);
+        Carry(link, connection, bytes, process.Node.Speed.LinkExtra);
     }
 
     /// <summary>The way of a client's request or answer; null when it is lost.</summary>
@@ -245,7 +245,7 @@ internal sealed class SimNetwork
         return sum;
     }
 
-    private void Carry(Link link, Connection connection, byte[] frame)
+    private void Carry(Link link, Connection connection, byte[] frame, long extra)
     {
         var chance = link.Chance;
         var settings = _settings;
@@ -286,7 +286,7 @@ internal sealed class SimNetwork
             Duplicate(connection, chance, frame, link.Distance + delay);
         }
 
-        var at = _world.Now + link.Distance + delay;
+        var at = _world.Now + link.Distance + extra + delay;
         if (!isReordered)
         {
             link.LastArrival = at = Math.Max(at, link.LastArrival);

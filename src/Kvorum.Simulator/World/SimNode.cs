@@ -349,6 +349,7 @@ internal sealed class SimNode
             TickInterval = TimeSpan.FromMicroseconds(settings.TickMicroseconds),
             HeartbeatTicks = settings.HeartbeatTicks,
             ElectionTicks = settings.ElectionTicks,
+            LeaderPriority = settings.PriorityOf(Place),
             SnapshotLogBytes = settings.SnapshotLogBytes,
             TrailingEntries = (ulong)settings.TrailingEntries,
             MemoryBytesMax = settings.MemoryBytesMax,

@@ -142,6 +142,25 @@ public sealed class ForwardingTests
     }
 
     [Fact]
+    public void Leader_that_hands_over_marks_its_refusals_also_after_it_stepped_down()
+    {
+        var node = SettledLeader();
+        node.Step(new Receive(Forward("taken")));
+        node.Step(new TransferLeadership());
+        AssertDeferred(Forward("during") with { RequestId = 101 });
+        node.Step(new Receive(Messages.HeartbeatReply(2, 2)));
+        Assert.Equal(Role.Follower, node.Role);
+        AssertDeferred(Forward("after") with { RequestId = 102 });
+        Assert.DoesNotContain(node.Step(new Receive(Forward("taken"))).Send, message => message is ForwardReply);
+
+        void AssertDeferred(ForwardProposals forward)
+        {
+            var reply = Sent<ForwardReply>(node.Step(new Receive(forward)).Send, 3);
+            Assert.Equal((false, node.LastEntry), (reply.Accepted, reply.First));
+        }
+    }
+
+    [Fact]
     public void Reply_of_the_leader_becomes_an_outcome()
     {
         var effects = Follower().Step(new Receive(new ForwardReply(

@@ -19,6 +19,16 @@ public sealed class HurriedElectionTests
     }
 
     [Fact]
+    public void Late_campaigner_waits_out_every_other_timeout_even_after_a_lost_connection()
+    {
+        var options = Options() with { CampaignsLate = true };
+        var node = Follower(options: options);
+        node.Step(new ConnectionLost(TheLeader));
+        Assert.Empty(TickFor(node, (2 * options.ElectionTicks) - 1).OfType<RequestVote>());
+        Assert.NotEmpty(TickFor(node, options.ElectionTicks).OfType<RequestVote>());
+    }
+
+    [Fact]
     public void Hurried_pre_vote_names_the_lost_leader()
     {
         var node = Follower();

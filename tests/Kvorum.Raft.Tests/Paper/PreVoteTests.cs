@@ -220,6 +220,19 @@ public sealed class PreVoteTests
         Assert.Contains(effects.Send, message => message is TimeoutNow { To.Value: 2 });
     }
 
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void Transfer_without_a_target_goes_to_the_highest_rank(ulong best)
+    {
+        var node = SettledLeader();
+        node.Step(new Receive(Messages.Accept(2, 1, 1)));
+        node.Step(new Receive(Messages.Accept(3, 1, 1)));
+        node.Step(new RankSuccessors([(new NodeId(best), 1)]));
+
+        Assert.Single(node.Step(new TransferLeadership()).Send, sent => sent is TimeoutNow && sent.To.Value == best);
+    }
+
     [Fact]
     public void Transfer_is_given_up_after_an_election_timeout()
     {

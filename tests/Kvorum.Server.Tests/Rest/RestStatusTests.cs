@@ -25,7 +25,7 @@ public sealed partial class RestStatusTests
                 "last_log_term", "term", "next_index", "match_index", "members", "pid", "version", "node_id",
                 "cluster_id", "revision", "compacted_revision", "keys", "log_start_index", "engine",
                 "engine_bytes", "engine_bytes_max", "wal_bytes", "wal_segment_bytes", "disk_free_bytes", "sessions",
-                "cluster_version", "supported_version", "required_version",
+                "leader_priority", "cluster_version", "supported_version", "required_version",
                 "state_hash", "state_hash_index", "has_quorum", "may_vote", "no_vote_reason", "alarms", "mirror",
                 "time", "uptime_seconds", "client_urls", "connected", "member_kinds", "election_timeout_ms",
                 "round_trip_ms",

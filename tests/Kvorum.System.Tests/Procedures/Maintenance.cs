@@ -33,6 +33,28 @@ internal static class Maintenance
         await ReplaceProgramAsync(deployment, released);
     }
 
+    public static async Task PlaceLeaderAsync(Deployment deployment)
+    {
+        var members = await deployment.StartAsync();
+        var (main, standby, tieBreaker) = (members[0], members[1], members[2]);
+        await deployment.RestartAsync(tieBreaker, member => member.Flags = [.. member.Flags, "--leader-priority=0"]);
+        await deployment.RestartAsync(main, member => member.Flags = [.. member.Flags, "--leader-priority=2"]);
+        await LeadsAsync(main);
+        var priorities = $"Leader priorities: {main.Name} 2, {standby.Name} 1, {tieBreaker.Name} 0.";
+        Assert.Contains(priorities, (await deployment.KvorumAsync("status", "--output=table")).Output);
+        Assert.Contains(priorities, (await deployment.KvorumAsync("member", "list", "--output=table")).Output);
+
+        var move = await deployment.KvorumAsync("leader", "move", tieBreaker.Name);
+        Assert.Contains($"{main.Name} has a higher leader priority", move.Errors);
+        await LeadsAsync(main);
+        await main.StopAsync();
+        await LeadsAsync(standby);
+        main.Start();
+
+        Task LeadsAsync(Member member) => Deployment.EventuallyAsync(
+            () => $"{member.Name} to lead", async () => await deployment.LeaderAsync() == member);
+    }
+
     /// <summary>Leaves a cluster of mixed engines.</summary>
     public static async Task ConvertAsync(Deployment deployment)
     {

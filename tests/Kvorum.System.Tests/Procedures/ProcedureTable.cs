@@ -38,6 +38,7 @@ internal static class ProcedureTable
         new("upgrade from 0.2", one => Maintenance.UpgradeAsync(one, ReleasedBuild.Second), CanReadOn02),
         new("rollback to 0.1", one => Maintenance.RollBackAsync(one, ReleasedBuild.First), setup => !setup.HasUsers),
         new("rollback to 0.2", one => Maintenance.RollBackAsync(one, ReleasedBuild.Second), CanReadOn02),
+        new("leader priorities with a tie-breaker", Maintenance.PlaceLeaderAsync),
         new("engine conversion", Maintenance.ConvertAsync),
         new("certificate rotation", Maintenance.RotateAsync, setup => setup.Tls != TlsKind.None),
         new("certificate revocation", Maintenance.RevokeAsync, setup => setup.Tls == TlsKind.Mutual),

@@ -57,4 +57,7 @@ internal static class NodeMutants
 
     /// <summary>77: trusts its snapshot's permissions before it replays its log.</summary>
     internal static bool TrustsAuthBeforeReplay => Raft.RaftMutants.Active == 77;
+
+    /// <summary>90: keeps leading with priority 0.</summary>
+    internal static bool TieBreakerKeepsLeading => Raft.RaftMutants.Active == 90;
 }

@@ -1,0 +1,179 @@
+namespace Kvorum.Node;
+
+/// <summary>Another voter as the leader sees it.</summary>
+/// <param name="Fitness">Its recent report, with nearly its worst times; null without one.</param>
+/// <param name="IsCaughtUp">It responds, may vote, and could take over without delay.</param>
+/// <param name="AckTime">Microseconds that it takes to acknowledge an entry.</param>
+internal sealed record Rival(ulong Node, Fitness? Fitness, bool IsCaughtUp, long AckTime)
+{
+    public int Priority => Fitness?.Priority ?? NodeOptions.LeaderPriorityDefault;
+}
+
+/// <param name="Own">The leader's value of what the reason names: a priority, or microseconds.</param>
+/// <param name="Other">The successor's.</param>
+internal sealed record LeaderMove(ulong To, LeaderMoveReason Reason, long Own, long Other);
+
+/// <summary>
+/// Decides whether a leader hands over, and to whom: for its disk, else for priority, else for latency. It reads no
+/// clock; times are in microseconds. DESIGN.md explains the rules.
+/// </summary>
+/// <param name="timeout">The election timeout, which is the unit of every wait.</param>
+internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatency)
+{
+    /// <summary>A rival must save a third of the commit latency, and this much more.</summary>
+    private const long GainMin = 20_000;
+
+    // Waits, in election timeouts.
+    private const int Confirmation = 2;
+    private const int SteadyMin = 3;
+    private const int TenureMin = 5;
+    private const int Probation = 10;
+    private const int PauseMin = 10;
+    private const int Forgiveness = 60;
+    private const int WaitMax = 600;
+
+    private readonly SortedDictionary<ulong, Health> _health = [];
+    private readonly (long Until, long Length)[] _pauses = new (long, long)[4];
+    private long? _transferredAt;
+    private long? _outdoneSince;
+    private long _heldUntil;
+
+    /// <summary>This node has become leader.</summary>
+    public void Begin(long now, bool isByTransfer) =>
+        (_transferredAt, _outdoneSince, _heldUntil) = (isByTransfer ? now : null, null, 0);
+
+    /// <summary>
+    /// Follows the other voters' health, in every role. Each relapse doubles the time for which a voter must stay
+    /// healthy before its priority or latency counts.
+    /// </summary>
+    public void Observe(long now, IReadOnlyList<Rival> rivals)
+    {
+        ulong[] gone = [.. _health.Keys.Where(node => rivals.All(rival => rival.Node != node))];
+        Array.ForEach(gone, node => _health.Remove(node));
+        foreach (var rival in rivals)
+        {
+            var health = _health.GetValueOrDefault(rival.Node, new Health(null, SteadyMin * timeout));
+            _health[rival.Node] = (rival.Fitness is { IsDiskWell: true }, health.Since) switch
+            {
+                (true, null) => health with { Since = now },
+                (false, { } since) => new Health(null, Longer(health.Wait, now - since - health.Wait, SteadyMin)),
+                _ => health,
+            };
+        }
+    }
+
+    /// <summary>Who should follow if the leader is asked to hand over: a higher rank is better.</summary>
+    public int RankOf(Rival rival, Fitness own, IReadOnlyList<Rival> rivals) =>
+        !rival.IsCaughtUp || rival.Fitness is { IsDiskWell: false } ? 0
+        : 1 + (2 * rival.Priority)
+            + (rivals.Any(other => IsClearlyFaster(CostOf(other, own, rivals), CostOf(rival, own, rivals))) ? 0 : 1);
+
+    /// <param name="own">With the leader's best times, so that noise speaks for staying.</param>
+    /// <param name="isBusy">The leader's own work could explain its times, and would move with the role.</param>
+    /// <returns>Null for nearly always.</returns>
+    public LeaderMove? Decide(long now, Fitness own, bool isBusy, IReadOnlyList<Rival> rivals)
+    {
+        Rival[] ready = [.. rivals.Where(rival => rival is { IsCaughtUp: true, Fitness: not { IsDiskFull: true } })];
+        var move = ForDisk(own, ready, rivals) ?? ForPriority(now, own, ready, rivals)
+            ?? ForLatency(now, own, isBusy ? [] : ready, rivals);
+        if (move is null || now < _pauses[(int)move.Reason].Until)
+        {
+            return null;
+        }
+
+        // The same reason again means that the transfer failed or did not last. A slow disk is too harmful to wait.
+        var (until, length) = _pauses[(int)move.Reason];
+        length = move.Reason is LeaderMoveReason.SlowDisk ? PauseMin * timeout
+            : Longer(length, now - until, move.Reason is LeaderMoveReason.Priority ? Confirmation : PauseMin);
+        _pauses[(int)move.Reason] = (now + length, length);
+        return move;
+    }
+
+    private LeaderMove? ForDisk(Fitness own, Rival[] ready, IReadOnlyList<Rival> rivals)
+    {
+        var better = ready.Where(rival => own.IsDiskFull || (own.IsDiskSlow && 2 * rival.AckTime <= own.Sync));
+        var reason = own.IsDiskFull ? LeaderMoveReason.FullDisk : LeaderMoveReason.SlowDisk;
+        return better.MaxBy(rival => (RankOf(rival, own, rivals), -rival.AckTime)) is { } best
+            ? new LeaderMove(best.Node, reason, own.Sync, best.AckTime)
+            : null;
+    }
+
+    private LeaderMove? ForPriority(long now, Fitness own, Rival[] ready, IReadOnlyList<Rival> rivals)
+    {
+        // Whoever moved leadership here sees the result first, and a predecessor that is shutting down has time to go.
+        if (now - _transferredAt < TenureMin * timeout)
+        {
+            return null;
+        }
+
+        var higher = ready.Where(rival => rival.Priority > own.Priority && CostOf(rival, own, rivals) is not null
+            && (own.Priority == 0 ? rival.Fitness is { IsDiskWell: true } : IsSteady(now, rival)));
+        return higher.MaxBy(rival => RankOf(rival, own, rivals)) is { } best
+            ? new LeaderMove(best.Node, LeaderMoveReason.Priority, own.Priority, best.Priority)
+            : null;
+    }
+
+    private LeaderMove? ForLatency(long now, Fitness own, Rival[] ready, IReadOnlyList<Rival> rivals)
+    {
+        // Both ends measure a link. The lower value cancels a clock that runs at the wrong rate.
+        (ulong, long)[] trips =
+        [
+            .. own.RoundTrips.Select(trip => (trip.Node, Math.Min(
+                trip.Time, rivals.FirstOrDefault(rival => rival.Node == trip.Node)?.Fitness?.RoundTripTo(self) ?? 0))),
+        ];
+        var cost = CostOf(self, own with { RoundTrips = trips }, own, rivals);
+        var best = ready.Where(rival => movesForLatency && rival.Priority == own.Priority && IsSteady(now, rival))
+            .Select(rival => (rival.Node, Cost: CostOf(rival, own, rivals)))
+            .Where(rival => IsClearlyFaster(rival.Cost, cost)).OrderBy(rival => rival.Cost).FirstOrDefault();
+        if (best.Cost is not { } bestCost)
+        {
+            _outdoneSince = null;
+            return null;
+        }
+
+        // Slow from the start: an operator chose this node, or the slowness came with the role.
+        if (now - _transferredAt < Probation * timeout)
+        {
+            _heldUntil = now + (WaitMax * timeout);
+        }
+
+        _outdoneSince ??= now;
+        return now - _outdoneSince >= Confirmation * timeout && now >= _heldUntil
+            ? new LeaderMove(best.Node, LeaderMoveReason.Latency, cost ?? 0, bestCost)
+            : null;
+    }
+
+    private bool IsSteady(long now, Rival rival) => rival.Fitness is { IsDiskWell: true, IsBehind: false }
+        && _health.TryGetValue(rival.Node, out var health) && now - health.Since >= health.Wait;
+
+    /// <summary>Twice the last wait, unless it was followed by a long calm.</summary>
+    private long Longer(long wait, long calm, int timeoutsMin) => Math.Clamp(
+        calm >= wait + (Forgiveness * timeout) ? 0 : 2 * wait, timeoutsMin * timeout, WaitMax * timeout);
+
+    private static bool IsClearlyFaster(long? cost, long? than) => cost + (cost / 2) + GainMin < than;
+
+    private long? CostOf(Rival rival, Fitness own, IReadOnlyList<Rival> rivals) =>
+        rival.Fitness is { } fitness ? CostOf(rival.Node, fitness, own, rivals) : null;
+
+    /// <summary>The commit latency with this node as leader; null if it does not reach a majority.</summary>
+    private long? CostOf(ulong node, Fitness fitness, Fitness own, IReadOnlyList<Rival> rivals)
+    {
+        List<long> durable = [fitness.Sync];
+        foreach (var (peer, time) in fitness.RoundTrips)
+        {
+            var rival = rivals.FirstOrDefault(rival => rival.Node == peer);
+            if (peer != node && (rival is not null || peer == self))
+            {
+                var follower = rival is null ? own : rival.Fitness;
+                durable.Add(time + (follower?.Stall + follower?.Sync ?? 0));
+            }
+        }
+
+        durable.Sort();
+        var majority = ((rivals.Count + 1) / 2) + 1;
+        return durable.Count >= majority ? fitness.Stall + durable[majority - 1] : null;
+    }
+
+    /// <param name="Since">Null while it is not healthy.</param>
+    private readonly record struct Health(long? Since, long Wait);
+}

@@ -1,0 +1,51 @@
+namespace Kvorum.Node;
+
+/// <summary>
+/// Measures how long the process is kept from running, by the gaps between turns of a worker that wakes every tick.
+/// Time within a turn is work and does not count. Times are in microseconds. Replica's thread.
+/// </summary>
+internal sealed class StallMeter(long tick)
+{
+    private const long GapMax = 60_000_000;
+
+    private long _roundBegunAt;
+    private long _turnBegunAt;
+    private long? _turnEndedAt;
+    private long _squares;
+    private long _longest;
+    private long _working;
+
+    public SampleWindow Stalls { get; } = new(FitnessBook.SamplesMax);
+
+    /// <summary>Turns took more than half of the last round.</summary>
+    public bool IsBusy { get; private set; }
+
+    public void BeginTurn(long now)
+    {
+        _turnBegunAt = now;
+        var gap = Math.Min(now - (_turnEndedAt ?? now), GapMax);
+        if (gap > 2 * tick)
+        {
+            _squares += gap * gap;
+            _longest = Math.Max(_longest, gap);
+        }
+    }
+
+    public void EndTurn(long now)
+    {
+        _working += now - _turnBegunAt;
+        _turnEndedAt = now;
+    }
+
+    /// <summary>
+    /// Gaps count in full when they fill half of the round, and less the rarer they are: a throttled process stalls in
+    /// every scheduling period, a garbage collection only now and then.
+    /// </summary>
+    public void EndRound(long now)
+    {
+        var length = Math.Max(1, now - _roundBegunAt);
+        Stalls.Add(Math.Min(_longest, 2 * _squares / length));
+        IsBusy = 2 * _working > length;
+        (_roundBegunAt, _squares, _longest, _working) = (now, 0, 0, 0);
+    }
+}

@@ -1,0 +1,206 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Reports this node's fitness to the other members, and on a leader carries out what <see cref="LeaderChoice"/>
+/// decides. Times are in microseconds. Replica's thread.
+/// </summary>
+internal sealed class LeaderUpkeep(ReplicaParts parts, Action<Input> step)
+{
+    /// <summary>With more unsettled bytes, round trips measure the leader's own queues.</summary>
+    private const long BacklogBytesMax = 512 * 1024;
+
+    private readonly NodeOptions _options = parts.Options;
+    private readonly RaftNode _raft = parts.Raft;
+    private readonly FitnessBook _book = parts.Fitness;
+    private readonly StallMeter _meter = new(parts.Options.TickInterval.Ticks / TimeSpan.TicksPerMicrosecond);
+    private readonly SortedDictionary<NodeId, AckTimer> _acks = [];
+    private readonly LeaderChoice _choice = new(
+        parts.Options.Node, parts.Options.ElectionMicroseconds, parts.Options.MovesLeaderForLatency);
+
+    private (NodeId Node, int Rank)[] _ranks = [];
+    private Term _ledTerm;
+    private Term _transferTerm;
+    private LogIndex _reportedCommit;
+    private LogIndex _timedUpTo;
+    private long _roundAt;
+    private bool _hasBacklog;
+
+    public void BeginTurn() => _meter.BeginTurn(_book.Now);
+
+    public void EndTurn() => _meter.EndTurn(_book.Now);
+
+    public void OnCampaign(CampaignStarted campaign) =>
+        _transferTerm = campaign.Reason == "transfer" ? campaign.Term : _transferTerm;
+
+    public void OnTick(long tick)
+    {
+        var now = _book.Now;
+        var isRound = now >= _roundAt;
+        if (isRound)
+        {
+            _roundAt = now + (_options.ElectionMicroseconds / 2);
+            _meter.EndRound(now);
+            Report(now);
+        }
+
+        if (_raft.Role is not Role.Leader)
+        {
+            return;
+        }
+
+        if (_ledTerm != _raft.Term)
+        {
+            (_ledTerm, _timedUpTo) = (_raft.Term, default);
+            _acks.Clear();
+            _choice.Begin(now, isByTransfer: _transferTerm == _raft.Term);
+        }
+
+        TimeAcks(now);
+        _hasBacklog |= _raft.UnsettledBytes > BacklogBytesMax;
+        var isUrgent = tick % _options.HeartbeatTicks == 0
+            && (_options.LeaderPriority == 0 || parts.Room.IsFull || IsDiskSlow);
+        if (isRound || isUrgent)
+        {
+            Decide(now);
+            _hasBacklog = false;
+        }
+    }
+
+    private bool IsDiskSlow => parts.Syncs.IsSlowerThan(DiskUpkeep.SlowLimitOf(_options));
+
+    private Fitness Own(Func<SampleWindow, long> statistic) =>
+        new(_options.LeaderPriority, parts.Syncs.Microseconds, statistic(_meter.Stalls), _book.RoundTrips(statistic))
+        {
+            IsDiskFull = parts.Room.IsFull,
+            IsDiskSlow = IsDiskSlow,
+            IsBehind = _raft.AppliedIndex < _reportedCommit,
+        };
+
+    private void Report(long now)
+    {
+        if (parts.Machine.ClusterVersion < ClusterVersion.Unattended)
+        {
+            return;
+        }
+
+        var own = Own(static window => window.High);
+        _reportedCommit = _raft.CommitIndex;
+        _book.Keep(node => _raft.Membership.Find(new NodeId(node)) is not null);
+        foreach (var node in parts.Ledger.Reachable)
+        {
+            if (parts.Fence.SupportedBy(node) >= ClusterVersion.Unattended)
+            {
+                parts.Transport.Send(node, _book.NoticeTo(node, own).Encode());
+            }
+        }
+
+        _choice.Observe(now, Rivals(now));
+    }
+
+    /// <summary>Needs no report, so it also shows whose disk is faster in a cluster with older builds.</summary>
+    private void TimeAcks(long now)
+    {
+        var last = _raft.LastEntry.Index;
+        if (_timedUpTo == last)
+        {
+            return;
+        }
+
+        _timedUpTo = last;
+        foreach (var peer in _raft.Peers)
+        {
+            AcksOf(peer.Node).Follow(now, peer.Match, last);
+            _timedUpTo = peer.Match < _timedUpTo && peer.IsActive ? peer.Match : _timedUpTo;
+        }
+    }
+
+    private AckTimer AcksOf(NodeId node) => _acks.TryGetValue(node, out var acks) ? acks : _acks[node] = new();
+
+    private Rival[] Rivals(long now)
+    {
+        var peers = _raft.Peers;
+        return [.. _raft.Membership.Voters.ToArray().Where(node => node != _raft.Node).Select(RivalOf)];
+
+        Rival RivalOf(NodeId node)
+        {
+            var peer = peers.FirstOrDefault(peer => peer.Node == node);
+            var acks = AcksOf(node);
+            acks.Follow(now, peer.Match, peer.IsActive ? _raft.LastEntry.Index : default);
+            var isCaughtUp = peer is { IsActive: true, MayVote: true, Match.Value: > 0 }
+                && (peer.Match >= _raft.CommitIndex || acks.Recent(now) < _options.ElectionMicroseconds / 2);
+            return new Rival(node.Value, _book.Of(node.Value), isCaughtUp, acks.Usual(now));
+        }
+    }
+
+    private void Decide(long now)
+    {
+        var (own, rivals) = (Own(static window => window.Lowest), Rivals(now));
+        var ranks = Array.ConvertAll(rivals, rival => (new NodeId(rival.Node), _choice.RankOf(rival, own, rivals)));
+        if (!ranks.AsSpan().SequenceEqual(_ranks))
+        {
+            step(new RankSuccessors(_ranks = ranks));
+        }
+
+        if (_raft.IsTransferring || _choice.Decide(now, own, _hasBacklog || _meter.IsBusy, rivals) is not { } move)
+        {
+            return;
+        }
+
+        step(new TransferLeadership(new NodeId(move.To)));
+        if (_raft.IsTransferring)
+        {
+            parts.Metrics.CountLeaderMove(move.Reason);
+            Explain(move, parts.Ledger.Names.NameOrId(move.To));
+        }
+    }
+
+    private void Explain(LeaderMove move, string name)
+    {
+        var (own, other) = (move.Own / 1000, move.Other / 1000);
+        switch (move.Reason)
+        {
+            case LeaderMoveReason.Priority: Log.HandsOverForPriority(parts.Logger, name, move.Other, move.Own); break;
+            case LeaderMoveReason.Latency: Log.HandsOverForLatency(parts.Logger, name, other, own); break;
+            default:
+                var reason = move.Reason is LeaderMoveReason.FullDisk
+                    ? $"its disk is full, so {name} takes over"
+                    : $"its disk takes {own} ms to sync, and {name} acknowledges entries in {other} ms";
+                Log.HandsOverForItsDisk(parts.Logger, reason);
+                break;
+        }
+    }
+
+    /// <summary>How long a peer takes to acknowledge an entry, timed for one entry at a time.</summary>
+    private sealed class AckTimer
+    {
+        private readonly SampleWindow _times = new(SyncClock.SamplesMax);
+        private LogIndex _index;
+        private long? _since;
+
+        public long Recent(long now) => Math.Max(_times.Last, now - _since ?? 0);
+
+        public long Usual(long now) => Math.Max(_times.Median, Recent(now));
+
+        public void Follow(long now, LogIndex match, LogIndex last)
+        {
+            Finish(now, match);
+            if (_since is null && last > _index)
+            {
+                (_index, _since) = (last, now);
+                Finish(now, match);
+            }
+        }
+
+        private void Finish(long now, LogIndex match)
+        {
+            if (_since is { } since && match >= _index)
+            {
+                _times.Add(now - since);
+                _since = null;
+            }
+        }
+    }
+}

@@ -1,0 +1,45 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Simulator;
+
+/// <summary>V6: in a healed cluster, leadership comes to rest on a voter of the highest priority.</summary>
+internal sealed class LeaderSettling(SimSettings settings, SimNode[] nodes, SimRoster roster, long begunAt)
+{
+    /// <summary>One for each step up in priority, and for latency before and after.</summary>
+    private const int ElectionsMax = 5;
+
+    private readonly long _timeout = (long)settings.ElectionTicks * settings.TickMicroseconds;
+    private ulong? _term;
+    private long _electedAt;
+    private int _elections;
+
+    /// <summary>A member that flapped waits up to 600 election timeouts, on a clock that may be slow.</summary>
+    public long Deadline => begunAt + (2_000 * _timeout);
+
+    private IEnumerable<SimNode> Voters =>
+        nodes.Where(node => roster.IsVoter(node) && node.Process is { IsOpen: true, Raft.MayVote: true });
+
+    private SimNode? Leader => Voters.Where(node => node.Process?.Raft?.Role is Raft.Role.Leader)
+        .MaxBy(node => node.Process?.Raft?.Term.Value);
+
+    /// <summary>Whether the outcome is known.</summary>
+    public bool Follow(long now)
+    {
+        if (Leader?.Process?.Raft?.Term.Value is { } term && term != _term)
+        {
+            (_elections, _term, _electedAt) = (_term is null ? 0 : _elections + 1, term, now);
+        }
+
+        return _elections > ElectionsMax || Problem(now) is null;
+    }
+
+    public string? Problem(long now) =>
+        _elections > ElectionsMax || now - _electedAt < 20 * _timeout || Leader is not { } leader
+            ? $"Leadership does not settle: {_elections} elections since all faults were healed"
+            : leader.Process?.Kvorum.Status.ClusterVersion >= ClusterVersion.Unattended
+            && Voters.FirstOrDefault(node => PriorityOf(node) > PriorityOf(leader)) is { } better
+                ? $"Node {leader.Place} keeps leading, although node {better.Place} has a higher priority"
+                : null;
+
+    private int PriorityOf(SimNode node) => settings.PriorityOf(node.Place);
+}
