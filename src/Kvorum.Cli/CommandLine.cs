@@ -30,6 +30,7 @@ internal static class CommandLine
         HealthCommand.Create(),
         CheckCommand.Create(),
         DoctorCommand.Create(),
+        AlarmCommand.Create(),
         MemberCommand.Create(),
         LeaderCommand.Create(),
         AuthCommand.Create(),

@@ -61,6 +61,8 @@ internal static partial class Help
         kvorum health --live --endpoints http://127.0.0.1:2389
         kvorum doctor
         kvorum doctor --output json
+        kvorum alarm list
+        kvorum alarm disarm
         kvorum member list
         kvorum member add n4 --peer-url http://127.0.0.1:2410 --dry-run
         kvorum member remove n2
@@ -70,6 +72,7 @@ internal static partial class Help
         kvorum member remove n2 --dry-run
         kvorum member promote n4
         kvorum member replace n2 n4 --peer-url http://127.0.0.1:2410
+        kvorum member update n2 --peer-url https://127.0.0.1:2390
         kvorum leader show
         kvorum leader move n2
         kvorum leader move

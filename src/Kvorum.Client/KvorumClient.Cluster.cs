@@ -20,6 +20,45 @@ public sealed partial class KvorumClient
             member.ID, member.Name, [.. member.PeerURLs], [.. member.ClientURLs], member.IsLearner))];
     }
 
+    /// <summary>Changes the URL at which peers reach a member. It holds until that member's next start.</summary>
+    /// <exception cref="KvorumRefusedException">There is no such member, or the URL is invalid or taken.</exception>
+    public Task UpdateMemberAsync(
+        ulong id, Uri peerUrl, CallOptions? options = null, CancellationToken cancel = default)
+    {
+        ArgumentNullException.ThrowIfNull(peerUrl);
+        var url = $"{peerUrl.Scheme}://{peerUrl.Host}:{peerUrl.Port}";
+        var request = new V3.MemberUpdateRequest { ID = id, PeerURLs = { url } };
+        return _caller.RepeatableAsync(EtcdMethods.MemberUpdate, request, options?.Timeout, cancel);
+    }
+
+    /// <summary>The active alarms of all members.</summary>
+    public async Task<IReadOnlyList<ClusterAlarm>> ListAlarmsAsync(
+        CallOptions? options = null, CancellationToken cancel = default)
+    {
+        var answer = await _caller.ReadAsync(EtcdMethods.Alarm, new V3.AlarmRequest(), options?.Timeout, cancel)
+            .ConfigureAwait(false);
+        return [.. answer.Alarms.Select(alarm => new ClusterAlarm(alarm.MemberID, (ClusterAlarmKind)alarm.Alarm))];
+    }
+
+    /// <summary>Clears all alarms and returns them. A member still above its quota raises its alarm again.</summary>
+    public async Task<IReadOnlyList<ClusterAlarm>> DisarmAlarmsAsync(
+        CallOptions? options = null, CancellationToken cancel = default)
+    {
+        var alarms = await ListAlarmsAsync(options, cancel).ConfigureAwait(false);
+        foreach (var alarm in alarms)
+        {
+            var request = new V3.AlarmRequest
+            {
+                Action = V3.AlarmRequest.Types.AlarmAction.Deactivate,
+                MemberID = alarm.MemberId,
+                Alarm = (V3.AlarmType)alarm.Kind,
+            };
+            await _caller.RepeatableAsync(EtcdMethods.Alarm, request, options?.Timeout, cancel).ConfigureAwait(false);
+        }
+
+        return alarms;
+    }
+
     /// <summary>
     /// Downloads a consistent snapshot from one node without blocking writes, and verifies its SHA-256 checksum. The
     /// snapshot is an etcd database file followed by the checksum.

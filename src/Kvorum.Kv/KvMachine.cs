@@ -118,8 +118,8 @@ public sealed class KvMachine
     /// <summary>Approximate memory of the client sessions and their results. Any thread.</summary>
     public long SessionBytes => _sessions.Bytes;
 
-    /// <summary>What counts against the quota: the engine and the leases. Any thread.</summary>
-    public long BytesUsed => _engine.BytesUsed + LeaseBytes;
+    /// <summary>What counts against the quota: the engine's data and the leases. Any thread.</summary>
+    public long BytesUsed => _engine.DataBytes + LeaseBytes;
 
     /// <summary>
     /// The memory that the rows of one result may take; null for <see cref="RangeQuery.AnswerBytesMax"/> of keys and
@@ -136,6 +136,12 @@ public sealed class KvMachine
     /// it affects neither the result nor the state hash.
     /// </summary>
     public bool IsLastResultWithheld { get; private set; }
+
+    /// <summary>
+    /// The last entry is a compaction that failed only because a trim came first, so its sender is told of success.
+    /// Replicas can differ in this, too.
+    /// </summary>
+    public bool IsLastCompactionAnticipated => _kv.Trims.IsAnticipated;
 
     /// <summary>Whether the result of a session's command is recorded. On the applying thread.</summary>
     public bool HasApplied(SessionStamp stamp) => _sessions.AnswerOf(stamp.Client, stamp.Sequence) is not null;
@@ -192,7 +198,7 @@ public sealed class KvMachine
         _kv.Budget = ResultBytesMax is { } max
             ? new ResponseBudget(long.MaxValue, Math.Max(max, ResultBytesMin))
             : ResponseBudget.Fixed;
-        IsLastResultWithheld = false;
+        IsLastResultWithheld = _kv.Trims.IsAnticipated = false;
         CommandResult result = default;
         switch (entry.Kind)
         {
@@ -221,6 +227,7 @@ public sealed class KvMachine
         if (_engine.Applied != Applied)
         {
             _records?.StageState();
+            _engine.UseClusterVersion(ClusterVersion);
             _engine.Publish(Applied, _kv.Revision);
         }
     }
@@ -269,6 +276,7 @@ public sealed class KvMachine
         _engine.LoadCompacted(header.CompactedRevision);
         _kv.Auth.Load(reader.Auth);
         _kv.Migration = reader.Migration;
+        _engine.UseClusterVersion(ClusterVersion);
         _engine.Publish(header.Applied, header.Revision);
         TellLeases();
     }

@@ -36,6 +36,8 @@ internal sealed class KvTransaction(
 
     public override long CompactedRevision => _compactedRevision;
 
+    public TrimHistory Trims { get; } = new();
+
     public ulong Hash => _hash.Value;
 
     public long KeysPut { get; private set; }

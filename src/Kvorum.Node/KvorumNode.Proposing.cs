@@ -26,6 +26,11 @@ public sealed partial class KvorumNode
             throw new ArgumentException("Use FinalizeUpgradeAsync to raise the cluster version.", nameof(command));
         }
 
+        if (command is Compact { IsTrim: true })
+        {
+            throw new ArgumentException("Only a node itself proposes a compaction with IsTrim.", nameof(command));
+        }
+
         if ((isLarge || command is MigrationCommand) && _recovery.Machine.ClusterVersion < ClusterVersion.Migration)
         {
             var feature = isLarge ? "A request above 1.5 MiB or 128 operations" : "A migration";

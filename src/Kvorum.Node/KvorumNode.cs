@@ -149,7 +149,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     public async ValueTask DisposeAsync() => await StopAsync(TimeSpan.Zero).ConfigureAwait(false);
 
     /// <summary>Completes at the first status that meets the condition, be it for one turn only.</summary>
-    internal Task WaitForAsync(Func<NodeStatus, bool> condition) => _board.WaitForAsync(condition);
+    /// <param name="condition">Runs on the replica's thread: it must be quick and must not throw.</param>
+    public Task WaitForAsync(Func<NodeStatus, bool> condition) => _board.WaitForAsync(condition);
 
     internal PeerHello HelloTo(ulong peer) => _ledger.HelloTo(peer) with { Versions = Versions };
 

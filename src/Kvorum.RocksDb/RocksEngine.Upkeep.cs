@@ -20,9 +20,6 @@ public sealed partial class RocksEngine
     private RowHeader _loadedHeader;
     private bool _hasLoaded;
 
-    /// <summary>Rows may have been dropped since space was last reclaimed, also by an earlier process.</summary>
-    private bool _hasWaste = true;
-
     public void PutRecord(RecordTable table, ReadOnlySpan<byte> id, ReadOnlySpan<byte> content) =>
         _staging.Put(Keys.Plain(_generation, TableOf(table), id), content);
 
@@ -49,14 +46,14 @@ public sealed partial class RocksEngine
         }
 
         var hasMore = _supersededFrom <= _newest.State.Compacted && DropCompacted();
-        if (!hasMore && _hasWaste && _reclaimAboveBytes < long.MaxValue && BytesUsed > _reclaimAboveBytes)
+        if ((!hasMore || _isCounted) && IsReclaimDue())
         {
             Enter(_newest.State); // The published view predates the drops, and would keep their rows.
             _reclaimer.Request();
-            _hasWaste = false;
+            _droppedBytes = 0;
         }
 
-        return hasMore;
+        return CountSlice() || hasMore;
     }
 
     /// <returns>Whether more rows may be left to drop.</returns>
@@ -73,6 +70,8 @@ public sealed partial class RocksEngine
                 break;
             }
 
+            var bytes = _isCounted || _count is not null ? ObsoleteBytes(cursor, _database.NewestReads) : 1;
+            (_sizes, _droppedBytes) = (_sizes.Plus(0, -bytes), _droppedBytes + bytes);
             dropped += Drop((Obsolete)cursor.Key[^1], cursor.Value);
             _batch.Delete(cursor.Key);
             isAtKey = cursor.MoveNext();
@@ -80,10 +79,10 @@ public sealed partial class RocksEngine
 
         if (!_batch.IsEmpty)
         {
+            StoreSizes(_batch.Put);
             _database.Write(_batch);
         }
 
-        _hasWaste |= dropped > 0;
         return dropped >= DroppedRowsMax;
     }
 
@@ -94,6 +93,8 @@ public sealed partial class RocksEngine
         _batch.Clear();
         _foundKey = null;
         _hasLoaded = false;
+        EndCount();
+        _stagedSizes = default;
         _generation++;
         (_keyCount, _compacted, _supersededFrom) = (0, 0, 0);
     }
@@ -174,6 +175,7 @@ public sealed partial class RocksEngine
         else if (isNewest)
         {
             _batch.Put(Keys.Plain(_generation, Table.Newest, key), _loadedRow.AsSpan(0, _loadedRowLength));
+            _stagedSizes = _stagedSizes.Plus(DataSizes.Of(key.Length, _loadedRow.AsSpan(0, _loadedRowLength)), 0);
             _keyCount++;
         }
         else

@@ -59,6 +59,11 @@ public sealed partial class RocksEngine : IDeltaEngine
             var state = stored is null ? EngineState.Empty : EngineState.Decode(stored, path);
             (_generation, _keyCount, _compacted) = (state.Generation, state.KeyCount, state.Compacted);
             _supersededFrom = state.SupersededFrom;
+            if (database.Get(database.NewestReads, Keys.Sizes) is { } sizes)
+            {
+                (_sizes, _isCounted) = (DataSizes.Decode(sizes, path), true);
+            }
+
             DropOtherGenerations();
             _newest = new Moment(database, state);
         }
@@ -184,6 +189,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         CheckStaged(header.Mod.Main);
         if (FindAgain(key, out var before))
         {
+            _stagedSizes = _stagedSizes.Plus(-DataSizes.Of(key.Length, before), 0);
             AddHistory(_staging.Put, key, before, header.Mod);
         }
         else
@@ -191,8 +197,7 @@ public sealed partial class RocksEngine : IDeltaEngine
             _keyCount++;
         }
 
-        _staging.Put(_foundKey, Rows.Write(ref _row, header, value));
-        _foundKey = null;
+        PutNewest(key, Rows.Write(ref _row, header, value));
     }
 
     public void PutDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header)
@@ -200,9 +205,9 @@ public sealed partial class RocksEngine : IDeltaEngine
         CheckStaged(header.Mod.Main);
         var exists = FindAgain(key, out var before);
         Invariant.Holds(exists, "A delta follows a value.");
+        _stagedSizes = _stagedSizes.Plus(-DataSizes.Of(key.Length, before), 0);
         AddHistory(_staging.Put, key, before, header.Mod, isExtended: true);
-        _staging.Put(_foundKey, Rows.WriteDelta(ref _row, header, Rows.ChainStart(before), delta));
-        _foundKey = null;
+        PutNewest(key, Rows.WriteDelta(ref _row, header, Rows.ChainStart(before), delta));
     }
 
     public void Delete(ReadOnlySpan<byte> key, Revision revision)
@@ -210,6 +215,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         CheckStaged(revision.Main);
         var exists = FindAgain(key, out var before);
         Invariant.Holds(exists, "Only a key that exists is deleted.");
+        _stagedSizes = _stagedSizes.Plus(-DataSizes.Of(key.Length, before), 0);
         AddHistory(_staging.Put, key, before, revision);
         _staging.Delete(_foundKey);
         _foundKey = null;
@@ -231,6 +237,7 @@ public sealed partial class RocksEngine : IDeltaEngine
 
         var state = new EngineState(_generation, applied, revision, _compacted, _keyCount, _supersededFrom);
         _staging.Put(Keys.State, state.Encode());
+        PublishSizes(isLoaded);
         _foundKey = null;
         _database.Write(_staging);
         Enter(state);
@@ -289,6 +296,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         }
 
         _reclaimer.Dispose();
+        EndCount();
         _staging.Dispose();
         _batch.Dispose();
         _newest.LetGo();
@@ -318,6 +326,13 @@ public sealed partial class RocksEngine : IDeltaEngine
     private void CheckStaged(long main) => Invariant.Holds(
         IsLoading || main > _newest.State.Revision, "What is staged lies above the published revision.");
 
+    private void PutNewest(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row)
+    {
+        _stagedSizes = _stagedSizes.Plus(DataSizes.Of(key.Length, row), 0);
+        _staging.Put(_foundKey, row);
+        _foundKey = null;
+    }
+
     private bool Find(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
     {
         _foundKey = Keys.Plain(_generation, Table.Newest, key);
@@ -343,6 +358,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         PutBytes put, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, Revision since, bool isExtended = false)
     {
         var place = Keys.History(_generation, key, Rows.Header(stored).Mod);
+        _stagedSizes = _stagedSizes.Plus(0, isExtended ? 0 : DataSizes.Of(key.Length, stored));
         put(place, Rows.WriteHistory(ref _historyRow, since.Main, stored));
         if (isExtended)
         {
@@ -365,6 +381,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     {
         var place = Keys.History(_generation, key, revision);
         var row = Rows.Write(ref _row, new RowHeader(revision, 0, 0, 0, IsTombstone: true), default);
+        _stagedSizes = _stagedSizes.Plus(0, DataSizes.Of(key.Length, row));
         put(place, Rows.WriteHistory(ref _historyRow, Rows.Tombstone, row));
         var since = new Revision(revision.Main + 1, revision.Sub);
         put(Keys.Superseded(_generation, since, Obsolete.Tombstone), place);

@@ -9,6 +9,8 @@ internal sealed class SpaceReclaimer(Database database) : IDisposable
     private Task _merges = Task.CompletedTask;
     private int _isQueued;
 
+    public bool IsBusy => !_merges.IsCompleted;
+
     /// <summary>Starts a merge, after the one that is running. Only the engine's writer calls this.</summary>
     public void Request()
     {

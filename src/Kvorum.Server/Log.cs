@@ -74,7 +74,7 @@ internal static partial class Log
 
     [LoggerMessage(2101, LogLevel.Warning,
         "This node moved to {PeerUrl} and could not update the membership: {Reason}. If it stays unreachable, run "
-        + "'etcdctl member update {Node} --peer-urls=URL' on another member, or restart the others with the new "
+        + "'kvorum member update {Node} --peer-url URL' on another member, or restart the others with the new "
         + "--initial-cluster.")]
     public static partial void PeerUrlNotUpdated(this ILogger logger, string peerUrl, string reason, string node);
 

@@ -135,7 +135,7 @@ public sealed class LockProviderFailoverTests
         var held = await shared.AcquireAsync();
         var waiting = shared.AcquireAsync().AsTask();
         using var http = new HttpClient();
-        using var alarm = new StringContent("""{"action":"ACTIVATE","alarm":"NOSPACE","memberID":"1"}""");
+        using var alarm = new StringContent("""{"action":"ACTIVATE","alarm":"NOSPACE"}""");
         using var raised = await http.PostAsync(new Uri($"{cluster.Nodes[0].ClientUrl}/v3/maintenance/alarm"), alarm);
         raised.EnsureSuccessStatusCode();
 

@@ -78,7 +78,7 @@ public sealed class KeyTests : IAsyncLifetime
     [Fact]
     public async Task An_alarm_that_forbids_a_write_is_its_reason()
     {
-        var alarm = new SetAlarm(new Alarm(Kvorum.Status.Node, AlarmKind.SpaceExceeded), IsRaised: true);
+        var alarm = new SetAlarm(new Alarm(0, AlarmKind.SpaceExceeded), IsRaised: true);
         await Kvorum.ProposeAsync(alarm, TimeSpan.FromSeconds(5), Cancel);
 
         var error = await Assert.ThrowsAsync<CommandRefusedException>(() => Kvorum.PutTextAsync("a", "b", Cancel));

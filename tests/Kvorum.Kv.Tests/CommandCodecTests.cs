@@ -51,6 +51,7 @@ public class CommandCodecTests
         FullTxn,
         FullTxn with { Session = Stamp },
         new Compact(long.MaxValue),
+        new Compact(1) { IsTrim = true },
         new Compact(-1) { Session = Stamp },
         new Put(Bytes("key"), default) { KeepsValue = true, KeepsLease = true, ReturnPrevious = true },
         new LeaseGrant(-1, long.MaxValue) { Session = Stamp },
@@ -76,6 +77,10 @@ public class CommandCodecTests
     ];
 
     public static TheoryData<int> Indexes => [.. Enumerable.Range(0, Commands.Length)];
+
+    [Fact]
+    public void A_trim_is_a_compaction_with_flag_128() =>
+        Assert.Equal("0105800201000000000000", Convert.ToHexString(Encode(new Compact(258) { IsTrim = true })));
 
     [Fact]
     public void Every_type_of_command_is_covered_here()

@@ -11,7 +11,8 @@ public sealed class ClusterTests
     public async Task Etcd_8_8_a_node_that_may_hold_less_than_the_others_stops_puts_for_all()
     {
         await using var cluster = await TestCluster.StartAsync(
-            3, options => options.Node == 2 ? options with { EngineBytesMax = 2 << 20 } : options);
+            3,
+            options => options.Node == 2 ? options with { EngineBytesMax = 2 << 20, KeepsAllHistory = true } : options);
         var put = TestCluster.PutOf("key", new string('x', 100_000));
         var leader = await cluster.LeaderAsync();
         CommandResult result;

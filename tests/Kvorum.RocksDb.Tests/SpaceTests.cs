@@ -1,3 +1,4 @@
+using Kvorum.Kv;
 using Kvorum.Kv.Tests;
 
 namespace Kvorum.RocksDb.Tests;
@@ -5,6 +6,44 @@ namespace Kvorum.RocksDb.Tests;
 public sealed class SpaceTests
 {
     private const int Quota = 4 << 20;
+
+    [Fact]
+    public void Sizes_are_counted_and_stored_from_version_5_on_and_say_where_to_compact()
+    {
+        const int Row = 64 + 5 + 100;
+        using var directory = new TestDirectory();
+        var options = new RocksOptions { IsCompressed = false };
+        using (var script = new EngineScript(RocksEngine.Open(directory.Path, options)))
+        {
+            Write(script, 10_000);
+            script.Maintain();
+            Assert.Equal(0, script.Engine.HistoryBytes);
+
+            script.Engine.UseClusterVersion(ClusterVersion.Unattended);
+            Assert.True(script.Engine.DoMaintenance()); // The count goes on beside writes and a compaction.
+            Write(script, 1_000);
+            script.Compact(script.Engine.FindCompaction(2_000 * Row));
+            Write(script, 0);
+            Assert.Equal(7_001, script.Engine.CompactedRevision);
+            script.Engine.Flush();
+        }
+
+        using (var engine = RocksEngine.Open(directory.Path, options))
+        {
+            Assert.Equal((9_000 * Row, 4_000 * Row), (engine.DataBytes, engine.HistoryBytes));
+        }
+
+        var database = new Database(directory.Path, options);
+        var stored = database.Get(database.NewestReads, [0, 0, 0, 0, (byte)'b']);
+        database.LetGo();
+        Assert.Equal("C8E40C0000000000A0500A0000000000", Convert.ToHexString(stored ?? []));
+
+        static void Write(EngineScript script, int count)
+        {
+            Enumerable.Range(0, count).ToList().ForEach(i => script.Put($"{i % 5_000:d5}", new string('v', 100)));
+            script.Publish();
+        }
+    }
 
     [Theory]
     [InlineData(1 << 20)]

@@ -20,6 +20,7 @@ internal static class MemberCommand
         Remove(),
         Promote(),
         Replace(),
+        Update(),
     };
 
     private static Command List()
@@ -155,6 +156,31 @@ internal static class MemberCommand
                     : $"{node} is a learner and will replace {gone}.",
                 isDone ? null : () => common.Wait(parsed, calls).ForVoterAsync(node, gone, cancel),
                 $"{node} has replaced {gone}.").ConfigureAwait(false);
+        });
+    }
+
+    /// <summary>Through etcd's API, which members of every release have.</summary>
+    private static Command Update()
+    {
+        var name = new Argument<string>("NAME") { Description = "The member; it may be down." };
+        var peerUrl = new Option<string>("--peer-url")
+        {
+            Description = "The member's new peer URL.",
+            HelpName = "URL",
+            Required = true,
+        };
+        var command = new Command("update", "Announce a member's new peer URL before its restart.") { name, peerUrl };
+        return command.WithClient(async (parsed, cluster, cancel) =>
+        {
+            var (node, url) = (MemberName(parsed, name), PlaceOptions.PeerUrl(parsed.GetRequiredValue(peerUrl)));
+            var (report, _) = await new MemberCalls(cluster).ListAsync(cancel).ConfigureAwait(false);
+            var member = report.Find(node) ?? throw new CommandFailedException(
+                ExitCode.Failed, $"Member: expected the name of a member, found '{node}'.");
+            await cluster.UpdateMemberAsync(Convert.ToUInt64(member.Id, 16), url, cancel: cancel).ConfigureAwait(false);
+            var text = MemberCalls.UrlText(url);
+            OutputFormat.PrintDone(
+                parsed.Format(), $"{node} is now at {text}.", new() { ["name"] = node, ["peer_url"] = text });
+            return ExitCode.Done;
         });
     }
 

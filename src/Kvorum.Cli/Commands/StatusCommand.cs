@@ -82,6 +82,24 @@ internal static class StatusCommand
         }
     }
 
+    private static void PrintHistory(ClusterView view)
+    {
+        var newest = view.Answered.OrderByDescending(node => (node.CompactedRevision, node.HistorySeconds)).First();
+        var age = newest.HistorySeconds switch
+        {
+            null => "",
+            < 120 and var seconds => $", about {seconds} s ago",
+            < 120 * 60 and var seconds => $", about {seconds / 60} min ago",
+            < 48 * 3600 and var seconds => $", about {seconds / 3600} h ago",
+            var seconds => $", about {seconds / (24 * 3600)} days ago",
+        };
+        Console.WriteLine($"History reaches back to revision {Plain(Math.Max(1, newest.CompactedRevision))}{age}.");
+        if (view.Answered.Any(node => node.Alarms.Count > 0))
+        {
+            Console.WriteLine("An alarm is active; 'kvorum doctor' tells what to do.");
+        }
+    }
+
     private static int CodeOf(ClusterView view)
     {
         var answered = view.Answered.Count();
@@ -106,6 +124,7 @@ internal static class StatusCommand
                 PrintTable(view);
                 if (view.Answered.Any())
                 {
+                    PrintHistory(view);
                     Console.WriteLine(UpgradeFindings.Summary([.. view.Answered]));
                 }
 
@@ -161,6 +180,10 @@ internal static class StatusCommand
             json["lag"] = view.LagOf(report);
             json["keys"] = report.KeyCount;
             json["db_bytes"] = report.StoreBytes;
+            json["history_bytes"] = report.HistoryBytes;
+            json["oldest_revision"] = Math.Max(1, report.CompactedRevision);
+            json["history_seconds"] = report.HistorySeconds;
+            json["alarms"] = report.Alarms.ToJson();
             json.WithOptional("mirror", report.Mirror is not { } mirror ? null : new JsonObject
             {
                 ["url"] = mirror.Url,

@@ -72,5 +72,11 @@ internal static class UpgradeCommand
         Terminal.Output().Write(table);
         var rollback = UpgradeFindings.RollbackText((bool?)status["rollbackPossible"] == true);
         Console.WriteLine($"Cluster version {status["clusterVersion"]}. {rollback} {status["advice"]}".TrimEnd());
+        if ((int?)status["supportedVersion"] >= Kv.ClusterVersion.Unattended)
+        {
+            Console.WriteLine(
+                $"From cluster version {Kv.ClusterVersion.Unattended} on, a node without --auto-compaction-retention "
+                + "drops the oldest history when space runs out. Set it to 0 to keep all history.");
+        }
     }
 }

@@ -26,7 +26,9 @@ internal sealed class PlaceOptions
         command.Add(_clientUrls);
     }
 
-    public Uri PeerUrl(ParseResult parsed) => Read("--peer-url", parsed.GetRequiredValue(_peerUrl)) is [var only]
+    public Uri PeerUrl(ParseResult parsed) => PeerUrl(parsed.GetRequiredValue(_peerUrl));
+
+    public static Uri PeerUrl(string text) => Read("--peer-url", text) is [var only]
         ? only
         : throw new UsageException("--peer-url: expected one URL, found several.");
 

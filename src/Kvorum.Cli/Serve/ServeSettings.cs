@@ -106,8 +106,10 @@ internal sealed record ServeSettings
 
     public CompactionMode AutoCompactionMode { get; init; } = CompactionMode.Periodic;
 
-    /// <summary>As given: what it means depends on the mode.</summary>
-    public string AutoCompactionRetention { get; init; } = "0";
+    /// <summary>As given: what it means depends on the mode. Null: as much history as fits.</summary>
+    public string? AutoCompactionRetention { get; init; }
+
+    public bool KeepsSpaceAlarm { get; private init; }
 
     /// <summary>History older than this is compacted; null until <see cref="Complete"/>, and for never.</summary>
     public TimeSpan? HistoryAge { get; private init; }
@@ -167,12 +169,14 @@ internal sealed record ServeSettings
     public ServeSettings WithPeerTls(Func<TlsFiles, TlsFiles> change) => this with { PeerTls = change(PeerTls) };
 
     /// <summary>
-    /// etcd serves plaintext on any address, and has other defaults for its log, peer URL and data directory. That
-    /// directory is used if it exists, so that etcd's data is noticed.
+    /// etcd serves plaintext on any address, and has other defaults for its log, history, peer URL and data
+    /// directory. That directory is used if it exists, so that etcd's data is noticed.
     /// </summary>
     public ServeSettings WithEtcdDefaults(Func<string, bool> isGiven) => this with
     {
         AllowInsecure = AllowInsecure || !isGiven("allow-insecure"),
+        AutoCompactionRetention = AutoCompactionRetention ?? "0",
+        KeepsSpaceAlarm = true,
         LogFormat = isGiven("log-format") ? LogFormat : LogFormat.Json,
         MovesLeaderForLatency = MovesLeaderForLatency && isGiven("leader-latency-moves"),
         DataDir = DataDir
@@ -289,6 +293,8 @@ internal sealed record ServeSettings
         EngineBytesMax = QuotaBackendBytes,
         HistoryAge = HistoryAge,
         HistoryRevisions = HistoryRevisions,
+        KeepsAllHistory = AutoCompactionRetention is not null,
+        KeepsSpaceAlarm = KeepsSpaceAlarm,
         AllowedOrigins = Cors,
         ClientTls = WithSharedTls(ClientTls),
         PeerTls = WithSharedTls(PeerTls),
@@ -340,8 +346,8 @@ internal sealed record ServeSettings
         try
         {
             var (age, revisions) = AutoCompactionMode is CompactionMode.Periodic
-                ? (Amount.Retention(AutoCompactionRetention), 0)
-                : (TimeSpan.Zero, Amount.Count(AutoCompactionRetention, 0, long.MaxValue));
+                ? (Amount.Retention(AutoCompactionRetention ?? "0"), 0)
+                : (TimeSpan.Zero, Amount.Count(AutoCompactionRetention ?? "0", 0, long.MaxValue));
             return (age > TimeSpan.Zero ? age : null, revisions > 0 ? revisions : null);
         }
         catch (FormatException e)

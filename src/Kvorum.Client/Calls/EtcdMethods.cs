@@ -51,6 +51,11 @@ internal static class EtcdMethods
     public static readonly GrpcMethod<MemberListResponse> MemberList =
         new(Cluster, "MemberList", MemberListResponse.Parser);
 
+    public static readonly GrpcMethod<MemberUpdateResponse> MemberUpdate =
+        new(Cluster, "MemberUpdate", MemberUpdateResponse.Parser);
+
+    public static readonly GrpcMethod<AlarmResponse> Alarm = new(Maintenance, "Alarm", AlarmResponse.Parser);
+
     public static readonly GrpcMethod<HashKVResponse> HashKv = new(Maintenance, "HashKV", HashKVResponse.Parser);
 
     public static readonly GrpcMethod<SnapshotResponse> Snapshot =

@@ -5,6 +5,22 @@ namespace Kvorum.Client;
 public sealed record ClusterMember(
     ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, bool IsLearner);
 
+/// <summary>An active alarm.</summary>
+/// <param name="MemberId">The member that raised it, which may have been removed since; 0 for none.</param>
+public sealed record ClusterAlarm(ulong MemberId, ClusterAlarmKind Kind);
+
+/// <summary>What an alarm reports. The numbers are etcd's.</summary>
+public enum ClusterAlarmKind
+{
+    None = 0,
+
+    /// <summary>A member's data exceeds its quota, and the cluster refuses puts.</summary>
+    NoSpace = 1,
+
+    /// <summary>The members' data differs, and the cluster refuses reads and writes.</summary>
+    Corrupt = 2,
+}
+
 /// <summary>How far a snapshot is.</summary>
 /// <param name="BytesTotal">As the node said at the beginning.</param>
 public readonly record struct SnapshotProgress(long BytesDone, long BytesTotal)

@@ -48,4 +48,7 @@ internal enum CommandFlags : byte
 
     /// <summary>The sender is <see cref="AuthIdentity.Trusted"/>. Excludes <see cref="User"/>.</summary>
     Trusted = 64,
+
+    /// <summary>Compact: a member drops history to make room.</summary>
+    Trim = 128,
 }

@@ -7,20 +7,29 @@ namespace Kvorum.Kv;
 /// </remarks>
 public sealed record Compact(long Revision) : Command
 {
-    internal const CommandFlags FlagsAllowed = CommandFlags.None;
+    internal const CommandFlags FlagsAllowed = CommandFlags.Trim;
+
+    /// <summary>A member proposed it to make room, unknown to clients. From cluster version 5 on.</summary>
+    public bool IsTrim { get; init; }
 
     public override CommandKind Kind => CommandKind.Compact;
 
-    internal override CommandFlags BodyFlags => CommandFlags.None;
+    internal override CommandFlags BodyFlags => IsTrim ? CommandFlags.Trim : CommandFlags.None;
 
     internal override int BodySize => 8;
 
     internal override void WriteBody(ref ByteWriter output) => output.I64(Revision);
 
-    internal static Compact Read(ref ByteReader input) => new(input.I64());
+    internal static Compact Read(ref ByteReader input, CommandFlags flags) =>
+        new(input.I64()) { IsTrim = flags.HasFlag(CommandFlags.Trim) };
 
     internal override CommandResult Apply(KvTransaction kv)
     {
+        if (Revision <= kv.Revision)
+        {
+            kv.Trims.Note(this);
+        }
+
         if (Revision <= kv.CompactedRevision)
         {
             return new CommandResult(CommandStatus.Compacted, kv.Revision);

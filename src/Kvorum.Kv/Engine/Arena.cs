@@ -92,6 +92,15 @@ internal sealed class Arena
     /// </summary>
     private const int SparsePercent = 45;
 
+    /// <summary>Waste of this part of the data is tolerated even above the goal, to bound moving.</summary>
+    private const int WasteDivisor = 16;
+
+    /// <summary>The part of a chunk that may stay unused at its end, and that emptying one must gain.</summary>
+    private const int SlackDivisor = 32;
+
+    /// <summary>The part of all bytes that free nodes, spare chunks or drained chunks may each take.</summary>
+    private const int IdleDivisor = 64;
+
     private readonly Queue<(long Epoch, int Chunk)> _drained = new();
     private readonly Queue<int> _sparse = new();
     private readonly Stack<byte[]> _spares = new();
@@ -102,6 +111,10 @@ internal sealed class Arena
     private int _rowChunk;
     private int _nodeChunk;
     private long _lastReleaseEpoch;
+    private long _drainedBytes;
+
+    /// <summary>Of the nodes taken from chunks, including those that are in the pool again.</summary>
+    private long _nodeBytes;
 
     private enum ChunkKind : byte
     {
@@ -118,12 +131,24 @@ internal sealed class Arena
     /// <summary>Bytes of rows not dropped.</summary>
     public long BytesLive { get; private set; }
 
+    /// <summary>Bytes of rows not dropped and of the nodes in the tree.</summary>
+    public long DataBytes => BytesLive + _nodeBytes - ((long)Nodes.Count * NodeBytes);
+
+    /// <summary>Above this, the emptiest chunks are emptied even if they are not sparse.</summary>
+    public long BytesGoal { get; set; } = long.MaxValue;
+
     /// <summary>Whether something released waits for views to close.</summary>
     public bool HasReleased => _drained.Count > 0;
 
     public NodePool Nodes { get; } = new();
 
+    private long SpareBytes => _spares.Count * (long)ChunkBytesMax;
+
+    private long IdleBytesMax => Math.Max(ChunkBytesMax, BytesHeld / IdleDivisor);
+
     public static int RowBytes(int keyLength, int valueLength) => (RowHeadBytes + keyLength + valueLength + 7) & ~7;
+
+    public int BytesOf(ulong row) => RowBytes(Head(row).KeyLength, Head(row).ValueLength);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ref RowHead Head(ulong address) => ref Unsafe.As<byte, RowHead>(ref At(address));
@@ -169,13 +194,14 @@ internal sealed class Arena
     public ulong AllocateRow(int keyLength, int valueLength)
     {
         var bytes = RowBytes(keyLength, valueLength);
-        if (bytes > SharedRowBytesMax)
+        var left = _rowChunk == 0 ? 0 : ChunkOf(_rowChunk).Length - _uses[_rowChunk].Used;
+        if (bytes > SharedRowBytesMax || (bytes > left && left > ChunkBytesMax / SlackDivisor))
         {
             var large = AddChunk(LargeArray.Allocate(bytes), ChunkKind.LargeRow);
             return Take(large, bytes);
         }
 
-        if (_rowChunk == 0 || _uses[_rowChunk].Used + bytes > ChunkOf(_rowChunk).Length)
+        if (bytes > left)
         {
             OpenRowChunk(bytes);
         }
@@ -216,7 +242,36 @@ internal sealed class Arena
 
         var offset = _uses[_nodeChunk].Used;
         _uses[_nodeChunk].Used += NodeBytes;
+        _nodeBytes += NodeBytes;
         return Address(_nodeChunk, offset);
+    }
+
+    /// <summary>Releases chunks of nodes when many nodes are free, as after a mass delete.</summary>
+    /// <returns>Which nodes the tree must move now; null for none.</returns>
+    public Func<ulong, bool>? ReleaseSurplusNodes(long epoch)
+    {
+        var surplus = (long)Nodes.FreeCount * NodeBytes;
+        if (surplus <= IdleBytesMax)
+        {
+            return null;
+        }
+
+        _lastReleaseEpoch = epoch;
+        for (var chunk = _chunkCount - 1; chunk > 0; chunk--)
+        {
+            if (_uses[chunk] is { Kind: ChunkKind.Nodes, Used: var used } && used <= surplus)
+            {
+                surplus -= used;
+                _nodeBytes -= used;
+                _nodeChunk = chunk == _nodeChunk ? 0 : _nodeChunk;
+                Retire(chunk);
+            }
+        }
+
+        Nodes.Forget(IsReleased);
+        return IsReleased;
+
+        bool IsReleased(ulong node) => _uses[(int)(node >> 32)].Kind == ChunkKind.Drained;
     }
 
     /// <summary>Makes usable again what was released before the epoch of the oldest view that may be open.</summary>
@@ -231,7 +286,7 @@ internal sealed class Arena
     /// <summary>The next row to be moved out of a sparse chunk; 0 when no chunk is sparse.</summary>
     public ulong NextToMove()
     {
-        while (_sparse.TryPeek(out var chunk))
+        while (_sparse.TryPeek(out var chunk) || TryChooseEmptiest(out chunk))
         {
             ref var use = ref _uses[chunk];
             while (use.IsSparse && use.Moved < use.Used)
@@ -261,6 +316,35 @@ internal sealed class Arena
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private byte[] ChunkOf(int chunk) => _chunks[chunk]!; // An address never outlives its chunk.
+
+    /// <summary>Not while drained chunks wait for views: moving would then only take more memory.</summary>
+    private bool TryChooseEmptiest(out int emptiest)
+    {
+        emptiest = 0;
+        var goal = Math.Max(BytesGoal - IdleBytesMax, DataBytes + (DataBytes / WasteDivisor));
+        if (BytesHeld - SpareBytes - _drainedBytes <= goal || _drainedBytes > IdleBytesMax)
+        {
+            return false;
+        }
+
+        var (live, used) = (SlackDivisor - 1L, (long)SlackDivisor);
+        for (var chunk = 1; chunk < _chunkCount; chunk++)
+        {
+            ref readonly var use = ref _uses[chunk];
+            if (use.Kind == ChunkKind.Rows && chunk != _rowChunk && use.Live * used < live * use.Used)
+            {
+                (emptiest, live, used) = (chunk, use.Live, use.Used);
+            }
+        }
+
+        if (emptiest != 0)
+        {
+            _uses[emptiest].IsSparse = true;
+            _sparse.Enqueue(emptiest);
+        }
+
+        return emptiest != 0;
+    }
 
     private ulong Take(int chunk, int bytes)
     {
@@ -331,6 +415,7 @@ internal sealed class Arena
             use.Kind = ChunkKind.Drained;
             use.IsSparse = false;
             _drained.Enqueue((_lastReleaseEpoch, chunk));
+            _drainedBytes += ChunkOf(chunk).Length;
         }
         else if (!use.IsSparse && use.Kind == ChunkKind.Rows && use.Live * 100L < use.Used * (long)SparsePercent)
         {
@@ -342,6 +427,7 @@ internal sealed class Arena
     private void RemoveChunk(int chunk)
     {
         var bytes = ChunkOf(chunk);
+        _drainedBytes -= bytes.Length;
         _chunks[chunk] = null;
         _uses[chunk] = default;
         _freeNumbers.Push(chunk);
@@ -354,7 +440,7 @@ internal sealed class Arena
             BytesHeld -= bytes.Length;
         }
 
-        while (_spares.Count * (long)ChunkBytesMax > BytesHeld / SpareDivisor)
+        while (SpareBytes > BytesHeld / SpareDivisor || (BytesHeld > BytesGoal && SpareBytes > IdleBytesMax))
         {
             _spares.Pop();
             BytesHeld -= ChunkBytesMax;

@@ -29,6 +29,29 @@ public interface IEngine : IDisposable
     /// <summary>Approximate bytes held, rows and structure, in memory or on disk.</summary>
     long BytesUsed { get; }
 
+    /// <summary>The part of <see cref="BytesUsed"/> that is data and history, not waste. Any thread.</summary>
+    long DataBytes => BytesUsed;
+
+    /// <summary>The part of <see cref="DataBytes"/> that compaction can free; 0 if unknown. Any thread.</summary>
+    long HistoryBytes => 0;
+
+    /// <summary>
+    /// The revision to compact at to free so many bytes, or all history if it is smaller; 0 if there is none. Rows that
+    /// are compacted but not dropped yet count as freed. One call looks at a bounded number of rows, so it may
+    /// free less.
+    /// </summary>
+    long FindCompaction(long bytes) => 0;
+
+    /// <summary>Above this <see cref="BytesUsed"/>, maintenance works harder to keep waste small. Any thread.</summary>
+    void LimitWaste(long bytesUsed)
+    {
+    }
+
+    /// <summary>Permits the stored layouts of a <see cref="ClusterVersion"/>, from the next publish on.</summary>
+    void UseClusterVersion(int version)
+    {
+    }
+
     /// <summary>
     /// The newest row of a key, staged ones included. False when the key does not exist (or was deleted last).
     /// </summary>

@@ -129,6 +129,25 @@ internal sealed partial class KeyTree
         }
     }
 
+    /// <summary>Copies the nodes that lie in released chunks elsewhere.</summary>
+    public void MoveNodes(Func<ulong, bool> isReleased) => MoveNodes(ref _root, isReleased);
+
+    private void MoveNodes(ref ulong link, Func<ulong, bool> isReleased)
+    {
+        if (isReleased(link))
+        {
+            var copy = _arena.AllocateNode();
+            _arena.Node(link).CopyTo(_arena.Node(copy));
+            Volatile.Write(ref link, copy);
+        }
+
+        var node = _arena.Node(link);
+        for (var place = 0; !IsLeaf(node[0]) && place < CountOf(node[0]); place++)
+        {
+            MoveNodes(ref node[ChildrenAt + place], isReleased);
+        }
+    }
+
     private static int CommonPrefix(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right) =>
         left.CommonPrefixLength(right);
 

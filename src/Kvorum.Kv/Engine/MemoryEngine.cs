@@ -22,6 +22,7 @@ public sealed class MemoryEngine : IDeltaEngine
     private RowStore _store = new();
     private Moment _newest;
     private long _stagedCompacted;
+    private long _bytesGoal = long.MaxValue;
 
     internal MemoryEngine()
     {
@@ -38,6 +39,10 @@ public sealed class MemoryEngine : IDeltaEngine
     public long KeyCount => Newest.KeyCount;
 
     public long BytesUsed => Newest.Store.BytesHeld;
+
+    public long DataBytes => Newest.Store.DataBytes;
+
+    public long HistoryBytes => Newest.Store.HistoryBytes;
 
     public int ListBytesPerDelta { get; internal init; } = IDeltaEngine.ListBytesPerDeltaDefault;
 
@@ -82,6 +87,10 @@ public sealed class MemoryEngine : IDeltaEngine
 
     public void Compact(long revision) => _stagedCompacted = Math.Max(_stagedCompacted, revision);
 
+    public long FindCompaction(long bytes) => Math.Min(_store.FindCompaction(bytes), Revision);
+
+    public void LimitWaste(long bytesUsed) => Volatile.Write(ref _bytesGoal, bytesUsed);
+
     public void Publish(LogIndex applied, long revision)
     {
         var before = _newest;
@@ -106,6 +115,7 @@ public sealed class MemoryEngine : IDeltaEngine
             return false;
         }
 
+        _store.Rows.BytesGoal = Volatile.Read(ref _bytesGoal);
         EndHeld();
         var oldest = _held.TryPeek(out var held) ? held : _newest;
         var hasMore = _store.CompactSlice(oldest.Compacted, _newest.Epoch);
@@ -115,6 +125,7 @@ public sealed class MemoryEngine : IDeltaEngine
             // Nothing may be published for long: the same again, so that what was just released waits for nobody.
             Enter(new Moment(
                 _store, _newest.Epoch + 1, _newest.Applied, _newest.Revision, _newest.Compacted, _newest.KeyCount));
+            hasMore |= !_store.Rows.HasReleased && BytesUsed > _store.Rows.BytesGoal; // Moving may have paused for it.
         }
 
         return hasMore;

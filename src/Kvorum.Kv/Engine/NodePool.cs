@@ -15,6 +15,11 @@ internal sealed class NodePool
     private Stack<ulong> _retiredEarlier = new();
     private int _phase;
 
+    /// <summary>Nodes that are free or will be.</summary>
+    public int Count => _free.Count + _retired.Count + _retiredEarlier.Count;
+
+    public int FreeCount => _free.Count;
+
     /// <summary>Any thread. Nodes reached from the root stay unchanged until the result is disposed.</summary>
     public Search BeginSearch()
     {
@@ -35,6 +40,17 @@ internal sealed class NodePool
     public bool TryTake(out ulong node) => _free.TryPop(out node);
 
     public void Retire(ulong node) => _retired.Push(node);
+
+    /// <summary>Never hands out these nodes again.</summary>
+    public void Forget(Func<ulong, bool> isGone)
+    {
+        foreach (var nodes in new[] { _free, _retired, _retiredEarlier })
+        {
+            var kept = nodes.Where(node => !isGone(node)).ToList();
+            nodes.Clear();
+            kept.ForEach(nodes.Push);
+        }
+    }
 
     /// <summary>Called between changes of the tree, when no retired node is reachable from the root.</summary>
     public void Reclaim()

@@ -12,6 +12,9 @@ internal sealed class RowStore
     /// <summary>The most rows a slice moves out of a sparse chunk.</summary>
     private const int MovedPerSliceMax = 512;
 
+    /// <summary>The most queued rows that a search for a compaction looks at.</summary>
+    private const int SearchedRowsMax = 65_536;
+
     private readonly SupersededQueue _superseded;
 
     /// <summary>So many of the first rows in the queue have nothing behind them any more, but stay there.</summary>
@@ -19,6 +22,9 @@ internal sealed class RowStore
 
     private (long Main, int Sub) _last;
     private bool _isLoading;
+
+    /// <summary>Of tombstones, and of rows that no newest value needs.</summary>
+    private long _obsoleteBytes;
 
     public RowStore()
     {
@@ -37,6 +43,12 @@ internal sealed class RowStore
     public bool HasHadDeltas { get; private set; }
 
     public long BytesHeld => Rows.BytesHeld + _superseded.BytesHeld;
+
+    public long DataBytes => Rows.DataBytes + QueuedBytes;
+
+    public long HistoryBytes => _obsoleteBytes + QueuedBytes;
+
+    private long QueuedBytes => (long)_superseded.Count * SupersededQueue.EntryBytes;
 
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isDelta = false)
     {
@@ -150,11 +162,29 @@ internal sealed class RowStore
         return HasWork(revision);
     }
 
+    /// <summary>The revision after the last one whose history must go to free so many bytes; 0 for none.</summary>
+    public long FindCompaction(long bytes)
+    {
+        var revision = 0L;
+        for (var place = 0; place < Math.Min(_superseded.Count, SearchedRowsMax) && bytes > 0; place++)
+        {
+            bytes -= BytesObsoletedBy(_superseded.RowAt(place)) + SupersededQueue.EntryBytes;
+            revision = _superseded.MainAt(place) + 1;
+        }
+
+        return revision;
+    }
+
     /// <summary>Moves some rows out of a sparse chunk, so that it can be used again.</summary>
     /// <returns>Whether there is more to move.</returns>
     public bool MoveSlice(long epoch)
     {
         Tree.Epoch = epoch;
+        if (Rows.ReleaseSurplusNodes(epoch) is { } released)
+        {
+            Tree.MoveNodes(released);
+        }
+
         for (var done = 0; done < MovedPerSliceMax; done++)
         {
             var row = Rows.NextToMove();
@@ -223,9 +253,23 @@ internal sealed class RowStore
         {
             head.Marks = RowMarks.Queued;
             _superseded.Add(head.Main, row);
+            _obsoleteBytes += BytesObsoletedBy(row);
         }
 
         return newest;
+    }
+
+    /// <summary>The value that a queued row superseded, with its deltas, and the row itself if a tombstone.</summary>
+    private long BytesObsoletedBy(ulong row)
+    {
+        long bytes = Rows.Head(row).Kind == RowKind.Tombstone ? Rows.BytesOf(row) : 0;
+        for (var older = Rows.Head(row).Older; older != 0 && Rows.Head(older).Kind != RowKind.Tombstone;)
+        {
+            bytes += Rows.BytesOf(older);
+            older = Rows.Head(older).Kind == RowKind.Delta ? Rows.Head(older).Older : 0;
+        }
+
+        return bytes;
     }
 
     /// <summary>Drops what a row superseded.</summary>
@@ -237,6 +281,7 @@ internal sealed class RowStore
         while (older != 0)
         {
             var next = Rows.Head(older).Older;
+            _obsoleteBytes -= Rows.BytesOf(older);
             Rows.ReleaseRow(older, epoch);
             older = next;
         }
@@ -261,6 +306,7 @@ internal sealed class RowStore
             Tree.RemoveLocated();
         }
 
+        _obsoleteBytes -= Rows.BytesOf(row);
         Rows.ReleaseRow(row, epoch);
     }
 

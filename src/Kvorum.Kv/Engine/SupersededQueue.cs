@@ -8,8 +8,9 @@ namespace Kvorum.Kv;
 /// </summary>
 internal sealed class SupersededQueue
 {
+    public const int EntryBytes = 16;
+
     private const int EntriesPerBlock = 4096;
-    private const int EntryBytes = 16;
     private const int FirstEntries = 64;
 
     private readonly List<Entry[]> _blocks = [];

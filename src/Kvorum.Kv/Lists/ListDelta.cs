@@ -21,7 +21,8 @@ public readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
     /// <summary>Items in the new list, so that the next append need not parse it.</summary>
     internal int ItemCount => BinaryPrimitives.ReadInt32LittleEndian(Encoded[4..]);
 
-    internal int ListLength => Offset + Suffix.Length;
+    /// <summary>The bytes of the whole list after this delta.</summary>
+    public int ListLength => Offset + Suffix.Length;
 
     /// <summary>Fills in the header before a suffix.</summary>
     internal static ListDelta Complete(Span<byte> encoded, int offset, int itemCount)

@@ -237,8 +237,26 @@ public sealed record NodeStatus
 
     public required long KeyCount { get; init; }
 
-    /// <summary>Bytes held by the storage engine.</summary>
+    /// <summary>Bytes that count toward the quota: keys, values, their history and leases.</summary>
     public required long EngineBytes { get; init; }
+
+    /// <summary>The part of <see cref="EngineBytes"/> that compaction can free.</summary>
+    public long HistoryBytes { get; init; }
+
+    /// <summary>The rest of <see cref="EngineBytes"/>: what only deleting can free.</summary>
+    public long LiveBytes => EngineBytes - HistoryBytes;
+
+    /// <summary>Memory or disk space that the engine takes, including its waste.</summary>
+    public long EngineHeldBytes { get; init; }
+
+    /// <summary>The oldest revision that can be read.</summary>
+    public long OldestRevision => Math.Max(1, CompactedRevision);
+
+    /// <summary>The approximate age of <see cref="OldestRevision"/>; null if it predates this start.</summary>
+    public TimeSpan? OldestRevisionAge { get; init; }
+
+    /// <summary>Whether this node drops the oldest history when its space runs out.</summary>
+    public bool TrimsHistory { get; init; }
 
     /// <summary>Above it this node raises an alarm; <see cref="long.MaxValue"/> for never.</summary>
     public long EngineBytesMax { get; init; } = long.MaxValue;

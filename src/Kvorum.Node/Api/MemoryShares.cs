@@ -35,6 +35,12 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes)
     /// <summary>A state up to this size stays readable while a snapshot is loaded beside it.</summary>
     public long ReplacedStateBytes => BytesMax / 8;
 
+    /// <summary>The most data that an engine in memory can hold beside its waste and everything else.</summary>
+    public long DataBytes => BytesMax / 8 * 5;
+
+    /// <summary>Above this, an engine in memory keeps its waste small.</summary>
+    public long PackedStateBytes => Math.Clamp(QuotaBytes, BytesMax / 2, DataBytes);
+
     /// <summary>Above this, an engine in memory gives back what it can before more entries are applied.</summary>
     public long StateBytes =>
         (QuotaBytes < long.MaxValue ? Math.Clamp(QuotaBytes, BytesMax / 2, BytesMax) : BytesMax) + (BytesMax / 16);

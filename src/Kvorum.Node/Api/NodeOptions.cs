@@ -140,7 +140,7 @@ public sealed record NodeOptions
     public TimeSpan? RoundTripInterval { get; init; }
 
     /// <summary>
-    /// A node whose storage engine holds more bytes raises the alarm <see cref="AlarmKind.SpaceExceeded"/> for itself:
+    /// A node whose storage engine holds more data raises the alarm <see cref="AlarmKind.SpaceExceeded"/> for itself:
     /// until it is lifted no node takes what makes the state larger. Default: never.
     /// </summary>
     public long EngineBytesMax { get; init; } = long.MaxValue;
@@ -156,6 +156,21 @@ public sealed record NodeOptions
     /// with <see cref="HistoryAge"/>.
     /// </summary>
     public long? HistoryRevisions { get; init; }
+
+    /// <summary>
+    /// History is never dropped to make room. Default false: from cluster version 5 on, a node without <see
+    /// cref="HistoryAge"/> and <see cref="HistoryRevisions"/> compacts the oldest history when its space runs out.
+    /// </summary>
+    public bool KeepsAllHistory { get; init; }
+
+    /// <summary>As in etcd, this node never lifts the space alarm by itself. Default false.</summary>
+    public bool KeepsSpaceAlarm { get; init; }
+
+    /// <summary>
+    /// Returns the free bytes of the data directory's disk, or null if unknown; may block. Without it, the disk does
+    /// not limit history.
+    /// </summary>
+    public Func<long?>? FreeDiskBytes { get; init; }
 
     /// <summary>The most entries in one message to a follower. Default 1,024.</summary>
     public int AppendEntriesMax { get; init; } = 1024;
@@ -210,6 +225,16 @@ public sealed record NodeOptions
     internal IReadOnlyList<MemberAddress> Initial => InitialMembers.Count > 0
         ? InitialMembers
         : [.. Voters.Select(node => new MemberAddress(node, "", "", []))];
+
+    /// <summary>The largest <see cref="EngineBytesMax"/> for the memory engine under a memory limit.</summary>
+    public static long LargestQuotaIn(long memoryBytes) => new MemoryShares(memoryBytes, long.MaxValue).DataBytes;
+
+    /// <summary>Whether this node drops history to make room. A migration's history belongs to its source.</summary>
+    internal bool TrimsHistory(KvMachine machine) =>
+        !KeepsAllHistory && HistoryAge is null && HistoryRevisions is null
+        && machine is { ClusterVersion: >= ClusterVersion.Unattended, Migration: not { RefusesWrites: true } };
+
+    internal long TicksOf(TimeSpan time) => Math.Max(1, time.Ticks / TickInterval.Ticks);
 
     internal Raft.RaftOptions ToRaft(Raft.GroupId group, ulong seed) => new()
     {

@@ -250,14 +250,15 @@ internal sealed class Applier
     {
         var start = _time.GetTimestamp();
         var resultBytes = 0L;
-        List<int>? withheld = null;
+        List<(int Place, CommandStatus Status)>? replaced = null;
         for (var i = 0; i < span.Length; i++)
         {
             _results[i] = _machine.Apply(span[i]);
             resultBytes += _machine.LastResultBytes;
-            if (_machine.IsLastResultWithheld)
+            if (_machine.IsLastResultWithheld || _machine.IsLastCompactionAnticipated)
             {
-                (withheld ??= []).Add(i);
+                var status = _machine.IsLastResultWithheld ? CommandStatus.SequenceReused : CommandStatus.Ok;
+                (replaced ??= []).Add((i, status));
             }
 
             if (resultBytes > KvMachine.ResultBytesMin || _watches.IsBatchFull)
@@ -283,9 +284,9 @@ internal sealed class Applier
         Report();
         (_metrics.KeysPut, _metrics.KeysDeleted) = _machine.KeysChanged;
         Observer?.Applied(span, _results.AsSpan(0, span.Length), _machine.StateHash);
-        foreach (var i in withheld ?? Enumerable.Empty<int>())
+        foreach (var (i, status) in replaced ?? Enumerable.Empty<(int, CommandStatus)>())
         {
-            _results[i] = new CommandResult(CommandStatus.SequenceReused, _machine.Revision);
+            _results[i] = new CommandResult(status, _machine.Revision);
         }
 
         _proposals.Settle(span, _results);

@@ -25,11 +25,12 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
     public long Entries { private get; set; }
 
     private bool IsDue =>
-        (_logBytes >= logBytesMin || Entries >= EntriesMin) && (IsStateKept || _logBytes >= _lastSnapshotBytes);
+        (_logBytes >= _logBytesMin || Entries >= EntriesMin) && (IsStateKept || _logBytes >= _lastSnapshotBytes);
 
     private readonly Lock _lock = new();
     private TimeSpan _retry = RetryMin;
     private long? _failedAt;
+    private long _logBytesMin = logBytesMin;
     private long _logBytes = logBytes;
     private long _lastSnapshotBytes = lastSnapshotBytes;
     private bool _isTaking;
@@ -47,6 +48,9 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
             }
         }
     }
+
+    /// <summary>Replaces the minimum, which a small disk has no room for.</summary>
+    public void LimitLog(long bytes) => Volatile.Write(ref _logBytesMin, bytes);
 
     /// <summary>Counts what was appended. True: take a snapshot now.</summary>
     public bool OnAppended(IReadOnlyList<LogEntry> entries)

@@ -101,6 +101,10 @@ internal sealed class SnapshotWorker(
 
     public void Write(WriteChunk write) => Add(() => Store(write));
 
+    /// <summary>Runs a job with the bytes that the log and the newest snapshot take on disk.</summary>
+    public void WithFileBytes(Action<long> job) =>
+        Add(() => job(files.Wal.BytesOnDisk + (long)(files.Snapshots.Newest?.Length ?? 0)));
+
     public void PrepareSegment()
     {
         lock (_lock)

@@ -37,6 +37,9 @@ internal sealed class StatusBoard
 
     public NodeStatus Current => Volatile.Read(ref _current);
 
+    /// <summary>For the next update. Replica's thread.</summary>
+    public TimeSpan? OldestRevisionAge { private get; set; }
+
     public void OnConnection(ulong peer, bool isUp)
     {
         lock (_lock)
@@ -49,6 +52,7 @@ internal sealed class StatusBoard
     public void Update(RaftNode raft, (LogIndex Index, ulong Hash, int Sessions) state)
     {
         var engine = _recovery.Machine.Engine;
+        var bytes = _recovery.Machine.BytesUsed;
         var status = Current with
         {
             Role = (NodeRole)raft.Role,
@@ -62,7 +66,11 @@ internal sealed class StatusBoard
             Revision = engine.Revision,
             CompactedRevision = engine.CompactedRevision,
             KeyCount = engine.KeyCount,
-            EngineBytes = _recovery.Machine.BytesUsed,
+            EngineBytes = bytes,
+            HistoryBytes = Math.Clamp(engine.HistoryBytes, 0, Math.Max(0, bytes)),
+            EngineHeldBytes = engine.BytesUsed,
+            OldestRevisionAge = OldestRevisionAge,
+            TrimsHistory = _options.TrimsHistory(_recovery.Machine),
             Alarms = _recovery.Machine.Alarms,
             WalBytes = _recovery.Wal.BytesOnDisk,
             IsDiskFull = _room.IsRefusing,

@@ -14,6 +14,9 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
     /// <summary>Other nodes propose too, so each takes only a part of the room that it sees.</summary>
     private const int RoomDivisor = 4;
 
+    /// <summary>What an engine of any size may hold in chunks that are open or spare.</summary>
+    private const int WasteBytesMin = 4 << 20;
+
     private readonly Lock _lock = new();
     private readonly MemoryShares _memory = options.Memory;
     private long _growthBytes;
@@ -22,11 +25,22 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
 
     /// <summary>A delete adds a tombstone for each key, which can double a state that is in memory.</summary>
     public bool CountsTombstones => !machine.Engine.KeepsRecords && options.EngineBytesMax < _memory.DeletingStateBytes
-        && machine.BytesUsed > _memory.DeletingStateBytes / 2;
+        && HeldBytes > _memory.DeletingStateBytes / 2;
 
-    private long TombstoneRoom => Math.Max(_memory.DeletingStateBytes - machine.BytesUsed, KvLimits.CommandBytesMax);
+    private long HeldBytes => machine.Engine.BytesUsed + machine.LeaseBytes;
+
+    private long TombstoneRoom => Math.Max(_memory.DeletingStateBytes - HeldBytes, KvLimits.CommandBytesMax);
 
     private bool HasQuota => options.EngineBytesMax != long.MaxValue;
+
+    /// <summary>An engine in memory holds too much waste, until readers or maintenance free it.</summary>
+    private bool AwaitsMemory => machine.Engine is { KeepsRecords: false, BytesUsed: var held } engine
+        && held > _memory.StateBytes && held > (engine.DataBytes / 8 * 9) + WasteBytesMin;
+
+    /// <summary>The newest revision's tombstones outlast any compaction, so only a write lets trimming go on.</summary>
+    private bool IsTrimmingStuck => options.TrimsHistory(machine)
+        && machine.Engine.CompactedRevision == machine.Engine.Revision
+        && machine.BytesUsed - machine.Engine.HistoryBytes <= options.EngineBytesMax;
 
     public static bool IsReserved(in CommandCost cost) =>
         Math.Max(cost.GrowthBytes + cost.TombstoneBytes, cost.ResponseBytes) >= ReservedBytesMin;
@@ -58,11 +72,15 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
         }
 
         var room = HasQuota && cost.GrowthBytes > 0 ? options.EngineBytesMax - machine.BytesUsed : long.MaxValue;
-        if (room < 0)
+        if (room < 0 && IsTrimmingStuck)
+        {
+            room = 0;
+        }
+        else if (room < 0)
         {
             if (!machine.Alarms.Any(static alarm => alarm.Kind is AlarmKind.SpaceExceeded))
             {
-                return null; // Soon either the engine gives memory back or StateUpkeep raises the alarm.
+                return null; // Soon either history is dropped or SpaceAlarm raises the alarm.
             }
 
             if (command.Session is not { Sequence: 1 })
@@ -71,6 +89,11 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
             }
 
             room = 0; // Applying it refuses it too, and opens the session for the delete that may follow.
+        }
+
+        if (room < long.MaxValue && AwaitsMemory)
+        {
+            return null;
         }
 
         // The last command may pass the quota, which raises the alarm, but not by rewriting many stored values.

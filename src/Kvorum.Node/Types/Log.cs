@@ -126,8 +126,16 @@ internal static partial class Log
 
     [LoggerMessage(1051, LogLevel.Warning,
         "Raising alarm NOSPACE: the store uses {Bytes} bytes on this node, and the quota is {BytesMax}. All nodes "
-        + "refuse puts. Delete keys, compact, then clear the alarm ('etcdctl alarm disarm').")]
+        + "refuse puts. Delete keys or raise --quota-backend-bytes; 'kvorum doctor' tells what else is needed.")]
     public static partial void SpaceExceeded(ILogger logger, long bytes, long bytesMax);
+
+    [LoggerMessage(1300, LogLevel.Information,
+        "Dropping history before revision {Revision}: this node's {Resource} has room for {BytesMax} bytes of data. "
+        + "This repeats as needed and is logged at most every 10 minutes.")]
+    public static partial void TrimsHistory(ILogger logger, long revision, string resource, long bytesMax);
+
+    [LoggerMessage(1301, LogLevel.Information, "Clearing alarm NOSPACE: {Reason}.")]
+    public static partial void LiftsSpaceAlarm(ILogger logger, string reason);
 
     [LoggerMessage(1034, LogLevel.Warning,
         "The log is damaged: {Problem} Its end is intact; fetching the missing entries from peers. Until then, this "

@@ -51,6 +51,9 @@ internal static class Keys
     /// <summary>Beside it: whose rows these are.</summary>
     public static ReadOnlySpan<byte> Identity => [0, 0, 0, 0, (byte)'i'];
 
+    /// <summary>From cluster version 5 on: the <see cref="DataSizes"/>.</summary>
+    public static ReadOnlySpan<byte> Sizes => [0, 0, 0, 0, (byte)'b'];
+
     /// <summary>The first key of a generation; that of the next one ends it.</summary>
     public static byte[] Generation(uint generation)
     {
@@ -93,6 +96,13 @@ internal static class Keys
         }
 
         return stored;
+    }
+
+    /// <summary>The length of the row's key in a history key.</summary>
+    public static int HistoryKeyLength(ReadOnlySpan<byte> stored)
+    {
+        var escaped = stored[PrefixBytes..^(RevisionBytes + 2)];
+        return escaped.Length - escaped.Count((byte)0);
     }
 
     /// <summary>Takes a history key apart.</summary>

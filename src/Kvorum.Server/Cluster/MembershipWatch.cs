@@ -21,6 +21,7 @@ internal sealed class MembershipWatch(
     private static readonly TimeSpan TellAgainMax = TimeSpan.FromSeconds(30);
 
     private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly string _ownPeerUrl = MemberUrl.Stored(MemberUrl.OwnPeerUrl(options));
     private long? _removedSince;
     private long? _disownedSince;
     private long _toldAt;
@@ -38,6 +39,9 @@ internal sealed class MembershipWatch(
 
     /// <summary>Until then, this node replaces any other peer URL that the membership lists for it.</summary>
     public bool IsPeerUrlPublished => _isPeerUrlPublished;
+
+    /// <summary>Sees every status, so that a 'member update' between two looks is not taken for an old URL.</summary>
+    public void Follow(KvorumNode running) => _ = running.WaitForAsync(status => NotePeerUrl(running, status));
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -105,9 +109,7 @@ internal sealed class MembershipWatch(
     /// <summary>Tells the cluster where this node is when the membership says otherwise.</summary>
     private async Task TellAddressesAsync(CancellationToken stop)
     {
-        // A node that is still catching up passes through old memberships.
-        _isPeerUrlPublished |= node.Status.Leader is not null && node.IsAuthKnown
-            && ListedPeerUrl() == OwnAddress().PeerUrl;
+        NotePeerUrl(node, node.Status);
         if (node.Status is not { Leader: not null, IsJoint: false } status || !IsToldWrong(status)
             || (_tellAgainAfter > TimeSpan.Zero && time.GetElapsedTime(_toldAt) < _tellAgainAfter))
         {
@@ -146,12 +148,23 @@ internal sealed class MembershipWatch(
             || (address.ClientUrls.Count > 0 && !address.ClientUrls.SequenceEqual(own.ClientUrls));
     }
 
-    private string? ListedPeerUrl() =>
-        node.Status.Members.FirstOrDefault(member => member.Node == node.Status.Node).Address?.PeerUrl;
+    private bool NotePeerUrl(IKvorum running, NodeStatus status)
+    {
+        // A node that is still catching up passes through old memberships.
+        if (status.Leader is not null && running.IsAuthKnown && ListedPeerUrl(status) == _ownPeerUrl)
+        {
+            _isPeerUrlPublished = true;
+        }
+
+        return _isPeerUrlPublished;
+    }
+
+    private static string? ListedPeerUrl(NodeStatus status) =>
+        status.Members.FirstOrDefault(member => member.Node == status.Node).Address?.PeerUrl;
 
     private MemberAddress OwnAddress() => new(
         node.Status.Node,
         options.Name,
-        (_isPeerUrlPublished ? ListedPeerUrl() : null) ?? MemberUrl.Stored(MemberUrl.OwnPeerUrl(options)),
+        (_isPeerUrlPublished ? ListedPeerUrl(node.Status) : null) ?? _ownPeerUrl,
         [.. options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))]);
 }

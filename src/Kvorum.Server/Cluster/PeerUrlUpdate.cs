@@ -39,7 +39,7 @@ internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer
                     : await UpdateAsync(others[turn % others.Length], stop).ConfigureAwait(false);
                 if (problem is not null && _failures.IsWorthLogging("not updated"))
                 {
-                    logger.PeerUrlNotUpdated(MemberUrl.WithPort(_own), problem, status.Node.ToString("x", null));
+                    logger.PeerUrlNotUpdated(MemberUrl.WithPort(_own), problem, status.Name);
                 }
             }
         }

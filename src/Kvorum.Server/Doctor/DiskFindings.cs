@@ -24,7 +24,7 @@ internal static class DiskFindings
                 Severity.Broken, "alarm-corrupt",
                 "Alarm CORRUPT is active: the nodes' data differed. Reads and writes fail.",
                 "Find the divergent node with 'kvorum check consistency', restart it with an empty directory, then run "
-                    + "'etcdctl alarm disarm'.");
+                    + "'kvorum alarm disarm'.");
         }
 
         if (alarms.Contains("NOSPACE"))
@@ -33,8 +33,8 @@ internal static class DiskFindings
                 Severity.Broken, "alarm-nospace",
                 "Alarm NOSPACE is active: the store exceeds its quota, and all nodes refuse puts. Reads and deletes "
                     + "still work.",
-                "Delete unneeded keys, compact at the latest revision, wait for DB SIZE in 'kvorum status' to fall, "
-                    + "then run 'etcdctl alarm disarm'; or restart the nodes with a larger --quota-backend-bytes.");
+                "Delete unneeded keys, or restart the nodes with a larger --quota-backend-bytes. If a retention is "
+                    + "set, also compact at the latest revision. If the alarm stays, run 'kvorum alarm disarm'.");
         }
 
         foreach (var node in checkup.Answered.Where(node => node.Now.State != "Stopped"))
@@ -48,10 +48,10 @@ internal static class DiskFindings
     }
 
     private static Finding? Quota(NodeCheckup node) =>
-        node.Now.StoreBytesMax is { } max && node.Now.StoreBytes > max / 100 * QuotaPercentMax
+        node.Now.StoreBytesMax is { } max && node.Now.KeptBytes > max / 100 * QuotaPercentMax
             ? new Finding(
                 Severity.Weak, "quota-nearly-used",
-                $"The store on {node.Name} uses {SizeText.Of(node.Now.StoreBytes)} of its {SizeText.Of(max)} quota; "
+                $"The store on {node.Name} uses {SizeText.Of(node.Now.KeptBytes)} of its {SizeText.Of(max)} quota; "
                     + "above the quota, all nodes refuse puts.",
                 "Delete unneeded keys and compact, or restart the nodes with a larger --quota-backend-bytes.")
             : null;

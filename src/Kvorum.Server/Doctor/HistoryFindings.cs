@@ -23,7 +23,7 @@ internal static class HistoryFindings
         };
     }
 
-    /// <summary>Nodes do not report the size of their history, so revisions stand in for it.</summary>
-    private static bool IsFilling(NodeReport node) => node.StoreBytes > node.StoreBytesMax / 2
+    /// <summary>Older nodes do not report the size of their history, so revisions stand in for it.</summary>
+    private static bool IsFilling(NodeReport node) => !node.TrimsHistory && node.StoreBytes > node.StoreBytesMax / 2
         && node.Revision - node.CompactedRevision > (node.CompactedRevision == 0 ? 1 : node.KeyCount);
 }

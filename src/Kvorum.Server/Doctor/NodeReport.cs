@@ -43,6 +43,18 @@ internal sealed record NodeReport
 
     public long StoreBytes { get; init; }
 
+    /// <summary>The part of <see cref="StoreBytes"/> that compaction can free; 0 when it does not tell.</summary>
+    public long HistoryBytes { get; init; }
+
+    /// <summary>The age of its oldest revision; null when it does not know.</summary>
+    public long? HistorySeconds { get; init; }
+
+    /// <summary>Whether it drops history when space runs out.</summary>
+    public bool TrimsHistory { get; init; }
+
+    /// <summary>What stops writes when it reaches <see cref="StoreBytesMax"/>.</summary>
+    public long KeptBytes => StoreBytes - (TrimsHistory ? HistoryBytes : 0);
+
     /// <summary>Above it the node raises an alarm; null for never, or when it does not tell.</summary>
     public long? StoreBytesMax { get; init; }
 
@@ -115,6 +127,7 @@ internal sealed record NodeReport
         { State: "Stopped" } => "stopped",
         { MayVote: false } => "does not vote",
         { HasQuorum: false } => "no quorum",
+        { Alarms: [_, ..] } => $"alarm {string.Join('+', Alarms)}",
         _ => "ok",
     };
 
@@ -155,6 +168,9 @@ internal sealed record NodeReport
             CompactedRevision = (long)Number(status, "compacted_revision"),
             KeyCount = (long)Number(status, "keys"),
             StoreBytes = (long)Number(status, "engine_bytes"),
+            HistoryBytes = (long)Number(status, "history_bytes"),
+            HistorySeconds = NumberOrNull(status, "history_seconds"),
+            TrimsHistory = Flag(status, "trims_history"),
             StoreBytesMax = NumberOrNull(status, "engine_bytes_max"),
             DiskFreeBytes = NumberOrNull(status, "disk_free_bytes"),
             SegmentBytes = (long)Number(status, "wal_segment_bytes"),

@@ -69,6 +69,7 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
             TxnOperationsMax = options.TxnOperationsMax,
             HistoryAge = options.HistoryAge,
             HistoryRevisions = options.HistoryRevisions,
+            KeepsAllHistory = options.KeepsAllHistory,
             BackupPath = options.BackupPath is { } backups ? BackupSettings.ResolvePath(backups, root) : null,
             BackupInterval = options.BackupInterval,
             BackupsKept = options.BackupsKept,

@@ -43,6 +43,11 @@ public sealed partial class KvorumServer
             loggers.CreateLogger<KvorumServer>().RequestLimitsReduced(bytes, operations);
         }
 
+        if (ServerLimits.QuotaOf(options) is var quota && quota < options.EngineBytesMax)
+        {
+            loggers.CreateLogger<KvorumServer>().QuotaReduced(quota);
+        }
+
         _ = JwtTokens.Parse(options.Auth.Token, time);
         Listeners.RequireFree("listen-client-urls", options.ListenClientUrls);
         Listeners.RequireFree("listen-client-http-urls", options.ClientPort.HttpUrls);
@@ -102,6 +107,7 @@ public sealed partial class KvorumServer
         context.Backup = () => backups?.Status();
         var watch = new MembershipWatch(
             context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time);
+        watch.Follow(host.Node);
         var clients = options.ListenClientUrls.Count == 0
             ? null
             : Listeners.BuildClients(
@@ -212,8 +218,10 @@ public sealed partial class KvorumServer
             OpenEngine = options.Engine is { } engine
                 ? () => engine.Open(new EngineOwner(options.DataPath, note.ClusterId, note.Node))
                 : MemoryEngine.Create,
-            EngineBytesMax = options.EngineBytesMax
-                ?? (options.Engine is null ? ServerLimits.EngineBytesDefault : long.MaxValue),
+            EngineBytesMax = ServerLimits.QuotaOf(options),
+            FreeDiskBytes = () => DataDisk.FreeBytes(options.DataPath),
+            KeepsAllHistory = options.KeepsAllHistory,
+            KeepsSpaceAlarm = options.KeepsSpaceAlarm,
             RoundTripInterval = ServerLimits.RoundTripInterval,
             Limits = RequestLimits.Of(options).Commands,
             HistoryAge = options.HistoryAge,

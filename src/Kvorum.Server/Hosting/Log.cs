@@ -17,6 +17,11 @@ internal static partial class Log
         + "the memory limit and 65,535 operations.")]
     public static partial void RequestLimitsReduced(this ILogger logger, int bytes, int operations);
 
+    [LoggerMessage(2800, LogLevel.Warning,
+        "Using --quota-backend-bytes {Bytes}: the memory engine can hold at most 5/8 of the memory limit. For more, "
+        + "raise that limit or use --engine rocksdb.")]
+    public static partial void QuotaReduced(this ILogger logger, long bytes);
+
     [LoggerMessage(2152, LogLevel.Warning,
         "The data directory {Path} also holds data of etcd, which this node does not serve; see 'kvorum import'.")]
     public static partial void DataDirectoryHoldsEtcd(this ILogger logger, string path);

@@ -24,6 +24,7 @@ internal sealed class RestApi
     private readonly ILogger _logger;
     private readonly RequestGate _gate;
     private readonly MembersRoutes _membersRoutes;
+    private readonly AlarmRoutes _alarmRoutes;
     private readonly LeaderRoutes _leaderRoutes;
     private readonly UpgradeRoutes _upgradeRoutes;
     private readonly MigrationRoutes _migrationRoutes;
@@ -40,6 +41,7 @@ internal sealed class RestApi
         _logger = loggers.CreateLogger("Kvorum.Server.Rest");
         _gate = context.Gate;
         _membersRoutes = new MembersRoutes(context);
+        _alarmRoutes = new AlarmRoutes(context);
         _leaderRoutes = new LeaderRoutes(context);
         _upgradeRoutes = new UpgradeRoutes(context);
         _migrationRoutes = new MigrationRoutes(context);
@@ -181,6 +183,9 @@ internal sealed class RestApi
             _ when route == RestRoute.Member && isDelete => _membersRoutes.DeleteAsync(http, target),
             _ when route == RestRoute.Promote && isPost => _membersRoutes.PromoteAsync(http, target),
             _ when route == RestRoute.Replace && isPost => _membersRoutes.ReplaceAsync(http, target),
+            _ when route == RestRoute.Update && isPost => _membersRoutes.UpdateAsync(http, target),
+            _ when route == RestRoute.Alarms && isGet => _alarmRoutes.GetAsync(http, target),
+            _ when route == RestRoute.Alarms && isDelete => _alarmRoutes.DeleteAsync(http, target),
             _ when route == RestRoute.Leader && isGet => _leaderRoutes.GetAsync(http, target),
             _ when route == RestRoute.Leader && isPost => _leaderRoutes.PostAsync(http, target),
             _ when route == RestRoute.Upgrade && isGet => _upgradeRoutes.GetAsync(http, target),

@@ -31,6 +31,10 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
 
     public static readonly RestRoute Replace = new("/v1/members/{name}/replace", "POST, OPTIONS", Access.Root);
 
+    public static readonly RestRoute Update = new("/v1/members/{name}/update", "POST, OPTIONS", Access.Root);
+
+    public static readonly RestRoute Alarms = new("/v1/alarms", "GET, HEAD, DELETE, OPTIONS", Access.User, Access.Root);
+
     public static readonly RestRoute Leader = new("/v1/leader", "GET, HEAD, POST, OPTIONS", Access.User, Access.Root);
 
     public static readonly RestRoute Upgrade = new("/v1/upgrade", "GET, HEAD, OPTIONS", Access.User);
@@ -115,7 +119,7 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
     [
         Status, OpenApi, List, Key, Txn, Compact, Members, Member, Promote, Replace, Leader, MirrorCompare, Keys,
         AdminStatus, ShortForm, DashboardFile, Feed, Stream, Recording, About, Upgrade, FinalizeUpgrade, Auth, Login,
-        Logout, Migration, .. OfLab,
+        Logout, Migration, Update, Alarms, .. OfLab,
     ];
 
     /// <summary>
@@ -161,6 +165,7 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
             case "/v1/txn": return Txn;
             case "/v1/compact": return Compact;
             case "/v1/members": return Members;
+            case "/v1/alarms": return Alarms;
             case "/v1/leader": return Leader;
             case "/v1/upgrade": return Upgrade;
             case "/v1/upgrade/finalize": return FinalizeUpgrade;
@@ -247,6 +252,7 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
             _ when slash == 0 => null,
             "promote" => Promote,
             "replace" => Replace,
+            "update" => Update,
             _ => null,
         };
     }

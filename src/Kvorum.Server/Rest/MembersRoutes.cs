@@ -47,7 +47,7 @@ internal sealed class MembersRoutes(ServerContext context)
             return;
         }
 
-        RequireFree(wish);
+        RequireFree(wish.PeerUrl);
         var added = wish.ToAddress(MembershipView.DrawNodeId());
         var change = new MemberChange(MemberChangeKind.Add, added.Node, added, wish.StaysLearner);
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status201Created).ConfigureAwait(false);
@@ -69,6 +69,18 @@ internal sealed class MembersRoutes(ServerContext context)
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status200OK).ConfigureAwait(false);
     }
 
+    /// <summary>Changes the URL at which peers reach a member.</summary>
+    public async Task UpdateAsync(HttpContext http, RequestTarget target)
+    {
+        var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
+        using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
+        var peerUrl = MembersJson.ReadPeerUrl(document.RootElement);
+        var member = await RequireMemberAsync(http, RestRoute.MemberNameOf(target.Path)).ConfigureAwait(false);
+        RequireFree(peerUrl, except: member.Node);
+        var change = new MemberChange(MemberChangeKind.Update, member.Node, member with { PeerUrl = peerUrl });
+        await ChangeAsync(http, change, isDryRun, StatusCodes.Status200OK).ConfigureAwait(false);
+    }
+
     /// <summary>Puts a new node in the place of another one, in one step once the new one is in sync.</summary>
     public async Task ReplaceAsync(HttpContext http, RequestTarget target)
     {
@@ -85,7 +97,7 @@ internal sealed class MembersRoutes(ServerContext context)
         }
 
         var old = _view.Find(name) ?? throw Missing(name);
-        RequireFree(wish, except: old.Node);
+        RequireFree(wish.PeerUrl, except: old.Node);
         var added = wish.ToAddress(MembershipView.DrawNodeId());
         var change = new MemberChange(MemberChangeKind.Replace, old.Node, added);
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status201Created).ConfigureAwait(false);
@@ -180,14 +192,13 @@ internal sealed class MembersRoutes(ServerContext context)
     private ulong[] Voters() =>
         [.. context.Status.Members.Where(member => member.IsVoter).Select(member => member.Node)];
 
-    private void RequireFree(MemberWish wish, ulong except = 0)
+    private void RequireFree(string peerUrl, ulong except = 0)
     {
-        if (_view.FindByPeerUrl(wish.PeerUrl) is { } holder && holder.Node != except)
+        if (_view.FindByPeerUrl(peerUrl) is { } holder && holder.Node != except)
         {
             throw new ProblemException(
                 Problem.MemberExists,
-                $"Property 'peerUrl': expected an unused address, found {wish.PeerUrl}, which belongs to "
-                + $"{holder.Name}.");
+                $"Property 'peerUrl': expected an unused address, found {peerUrl}, which belongs to {holder.Name}.");
         }
     }
 

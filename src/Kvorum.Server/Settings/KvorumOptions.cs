@@ -91,7 +91,7 @@ public sealed class KvorumOptions
     /// <inheritdoc cref="ServerOptions.TxnOperationsMax"/>
     public long TxnOperationsMax { get; set; } = Kv.Txn.OperationsMax;
 
-    /// <summary>Old revisions are forgotten after this long. Default: never.</summary>
+    /// <summary>Old revisions are forgotten after this long. Default: only when space runs out.</summary>
     public TimeSpan? HistoryAge { get; set; }
 
     /// <summary>
@@ -99,6 +99,9 @@ public sealed class KvorumOptions
     /// are.
     /// </summary>
     public long? HistoryRevisions { get; set; }
+
+    /// <inheritdoc cref="ServerOptions.KeepsAllHistory"/>
+    public bool KeepsAllHistory { get; set; }
 
     /// <summary>The directory for scheduled backups, relative to the content root. Default: no backups.</summary>
     public string? BackupPath { get; set; }

@@ -98,6 +98,12 @@ public sealed record ServerOptions
     /// </summary>
     public long? HistoryRevisions { get; init; }
 
+    /// <inheritdoc cref="Node.NodeOptions.KeepsAllHistory"/>
+    public bool KeepsAllHistory { get; init; }
+
+    /// <inheritdoc cref="Node.NodeOptions.KeepsSpaceAlarm"/>
+    public bool KeepsSpaceAlarm { get; init; }
+
     /// <summary>The directory for scheduled backups, outside of the data directory. Default: no backups.</summary>
     public string? BackupPath { get; init; }
 

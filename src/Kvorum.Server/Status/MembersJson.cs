@@ -47,6 +47,12 @@ internal static class MembersJson
         return new MemberWish(name, peerUrl, clientUrls, staysLearner);
     }
 
+    public static string ReadPeerUrl(JsonElement root)
+    {
+        JsonInput.CheckObject(root, "Body", "peerUrl");
+        return UrlOf(JsonInput.Required(root, "peerUrl", "Body"), "peerUrl");
+    }
+
     /// <summary>Cluster, leader, quorum and every member; into an object that is open.</summary>
     public static void WriteCluster(Utf8JsonWriter json, ServerContext context, NodeStatus status)
     {

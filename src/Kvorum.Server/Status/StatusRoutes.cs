@@ -58,6 +58,7 @@ internal sealed class StatusRoutes(ServerContext context)
 
         WriteMembers(json, status);
         WriteOwn(json, status, isForRoot);
+        WriteHistory(json, status);
         WriteLatency(json, status);
         AuthWarnings.Write(json, context);
         json.WriteEndObject();
@@ -126,6 +127,15 @@ internal sealed class StatusRoutes(ServerContext context)
         }
 
         json.WriteEndObject();
+    }
+
+    private static void WriteHistory(Utf8JsonWriter json, NodeStatus status)
+    {
+        json.WriteNumber("live_bytes"u8, status.LiveBytes);
+        json.WriteNumber("history_bytes"u8, status.HistoryBytes);
+        json.WriteNumber("oldest_revision"u8, status.OldestRevision);
+        WriteNumberOrNull(json, "history_seconds"u8, (long?)status.OldestRevisionAge?.TotalSeconds);
+        json.WriteBoolean("trims_history"u8, status.TrimsHistory);
     }
 
     private void WriteLatency(Utf8JsonWriter json, NodeStatus status)

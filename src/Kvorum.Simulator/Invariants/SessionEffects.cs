@@ -47,8 +47,8 @@ internal sealed class SessionEffects
             _lastUsed[stamp.Client] = index.Value;
         }
 
-        if (result.Status is CommandStatus.PermissionDenied or CommandStatus.UserEmpty || _answers.TryAdd(
-            (stamp.Client, stamp.Sequence), (index, result.Status, result.Revision, result.Count)))
+        if (result.Status is CommandStatus.PermissionDenied or CommandStatus.UserEmpty or CommandStatus.SpaceExceeded
+            || _answers.TryAdd((stamp.Client, stamp.Sequence), (index, result.Status, result.Revision, result.Count)))
         {
             return false;
         }

@@ -80,6 +80,7 @@ internal static class SettingsTable
         new(
             "compactions-per-minute", s => s.CompactionsPerMinute,
             (s, v) => s with { CompactionsPerMinute = (int)v }, Max: PerMinuteMax),
+        new("quota-bytes", s => s.QuotaBytes, (s, v) => s with { QuotaBytes = (int)v }, Max: 1 << 30),
         new(
             "request-timeout-us", s => s.RequestTimeout,
             (s, v) => s with { RequestTimeout = v }, Min: 1, Max: Setting.LongMax),

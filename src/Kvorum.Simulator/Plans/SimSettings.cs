@@ -65,6 +65,9 @@ public sealed record SimSettings
     /// <summary>How often clients look back, and mostly compact before that, per simulated minute.</summary>
     public int CompactionsPerMinute { get; init; }
 
+    /// <summary>About the quota of a node, which differs by node and start; 0 for none.</summary>
+    public int QuotaBytes { get; init; }
+
     public long RequestTimeout { get; init; } = 2_000_000;
 
     public long SafetyPhase { get; init; } = 30_000_000;

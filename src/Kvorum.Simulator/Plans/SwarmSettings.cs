@@ -78,6 +78,7 @@ internal static class SwarmSettings
         settings = Placement(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 60), settings);
         var notices = new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 40);
         settings = settings with { DefersCommitNotices = notices.Below(4) != 0 };
+        settings = Quota(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 61), settings);
         return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
     }
 
@@ -90,6 +91,12 @@ internal static class SwarmSettings
             SlowMember = chance.Below(settings.Voters + 1),
             SlowPart = chance.Below(3),
         };
+
+    /// <summary>Quotas that history soon fills, and some that live data fills. Not with old builds.</summary>
+    private static SimSettings Quota(ChanceSource chance, SimSettings settings) =>
+        chance.Below(5) != 0 || settings.IsBeyondTolerance || settings.NewBuilds != SimSettings.PlacesMax
+            ? settings
+            : settings with { QuotaBytes = chance.Pick([1_500, 2_500, 6_000, 20_000]) };
 
     private static SimSettings Auth(ChanceSource chance, SimSettings settings) =>
         chance.Below(6) != 0 || settings.IsBeyondTolerance

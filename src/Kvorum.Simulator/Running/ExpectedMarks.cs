@@ -37,6 +37,7 @@ public static class ExpectedMarks
         "restart.with.log", "restart.with.snapshot", "restart.with.vote", "restart.without.vote", "session.expired",
         "session.unknown", "snapshot.chunk.from.start", "snapshot.in.chunks", "snapshot.installed",
         "snapshot.restored", "snapshot.taken", "snapshot.transferred", "snapshot.with.list.deltas", "standing.lost",
+        "space.alarm.cleared", "space.alarm.raised", "space.history.trimmed",
         "transaction.at.compacted.revision", "transaction.of.several",
         "transfer.asked", "upgrade.bootstrapped", "upgrade.finalized", "vote.for.transfer", "vote.refused",
         "watch.compacted", "watch.of.the.future", "watch.read.from.history", "watch.resumed", "watch.told",

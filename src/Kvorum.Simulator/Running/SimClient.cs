@@ -287,6 +287,7 @@ internal sealed class SimClient
             case CommandStatus.LeaseNotFound or CommandStatus.Compacted or CommandStatus.FutureRevision:
                 End(OperationOutcome.NoEffect, default, operation.Steps, true, isAnswer: true);
                 break;
+            case CommandStatus.SpaceExceeded when _settings.QuotaBytes > 0:
             case CommandStatus.PermissionDenied or CommandStatus.UserEmpty when HasIdentity:
 
             // A node below cluster version 3 drops the sender, so two attempts may differ in it.

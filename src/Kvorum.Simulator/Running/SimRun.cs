@@ -51,6 +51,11 @@ internal sealed class SimRun
             _observers.Add(changes);
         }
 
+        if (_settings.QuotaBytes > 0)
+        {
+            _observers.Add(new SpaceRules(_marks));
+        }
+
         // A leader without room proposes nothing.
         if (Asks(plan, kind => kind is StepKind.Grant)
             && plan.Faults.All(fault => fault.Kind is not (FaultKind.DiskFull or FaultKind.NoSpace)))
@@ -121,6 +126,7 @@ internal sealed class SimRun
             SettleLeader();
             FullRestart();
             EndLeases();
+            CheckSpace();
             TellWatchers();
             Begin(SimPhase.Ended);
         }
@@ -345,6 +351,21 @@ internal sealed class SimRun
         }
 
         CheckEqual("after all leases ended");
+    }
+
+    private void CheckSpace()
+    {
+        if (_violation is null && !_isCut && _settings.QuotaBytes > 0)
+        {
+            RunUntil(_world.Now + (4 * SettleTime), () => Wrong() is null && AreReplicasEqual());
+            if (Wrong() is { } wrong)
+            {
+                Violate("S1", wrong);
+            }
+        }
+
+        string? Wrong() => SpaceRules.Check(
+            [.. _nodes.Where(_roster.IsMember).Select(node => node.Process?.Kvorum.Status).OfType<Node.NodeStatus>()]);
     }
 
     /// <summary>Whoever watches is told, in the end, of all that was written.</summary>

@@ -69,9 +69,7 @@ public sealed class LostQuorumTests
     public async Task Root_logs_in_backs_up_and_resets_its_password_under_nospace()
     {
         await using var cluster = await StartAsync();
-        var node = cluster.Nodes.Servers[0].Node.Status.Node;
-        await cluster.OkAsync(
-            Root, "POST /v3/maintenance/alarm", new { action = "ACTIVATE", alarm = "NOSPACE", memberID = $"{node}" });
+        await cluster.OkAsync(Root, "POST /v3/maintenance/alarm", new { action = "ACTIVATE", alarm = "NOSPACE" });
         Assert.Equal(507, await cluster.StatusAsync(Root, "PUT /v1/kv/a", 1));
         var token = await cluster.LogInAsync("root");
         var (_, backup) = await cluster.AskAsync(token, "POST /v3/maintenance/snapshot", new { });

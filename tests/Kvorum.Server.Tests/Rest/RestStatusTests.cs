@@ -27,7 +27,9 @@ public sealed partial class RestStatusTests
                 "engine_bytes", "engine_bytes_max", "wal_bytes", "wal_segment_bytes", "disk_free_bytes", "sessions",
                 "leader_priority", "cluster_version", "supported_version", "required_version",
                 "state_hash", "state_hash_index", "has_quorum", "may_vote", "no_vote_reason", "alarms", "mirror",
-                "time", "uptime_seconds", "client_urls", "connected", "member_kinds", "election_timeout_ms",
+                "time", "uptime_seconds", "client_urls", "connected", "member_kinds",
+                "live_bytes", "history_bytes", "oldest_revision", "history_seconds", "trims_history",
+                "election_timeout_ms",
                 "round_trip_ms",
             ],
             status.EnumerateObject().Select(property => property.Name));

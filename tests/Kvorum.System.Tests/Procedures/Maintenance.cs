@@ -121,8 +121,10 @@ internal static class Maintenance
         foreach (var member in await deployment.StartAsync(member => member.HasPeerTls = false))
         {
             member.HasPeerTls = true;
-            var id = await deployment.IdOfAsync(member);
-            await deployment.EtcdctlAsync("member", "update", id, $"--peer-urls={member.PeerUrl}");
+            await (member == deployment.Running[0]
+                ? deployment.EtcdctlAsync(
+                    "member", "update", await deployment.IdOfAsync(member), $"--peer-urls={member.PeerUrl}")
+                : deployment.KvorumAsync("member", "update", member.Name, $"--peer-url={member.PeerUrl}"));
             await deployment.RestartAsync(member);
         }
     }

@@ -85,6 +85,16 @@ internal static class Membership
         await deployment.RestartAsync(await deployment.LeaderAsync(), member => member.Port = deployment.NextPort());
     }
 
+    public static async Task MoveWithUpdateAsync(Deployment deployment)
+    {
+        await deployment.StartAsync();
+        var member = await deployment.FollowerAsync();
+        await member.StopAsync();
+        member.Port = deployment.NextPort();
+        await deployment.KvorumAsync("member", "update", member.Name, $"--peer-url={member.PeerUrl}");
+        member.Start();
+    }
+
     public static async Task MoveWithEtcdctlAsync(Deployment deployment)
     {
         await deployment.StartAsync();

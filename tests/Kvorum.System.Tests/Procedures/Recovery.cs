@@ -6,6 +6,8 @@ namespace Kvorum.SystemTests.Procedures;
 /// <summary>The procedures that follow an accident, mostly those of docs/guide/backup.md.</summary>
 internal static class Recovery
 {
+    private const int Quota = 24 << 20;
+
     public static async Task WipeAsync(Deployment deployment)
     {
         await deployment.StartAsync();
@@ -81,10 +83,47 @@ internal static class Recovery
             ]);
     }
 
+    /// <summary>Deleting is all that it takes.</summary>
     public static async Task FreeSpaceAsync(Deployment deployment)
     {
-        const int Quota = 24 << 20;
+        await FillAndDeleteAsync(deployment);
+        await Wait.UntilAsync("the alarm to end", 2 * Wait.Usual, async () =>
+            (await deployment.JsonAsync("alarm", "list")).AsArray().Count == 0);
+    }
+
+    public static async Task CompactAndDisarmAsync(Deployment deployment)
+    {
+        var revision = await FillAndDeleteAsync(deployment, "--auto-compaction-retention=0");
+        var status = (await deployment.JsonAsync("status")).AsArray();
+        Assert.Contains(status, node => (string?)node!["health"] == "alarm NOSPACE");
+        await deployment.KvorumAsync("compact", $"{revision}");
+        await Wait.UntilAsync("the size to fall", 2 * Wait.Usual, async () =>
+            (await deployment.JsonAsync("status")).AsArray().All(node => (long)node!["db_bytes"]! < Quota / 2));
+        await deployment.KvorumAsync("alarm", "disarm");
+        await deployment.EtcdctlAsync("alarm", "disarm");
+    }
+
+    /// <summary>There is nothing to do.</summary>
+    public static async Task OutgrowHistoryAsync(Deployment deployment)
+    {
         await deployment.StartAsync(member => member.Flags = [$"--quota-backend-bytes={Quota}"]);
+        deployment.Workload.AllowReload();
+        using var root = deployment.Credentials.Connect(Credentials.Root, deployment.Endpoints.Split(','));
+        var value = new byte[256 << 10];
+        for (var i = 0; i < 2 * Quota / value.Length; i++)
+        {
+            new Random(i).NextBytes(value);
+            await root.PutAsync("ballast", value);
+        }
+
+        await root.DeleteAsync("ballast");
+        Assert.Contains((await deployment.JsonAsync("status")).AsArray(), node => (long)node!["oldest_revision"]! > 1);
+    }
+
+    /// <returns>The revision of the delete.</returns>
+    private static async Task<long> FillAndDeleteAsync(Deployment deployment, params string[] flags)
+    {
+        await deployment.StartAsync(member => member.Flags = [$"--quota-backend-bytes={Quota}", .. flags]);
         deployment.Workload.AllowReload();
         using var root = deployment.Credentials.Connect(Credentials.Root, deployment.Endpoints.Split(','));
         var (value, count) = (new byte[1 << 20], 0);
@@ -95,11 +134,7 @@ internal static class Recovery
             return error?.Message.Contains("space exceeded", StringComparison.Ordinal) == true;
         });
 
-        var deleted = await root.CommitAsync(new Transaction().Then(Step.Delete(KeyRange.Prefix("ballast/"))));
-        await deployment.KvorumAsync("compact", $"{deleted.Revision}");
-        await Wait.UntilAsync("the size to fall", 2 * Wait.Usual, async () =>
-            (await deployment.JsonAsync("status")).AsArray().All(node => (long)node!["db_bytes"]! < Quota / 2));
-        await deployment.EtcdctlAsync("alarm", "disarm");
+        return (await root.CommitAsync(new Transaction().Then(Step.Delete(KeyRange.Prefix("ballast/"))))).Revision;
     }
 
     /// <summary>Destroys all nodes but a follower. Returns the position that the follower is known to have.</summary>

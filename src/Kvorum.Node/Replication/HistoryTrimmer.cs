@@ -1,0 +1,115 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Compacts the oldest history when this node's quota, memory or disk would otherwise run out. Every member does so
+/// for its own limits, so the tightest one decides. Replica's thread.
+/// </summary>
+/// <remarks>
+/// A step is 1/32 of the limit. Two steps below the limit, history is dropped down to three steps below it. Recent
+/// history, which watchers and paginated reads may need, goes only within one step of the limit.
+/// </remarks>
+internal sealed class HistoryTrimmer(ReplicaParts parts)
+{
+    private const int StepsPerLimit = 32;
+
+    private static readonly TimeSpan Recent = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(10);
+
+    private readonly IEngine _engine = parts.Machine.Engine;
+    private readonly long _second = parts.Options.TicksOf(TimeSpan.FromSeconds(1));
+    private readonly RevisionTimes _times = new(parts.Options.TicksOf(TimeSpan.FromSeconds(1)));
+    private readonly DiskBudget _disk = new(parts);
+
+    /// <summary>The engine's answer to where to compact.</summary>
+    private Task<long>? _found;
+
+    /// <summary>The last compaction proposed, which may be lost, and when the engine was last asked.</summary>
+    private (long Revision, long Tick) _last = (0, long.MinValue / 2);
+
+    private long _nextLog;
+
+    /// <summary>The limit under which trimming leaves so many bytes.</summary>
+    public static long LimitThatKeeps(long bytes) => bytes / (StepsPerLimit - 3) * StepsPerLimit;
+
+    public void OnTick(long now, RaftNode raft)
+    {
+        if (parts.Applier.IsShortOfMemory)
+        {
+            parts.ApplierWorker.Wake(); // Writers wait, and nobody tells the engine when a reader lets go.
+        }
+
+        NoteAge(now, raft);
+        var (limit, resource) = Limit(now);
+        var step = limit / StepsPerLimit;
+        var excess = parts.Machine.BytesUsed - limit;
+        if (excess <= -2 * step || raft.Leader is null || !parts.Options.TrimsHistory(parts.Machine)
+            || parts.Machine.IsCorrupt)
+        {
+            _found = null;
+            return;
+        }
+
+        var isUrgent = excess > -step;
+        if (_found is { IsCompleted: true })
+        {
+            var found = _found.IsCompletedSuccessfully ? _found.Result : 0;
+            _found = null;
+            Trim(isUrgent ? found : Math.Min(found, _times.RevisionAt(now - parts.Options.TicksOf(Recent))));
+        }
+        else if (_found is null && _engine.HistoryBytes > (excess > 0 ? 0 : step / 4)
+            && now - _last.Tick >= (isUrgent && _engine.CompactedRevision >= _last.Revision ? 1 : _second))
+        {
+            _last = (0, now);
+            var question = new ApplierQuestion<long>(machine => machine.Engine.FindCompaction(excess + (3 * step)));
+            _found = question.Task;
+            parts.Applier.Ask(question);
+            parts.ApplierWorker.Wake();
+        }
+
+        void Trim(long revision)
+        {
+            if (revision <= _engine.CompactedRevision)
+            {
+                return;
+            }
+
+            if (now >= _nextLog)
+            {
+                _nextLog = now + parts.Options.TicksOf(LogInterval);
+                Log.TrimsHistory(parts.Logger, revision, resource, limit);
+            }
+
+            _last = (revision, now);
+            var sender = StateUpkeep.SenderOf(parts.Machine);
+            parts.Proposals.Add(new Compact(revision) { IsTrim = true, Identity = sender });
+        }
+    }
+
+    /// <summary>The most data that this node keeps, and what sets that limit. Tells the engine, too.</summary>
+    private (long Bytes, string Resource) Limit(long now)
+    {
+        var (quota, disk) = (parts.Options.EngineBytesMax, _disk.DataBytesMax(now));
+        var memory = _engine.KeepsRecords || quota < long.MaxValue ? long.MaxValue : parts.Options.Memory.DataBytes;
+        var least = Math.Min(quota, Math.Min(memory, disk));
+        _engine.LimitWaste(_engine.KeepsRecords ? least : parts.Options.Memory.PackedStateBytes);
+        return (least, least == quota ? "quota" : least == memory ? "memory" : "disk");
+    }
+
+    private void NoteAge(long now, RaftNode raft)
+    {
+        // What a starting node replays was written earlier.
+        var oldest = Math.Max(1, _engine.CompactedRevision);
+        if (_times.Samples > 0 || (raft.Leader is not null && _engine.Applied >= raft.LastEntry.Index)
+            || now >= parts.Options.TicksOf(Recent))
+        {
+            _times.Add(now, _engine.Revision, oldest);
+        }
+
+        parts.Board.OldestRevisionAge = _times.TickOf(oldest, now) is { } tick
+            ? TimeSpan.FromTicks((now - tick) * parts.Options.TickInterval.Ticks)
+            : null;
+    }
+}

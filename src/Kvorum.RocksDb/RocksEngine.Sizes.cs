@@ -1,0 +1,149 @@
+using Kvorum.Kv;
+
+namespace Kvorum.RocksDb;
+
+/// <summary>How much of the files is data, counted from cluster version 5 on, and when the rest is reclaimed.</summary>
+public sealed partial class RocksEngine
+{
+    /// <summary>Rows that one call reads to learn their sizes.</summary>
+    private const int CountedRowsMax = 4_096;
+
+    private bool _mayStoreSizes;
+
+    /// <summary>Until then, <see cref="_sizes"/> lacks the rows that the count has not reached.</summary>
+    private volatile bool _isCounted;
+
+    private DataSizes _sizes;
+    private DataSizes _stagedSizes;
+
+    /// <summary>The state that is being counted, and the key at which the count continues.</summary>
+    private (Moment Moment, byte[] Next)? _count;
+
+    private long _bytesGoal = long.MaxValue;
+
+    /// <summary>Since space was last reclaimed. What an earlier process left is unknown, so it may be much.</summary>
+    private long _droppedBytes = long.MaxValue / 2;
+
+    /// <summary>Uncompressed, but never more than the files take.</summary>
+    public long DataBytes => _isCounted ? Math.Min(_sizes.Total, BytesUsed) : BytesUsed;
+
+    public long HistoryBytes => _isCounted && _sizes is { History: > 0, Total: > 0 } sizes
+        ? (long)((Int128)DataBytes * sizes.History / sizes.Total)
+        : 0;
+
+    public void UseClusterVersion(int version) => _mayStoreSizes = version >= ClusterVersion.Unattended;
+
+    public void LimitWaste(long bytesUsed) => Volatile.Write(ref _bytesGoal, bytesUsed);
+
+    public long FindCompaction(long bytes)
+    {
+        var revision = 0L;
+        using var cursor = _database.OpenCursor(_database.NewestReads);
+        var isAtKey = cursor.Seek(Keys.Superseded(_generation, new Revision(_supersededFrom, 0), Obsolete.Row));
+        for (var rows = 0; rows < CountedRowsMax && bytes > 0; rows++, isAtKey = cursor.MoveNext())
+        {
+            if (!isAtKey || !Keys.IsIn(cursor.Key, _generation, Table.Superseded))
+            {
+                break;
+            }
+
+            bytes -= ObsoleteBytes(cursor, _database.NewestReads);
+            revision = Keys.SupersededMain(cursor.Key);
+        }
+
+        return Math.Min(revision, Revision);
+    }
+
+    /// <summary>The size of what the work list's entry at the cursor drops.</summary>
+    private long ObsoleteBytes(Cursor entry, nint reads)
+    {
+        var place = (Obsolete)entry.Key[^1] == Obsolete.Chain ? entry.Value[(entry.Value.Length / 2)..] : entry.Value;
+        return _database.Get(reads, place) is { } stored
+            ? DataSizes.Of(Keys.HistoryKeyLength(place), stored.AsSpan(Rows.HistoryHeaderBytes - Rows.HeaderBytes))
+            : 0;
+    }
+
+    private void StoreSizes(PutBytes put)
+    {
+        if (_isCounted)
+        {
+            put(Keys.Sizes, _sizes.Encode());
+        }
+    }
+
+    private void PublishSizes(bool isLoaded)
+    {
+        _sizes = isLoaded ? _stagedSizes : _sizes.Plus(_stagedSizes.Live, _stagedSizes.History);
+        _stagedSizes = default;
+        _isCounted |= isLoaded && _mayStoreSizes;
+        StoreSizes(_staging.Put);
+    }
+
+    /// <summary>Counts some of the rows that were written before sizes were stored.</summary>
+    /// <returns>Whether more are left.</returns>
+    private bool CountSlice()
+    {
+        if (_isCounted || !_mayStoreSizes)
+        {
+            return false;
+        }
+
+        _sizes = _count is null ? default : _sizes;
+        _count ??= (new Moment(_database, _newest.State), Keys.Plain(_generation, Table.Newest, []));
+        var (moment, next) = _count.Value;
+        using (var cursor = _database.OpenCursor(moment.Reads))
+        {
+            var isAtKey = cursor.Seek(next);
+            for (var rows = 0; isAtKey && rows < CountedRowsMax; rows++)
+            {
+                if (Keys.IsIn(cursor.Key, _generation, Table.History))
+                {
+                    isAtKey = cursor.Seek(Keys.Plain(_generation, Table.Superseded, []));
+                    continue;
+                }
+
+                var isLive = Keys.IsIn(cursor.Key, _generation, Table.Newest);
+                isAtKey = isLive || Keys.IsIn(cursor.Key, _generation, Table.Superseded);
+                if (isAtKey)
+                {
+                    _sizes = isLive
+                        ? _sizes.Plus(DataSizes.Of(cursor.Key.Length - Keys.PrefixBytes, cursor.Value), 0)
+                        : _sizes.Plus(0, ObsoleteBytes(cursor, moment.Reads));
+                    isAtKey = cursor.MoveNext();
+                }
+            }
+
+            if (isAtKey)
+            {
+                _count = (moment, cursor.Key.ToArray());
+                return true;
+            }
+        }
+
+        EndCount();
+        _isCounted = true;
+        return false;
+    }
+
+    private void EndCount()
+    {
+        _count?.Moment.LetGo();
+        _count = null;
+    }
+
+    /// <summary>
+    /// A merge rewrites all data, so it waits until an eighth as much was dropped. A store whose live data exceeds the
+    /// quota takes no writes, and cannot wait for that.
+    /// </summary>
+    private bool IsReclaimDue()
+    {
+        if (_droppedBytes == 0 || (_reclaimAboveBytes == long.MaxValue && !_isCounted))
+        {
+            return false;
+        }
+
+        return ((!_isCounted || _sizes.Live > _reclaimAboveBytes) && BytesUsed > _reclaimAboveBytes)
+            || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy
+                && BytesUsed > Volatile.Read(ref _bytesGoal));
+    }
+}

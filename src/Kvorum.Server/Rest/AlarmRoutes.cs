@@ -1,0 +1,55 @@
+using Kvorum.Kv;
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server.Rest;
+
+/// <summary>Lists and clears alarms: <c>/v1/alarms</c>.</summary>
+internal sealed class AlarmRoutes(ServerContext context)
+{
+    private readonly MembershipView _view = new(context);
+
+    public async Task GetAsync(HttpContext http, RequestTarget target)
+    {
+        QueryOptions.Parse(target.Query, QueryFields.None);
+        await RespondAsync(http, await ClientRequest.Of(http).AlarmsAsync().ConfigureAwait(false))
+            .ConfigureAwait(false);
+    }
+
+    public async Task DeleteAsync(HttpContext http, RequestTarget target)
+    {
+        QueryOptions.Parse(target.Query, QueryFields.None);
+        var request = ClientRequest.Of(http);
+        var alarms = await request.AlarmsAsync().ConfigureAwait(false);
+        foreach (var alarm in alarms)
+        {
+            var result = await request.ProposeAsync(new SetAlarm(alarm, IsRaised: false)).ConfigureAwait(false);
+            ProblemWriter.Check(result.Status, result.Revision);
+        }
+
+        await RespondAsync(http, alarms).ConfigureAwait(false);
+    }
+
+    private async Task RespondAsync(HttpContext http, IReadOnlyList<Alarm> alarms)
+    {
+        using var body = new ResponseBuffer();
+        using (var json = body.OpenJson())
+        {
+            json.WriteStartObject();
+            json.WriteStartArray("alarms"u8);
+            foreach (var alarm in alarms)
+            {
+                json.WriteStartObject();
+                json.WriteString("alarm"u8, HealthRoutes.NameOf(alarm.Kind));
+                json.WriteString("name"u8, _view.Find(alarm.Node)?.Name);
+                json.WriteString("id"u8, MembersJson.IdText(alarm.Node));
+                json.WriteEndObject();
+            }
+
+            json.WriteEndArray();
+            json.WriteEndObject();
+        }
+
+        http.Response.Headers.CacheControl = "no-store";
+        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+    }
+}

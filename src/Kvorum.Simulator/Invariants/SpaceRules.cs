@@ -1,0 +1,50 @@
+using Kvorum.Kv;
+using Kvorum.Node;
+using Kvorum.Raft;
+
+namespace Kvorum.Simulator;
+
+/// <summary>S1: in a healthy cluster, only live data keeps a member above its quota or keeps NOSPACE raised.</summary>
+internal sealed class SpaceRules(Marks marks) : WorldObserver
+{
+    /// <param name="members">Of all members, in a cluster without faults and writes.</param>
+    /// <returns>What has not been put right yet; null for nothing.</returns>
+    public static string? Check(IReadOnlyList<NodeStatus> members)
+    {
+        foreach (var member in members)
+        {
+            if (member.EngineBytes > member.EngineBytesMax && member.CompactedRevision < member.Revision
+                && member.LiveBytes <= member.EngineBytesMax)
+            {
+                return $"Node {member.Node} keeps {member.HistoryBytes} bytes of history above its quota.";
+            }
+
+            foreach (var alarm in member.Alarms)
+            {
+                var owner = members.FirstOrDefault(other => other.Node == alarm.Node);
+                if (owner is null
+                    ? member.Members.All(other => other.Node != alarm.Node)
+                    : owner.LiveBytes <= owner.EngineBytesMax / 10 * 9)
+                {
+                    return $"The alarm of node {alarm.Node} stands, although it has room or is no member.";
+                }
+            }
+        }
+
+        return null;
+    }
+
+    public override void Applied(
+        int node, ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash)
+    {
+        foreach (ref readonly var entry in entries)
+        {
+            if (entry.Kind is EntryKind.Command && CommandCodec.TryDecode(entry.Payload, out var command))
+            {
+                marks.ReachIf(command is Compact { IsTrim: true }, "space.history.trimmed");
+                marks.ReachIf(command is SetAlarm { IsRaised: true }, "space.alarm.raised");
+                marks.ReachIf(command is SetAlarm { IsRaised: false }, "space.alarm.cleared");
+            }
+        }
+    }
+}

@@ -1,0 +1,142 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Node.Tests;
+
+/// <summary>History gives way before writes stop, and the space alarm ends by itself.</summary>
+public sealed class HistoryTrimTests
+{
+    private const int MiB = 1 << 20;
+    private const int Quota = 4 * MiB;
+
+    private static readonly string Value = new('v', 20_000);
+
+    private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task The_tightest_member_drops_only_the_history_that_it_must(int size)
+    {
+        await using var cluster = await TestCluster.StartAsync(
+            size, options => options.Node == 1 ? options with { EngineBytesMax = Quota } : options);
+        await OverwriteAsync(cluster[(ulong)size], 3 * Quota, keys: 170);
+
+        await TestCluster.UntilAsync("room", () => cluster[1].Status.EngineBytes < Quota);
+        await cluster.ConvergedAsync();
+        var status = cluster[1].Status;
+        Assert.InRange(status.EngineBytes, Quota / 8 * 7, Quota);
+        Assert.InRange(status.LiveBytes, 170 * Value.Length, 172 * Value.Length);
+        Assert.Empty(status.Alarms);
+    }
+
+    [Fact]
+    public async Task A_client_that_compacts_by_itself_notices_no_trim()
+    {
+        await using var cluster = await TestCluster.StartAsync(1, options => options with { EngineBytesMax = Quota });
+        await OverwriteAsync(cluster[1], 2 * Quota, keys: 1);
+
+        Assert.InRange(cluster[1].Status.CompactedRevision, 3, long.MaxValue);
+        Assert.Equal(CommandStatus.Ok, (await ProposeAsync(cluster[1], new Compact(2))).Status);
+        Assert.Equal(CommandStatus.Compacted, (await ProposeAsync(cluster[1], new Compact(2))).Status);
+        Assert.Equal(CommandStatus.Ok, (await ProposeAsync(cluster[1], new Compact(cluster[1].Revision))).Status);
+    }
+
+    [Fact]
+    public async Task Without_a_quota_memory_limits_history()
+    {
+        await using var cluster = await TestCluster.StartAsync(1, options => options with { MemoryBytesMax = 8 * MiB });
+        await OverwriteAsync(cluster[1], 8 * MiB, keys: 1);
+        await TestCluster.UntilAsync("room", () => cluster[1].Status is { EngineBytes: > 4 * MiB and < 5 * MiB });
+    }
+
+    [Fact]
+    public async Task A_disk_that_fills_up_limits_history()
+    {
+        var free = long.MaxValue / 2;
+        await using var cluster = await TestCluster.StartAsync(
+            1, options => options with { FreeDiskBytes = () => Volatile.Read(ref free) });
+        await OverwriteAsync(cluster[1], 8 * MiB, keys: 1);
+        Assert.Equal(0, cluster[1].Status.CompactedRevision);
+
+        Volatile.Write(ref free, MiB);
+        await TestCluster.UntilAsync("a compaction", () => cluster[1].Status.EngineBytes < 6 * MiB);
+        Assert.InRange(cluster[1].Status.HistoryBytes, 3 * MiB, 6 * MiB);
+    }
+
+    [Theory]
+    [InlineData("version")]
+    [InlineData("retention")]
+    [InlineData("all")]
+    public async Task History_that_is_to_be_kept_stops_writes(string reason)
+    {
+        await using var cluster = await TestCluster.StartAsync(1, options => options with
+        {
+            EngineBytesMax = Quota,
+            SupportedVersion = reason == "version" ? ClusterVersion.Migration : ClusterVersion.Latest,
+            HistoryAge = reason == "retention" ? TimeSpan.FromHours(1) : null,
+            KeepsAllHistory = reason == "all",
+        });
+        await FillAsync(cluster[1], keys: 1);
+        Assert.Equal(0, cluster[1].Status.CompactedRevision);
+    }
+
+    [Fact]
+    public async Task Deleting_every_other_key_ends_the_alarm()
+    {
+        await using var cluster = await TestCluster.StartAsync(1, options => options with { EngineBytesMax = Quota });
+        await FillAsync(cluster[1], keys: 1_000);
+        await ProposeAsync(cluster[1], new DeleteRange("0"u8.ToArray(), "1"u8.ToArray()));
+
+        await TestCluster.UntilAsync("no alarm", () => cluster[1].Status.Alarms.Count == 0);
+        await OverwriteAsync(cluster[1], Quota, keys: 1);
+    }
+
+    [Fact]
+    public async Task The_alarm_of_a_former_member_ends_and_those_of_an_operator_and_of_etcd_stay()
+    {
+        await using var cluster = await TestCluster.StartAsync(
+            3, options => options with { KeepsSpaceAlarm = options.Node == 1 });
+        await cluster[1].TransferLeadershipAsync(2, TestCluster.Patience, Cancel);
+        Alarm[] kept = [new(0, AlarmKind.SpaceExceeded), new(1, AlarmKind.SpaceExceeded)];
+        foreach (var alarm in kept.Concat([new(3, AlarmKind.SpaceExceeded), new(9, AlarmKind.SpaceExceeded)]))
+        {
+            await ProposeAsync(cluster[2], new SetAlarm(alarm, IsRaised: true));
+        }
+
+        await TestCluster.UntilAsync("two alarms to end", () => cluster[2].Status.Alarms.SequenceEqual(kept));
+    }
+
+    [Fact]
+    public void The_age_of_a_revision_is_known_to_a_hundredth_of_a_long_history()
+    {
+        var times = new RevisionTimes(sampleTicks: 1);
+        for (var tick = 1; tick <= 50_000; tick++)
+        {
+            times.Add(tick, revision: 100 + tick, oldest: 1);
+            Assert.InRange(times.Samples, 1, RevisionTimes.SamplesMax);
+        }
+
+        Assert.Null(times.TickOf(100, 50_000));
+        Assert.InRange(times.TickOf(10_100, 50_000) ?? 0, 10_000, 10_500);
+        Assert.Equal(50_090, times.RevisionAt(49_990));
+    }
+
+    private static Task<CommandResult> ProposeAsync(KvorumNode node, Command command) =>
+        node.ProposeAsync(command, TestCluster.Patience, Cancel);
+
+    private static Task OverwriteAsync(KvorumNode node, int bytes, int keys) => Parallel.ForAsync(
+        0, bytes / Value.Length, new ParallelOptions { MaxDegreeOfParallelism = 16 }, async (i, _) =>
+            Assert.Equal(CommandStatus.Ok, (await TestCluster.PutAsync(node, $"{i % keys}", Value)).Status));
+
+    private static async Task FillAsync(KvorumNode node, int keys)
+    {
+        for (var i = 0; (await PutAsync(i % keys)).Status is CommandStatus.Ok; i++)
+        {
+            Assert.InRange(i, 0, Quota / Value.Length);
+        }
+
+        Assert.Single(await node.AlarmsAsync(TestCluster.Patience, Cancel));
+
+        Task<CommandResult> PutAsync(int key) => TestCluster.PutAsync(node, $"{key % 2}/{key}", Value);
+    }
+}

@@ -1,0 +1,62 @@
+using Kvorum.Kv;
+using Kvorum.Node;
+
+namespace Kvorum.Simulator.Tests;
+
+/// <summary>Small quotas under faults.</summary>
+public class SpaceTests
+{
+    [Fact]
+    public void History_is_trimmed_and_alarms_come_and_go_in_drawn_runs()
+    {
+        var count = Environment.GetEnvironmentVariable("KVORUM_LONG") == "1" ? 40 : 5;
+        var results = Enumerable.Range(1, 10_000).Select(seed => Simulation.Plan((ulong)seed, voters: 3, rate: 5))
+            .Where(plan => plan.Settings is { QuotaBytes: > 0 and < 5_000, DuplicatePerMillion: < 50_000 })
+            .Take(count).Select(plan => Simulation.Run(plan)).ToArray();
+
+        Assert.All(results, result => Assert.True(result.Violation is null, $"{result.Plan.Seed}: {result.Violation}"));
+        Assert.All(
+            ["space.history.trimmed", "space.alarm.raised", "space.alarm.cleared"],
+            mark => Assert.Contains(results, result => result.Marks.ContainsKey(mark)));
+    }
+
+    [Fact]
+    public void History_above_the_quota_and_an_alarm_without_cause_break_S1()
+    {
+        var well = new NodeStatus
+        {
+            ClusterId = 1,
+            Node = 1,
+            Name = "n1",
+            Incarnation = 1,
+            Role = NodeRole.Leader,
+            Term = 1,
+            Leader = 1,
+            CommitIndex = 9,
+            AppliedIndex = 9,
+            LastLogIndex = 9,
+            LastLogTerm = 1,
+            LogStartIndex = 0,
+            Revision = 5,
+            CompactedRevision = 0,
+            KeyCount = 1,
+            EngineBytes = 500,
+            EngineBytesMax = 1_000,
+            WalBytes = 0,
+            SessionCount = 0,
+            StateHash = 0,
+            StateHashIndex = 9,
+            HasQuorum = true,
+            MayVote = true,
+            StopReason = null,
+            Members = [],
+        };
+        Alarm[] own = [new(1, AlarmKind.SpaceExceeded)];
+
+        Assert.Null(SpaceRules.Check([well]));
+        Assert.Null(SpaceRules.Check([well with { EngineBytes = 1_100, Alarms = own }]));
+        Assert.NotNull(SpaceRules.Check([well with { EngineBytes = 1_100, HistoryBytes = 600 }]));
+        Assert.NotNull(SpaceRules.Check([well with { Alarms = own }]));
+        Assert.NotNull(SpaceRules.Check([well with { Alarms = [own[0] with { Node = 7 }] }]));
+    }
+}

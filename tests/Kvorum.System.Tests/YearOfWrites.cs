@@ -1,0 +1,76 @@
+using Kvorum.Client;
+
+namespace Kvorum.SystemTests;
+
+/// <summary>Overwrites, deletes and leased puts that average 500 bytes, on about 80 MB of live data.</summary>
+/// <param name="batch">Writes per request.</param>
+internal sealed class YearOfWrites(KvorumClient client, int batch)
+{
+    private const int Callers = 256;
+
+    private static readonly Kind Small = new("small", 60_000, 0, 500);
+    private static readonly Kind Medium = new("medium", 7_000, 1_000, 9_000);
+    private static readonly Kind Large = new("large", 250, 20_000, 180_000);
+
+    private readonly byte[] _noise = System.Security.Cryptography.RandomNumberGenerator.GetBytes(4 << 20);
+    private long _written;
+    private long _lease;
+
+    public long Written => Volatile.Read(ref _written);
+
+    public Task FillAsync(CancellationToken cancel) => Parallel.ForEachAsync(
+        new[] { Small, Medium, Large }.SelectMany(kind => Enumerable.Range(0, kind.Keys)
+            .Select(key => Put(kind, key)).Chunk(Math.Min(100, 1_000_000 / kind.BytesMax))),
+        new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = cancel },
+        async (steps, token) => await client.CommitAsync(new Transaction().Then(steps), cancel: token));
+
+    /// <summary>Leased puts go to a new lease from now on, and the former one expires.</summary>
+    public async Task ChangeLeaseAsync(CancellationToken cancel) =>
+        Volatile.Write(ref _lease, await client.GrantFixedLeaseAsync(TimeSpan.FromSeconds(3), cancel: cancel));
+
+    /// <summary>Fails on the first write that is refused or times out.</summary>
+    public Task WriteAsync(long count, CancellationToken cancel) => Parallel.ForAsync(
+        0, count / batch,
+        new ParallelOptions { MaxDegreeOfParallelism = Math.Max(16, Callers / batch), CancellationToken = cancel },
+        async (request, token) =>
+        {
+            while (!await TryCommitAsync(request, token))
+            {
+                await ChangeLeaseAsync(token);
+            }
+
+            Interlocked.Add(ref _written, batch);
+        });
+
+    private async Task<bool> TryCommitAsync(long request, CancellationToken cancel)
+    {
+        var (transaction, first) = (new Transaction(), Random.Shared.Next(Small.Keys));
+        for (var key = first; key < first + batch; key++)
+        {
+            transaction.Then(Random.Shared.Next(1_000) switch
+            {
+                0 => Put(Large, key),
+                < 30 => Put(Medium, key),
+                < 80 => Step.Delete($"{Small.Name}/{key % Small.Keys}"),
+                < 110 => Step.Put($"leased/{request}/{key}", Noise(Small), Volatile.Read(ref _lease)),
+                _ => Put(Small, key),
+            });
+        }
+
+        try
+        {
+            return (await client.CommitAsync(transaction, cancel: cancel)).Succeeded;
+        }
+        catch (KvorumRefusedException e) when (e.Message.Contains("lease", StringComparison.OrdinalIgnoreCase))
+        {
+            return false;
+        }
+    }
+
+    private Step Put(Kind kind, int key) => Step.Put($"{kind.Name}/{key % kind.Keys}", Noise(kind));
+
+    private ReadOnlyMemory<byte> Noise(Kind kind) => _noise.AsMemory(
+        Random.Shared.Next(_noise.Length - kind.BytesMax), Random.Shared.Next(kind.BytesMin, kind.BytesMax));
+
+    private sealed record Kind(string Name, int Keys, int BytesMin, int BytesMax);
+}

@@ -1,0 +1,159 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
+using Kvorum.RocksDb;
+using Kvorum.SystemTests.Running;
+
+namespace Kvorum.SystemTests;
+
+/// <summary>
+/// Three nodes with the heap of a 256 MiB container and default settings take a year of one write per second.
+/// KVORUM_LONG=1 runs all of it; KVORUM_YEAR_WRITES and KVORUM_YEAR_BATCH set the writes in all and per request.
+/// </summary>
+[Trait("Campaign", "sample")]
+public sealed class YearTests
+{
+    private const long MiB = 1 << 20;
+    private const long Quota = 96 * MiB;
+    private const int DiskBytes = 1 << 30;
+
+    /// <summary>Shorter runs end before the log has reached its full size twice in each third.</summary>
+    private const long LevelWritesMin = 3_000_000;
+
+    private static readonly bool IsLong = Environment.GetEnvironmentVariable("KVORUM_LONG") == "1";
+    private static readonly long Writes = Setting("KVORUM_YEAR_WRITES") ?? (IsLong ? 32_000_000 : 120_000);
+    private static readonly int Batch = (int)(Setting("KVORUM_YEAR_BATCH") ?? (IsLong ? 1 : 20));
+
+    private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public Task The_memory_engine_refuses_no_write_and_levels_off() => RunAsync("memory", dataDirOf: null);
+
+    [Fact]
+    public async Task RocksDb_on_a_small_disk_refuses_no_write_and_levels_off()
+    {
+        Assert.SkipWhen(RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");
+        using var directory = new TemporaryDirectory();
+        using var first = SmallDisk.TryMount(directory.At("n1"), DiskBytes, out var reason);
+        using var second = SmallDisk.TryMount(directory.At("n2"), DiskBytes, out _);
+        using var third = SmallDisk.TryMount(directory.At("n3"), DiskBytes, out _);
+        Assert.SkipWhen(first is null || second is null || third is null, reason);
+        await RunAsync("rocksdb", directory.At);
+    }
+
+    private static async Task RunAsync(string engine, Func<string, string>? dataDirOf)
+    {
+        using var cluster = new Cluster(3, dataDirOf, ["--engine", engine, "--wal-segment-bytes", "64MiB"]);
+        foreach (var node in cluster.Nodes)
+        {
+            node.Environment = new() { ["DOTNET_GCHeapHardLimit"] = "C000000", ["DOTNET_TC_CallCounting"] = "1" };
+            node.Start();
+        }
+
+        try
+        {
+            await cluster.LeaderAsync();
+            var samples = await WriteAsync(cluster);
+            await Wait.UntilAsync("equal states", 4 * Wait.Usual, async () =>
+                (await Task.WhenAll(cluster.Nodes.Select(node => node.StateAsync())))
+                    .DistinctBy(state => state?.LastApplied).ToArray() is [not null]);
+            await cluster.ConvergeAsync();
+            Judge(samples, engine);
+        }
+        catch (Exception e)
+        {
+            throw new ClusterStoryException(e, cluster.Logs());
+        }
+    }
+
+    private static async Task<List<Sample>> WriteAsync(Cluster cluster)
+    {
+        using var client = new KvorumClient(new KvorumClientOptions
+        {
+            Endpoints = [.. cluster.Nodes.Select(node => new Uri(node.ClientUrl))],
+            Timeout = 2 * Wait.Usual,
+        });
+        var load = new YearOfWrites(client, Batch);
+        await load.FillAsync(Cancel);
+        await load.ChangeLeaseAsync(Cancel);
+        var (samples, restarts, clock) = (new List<Sample>(), 0, Stopwatch.StartNew());
+        var writing = load.WriteAsync(Writes, Cancel);
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(500));
+        while (!writing.IsCompleted && await timer.WaitForNextTickAsync(Cancel))
+        {
+            Assert.Equal(3, cluster.Running.Count());
+            await load.ChangeLeaseAsync(Cancel);
+            var taken = await Task.WhenAll(cluster.Nodes.Select(node => SampleAsync(node, load.Written)));
+            samples.AddRange(taken.OfType<Sample>());
+
+            // One node at a time, and only when the last one has caught up.
+            if (load.Written > (restarts + 1) * Math.Min(Writes / 4, 500_000)
+                && taken.All(one => one?.IsServing == true)
+                && taken.Max(one => one?.Applied) - taken.Min(one => one?.Applied) < 10_000)
+            {
+                var node = cluster.Nodes[restarts++ % 3];
+                node.Kill();
+                node.Start();
+            }
+        }
+
+        await writing;
+        Report($"{Writes} writes, {Writes / clock.Elapsed.TotalSeconds:f0} per second, {restarts} restarts");
+        Assert.InRange(restarts, 1, int.MaxValue);
+        return samples;
+    }
+
+    private static void Judge(List<Sample> samples, string engine)
+    {
+        var (middle, last) = (Third(1), Third(2));
+        Report($"{engine}: peaks in the middle third {middle}, in the last third {last}");
+        Assert.InRange(last.Oldest, 2, long.MaxValue);
+        Assert.InRange(last.Live, Quota * 3 / 4, Quota * 9 / 10);
+        Assert.InRange(samples.Max(one => one.Data), 0, engine == "memory" ? Quota * 9 / 8 : DiskBytes / 6);
+        Assert.InRange(samples.Max(one => one.Disk), 0, DiskBytes / 8 * 7);
+        if (Writes >= LevelWritesMin)
+        {
+            Assert.InRange(last.Memory, 0, middle.Memory * 9 / 8);
+            Assert.InRange(last.Disk, 0, middle.Disk * 5 / 4);
+        }
+
+        Peaks Third(int third)
+        {
+            var part = samples.FindAll(one => Math.Min(2, one.Written * 3 / Writes) == third);
+            return new(
+                part.Max(one => one.Live), part.Max(one => one.Data), part.Max(one => one.Memory),
+                part.Max(one => one.Disk), part.Max(one => one.Oldest));
+        }
+    }
+
+    /// <returns>Null while the node starts.</returns>
+    private static async Task<Sample?> SampleAsync(ClusterNode node, long written)
+    {
+        if (await node.StateAsync() is not { } state)
+        {
+            return null;
+        }
+
+        var status = JsonNode.Parse((await node.SendAsync(HttpMethod.Get, "/")).Body)!["status"]!; // It has responded.
+        Assert.Empty(status["alarms"]?.AsArray() ?? []);
+        using var process = Process.GetProcessById(state.Pid);
+        var files = new DirectoryInfo(node.DataDir).EnumerateFiles("*", SearchOption.AllDirectories);
+        return new Sample(
+            written, state is { HasQuorum: true, MayVote: true }, (long)state.LastApplied, Number("live_bytes"),
+            Number("engine_bytes"), process.WorkingSet64, files.Sum(file => file.Exists ? file.Length : 0),
+            Number("oldest_revision"));
+
+        long Number(string name) => (long?)status[name] ?? 0;
+    }
+
+    private static void Report(string line) => TestContext.Current.TestOutputHelper?.WriteLine(line);
+
+    private static long? Setting(string name) =>
+        Environment.GetEnvironmentVariable(name) is { } text ? long.Parse(text, CultureInfo.InvariantCulture) : null;
+
+    private sealed record Sample(
+        long Written, bool IsServing, long Applied, long Live, long Data, long Memory, long Disk, long Oldest);
+
+    private sealed record Peaks(long Live, long Data, long Memory, long Disk, long Oldest);
+}
