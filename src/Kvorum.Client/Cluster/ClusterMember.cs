@@ -1,7 +1,7 @@
 namespace Kvorum.Client;
 
 /// <summary>A member of the cluster.</summary>
-/// <param name="IsLearner">It gets every write and does not vote yet.</param>
+/// <param name="IsLearner">The member receives every write but does not vote.</param>
 public sealed record ClusterMember(
     ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, bool IsLearner);
 
@@ -21,10 +21,12 @@ public enum ClusterAlarmKind
     Corrupt = 2,
 }
 
-/// <summary>How far a snapshot is.</summary>
-/// <param name="BytesTotal">As the node said at the beginning.</param>
+/// <summary>The progress of a snapshot download.</summary>
+/// <param name="BytesTotal">The size that the node reported at the start.</param>
 public readonly record struct SnapshotProgress(long BytesDone, long BytesTotal)
 {
-    /// <summary>The snapshot has all keys and leases but no old revisions, which long lists made too large.</summary>
+    /// <summary>
+    /// The snapshot has all keys and leases but no old revisions, because long lists made them too large.
+    /// </summary>
     public bool OmitsHistory { get; init; }
 }

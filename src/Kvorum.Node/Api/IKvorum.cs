@@ -8,17 +8,17 @@ public enum Consistency
     /// <summary>Sees every write acknowledged before the read began, on any node (thesis §6.4).</summary>
     Linearizable = 0,
 
-    /// <summary>What this node has applied; may be old, needs no quorum.</summary>
+    /// <summary>Reads this node's applied state, which may be stale. Needs no quorum.</summary>
     Local = 1,
 }
 
-/// <summary>A node's in-process API: what the network front ends use and embedders inject. Thread-safe.</summary>
+/// <summary>A node's in-process API, for embedding applications and the network front ends. Thread-safe.</summary>
 public interface IKvorum
 {
-    /// <summary>A consistent picture of this node, at most one tick old.</summary>
+    /// <summary>A consistent snapshot of this node's status, at most one tick old.</summary>
     NodeStatus Status { get; }
 
-    /// <summary>The revision this node has applied, as of now: <see cref="Status"/> may be a tick behind.</summary>
+    /// <summary>The revision that this node has applied. <see cref="Status"/> may be a tick behind it.</summary>
     long Revision { get; }
 
     /// <summary>
@@ -27,9 +27,9 @@ public interface IKvorum
     AuthState Auth => AuthState.Empty;
 
     /// <summary>
-    /// False after a start while the log holds unapplied entries that restrict access, so that <see cref="Auth"/> may
-    /// allow what this node had already refused, and while a node that is new or was away catches up with its first
-    /// leader. Both end only with a leader. Read it before <see cref="Auth"/>.
+    /// Whether <see cref="Auth"/> can be trusted. It is false after a start while the log holds unapplied entries that
+    /// restrict access, and while a new or lagging node catches up with its first leader. Both cases end only with a
+    /// leader. Read it before <see cref="Auth"/>.
     /// </summary>
     bool IsAuthKnown => true;
 
@@ -48,15 +48,17 @@ public interface IKvorum
 
     /// <summary>Proposes a command, on any node, and waits until it is committed and applied on this node.</summary>
     /// <param name="timeout">
-    /// How long to wait; after it the outcome is unknown unless nothing had been proposed yet.
+    /// How long to wait. After a timeout the outcome is unknown, unless nothing had been proposed yet.
     /// </param>
     /// <param name="cancel">Stops waiting; it does not withdraw the command.</param>
     /// <exception cref="ArgumentException">
-    /// A key is empty, or a key, value or the whole command passes <see cref="KvLimits"/>.
+    /// A key is empty, or a key, a value or the whole command exceeds <see cref="KvLimits"/>.
     /// </exception>
     /// <exception cref="NoLeaderException">No leader within the timeout; nothing was proposed.</exception>
-    /// <exception cref="OverloadedException">The inbox is full; nothing was proposed.</exception>
-    /// <exception cref="DiskFullException">The leader, this node, has no room; nothing was proposed.</exception>
+    /// <exception cref="OverloadedException">The node's request queue is full; nothing was changed.</exception>
+    /// <exception cref="DiskFullException">
+    /// This node is the leader and its disk is full; nothing was proposed.
+    /// </exception>
     /// <exception cref="ProposalDroppedException">A change of leader dropped it; no effect.</exception>
     /// <exception cref="OutcomeUnknownException">Timed out, or the leader was lost, after proposing.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping; nothing was proposed.</exception>
@@ -66,28 +68,30 @@ public interface IKvorum
     /// <summary>Runs a query on this node's state.</summary>
     /// <exception cref="ReadTimeoutException">Linearizable only: no quorum confirmed it in time.</exception>
     /// <exception cref="ClusterCorruptException">An alarm forbids reading.</exception>
-    /// <exception cref="OverloadedException">The inbox is full.</exception>
+    /// <exception cref="OverloadedException">The node's request queue is full; nothing was changed.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel);
 
     /// <summary>
-    /// Runs a transaction that is read-only (<see cref="Txn.IsReadOnly"/>) on this node's state: without the log, with
-    /// the answer it would get there.
+    /// Runs a read-only transaction (<see cref="Txn.IsReadOnly"/>) on this node's state, without writing to the log.
+    /// The result is the same as if it had been proposed.
     /// </summary>
-    /// <exception cref="ArgumentException">As of <see cref="ProposeAsync"/>; or it may write.</exception>
+    /// <exception cref="ArgumentException">
+    /// The transaction contains a write, or is invalid as for <see cref="ProposeAsync"/>.
+    /// </exception>
     /// <exception cref="ReadTimeoutException">Linearizable only: no quorum confirmed it in time.</exception>
     /// <exception cref="ClusterCorruptException">An alarm forbids reading.</exception>
-    /// <exception cref="OverloadedException">The inbox is full.</exception>
+    /// <exception cref="OverloadedException">The node's request queue is full; nothing was changed.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task<CommandResult> ReadAsync(Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel);
 
-    /// <summary>A checksum of what this node has applied. Reads every row, on the caller's thread.</summary>
+    /// <summary>Computes a checksum of this node's applied state. Reads every row, on the caller's thread.</summary>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel);
 
     /// <summary>
-    /// Captures what this node has applied, for a copy that leaves the cluster; needs no quorum. The caller disposes it
-    /// soon: until then the engine keeps all memory that was released since.
+    /// Captures this node's applied state for a backup; needs no quorum. Dispose the capture promptly, because the
+    /// engine cannot free memory while it exists.
     /// </summary>
     /// <exception cref="NoLeaderException">The log is being repaired, or not <see cref="IsAuthKnown"/>.</exception>
     /// <exception cref="MigratingException">A migration is not finished.</exception>
@@ -95,54 +99,55 @@ public interface IKvorum
     Task<NodeCapture> CaptureAsync(CancellationToken cancel);
 
     /// <summary>
-    /// Begins to watch what this node applies; the caller disposes the watcher. Nothing is confirmed by a quorum:
-    /// what is told is committed, but a node that is cut off tells it late.
+    /// Starts a watch on this node's applied changes; the caller disposes the watcher. Events are always committed, but
+    /// a node that is cut off from the cluster delivers them late.
     /// </summary>
     /// <param name="onReady">
-    /// Called when there is something to take, once until it is taken; on another thread, must not block nor call back.
+    /// Called on another thread when events are available, once until they are taken. It must not block or call the
+    /// node.
     /// </param>
     Watcher Watch(WatchOptions options, Action<Watcher> onReady);
 
     /// <summary>
-    /// What a key was just before a revision, on this node; null when it was not, or that is compacted.
+    /// Reads a key on this node as it was just before a revision; null if it did not exist or is compacted.
     /// </summary>
     KeyValue? ReadBefore(ReadOnlyMemory<byte> key, long revision);
 
     /// <summary>
-    /// What this node has applied, as it is now and stays: for reading much of it piece by piece. The caller disposes
-    /// it soon: until then the engine keeps what was deleted since.
+    /// Opens a fixed view of this node's applied state, for reading a large range in parts. Dispose it promptly,
+    /// because the engine keeps deleted data while it exists.
     /// </summary>
     /// <exception cref="ClusterCorruptException">An alarm forbids reading.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     IEngineView OpenView();
 
     /// <summary>
-    /// What is left of a lease by this node's clock, in whole seconds, without asking anybody; 0 when it is over or
-    /// not known here.
+    /// A lease's remaining time in whole seconds, by this node's clock and without consulting a quorum; 0 if it has
+    /// expired or is unknown to this node.
     /// </summary>
     long LeaseSecondsLeft(long id);
 
-    /// <summary>A lease as of now; linearizable, asked on any node.</summary>
-    /// <returns>Null when there is none of that id.</returns>
+    /// <summary>Reads a lease with a linearizable read, on any node.</summary>
+    /// <returns>Null if the lease does not exist.</returns>
     /// <exception cref="ReadTimeoutException">No quorum confirmed it in time.</exception>
-    /// <exception cref="OverloadedException">The inbox is full.</exception>
+    /// <exception cref="OverloadedException">The node's request queue is full; nothing was changed.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys, TimeSpan timeout, CancellationToken cancel);
 
-    /// <summary>The ids of all leases, rising; as <see cref="FindLeaseAsync"/>.</summary>
+    /// <summary>Lists all lease ids in ascending order. Linearizable, like <see cref="FindLeaseAsync"/>.</summary>
     Task<IReadOnlyList<long>> LeasesAsync(TimeSpan timeout, CancellationToken cancel);
 
     /// <summary>
-    /// The alarms that stand, by rising node; as <see cref="FindLeaseAsync"/>. Raised and lifted by the command <see
-    /// cref="SetAlarm"/>.
+    /// Lists the active alarms by node id. Linearizable, like <see cref="FindLeaseAsync"/>. The command
+    /// <see cref="SetAlarm"/> raises and clears them.
     /// </summary>
     Task<IReadOnlyList<Alarm>> AlarmsAsync(TimeSpan timeout, CancellationToken cancel);
 
     /// <summary>
-    /// Changes the membership, asked on any node; completes when the change is committed (Add and Replace: when the
-    /// new node is a learner; its promotion follows by itself).
+    /// Changes the membership, through any node, and completes when the change is committed. For Add and Replace, that
+    /// is when the new node is a learner; its promotion follows automatically.
     /// </summary>
-    /// <param name="isDryRun">Only tells what would result and why it would be refused; nothing is proposed.</param>
+    /// <param name="isDryRun">Only reports the result or the reason for a refusal; nothing is proposed.</param>
     /// <exception cref="MemberChangeRefusedException">The change is not allowed now; nothing was proposed.</exception>
     /// <exception cref="NoLeaderException">No leader within the timeout; nothing was proposed.</exception>
     /// <exception cref="OutcomeUnknownException">Timed out, or the leader was lost, after proposing.</exception>
@@ -151,14 +156,16 @@ public interface IKvorum
         MemberChange change, bool isDryRun, TimeSpan timeout, CancellationToken cancel);
 
     /// <summary>
-    /// Hands leadership over (thesis §3.10), asked on any node; completes when this node has heard of the new leader.
+    /// Transfers leadership (thesis §3.10), through any node. Completes when this node knows the new leader.
     /// </summary>
-    /// <param name="to">A voter, or null for the most advanced one.</param>
+    /// <param name="to">A voter's id, or null for the most up-to-date voter.</param>
     /// <exception cref="MemberChangeRefusedException">
-    /// The target is no voter, does not answer, or leads already.
+    /// The target is not a voter, does not respond, or is already the leader.
     /// </exception>
     /// <exception cref="NoLeaderException">No leader is known; nothing happened.</exception>
-    /// <exception cref="OutcomeUnknownException">Nobody else led in time; the old leader may go on.</exception>
+    /// <exception cref="OutcomeUnknownException">
+    /// No other node became leader in time; the old leader may remain.
+    /// </exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task TransferLeadershipAsync(ulong? to, TimeSpan timeout, CancellationToken cancel);
 
@@ -174,22 +181,20 @@ public interface IKvorum
         throw new NotSupportedException($"{GetType().Name} does not implement {nameof(FinalizeUpgradeAsync)}.");
 }
 
-/// <summary>What a node had applied at one moment.</summary>
+/// <summary>A node's applied state at one moment.</summary>
 /// <param name="Term">The term of the last entry applied.</param>
 public sealed record NodeCapture(ulong Term, KvCapture State) : IDisposable
 {
     public void Dispose() => State.Dispose();
 }
 
-/// <summary>A lease as it stands.</summary>
-/// <param name="TtlSeconds">As granted.</param>
-/// <param name="SecondsLeft">Until it ends unless it is renewed, by this node's clock; at least 0.</param>
-/// <param name="Keys">The keys on it, in their order; empty when not asked for.</param>
+/// <summary>The current state of a lease.</summary>
+/// <param name="TtlSeconds">The granted time to live.</param>
+/// <param name="SecondsLeft">The time until it expires, by this node's clock; never negative.</param>
+/// <param name="Keys">The attached keys in key order; empty unless requested.</param>
 public sealed record LeaseStatus(long Id, long TtlSeconds, long SecondsLeft, IReadOnlyList<byte[]> Keys);
 
-/// <summary>
-/// What a node is at the moment. Numbers as in status.md's terms; log indexes and terms as plain numbers.
-/// </summary>
+/// <summary>A node's current role.</summary>
 public enum NodeRole
 {
     Follower = 0,
@@ -199,7 +204,7 @@ public enum NodeRole
     Stopped = 4,
 }
 
-/// <summary>A consistent picture of a node.</summary>
+/// <summary>A consistent snapshot of a node's status.</summary>
 public sealed record NodeStatus
 {
     public required ulong ClusterId { get; init; }
@@ -210,14 +215,14 @@ public sealed record NodeStatus
 
     public required ulong Incarnation { get; init; }
 
-    /// <summary>Of this node and the members it has met, by rising id; null until the replica runs.</summary>
+    /// <summary>The incarnations of this node and the members it has met, by id; null until the replica runs.</summary>
     public IReadOnlyList<(ulong Node, ulong Incarnation)>? Incarnations { get; init; }
 
     public required NodeRole Role { get; init; }
 
     public required ulong Term { get; init; }
 
-    /// <summary>Null while none is known.</summary>
+    /// <summary>The leader's id; null while no leader is known.</summary>
     public required ulong? Leader { get; init; }
 
     public required ulong CommitIndex { get; init; }
@@ -228,7 +233,7 @@ public sealed record NodeStatus
 
     public required ulong LastLogTerm { get; init; }
 
-    /// <summary>The entry just before the first in the log.</summary>
+    /// <summary>The index just before the first entry in the log.</summary>
     public required ulong LogStartIndex { get; init; }
 
     public required long Revision { get; init; }
@@ -261,7 +266,7 @@ public sealed record NodeStatus
     /// <summary>Above it this node raises an alarm; <see cref="long.MaxValue"/> for never.</summary>
     public long EngineBytesMax { get; init; } = long.MaxValue;
 
-    /// <summary>The alarms that stand, of all nodes.</summary>
+    /// <summary>The active alarms of all nodes.</summary>
     public IReadOnlyList<Alarm> Alarms { get; init; } = [];
 
     /// <summary>Bytes of log segments on disk.</summary>
@@ -293,34 +298,32 @@ public sealed record NodeStatus
 
     public required int SessionCount { get; init; }
 
-    /// <summary>
-    /// Hash over all effects up to <see cref="StateHashIndex"/>: equal on every node at an equal index.
-    /// </summary>
+    /// <summary>A hash of all effects up to <see cref="StateHashIndex"/>, equal on all nodes at that index.</summary>
     public required ulong StateHash { get; init; }
 
     public required ulong StateHashIndex { get; init; }
 
-    /// <summary>Leader: a majority answered within an election timeout. Others: a leader is heard.</summary>
+    /// <summary>
+    /// On a leader, whether a majority responded within an election timeout. On other nodes, whether a leader is in
+    /// contact.
+    /// </summary>
     public required bool HasQuorum { get; init; }
 
     /// <summary>
-    /// False when this node's directory is new, replaced another one or lost something: it does not vote.
+    /// False while this node does not vote because its data directory is new, was replaced or lost data.
     /// </summary>
     public required bool MayVote { get; init; }
 
     /// <summary>
-    /// Why this node has no vote, null while it has one: what it lost, who knows it with another directory, or whom a
-    /// new directory must meet first. May name files: for the node's owner, not for anybody who asks.
+    /// Why this node does not vote; null if it does. It may contain file names, so show it only to operators.
     /// </summary>
     public string? NoVoteReason { get; init; }
 
-    /// <summary>
-    /// The initial voters that this node, whose directory is new, has not met yet: it votes once it has met them all.
-    /// </summary>
+    /// <summary>The initial voters that this new node has not met yet. It votes once it has met them all.</summary>
     public IReadOnlyList<ulong> AwaitedVoters { get; init; } = [];
 
     /// <summary>
-    /// This node was removed from the cluster: it takes no more part, and its id must not be used again.
+    /// This node was removed from the cluster. It no longer participates, and its id must not be reused.
     /// </summary>
     public bool IsRemoved { get; init; }
 
@@ -328,18 +331,18 @@ public sealed record NodeStatus
     public bool IsJoint { get; init; }
 
     /// <summary>
-    /// What was found damaged or missing in the data directory at the start, so that this node gave up its vote; null
-    /// when all was whole. Names files: for the node's owner, not for anybody who asks.
+    /// The corruption or loss found in the data directory at startup, for which this node gave up its vote; null if
+    /// there was none. It contains file names, so show it only to operators.
     /// </summary>
     public string? Damage { get; init; }
 
     /// <summary>
-    /// What is missing in the node's damaged log and of whom it is asked; null when the log is whole. Until then the
-    /// node neither votes nor serves. Names no files.
+    /// What the node's corrupt log lacks and which peers are asked for it; null if the log is intact. During this
+    /// repair the node neither votes nor serves. Contains no file names.
     /// </summary>
     public string? Mending { get; init; }
 
-    /// <summary>Why the node stopped by itself; null while it runs.</summary>
+    /// <summary>The error that stopped the node; null while it runs.</summary>
     public required string? StopReason { get; init; }
 
     public required IReadOnlyList<MemberStatus> Members { get; init; }
@@ -372,16 +375,16 @@ public sealed record NodeStatus
 public readonly record struct MemberStatus(
     ulong Node, bool IsVoter, bool IsConnected, bool MayVote, ulong Match, ulong Next, string State)
 {
-    /// <summary>Where it is reached; null for a member of an initial cluster that has not told yet.</summary>
+    /// <summary>The member's name and URLs; null for an initial member that has not published them yet.</summary>
     public MemberAddress? Address { get; init; }
 
-    /// <summary>It votes until the joint change under way is committed, and no longer then.</summary>
+    /// <summary>The member votes only until the current joint change is committed.</summary>
     public bool IsLeaving { get; init; }
 
-    /// <summary>A learner that is promoted by itself once it is in sync.</summary>
+    /// <summary>A learner that will be promoted automatically once it has caught up.</summary>
     public bool IsJoining { get; init; }
 
-    /// <summary>A learner's: the voter that goes when it is promoted; null for none.</summary>
+    /// <summary>For a learner, the voter that is removed when it is promoted; otherwise null.</summary>
     public ulong? Replaces { get; init; }
 
     /// <summary>The highest cluster version that it supported when last connected; null if unknown.</summary>

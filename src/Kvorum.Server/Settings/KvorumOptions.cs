@@ -1,67 +1,67 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// Settings of a node that lives in an ASP.NET Core program. Checked when the program starts: a wrong one ends the
-/// start with its name, what was expected and what was found. Changes after the start have no effect.
+/// Options of an embedded node. They are validated at startup, where an invalid one fails the start with its name and
+/// the expected value. Later changes have no effect.
 /// </summary>
 public sealed class KvorumOptions
 {
     /// <summary>
-    /// This node's name, unique in its cluster and the same at each start: letters, digits and any of -_.:@+. Default:
-    /// the name given to <c>AddKvorum</c>, else "node"; required once there are other <see cref="Members"/>.
+    /// This node's name, which is unique in its cluster: letters, digits and any of -_.:@+. Keep it stable, because the
+    /// default data path contains it. Default: the name given to <c>AddKvorum</c>, or else "node". Required if
+    /// <see cref="Members"/> lists other nodes.
     /// </summary>
     public string? Name { get; set; }
 
     /// <summary>
-    /// Where the node keeps its log and snapshots, each node in a directory of its own; relative to the program's
-    /// content root. Default: "kvorum-data/NAME".
+    /// The node's own data directory, absolute or relative to the content root. Default: "kvorum-data/NAME".
     /// </summary>
     public string? DataPath { get; set; }
 
     /// <summary>
-    /// Where the other members reach this node, such as <c>http://10.0.0.1:2380</c>: a port of its own, beside the
-    /// program's. Default: what <see cref="Members"/> says of <see cref="Name"/>; a node without other members takes
-    /// any free port of the loopback address.
+    /// The URL at which other members reach this node, such as <c>http://10.0.0.1:2380</c>, on a port separate from the
+    /// application's. Default: the entry for <see cref="Name"/> in <see cref="Members"/>. A single node uses any free
+    /// loopback port.
     /// </summary>
     public Uri? PeerUrl { get; set; }
 
-    /// <summary>Where the node listens for the others, when that is not <see cref="PeerUrl"/>.</summary>
+    /// <summary>The URL to listen on for peers. Default: <see cref="PeerUrl"/>.</summary>
     public Uri? PeerListenUrl { get; set; }
 
     /// <summary>
-    /// All voters of a new cluster: name to peer URL, at most 16. This node may stand among them or not. Equal on every
-    /// one of them. Default: none, a cluster of this node alone. Without meaning once the directory knows its cluster.
+    /// The names and peer URLs of a new cluster's voters, at most 16. Every node must describe the same cluster;
+    /// listing this node is optional. Default: empty, for a single-node cluster. Ignored after the first start, except
+    /// for this node's own URL.
     /// </summary>
     public Dictionary<string, Uri> Members { get; } = new(StringComparer.Ordinal);
 
     /// <summary>
-    /// Members of a running cluster that a node with a new directory asks to be added to: where their clients reach
-    /// them, with the path given to <c>MapKvorum</c>, such as <c>http://10.0.0.1:5000/kvorum</c>. The program's start
-    /// waits for the answer, at most 60 s. Default: none, the cluster is a new one.
+    /// Client URLs of a running cluster to join at the first start, including the prefix given to <c>MapKvorum</c>,
+    /// such as <c>http://10.0.0.1:5000/kvorum</c>. Startup waits up to 60 s for a response. Default: empty, which forms
+    /// a new cluster.
     /// </summary>
     public List<Uri> JoinUrls { get; } = [];
 
-    /// <summary>Keeps clusters apart that would look alike. Default: "kvorum-cluster".</summary>
+    /// <summary>
+    /// Distinguishes clusters with the same members; part of the cluster id. Default: "kvorum-cluster".
+    /// </summary>
     public string ClusterToken { get; set; } = "kvorum-cluster";
 
     /// <summary>
-    /// Ports of the node's own for clients, which need no setting of the program's web server: there it speaks HTTP/1.1
-    /// and HTTP/2, with and without TLS, and answers as <c>kvorum serve</c> does. Default: none, clients go through the
-    /// program's ports (<c>MapKvorum</c>).
+    /// URLs on which the node serves clients itself, independently of the application's web server. They accept
+    /// HTTP/1.1 and HTTP/2, with or without TLS, as <c>kvorum serve</c> does. Default: empty, so clients use the
+    /// application's ports (<c>MapKvorum</c>).
     /// </summary>
     public List<Uri> ClientUrls { get; } = [];
 
-    /// <summary>
-    /// What members and clients are told about where to reach this one. Default: <see cref="ClientUrls"/>.
-    /// </summary>
+    /// <summary>The client URLs advertised to members and clients. Default: <see cref="ClientUrls"/>.</summary>
     public List<Uri> AdvertiseClientUrls { get; } = [];
 
-    /// <summary>How often a leader says that it leads; at least 10 ms. Default: 100 ms.</summary>
+    /// <summary>The time between a leader's heartbeats; at least 10 ms. Default: 100 ms.</summary>
     public TimeSpan HeartbeatInterval { get; set; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// How long the others wait for a silent leader before they elect another one, at least; from 5 heartbeats to 50 s.
-    /// Default: 1 s.
+    /// The minimum time without a heartbeat before an election starts, from 5 heartbeats to 50 s. Default: 1 s.
     /// </summary>
     public TimeSpan ElectionTimeout { get; set; } = TimeSpan.FromSeconds(1);
 
@@ -74,14 +74,14 @@ public sealed class KvorumOptions
     public bool MovesLeaderForLatency { get; set; } = true;
 
     /// <summary>
-    /// How long a request over HTTP, or a call for a text or JSON key, may wait for a leader or a quorum; at most
-    /// 5 min. Default: 5 s. The methods of <see cref="Node.IKvorum"/> itself bring their own limit.
+    /// How long a network request, or a text or JSON call, may wait for a leader or a quorum; at most 5 min. Default:
+    /// 5 s. The methods of <see cref="Node.IKvorum"/> take their own timeout.
     /// </summary>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Bytes the state may take in memory; above it the cluster refuses puts (alarm NOSPACE). Default: half of what the
-    /// process may use.
+    /// The store's quota in bytes. Above it, the NOSPACE alarm makes the cluster refuse puts. Default: half of the
+    /// process's memory limit.
     /// </summary>
     public long? EngineBytesMax { get; set; }
 
@@ -95,8 +95,8 @@ public sealed class KvorumOptions
     public TimeSpan? HistoryAge { get; set; }
 
     /// <summary>
-    /// All but so many of the newest revisions are forgotten; not together with <see cref="HistoryAge"/>. Default: none
-    /// are.
+    /// The number of recent revisions that automatic compaction keeps. Cannot be combined with
+    /// <see cref="HistoryAge"/>. Default: not set.
     /// </summary>
     public long? HistoryRevisions { get; set; }
 
@@ -115,29 +115,30 @@ public sealed class KvorumOptions
     /// <summary>Tokens, password hashing, the audit log, and credentials for joining.</summary>
     public AuthOptions Auth { get; set; } = new();
 
-    /// <summary>Log bytes after which the state is written down as a whole. Default: 256 MiB.</summary>
+    /// <summary>The bytes of log after which a snapshot is taken. Default: 256 MiB.</summary>
     public long SnapshotLogBytes { get; set; } = 256L * 1024 * 1024;
 
     /// <summary>
-    /// Bytes of one file of the log, of which there are two at least. Default: 16 MiB, a quarter of what a server
-    /// takes.
+    /// The largest size of a log segment in bytes. The log has at least two segments. Default: 16 MiB, a quarter of a
+    /// standalone server's default.
     /// </summary>
     public long WalSegmentBytes { get; set; } = 16L * 1024 * 1024;
 
     /// <summary>
-    /// Origins, such as <c>https://shop.example</c>, whose pages may use this node from a browser; "*" for any. Name
-    /// the program's own when it is no address but a name. Default: none.
+    /// Origins, such as <c>https://shop.example</c>, that may make browser requests to this node; "*" for any. Include
+    /// the application's own origin if it uses a host name instead of an IP address. Default: none.
     /// </summary>
     public List<string> AllowedOrigins { get; } = [];
 
-    /// <summary>For <see cref="ClientUrls"/> that begin with https://.</summary>
+    /// <summary>The TLS files for https:// URLs in <see cref="ClientUrls"/>.</summary>
     public TlsFiles ClientTls { get; set; } = new();
 
-    /// <summary>For peer URLs that begin with https://, on both ends.</summary>
+    /// <summary>The TLS files for https:// peer URLs, for both incoming and outgoing connections.</summary>
     public TlsFiles PeerTls { get; set; } = new();
 
     /// <summary>
-    /// Peers and clients may speak clear text beyond the loopback address: who is on that network can read and write.
+    /// Allows plaintext for peers and clients on addresses other than loopback. Anybody on that network can then read
+    /// and write the data.
     /// </summary>
     public bool AllowInsecure { get; set; }
 }
