@@ -263,7 +263,7 @@ public sealed record NodeStatus
     /// <summary>Whether this node drops the oldest history when its space runs out.</summary>
     public bool TrimsHistory { get; init; }
 
-    /// <summary>Above it this node raises an alarm; <see cref="long.MaxValue"/> for never.</summary>
+    /// <summary>The quota above which this node raises an alarm; <see cref="long.MaxValue"/> for no limit.</summary>
     public long EngineBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>The active alarms of all nodes.</summary>

@@ -11,7 +11,7 @@ public sealed record NodeOptions
     /// <summary>The highest <see cref="LeaderPriority"/>.</summary>
     public const int LeaderPriorityMax = 100;
 
-    /// <summary>A name for people, in logs and status.</summary>
+    /// <summary>The node's name in logs and status.</summary>
     public required string Name { get; init; }
 
     /// <summary>The node's id: nonzero and unique in the cluster.</summary>
@@ -122,8 +122,8 @@ public sealed record NodeOptions
     public bool MovesLeaderForLatency { get; init; } = true;
 
     /// <summary>
-    /// Client sessions unused for this long are forgotten. Default 1 hour. Longer than a copy of a request can be under
-    /// way, a paused node's socket included: a session's first command, coming again after that, runs again.
+    /// Client sessions expire after being idle for this long. Default 1 hour. It must exceed the longest delay of a
+    /// duplicate request, even in a paused node's socket, or a session's first command could be applied twice.
     /// </summary>
     public TimeSpan SessionIdleMax { get; init; } = TimeSpan.FromHours(1);
 
@@ -140,20 +140,20 @@ public sealed record NodeOptions
     public TimeSpan? RoundTripInterval { get; init; }
 
     /// <summary>
-    /// A node whose storage engine holds more data raises the alarm <see cref="AlarmKind.SpaceExceeded"/> for itself:
-    /// until it is lifted no node takes what makes the state larger. Default: never.
+    /// The quota in bytes. Above it, the node raises the alarm <see cref="AlarmKind.SpaceExceeded"/>, and the cluster
+    /// refuses writes that grow the state until the alarm is cleared. Default: no limit.
     /// </summary>
     public long EngineBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>
-    /// The leader compacts history older than this, every hour or as often as this if it is less. Null, the default:
-    /// never.
+    /// The leader compacts history older than this, hourly or once per this period if that is shorter. Default: not
+    /// set.
     /// </summary>
     public TimeSpan? HistoryAge { get; init; }
 
     /// <summary>
-    /// The leader compacts all but so many of the newest revisions, every 5 min. Null, the default: never. Not together
-    /// with <see cref="HistoryAge"/>.
+    /// The number of recent revisions to keep; the leader compacts older ones every 5 min. Cannot be combined with
+    /// <see cref="HistoryAge"/>. Default: not set.
     /// </summary>
     public long? HistoryRevisions { get; init; }
 

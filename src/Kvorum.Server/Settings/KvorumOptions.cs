@@ -91,7 +91,9 @@ public sealed class KvorumOptions
     /// <inheritdoc cref="ServerOptions.TxnOperationsMax"/>
     public long TxnOperationsMax { get; set; } = Kv.Txn.OperationsMax;
 
-    /// <summary>Old revisions are forgotten after this long. Default: only when space runs out.</summary>
+    /// <summary>
+    /// Automatic compaction discards history older than this. Default: history is kept until space runs out.
+    /// </summary>
     public TimeSpan? HistoryAge { get; set; }
 
     /// <summary>

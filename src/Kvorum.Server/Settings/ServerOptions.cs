@@ -74,8 +74,8 @@ public sealed record ServerOptions
     public bool MovesLeaderForLatency { get; init; } = true;
 
     /// <summary>
-    /// Keeps rows in another way than in memory. The directory must go on with the engine it began with. Null, the
-    /// default: in memory.
+    /// A storage engine to use instead of the memory engine. A data directory must keep the engine that it was created
+    /// with. Default: null, for the memory engine.
     /// </summary>
     public StorageEngine? Engine { get; init; }
 
@@ -87,14 +87,14 @@ public sealed record ServerOptions
     public long? EngineBytesMax { get; init; }
 
     /// <summary>
-    /// The leader compacts history older than this, every hour or as often as this if it is less. Null, the default:
-    /// never.
+    /// The leader compacts history older than this, hourly or once per this period if that is shorter. Default: not
+    /// set.
     /// </summary>
     public TimeSpan? HistoryAge { get; init; }
 
     /// <summary>
-    /// The leader compacts all but so many of the newest revisions, every 5 min. Null, the default: never. Not together
-    /// with <see cref="HistoryAge"/>.
+    /// The number of recent revisions to keep; the leader compacts older ones every 5 min. Cannot be combined with
+    /// <see cref="HistoryAge"/>. Default: not set.
     /// </summary>
     public long? HistoryRevisions { get; init; }
 
