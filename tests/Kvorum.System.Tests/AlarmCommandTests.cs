@@ -21,7 +21,7 @@ public sealed class AlarmCommandTests
         await RaiseAsync("NOSPACE");
         const string One = """{"alarms":[{"alarm":"NOSPACE","name":null,"id":"0000000000000000"}]}""";
         Assert.Equal((200, One), await node.SendAsync(HttpMethod.Get, "/v1/alarms"));
-        Assert.Equal((200, One), await node.SendAsync(HttpMethod.Delete, "/v1/alarms"));
+        Assert.Equal((200, One), await node.SendAsync(HttpMethod.Post, "/v1/alarms/disarm"));
         await node.PutAsync("key", "value");
 
         Task RaiseAsync(string alarm) =>

@@ -214,6 +214,9 @@ public sealed record NodeOptions
     /// <summary>Replaces <see cref="ImpairmentJudge.LimitTicks"/> in tests and in the simulator.</summary>
     internal TimeSpan? ImpairedAfter { get; init; }
 
+    /// <summary>False only in simulations, which have no timers: writes above the quota do not wait for room.</summary>
+    internal bool WaitsForRoom { get; init; } = true;
+
     /// <summary>The highest cluster version; the simulator lowers it to run a node as an older build.</summary>
     internal int SupportedVersion { get; init; } = ClusterVersion.Latest;
 

@@ -31,7 +31,7 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
 
     private long TombstoneRoom => Math.Max(_memory.DeletingStateBytes - HeldBytes, KvLimits.CommandBytesMax);
 
-    private bool HasQuota => options.EngineBytesMax != long.MaxValue;
+    private bool HasQuota => options is { EngineBytesMax: not long.MaxValue, WaitsForRoom: true };
 
     /// <summary>An engine in memory holds too much waste, until readers or maintenance free it.</summary>
     private bool AwaitsMemory => machine.Engine is { KeepsRecords: false, BytesUsed: var held } engine

@@ -185,7 +185,7 @@ internal sealed class RestApi
             _ when route == RestRoute.Replace && isPost => _membersRoutes.ReplaceAsync(http, target),
             _ when route == RestRoute.Update && isPost => _membersRoutes.UpdateAsync(http, target),
             _ when route == RestRoute.Alarms && isGet => _alarmRoutes.GetAsync(http, target),
-            _ when route == RestRoute.Alarms && isDelete => _alarmRoutes.DeleteAsync(http, target),
+            _ when route == RestRoute.Disarm && isPost => _alarmRoutes.DisarmAsync(http, target),
             _ when route == RestRoute.Leader && isGet => _leaderRoutes.GetAsync(http, target),
             _ when route == RestRoute.Leader && isPost => _leaderRoutes.PostAsync(http, target),
             _ when route == RestRoute.Upgrade && isGet => _upgradeRoutes.GetAsync(http, target),

@@ -33,7 +33,9 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
 
     public static readonly RestRoute Update = new("/v1/members/{name}/update", "POST, OPTIONS", Access.Root);
 
-    public static readonly RestRoute Alarms = new("/v1/alarms", "GET, HEAD, DELETE, OPTIONS", Access.User, Access.Root);
+    public static readonly RestRoute Alarms = new("/v1/alarms", "GET, HEAD, OPTIONS", Access.User);
+
+    public static readonly RestRoute Disarm = new("/v1/alarms/disarm", "POST, OPTIONS", Access.Root);
 
     public static readonly RestRoute Leader = new("/v1/leader", "GET, HEAD, POST, OPTIONS", Access.User, Access.Root);
 
@@ -119,7 +121,7 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
     [
         Status, OpenApi, List, Key, Txn, Compact, Members, Member, Promote, Replace, Leader, MirrorCompare, Keys,
         AdminStatus, ShortForm, DashboardFile, Feed, Stream, Recording, About, Upgrade, FinalizeUpgrade, Auth, Login,
-        Logout, Migration, Update, Alarms, .. OfLab,
+        Logout, Migration, Update, Alarms, Disarm, .. OfLab,
     ];
 
     /// <summary>
@@ -166,6 +168,7 @@ internal sealed record RestRoute(string Template, string Allow, Access Access, A
             case "/v1/compact": return Compact;
             case "/v1/members": return Members;
             case "/v1/alarms": return Alarms;
+            case "/v1/alarms/disarm": return Disarm;
             case "/v1/leader": return Leader;
             case "/v1/upgrade": return Upgrade;
             case "/v1/upgrade/finalize": return FinalizeUpgrade;

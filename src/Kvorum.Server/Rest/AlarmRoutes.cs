@@ -15,7 +15,7 @@ internal sealed class AlarmRoutes(ServerContext context)
             .ConfigureAwait(false);
     }
 
-    public async Task DeleteAsync(HttpContext http, RequestTarget target)
+    public async Task DisarmAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var request = ClientRequest.Of(http);

@@ -15,6 +15,7 @@ internal sealed class EffectLedger : WorldObserver
     private readonly Dictionary<string, int> _byValue = [];
     private readonly List<CommandResult?> _effects = [];
     private LogIndex _highest;
+    private long _trimmed;
 
     /// <summary>The operation at this place of the history goes out under this stamp, or without one.</summary>
     public void Sent(int place, IReadOnlyList<Step> steps, SessionStamp? stamp)
@@ -88,7 +89,7 @@ internal sealed class EffectLedger : WorldObserver
             Report("R10", $"Operation {operation.Number} was reported to have no effect, but it is in the log.");
         }
         else if (operation.Outcome is OperationOutcome.Done && operation.IsWrite
-            && effect?.Revision != operation.Revision)
+            && effect?.Revision != operation.Revision && !(effect is null && IsAnticipated(operation)))
         {
             Report(
                 "R10",
@@ -99,6 +100,10 @@ internal sealed class EffectLedger : WorldObserver
         return operation;
     }
 
+    /// <summary>A compaction succeeds without an effect if a member has trimmed that history already.</summary>
+    private bool IsAnticipated(Operation operation) =>
+        operation.Steps is [{ Kind: StepKind.Compact } step] && step.Revision <= _trimmed;
+
     private void Note(in LogEntry entry, in CommandResult result)
     {
         if (!CommandCodec.TryDecode(entry.Payload, out var command) || command is null)
@@ -106,6 +111,7 @@ internal sealed class EffectLedger : WorldObserver
             return;
         }
 
+        _trimmed = command is Compact { IsTrim: true } trim ? trim.Revision : _trimmed;
         int place;
         if (command.Session is { } stamp)
         {

@@ -33,7 +33,8 @@ public sealed class AccessRuleTests
         root: Maintenance/Downgrade, Auth/AuthEnable, Auth/AuthDisable, Auth/UserAdd, Auth/UserList, Auth/UserDelete
         root: Auth/UserChangePassword, Auth/UserGrantRole, Auth/UserRevokeRole, Auth/RoleAdd, Auth/RoleList
         root: Auth/RoleDelete, Auth/RoleGrantPermission, Auth/RoleRevokePermission
-        root: GET /v1/migration, POST /v1/migration
+        root: GET /v1/migration, POST /v1/migration, POST /v1/members/x/update, POST /v1/alarms/disarm
+        user: GET /v1/alarms
         """;
 
     [Fact]

@@ -117,10 +117,10 @@ public class StateRuleTests
     {
         var quiet = new QuietAfterSettling();
         quiet.Begin(settledAt: 100);
-        Assert.All(Enumerable.Range(0, 50), term => Assert.Null(quiet.Elected(1, (ulong)term, now: 99)));
-        Assert.Null(quiet.Elected(1, 60, now: 101));
-        Assert.Null(quiet.Elected(2, 61, now: 102));
-        Assert.NotNull(quiet.Elected(1, 62, now: 103));
+        Assert.All(Enumerable.Range(0, 50), term => Assert.Null(quiet.Elected(1, (ulong)term, now: 99, priority: 1)));
+        Assert.Null(quiet.Elected(1, 60, now: 101, priority: 1));
+        Assert.Null(quiet.Elected(2, 61, now: 102, priority: 1));
+        Assert.NotNull(quiet.Elected(1, 62, now: 103, priority: 1));
     }
 
     [Fact]
