@@ -81,6 +81,41 @@ it('what a page could not say when its stream began is filled from the recording
   expect(values(series, 'behind', 2, 30)?.every((value) => value === 0)).toBe(true);
 });
 
+describe('a restart', () => {
+  const members = ['n1', 'n2', 'n3'].map((name) => ({ name, kind: 'voter' })) as StateEvent['members'];
+  const idle = (from: number, to: number) => seconds(from, to).flatMap((second) => ['n2', 'n3'].map((n) => metrics(n, second, { writes: 0 })));
+
+  it('leaves a gap in the total while the node ran unrecorded, and none while it was down', () => {
+    const series = seen([
+      state('n2', 0, { members }), ...idle(0, 8),
+      state('n2', 8, { members, unconnected: ['n1'] }), ...idle(8, 12),
+    ]);
+    const [nodes, from, to] = [['n1', 'n2', 'n3'], start + 2000, start + 12_000];
+    const lines = series.points(nodes, 'writes', from, to).y;
+    expect(series.whereComplete(nodes, lines, from, to)[1]).toEqual([null, null, null, 0, 0]);
+  });
+
+  it('makes no rate of two processes\' counters', () => {
+    const series = seen([metrics('n1', 0, { writes: 5, uptime_seconds: 90 }), metrics('n1', 3, { writes: 905, uptime_seconds: 1 })]);
+    expect(values(series, 'writes', 2, 4)).toEqual([null]);
+  });
+
+  it('is not bridged in a long time range', () => {
+    const series = seen([30, 150].map((second) => metrics('n1', second, { cpu: 1 })));
+    expect(values(series, 'cpu', 0, 7200)?.slice(0, 3)).toEqual([1, null, 1]);
+  });
+
+  it('of the winner does not hide its elections', () => {
+    const follows = (n: string, second: number, leader: string | null, term: number) => state(n, second, { role: 'follower', leader, term });
+    const series = seen([
+      follows('n2', 0, 'n3', 1), follows('n2', 5, 'n1', 2), follows('n2', 8, null, 2), follows('n2', 9, 'n1', 3), follows('n3', 10, 'n1', 3),
+      follows('n2', 20, 'n3', 4), follows('n1', 29, null, 3), follows('n1', 30, 'n3', 4),
+    ]);
+    expect(series.leaderChanges(start, start + 60_000).map((one) => [one.node, one.term, one.t - start]))
+      .toEqual([['n1', 2, 5000], ['n1', 3, 9000], ['n3', 4, 20_000]]);
+  });
+});
+
 describe('leader changes', () => {
   it('are elections that were seen, once for each term', () => {
     const events = [

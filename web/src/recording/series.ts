@@ -9,6 +9,7 @@ const merging = {
   read50: 'mean', read90: 'mean', read99: 'highest',
   sync50: 'mean', sync90: 'mean', sync99: 'highest',
   behind: 'highest', store: 'mean', log: 'mean', entries: 'mean', keys: 'mean', memory: 'mean', cpu: 'mean',
+  running: 'highest',
 } as const;
 
 export type FigureName = keyof typeof merging;
@@ -44,6 +45,8 @@ export class Series {
   private readonly nodes = new Map<string, Slots[]>();
   private readonly before = new Map<string, MetricsEvent>();
   private changes: LeaderChange[] = [];
+  /** The latest term in which each node knew a leader. */
+  private readonly ledTerms = new Map<string, number>();
 
   get nodeNames(): string[] {
     return [...this.nodes.keys()];
@@ -59,10 +62,15 @@ export class Series {
   /** Takes figures and elections; `state` is the cluster before the event. True when there is something new to draw. */
   see(event: RecordedEvent, state: ClusterState): boolean {
     if (event.k === 'metrics') return this.take(event, state);
-    if (event.k !== 'state' || event.role !== 'leader') return false;
-    // Who leads when the page begins was not elected at that moment.
-    const node = state.nodes.get(event.n);
-    if (node && node.told !== null && (node.role !== 'leader' || node.term !== event.term)) this.takeLeader({ t: event.t, node: event.n, term: event.term ?? 0 });
+    if (event.k !== 'state') return false;
+    const [leader, term] = [event.role === 'leader' ? event.n : event.leader, event.term ?? 0];
+    if (!leader) return false;
+    // A winner loses its recording when it restarts, so its followers count as witnesses too. The first leader that a node knows of may
+    // have been elected long before, unless it is the node itself.
+    const before = this.ledTerms.get(event.n);
+    const isElection = before === undefined ? leader === event.n && state.nodes.get(event.n)?.told != null : term > before;
+    this.ledTerms.set(event.n, term);
+    if (isElection) this.takeLeader({ t: event.t, node: leader, term });
     return false;
   }
 
@@ -81,7 +89,8 @@ export class Series {
     if (!node || (before && event.t <= before.t)) return false;
     this.before.set(event.n, event);
     const own = state.nodes.get(event.n);
-    const values = { ...valuesOf(event, before, entriesBehind(event.n, state)), entries: own?.told == null ? undefined : own.last - own.start };
+    const known = own?.told == null ? {} : { entries: own.last - own.start, running: own.members.length - own.unconnected.length };
+    const values = { ...valuesOf(event, before, entriesBehind(event.n, state)), ...known };
     for (const slots of node) slots.add(event.t, values);
     return true;
   }
@@ -89,8 +98,9 @@ export class Series {
   /** Elections by their terms: a term has one leader. */
   private takeLeader(change: LeaderChange): void {
     const at = this.changes.findIndex((one) => one.term >= change.term);
-    if (this.changes[at]?.term === change.term) return;
-    this.changes.splice(at < 0 ? this.changes.length : at, 0, change);
+    const known = this.changes[at]?.term === change.term ? this.changes[at] : undefined;
+    if (known && known.t <= change.t) return;
+    this.changes.splice(at < 0 ? this.changes.length : at, known ? 1 : 0, change);
     if (this.changes.length > changesMax) this.changes.shift();
   }
 
@@ -107,6 +117,14 @@ export class Series {
     const last = Math.max(first, Math.floor(to / step) - 1);
     const x = Array.from({ length: last - first + 1 }, (_, index) => ((first + index + 0.5) * step) / 1000);
     return { x, y: nodes.map((node) => this.nodes.get(node)?.[tier]?.read(figure, first, last) ?? x.map(() => null)) };
+  }
+
+  /** Removes the points at which a running node's share is unknown, because their sum would look like the cluster's total. */
+  whereComplete(nodes: readonly string[], lines: Points['y'], from: number, to: number): Points['y'] {
+    const running = this.points(nodes, 'running', from, to).y;
+    const isComplete = (at: number) => running.every((line) => (line[at] ?? 0) <= lines.filter((one) => one[at] != null).length);
+    const complete = lines[0]?.map((_, at) => isComplete(at)) ?? [];
+    return lines.map((line) => line.map((value, at) => complete[at] ? value : null));
   }
 
   /** The newest value that is not older than some seconds, or null: an old one would look like a present one. */
@@ -147,10 +165,11 @@ type Values = Partial<Record<FigureName, number>>;
 
 function valuesOf(event: MetricsEvent, before: MetricsEvent | undefined, behind: number | undefined): Values {
   const pause = before ? event.t - before.t : Infinity;
+  const hasRestarted = Number(event.uptime_seconds) < Number(before?.uptime_seconds);
   const rate = (name: string): number | undefined => {
     const [now, then] = [event[name], before?.[name]];
-    // A counter that fell belongs to a process that began anew.
-    if (typeof now !== 'number' || typeof then !== 'number' || now < then || pause > pauseMax) return undefined;
+    // A counter that fell belongs to a node that the lab restarted within its process.
+    if (typeof now !== 'number' || typeof then !== 'number' || now < then || hasRestarted || pause > pauseMax) return undefined;
     return ((now - then) * 1000) / pause;
   };
   const figure = (name: string) => typeof event[name] === 'number' ? event[name] as number : undefined;
@@ -241,8 +260,8 @@ class Slots {
     const index = names.indexOf(name);
     const result: (number | null)[] = [];
     for (let slot = first; slot <= last; slot++) result.push(this.at(slot, index));
-    // Figures that came a moment late leave a slot empty; two in a row are a gap that is shown.
-    for (let at = 1; at < result.length - 1; at++) {
+    // Figures that came a moment late leave a short slot empty; anything longer is a gap that is shown.
+    for (let at = 1; this.step < pauseMax && at < result.length - 1; at++) {
       const [before, after] = [result[at - 1], result[at + 1]];
       if (result[at] === null && before != null && after != null) result[at] = (before + after) / 2;
     }

@@ -79,7 +79,7 @@ function optionsOf(width: number, unit: Unit, now: { current: ChartProps }): uPl
     cursor: { y: false, points: { size: 6 }, drag: { x: false, y: false }, focus: { prox: -1 } },
     scales: {
       x: { time: true, range: () => [now.current.from / 1000, now.current.to / 1000] },
-      y: { range: (_, _lowest, highest) => [0, highest > 0 ? highest * 1.1 : 1] },
+      y: { range: (_, _lowest, highest) => [0, highest > 0 ? Math.max(highest, axisSteps(unit)[0] ?? 0) * 1.1 : 1] },
     },
     axes: [
       { ...axis, size: 22, gap: 4, space: 50, grid: { show: false }, values: (_, times) => times.map(timeOfDay) },

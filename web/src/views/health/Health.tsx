@@ -156,7 +156,8 @@ function Card({ figure, frame, marked, looked, onLook }: CardProps) {
   const { nodes, from, to } = frame;
   const points: Points = useMemo(() => figures.points(nodes, name, from, to), [frame, name]);
   const drawn = useMemo(() => {
-    const lines = isSmooth.value && (figure.unit === 'perSecond' || figure.unit === 'ms') ? points.y.map(smoothed) : points.y;
+    const known = figure.hasSum ? figures.whereComplete(nodes, points.y, from, to) : points.y;
+    const lines = isSmooth.value && (figure.unit === 'perSecond' || figure.unit === 'ms') ? known.map(smoothed) : known;
     return { x: points.x, y: figure.hasSum ? stacked(lines) : lines };
   }, [points, isSmooth.value]);
   const isPicking = looked !== null || marked !== null;
@@ -231,7 +232,8 @@ function PercentileChoice() {
 }
 
 function Elections({ frame }: { frame: Frame }) {
-  const { elections, span } = frame;
+  const { elections } = frame;
+  const span = figures.from > frame.from ? `the time since ${timeOfDay(figures.from)}, where the nodes' records begin` : frame.span;
   const last = elections.at(-1);
   return (
     <p class="small soft elections">
