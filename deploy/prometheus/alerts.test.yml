@@ -72,3 +72,18 @@ tests:
           - { labels: '{alertname="KvorumQuotaNearlyFull", job="bad"}', value: 1 }
           - { labels: '{alertname="KvorumBackupOverdue", job="bad"}', value: 1 }
           - { labels: '{alertname="KvorumFileDescriptorsLow", job="bad"}', value: 1 }
+  - name: self-check
+    interval: 1m
+    input_series:
+      - { series: 'kvorum_problem{job="restart", code="voter-unavailable", severity="weak"}', values: _x20 1 }
+      - { series: 'kvorum_problem{job="import", code="quota-filling", severity="advice"}', values: _x17 1x3 }
+      - { series: 'kvorum_problem{job="bad", code="commit-stalled", severity="broken"}', values: _x20 1 }
+      - { series: 'kvorum_problem{job="bad", code="disk-hung", severity="weak"}', values: _x18 1x2 }
+      - { series: 'kvorum_problem{job="bad", code="certificate-expiring", severity="advice"}', values: 1x20 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="KvorumRequestsFail", job="bad"}', value: 1 }
+          - { labels: '{alertname="KvorumWeakened", job="bad"}', value: 1 }
+          - { labels: '{alertname="KvorumNeedsAttention", job="bad"}', value: 1 }

@@ -16,6 +16,24 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No node of {{ $labels.job }} reports a quorum, so writes fail."
+      - alert: KvorumRequestsFail
+        expr: kvorum_problem{severity="broken"}
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.code }}; run kvorum doctor."
+      - alert: KvorumWeakened
+        # Long enough for the restart of one node.
+        expr: kvorum_problem{severity="weak"}
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.code }} of {{ $labels.member }}; run kvorum doctor."
+      - alert: KvorumNeedsAttention
+        expr: kvorum_problem{severity="advice"}
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.code }}; run kvorum doctor."
       - alert: KvorumPeerDisconnected
         expr: kvorum_peer_connected == 0
         for: 5m

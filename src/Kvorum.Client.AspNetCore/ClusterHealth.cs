@@ -4,7 +4,7 @@ namespace Kvorum.Client;
 
 /// <summary>
 /// Whether the cluster serves this program. It reads no key, so any user passes: the member list needs a quorum, and
-/// an empty transaction returns the revision.
+/// an empty transaction returns the revision. The node itself reports what stops writes.
 /// </summary>
 internal sealed class ClusterHealth(KvorumClient client, TimeSpan? timeout) : IHealthCheck
 {
@@ -17,11 +17,25 @@ internal sealed class ClusterHealth(KvorumClient client, TimeSpan? timeout) : IH
         {
             await client.ListMembersAsync(_options, cancellationToken).ConfigureAwait(false);
             var read = await client.CommitAsync(new Transaction(), _options, cancellationToken).ConfigureAwait(false);
-            return HealthCheckResult.Healthy($"The cluster is available at revision {read.Revision}.");
+            return await ProblemsAsync(cancellationToken).ConfigureAwait(false) is [_, ..] problems
+                ? HealthCheckResult.Degraded($"The cluster serves reads, but reports: {string.Join(' ', problems)}")
+                : HealthCheckResult.Healthy($"The cluster is available at revision {read.Revision}.");
         }
         catch (KvorumClientException e)
         {
             return new HealthCheckResult(context.Registration.FailureStatus, e.Message, e);
+        }
+    }
+
+    private async Task<IReadOnlyList<string>> ProblemsAsync(CancellationToken cancel)
+    {
+        try
+        {
+            return await client.ListProblemsAsync(_options, cancel).ConfigureAwait(false);
+        }
+        catch (KvorumRefusedException e) when (e.Reason is "PermissionDenied")
+        {
+            return []; // Some versions of etcd give their status only to root.
         }
     }
 }

@@ -59,6 +59,16 @@ public sealed partial class KvorumClient
         return alarms;
     }
 
+    /// <summary>Asks the node that serves this client why requests fail: alarms, a full disk, no leader.</summary>
+    /// <returns>Empty if it knows of no reason.</returns>
+    public async Task<IReadOnlyList<string>> ListProblemsAsync(
+        CallOptions? options = null, CancellationToken cancel = default)
+    {
+        var status = await _caller.ReadAsync(EtcdMethods.Status, new V3.StatusRequest(), options?.Timeout, cancel)
+            .ConfigureAwait(false);
+        return [.. status.Errors.Select(error => error.Trim())];
+    }
+
     /// <summary>
     /// Downloads a consistent snapshot from one node without blocking writes, and verifies its SHA-256 checksum. The
     /// snapshot is an etcd database file followed by the checksum.

@@ -1,3 +1,4 @@
+using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
@@ -19,6 +20,31 @@ public sealed class HealthTests(ClusterFixture nodes)
         Assert.Equal(HealthStatus.Unhealthy, bad.Entries["kvorum-client"].Status);
         Assert.Contains("127.0.0.1:1", bad.Entries["kvorum-client"].Description, StringComparison.Ordinal);
     }
+
+    [Theory]
+    [InlineData("/v3/maintenance/alarm", """{"action":"ACTIVATE","alarm":"NOSPACE"}""", "NOSPACE", "DEACTIVATE")]
+    [InlineData("/lab/faults", """{"kind":"full-disk","nodes":["n1"]}""", "full", null)]
+    public Task It_is_not_healthy_while_writes_fail(string path, string fault, string cause, string? undo) =>
+        Cluster.RunAsync(1, async cluster =>
+        {
+            var url = (await cluster.LeaderAsync()).ClientUrl;
+            await using var program = Program(url, TimeSpan.FromSeconds(15));
+            var health = program.GetRequiredService<HealthCheckService>();
+            using var http = new HttpClient();
+            Task PostAsync(string route, string json) =>
+                http.PostAsync(url + route, new StringContent(json, null, "application/json"));
+            await PostAsync(path, fault);
+
+            await Assert.ThrowsAnyAsync<KvorumClientException>(() => program.GetRequiredService<KvorumClient>()
+                .PutAsync("key", "value", new() { Timeout = TimeSpan.FromSeconds(1) }));
+            await Wait.UntilAsync("a report of the cause", Wait.Usual, async () =>
+                (await health.CheckHealthAsync()).Entries["kvorum-client"] is { Status: not HealthStatus.Healthy } entry
+                && entry.Description!.Contains(cause, StringComparison.Ordinal));
+
+            await (undo is null ? PostAsync("/lab/heal", "") : PostAsync(path, fault.Replace("ACTIVATE", undo)));
+            await Wait.UntilAsync(
+                "health", Wait.Usual, async () => (await health.CheckHealthAsync()).Status is HealthStatus.Healthy);
+        }, "--lab");
 
     private static ServiceProvider Program(string endpoints, TimeSpan timeout) => new ServiceCollection().AddLogging()
         .AddKvorumClient(endpoints)

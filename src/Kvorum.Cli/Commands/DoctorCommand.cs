@@ -51,10 +51,16 @@ internal static class DoctorCommand
                 Severity.Weak => Color.Yellow,
                 _ => Color.Blue,
             };
-            console.Write(new Text(WordOf(finding.Severity), new Style(colour, decoration: Decoration.Bold)));
+            var style = new Style(colour, decoration: Decoration.Bold);
+            console.Write(new Text(finding.SeverityName.ToUpperInvariant(), style));
             Console.WriteLine($": {finding.What}");
             Console.WriteLine($"  What to do: {finding.ToDo}");
             Console.WriteLine();
+        }
+
+        foreach (var forecast in DiskFindings.Outlook(checkup))
+        {
+            Console.WriteLine(forecast);
         }
 
         var names = string.Join(", ", checkup.Answered.Select(node => node.Name));
@@ -64,23 +70,17 @@ internal static class DoctorCommand
                 + $"{(names.Length > 0 ? names : "no node")} responded.");
     }
 
-    private static string WordOf(Severity severity) => severity switch
-    {
-        Severity.Broken => "BROKEN",
-        Severity.Weak => "WEAK",
-        _ => "ADVICE",
-    };
-
     private static string Json(Checkup checkup, IReadOnlyList<Finding> findings) => OutputFormat.Document(new JsonObject
     {
         ["findings"] = findings.Select(finding => new JsonObject
         {
-            ["severity"] = WordOf(finding.Severity).ToLowerInvariant(),
+            ["severity"] = finding.SeverityName,
             ["code"] = finding.Code,
             ["what"] = finding.What,
             ["to_do"] = finding.ToDo,
             ["nodes"] = finding.Nodes.ToJson(),
         }).ToJson(),
         ["answered"] = checkup.Answered.Select(node => node.Name).ToJson(),
+        ["outlook"] = DiskFindings.Outlook(checkup).ToJson(),
     });
 }

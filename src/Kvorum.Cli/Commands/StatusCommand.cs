@@ -45,6 +45,11 @@ internal static class StatusCommand
         }
 
         ErrorText.SuggestIfAllRefused(view.Nodes.Select(report => report.Problem));
+        foreach (var problem in Diagnosis.Merge([], view.Answered))
+        {
+            Console.WriteLine($"{problem.What} {problem.ToDo}");
+        }
+
         PrintBackups(view);
         PrintMirrors(view);
         if (view.Answered.Any(report => report.LeaderPriority != Node.NodeOptions.LeaderPriorityDefault))
@@ -85,14 +90,7 @@ internal static class StatusCommand
     private static void PrintHistory(ClusterView view)
     {
         var newest = view.Answered.OrderByDescending(node => (node.CompactedRevision, node.HistorySeconds)).First();
-        var age = newest.HistorySeconds switch
-        {
-            null => "",
-            < 120 and var seconds => $", about {seconds} s ago",
-            < 120 * 60 and var seconds => $", about {seconds / 60} min ago",
-            < 48 * 3600 and var seconds => $", about {seconds / 3600} h ago",
-            var seconds => $", about {seconds / (24 * 3600)} days ago",
-        };
+        var age = newest.HistorySeconds is { } seconds ? $", about {TimeText.Of(seconds)} ago" : "";
         Console.WriteLine($"History reaches back to revision {Plain(Math.Max(1, newest.CompactedRevision))}{age}.");
         if (view.Answered.Any(node => node.Alarms.Count > 0))
         {
@@ -193,6 +191,7 @@ internal static class StatusCommand
                 ["lag"] = mirror.Lag,
             });
             json.WithOptional("backup", report.Backup?.ToJson());
+            json["problems"] = (report.SelfCheck?.Problems ?? []).Select(problem => problem.Code).ToJson();
             json["pid"] = report.Pid;
             json["version"] = report.Version;
             json["cluster_version"] = report.ClusterVersion;

@@ -8,12 +8,13 @@ internal sealed record Coverage(string Name, int Min)
     public static readonly Coverage WatchEvents = new("watch events", 50);
     public static readonly Coverage LeaseExpiries = new("lease expiries", 1);
     public static readonly Coverage LockAcquisitions = new("lock acquisitions", 1);
+    public static readonly Coverage Diagnoses = new("lasting faults diagnosed", 0);
     public static readonly Coverage Upgrades = new("upgrades that a lock survived", 1);
     public static readonly Coverage Rollbacks = new("rollbacks that a lock survived", 1);
 
     public static IEnumerable<Coverage> Of(VerifySettings settings) =>
     [
-        GrpcOperations, RestOperations, WatchEvents, LeaseExpiries, LockAcquisitions,
+        GrpcOperations, RestOperations, WatchEvents, LeaseExpiries, LockAcquisitions, Diagnoses,
         .. settings.OldProgram is null ? [] : new[] { Upgrades, Rollbacks },
     ];
 

@@ -1,19 +1,26 @@
 using System.Diagnostics;
 using System.Net;
 using Kvorum.Cli.Up;
+using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Verify;
 
 /// <summary>Injects and heals the fault of one round.</summary>
 /// <param name="target">The node that single-node faults hit.</param>
 internal sealed class FaultInjector(
-    ProcessCluster cluster, VerifySettings settings, LocalNode target, Random random, CancellationToken cancel)
+    ProcessCluster cluster, VerifySettings settings, DiagnosisCheck diagnosis, LocalNode target, Random random,
+    CancellationToken cancel)
 {
+    /// <summary>A fault that is to last this long stays until it is diagnosed.</summary>
+    private static readonly TimeSpan LastingMin = TimeSpan.FromSeconds(6);
+
     /// <summary>A quarter of the faults outlast the request timeout, which leaves outcomes unknown.</summary>
     private readonly TimeSpan _duration =
         TimeSpan.FromMilliseconds(random.Next(4) == 0 ? random.Next(6_000, 9_000) : random.Next(1_000, 4_000));
 
     private readonly LocalNode _peer = cluster.Nodes.Except([target]).ElementAt(random.Next(ProcessCluster.Size - 1));
+
+    private static string[] PartitionCodes => ["no-link", "no-leader-heard", Finding.VoterUnavailable];
 
     private string OnTarget => $"\"nodes\":[\"{target.Name}\"]";
 
@@ -26,12 +33,14 @@ internal sealed class FaultInjector(
             || (random.Next(4) == 0 && settings.Faults.Contains("large-values") && settings.Faults.Contains(fault));
         return fault switch
         {
-            "kill" => KillAsync([target], _duration),
-            "kill-all" => KillAsync(cluster.Nodes, TimeSpan.Zero),
+            "kill" => KillAsync([target], () => HoldAsync(fault, ["node-down"])),
+            "kill-all" => KillAsync(cluster.Nodes, () => Task.CompletedTask),
             "pause" => PauseAsync(),
-            "partition" => random.Next(3) == 0 ? UseLabAsync("cut", OnLink) : UseLabAsync("isolate", OnTarget),
-            "delay" => UseLabAsync("delay", $"{OnLink},\"amount\":{random.Next(50, 600)}"),
-            "full-disk" => UseLabAsync("full-disk", OnTarget),
+            "partition" when random.Next(3) == 0 => UseLabAsync("cut", OnLink, PartitionCodes, isLink: true),
+            "partition" => UseLabAsync("isolate", OnTarget, PartitionCodes),
+            "delay" => DelayAsync(random.Next(50, 600)),
+            "full-disk" => UseLabAsync("full-disk", OnTarget, ["disk-full"]),
+            "hung-disk" => UseLabAsync("slow-disk", $"{OnTarget},\"amount\":60000", ["disk-hung"]),
             "memory" => LimitMemoryAsync(workload),
             "membership" => ReplaceMemberAsync(),
             "compaction" => RepeatAsync(compact),
@@ -43,10 +52,29 @@ internal sealed class FaultInjector(
         };
     }
 
-    private async Task KillAsync(IReadOnlyList<LocalNode> nodes, TimeSpan downtime)
+    /// <param name="codes">The findings that describe the fault; none if the defaults tolerate it.</param>
+    /// <param name="isLink">The fault is on a link, which matters only if one end leads.</param>
+    private async Task HoldAsync(string kind, string[] codes, bool isLink = false)
+    {
+        var since = Stopwatch.StartNew();
+        var duration = Task.Delay(_duration, cancel);
+        if (codes.Length > 0 && (diagnosis.IsFirst(kind) || _duration >= LastingMin))
+        {
+            await diagnosis.RequireAsync(
+                isLink ? [target, _peer] : [target], codes, since,
+                leader => isLink && leader != target.Name && leader != _peer.Name);
+        }
+
+        await duration;
+    }
+
+    private Task DelayAsync(int milliseconds) => UseLabAsync(
+        "delay", $"{OnLink},\"amount\":{milliseconds}", milliseconds > 400 ? ["high-latency"] : [], isLink: true);
+
+    private async Task KillAsync(IReadOnlyList<LocalNode> nodes, Func<Task> downtime)
     {
         await Task.WhenAll(nodes.Select(node => cluster.StopAsync(node, isGraceful: false, cancel)));
-        await Task.Delay(downtime, cancel);
+        await downtime();
         foreach (var node in nodes)
         {
             cluster.Start(node);
@@ -63,17 +91,23 @@ internal sealed class FaultInjector(
         };
         guard.Start();
         target.Pause();
-        await Task.Delay(_duration, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        target.Resume();
-        guard.Kill();
+        try
+        {
+            await HoldAsync("pause", ["not-reached", "node-down"]);
+        }
+        finally
+        {
+            target.Resume();
+            guard.Kill();
+        }
     }
 
-    private async Task UseLabAsync(string kind, string fields)
+    private async Task UseLabAsync(string kind, string fields, string[] codes, bool isLink = false)
     {
         // The expiry covers a timed-out request that takes effect after the heal.
-        var fault = $$"""{"kind":"{{kind}}",{{fields}},"seconds":30}""";
+        var fault = $$"""{"kind":"{{kind}}",{{fields}},"seconds":150}""";
         await cluster.SendAsync(target, HttpMethod.Post, "/lab/faults", fault, cancel);
-        await Task.Delay(_duration, cancel);
+        await HoldAsync(kind, codes, isLink);
         await cluster.SendAsync(target, HttpMethod.Post, "/lab/heal", null, cancel);
     }
 

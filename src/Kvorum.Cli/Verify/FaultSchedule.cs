@@ -7,8 +7,8 @@ internal static class FaultSchedule
 
     public static IReadOnlyList<string> Faults { get; } =
     [
-        "kill", "kill-all", "pause", "partition", "delay", "full-disk", "memory", "large-values", "membership",
-        "compaction",
+        "kill", "kill-all", "pause", "partition", "delay", "full-disk", "hung-disk", "memory", "large-values",
+        "membership", "compaction",
     ];
 
     /// <summary>

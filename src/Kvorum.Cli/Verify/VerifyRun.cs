@@ -15,6 +15,7 @@ internal sealed class VerifyRun(
     private readonly Random _random = new(settings.Seed);
     private readonly ReplicaCheck _replicas = new(cluster);
     private readonly LeaseWorkload _leases = new(cluster.Client, statistics, abort.Token);
+    private readonly DiagnosisCheck _diagnosis = new(cluster, statistics, abort.Token);
     private readonly List<Task> _background = [];
     private KeyWorkload? _workload;
     private (IReadOnlyList<Operation> History, Verdict Verdict)? _violation;
@@ -86,7 +87,9 @@ internal sealed class VerifyRun(
                 statistics.Count(fault is "upgrade" ? Coverage.Upgrades : Coverage.Rollbacks);
             }
 
-            report($@"{statistics.Elapsed:h\:mm\:ss} round {number}, {fault}: {result}");
+            var diagnosed = _diagnosis.Delay is { } delay ? $"; diagnosed after {delay.TotalSeconds:0.0} s" : "";
+            await _diagnosis.RequireHealthyAsync();
+            report($@"{statistics.Elapsed:h\:mm\:ss} round {number}, {fault}: {result}{diagnosed}");
             var old = KeyRange.Between(PrefixOf(0), PrefixOf(number + 1 - RoundsKept));
             await Eventually.GetAsync("a delete", () => cluster.Client.DeleteAsync(old, null, _cancel), _cancel);
             await CompactAsync();
@@ -121,7 +124,8 @@ internal sealed class VerifyRun(
             var status = await Eventually.GetAsync("a status", () => cluster.StatusAsync(any, _cancel), _cancel);
             var leader = cluster.Nodes.FirstOrDefault(node => node.Name == status.Leader, any);
             statistics.Rounds.Add(new Round(fault, statistics.Elapsed));
-            await new FaultInjector(cluster, settings, _random.Next(3) == 0 ? leader : any, _random, _cancel)
+            var target = _random.Next(3) == 0 ? leader : any;
+            await new FaultInjector(cluster, settings, _diagnosis, target, _random, _cancel)
                 .RunAsync(fault, workload, CompactAsync);
             await cluster.WaitUntilServingAsync(_cancel);
             statistics.Rounds[^1] = statistics.Rounds[^1] with { End = statistics.Elapsed };

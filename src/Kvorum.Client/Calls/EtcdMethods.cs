@@ -56,6 +56,8 @@ internal static class EtcdMethods
 
     public static readonly GrpcMethod<AlarmResponse> Alarm = new(Maintenance, "Alarm", AlarmResponse.Parser);
 
+    public static readonly GrpcMethod<StatusResponse> Status = new(Maintenance, "Status", StatusResponse.Parser);
+
     public static readonly GrpcMethod<HashKVResponse> HashKv = new(Maintenance, "HashKV", HashKVResponse.Parser);
 
     public static readonly GrpcMethod<SnapshotResponse> Snapshot =

@@ -392,4 +392,7 @@ public readonly record struct MemberStatus(
 
     /// <summary>Its <see cref="NodeOptions.LeaderPriority"/> as last reported; null if unknown.</summary>
     public int? LeaderPriority { get; init; }
+
+    /// <summary>Leader only: the member has responded within the last election timeout.</summary>
+    public bool IsActive { get; init; }
 }

@@ -219,7 +219,10 @@ internal sealed class StatusBoard
         var isConnected = Array.IndexOf(connected, record.Node.Value) >= 0;
         return new MemberStatus(
             record.Node.Value, raft.Membership.IsVoter(record.Node), isConnected, raft.MayVoteOf(record.Node),
-            progress.Match.Value, progress.Next.Value, progress.State ?? "");
+            progress.Match.Value, progress.Next.Value, progress.State ?? "")
+        {
+            IsActive = progress.IsActive,
+        };
     }
 
     private string? ReasonOf(bool mayVote) =>

@@ -52,7 +52,7 @@ internal static class DashboardLimits
     public static readonly TimeSpan BacklogSpan = TimeSpan.FromSeconds(45);
 
     /// <summary>Between two looks at what is wrong with the cluster.</summary>
-    public static readonly TimeSpan FindingsInterval = TimeSpan.FromSeconds(4);
+    public static readonly TimeSpan FindingsInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>Between two looks at who is a member.</summary>
     public static readonly TimeSpan MembersInterval = TimeSpan.FromMilliseconds(250);

@@ -71,15 +71,8 @@ internal sealed class FindingsWatch(ServerContext context)
 
     private static string LevelOf(Severity severity) => severity is Severity.Broken ? "error" : "warning";
 
-    /// <summary>Without the network: a node in another program may have no client port.</summary>
-    private NodeLook LookAtOwn()
-    {
-        using var status = new ResponseBuffer();
-        new StatusRoutes(context).Write(status, isForRoot: !context.Gate.Auth.IsEnabled); // All users share it.
-        var url = context.ClientUrlOf(context.Self.Node) is { } text ? new Uri(text) : null;
-        var report = NodeReport.Parse(url, status.ToArray(), context.Time.GetUtcNow());
-        return new NodeLook(report, SyncTimes.Of(context.Metrics.Sync), NotReady: null);
-    }
+    private NodeLook LookAtOwn() =>
+        new(StatusRoutes.OwnReport(context, context.Health()), SyncTimes.Of(context.Metrics.Sync), NotReady: null);
 
     private MembersReport OwnMembership()
     {

@@ -40,7 +40,7 @@ internal static class Diagnosis
             ];
         }
 
-        return
+        Finding[] observed =
         [
             .. QuorumFindings.Of(checkup)
                 .Concat(NodeFindings.Of(checkup))
@@ -50,8 +50,37 @@ internal static class Diagnosis
                 .Concat(UpgradeFindings.Of(checkup))
                 .Concat(BackupFindings.Of(checkup))
                 .Concat(AuthFindings.Of(checkup))
-                .Concat(SettingFindings.Of(checkup))
+                .Concat(SettingFindings.Of(checkup)),
+        ];
+        return Merge(observed, checkup.Answered.Select(node => node.Now));
+    }
+
+    /// <summary>The rules that need no other node.</summary>
+    public static IEnumerable<Finding> OfOneNode(NodeReport node)
+    {
+        var checkup = new Checkup([new NodeCheckup(null, node)], null, 0);
+        return DiskFindings.Of(checkup).Concat(HistoryFindings.Of(checkup)).Concat(BackupFindings.Of(checkup));
+    }
+
+    /// <summary>Adds the problems that the nodes report, and drops each symptom whose cause is listed.</summary>
+    public static IReadOnlyList<Finding> Merge(IReadOnlyList<Finding> observed, IEnumerable<NodeReport> nodes)
+    {
+        var reported = nodes.SelectMany(node => node.SelfCheck?.Problems ?? []).DistinctBy(problem => problem.Key)
+            .Where(problem => !observed.Any(known => known.Code == problem.Code && Covers(known, problem)));
+        Finding[] all = [.. observed, .. reported];
+        return
+        [
+            .. all.Where(finding => !finding.IsSymptom || !all.Any(cause => Explains(cause, finding)))
                 .OrderBy(finding => finding.Severity),
         ];
     }
+
+    private static bool Covers(Finding known, Finding problem) =>
+        known.Nodes.Count == 0 || !problem.Nodes.Except(known.Nodes).Any();
+
+    /// <summary>Without a quorum every node has symptoms; otherwise the cause must be on the same node.</summary>
+    private static bool Explains(Finding cause, Finding symptom) => cause.Code is "no-quorum"
+        || (cause.Code is "node-down" or "not-reached" or "node-stopped" or "no-link" or "no-leader-heard"
+            or "disk-full" or "disk-hung" or "far-behind" or "apply-stalled" or "replica-stalled"
+            && cause.Nodes.Intersect(symptom.Nodes).Any());
 }

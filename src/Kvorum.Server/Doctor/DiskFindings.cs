@@ -3,11 +3,8 @@ namespace Kvorum.Server.Doctor;
 /// <summary>Room and speed: alarms, full disks, slow syncs.</summary>
 internal static class DiskFindings
 {
-    /// <summary>Seconds; above a heartbeat's interval every write is felt, and leaders begin to change.</summary>
-    public const double SlowSyncSeconds = 0.1;
-
-    /// <summary>One slow sync in so many is no finding.</summary>
-    private const int SlowOneIn = 20;
+    public const string FreeSpace =
+        "Free space on that file system; the node resumes automatically. Never delete files in the data directory.";
 
     /// <summary>Fewer syncs say nothing about a disk.</summary>
     private const int SyncsMin = 20;
@@ -39,12 +36,38 @@ internal static class DiskFindings
 
         foreach (var node in checkup.Answered.Where(node => node.Now.State != "Stopped"))
         {
-            var found = new[] { alarms.Count == 0 ? Quota(node) : null, Room(node), Syncs(checkup, node) };
+            Finding?[] found =
+            [
+                alarms.Count > 0 ? null : Quota(node) ?? Filling(
+                    node, "quota-filling", "quota", node.Now.SelfCheck?.Quota,
+                    "If the growth is intended, raise --quota-backend-bytes and the memory limit, or use --engine "
+                        + "rocksdb. Otherwise find the writer and delete its keys."),
+                Room(node) ?? Filling(
+                    node, "disk-filling", "disk", node.Now.SelfCheck?.Disk, "Free or add space on that file system."),
+                Syncs(checkup, node),
+            ];
             foreach (var finding in found.OfType<Finding>())
             {
                 yield return finding with { Nodes = [node.Name] };
             }
         }
+    }
+
+    /// <summary>The earliest forecast of each kind, where it is too far off to be a finding.</summary>
+    public static IEnumerable<string> Outlook(Checkup checkup) => checkup.Answered
+        .SelectMany(node => new[] { ("quota", node.Now.SelfCheck?.Quota), ("disk", node.Now.SelfCheck?.Disk) }
+            .Where(one => one.Item2 is not null).Select(one => (Kind: one.Item1, Forecast: one.Item2!, node.Name)))
+        .OrderBy(one => one.Forecast.FullInSeconds).DistinctBy(one => one.Kind).Where(one => !one.Forecast.IsDue)
+        .Select(one => Prediction($"the {one.Kind} of {one.Name}", one.Forecast));
+
+    public static Finding Slow(string node, SyncTimes syncs, string period)
+    {
+        var (slow, seconds) = syncs.SlowerThan(SyncTimes.SlowSeconds);
+        return new Finding(
+            Severity.Weak, "slow-disk",
+            $"The disk of {node} is slow: {slow} of {syncs.Count} log syncs {period} took longer than "
+                + $"{seconds * 1000:0} ms. Every write waits for a sync on a majority.",
+            "Put the data directory on a faster disk (a dedicated SSD), or reduce other load on it.");
     }
 
     private static Finding? Quota(NodeCheckup node) =>
@@ -66,8 +89,7 @@ internal static class DiskFindings
             Severity.Broken, "disk-full",
             $"The disk of {node.Name} is full: {SizeText.Of(free)} free. The node refuses writes once its log needs "
                 + "another segment; a leader tries to transfer leadership.",
-            "Free space on that file system; the node resumes automatically. Never delete files in the data "
-            + "directory."),
+            FreeSpace),
         { } free when free < node.Now.StoreBytes + (2 * node.Now.SegmentBytes) => new Finding(
             Severity.Weak, "disk-nearly-full",
             $"The disk of {node.Name} has {SizeText.Of(free)} left: its next snapshot needs about "
@@ -76,23 +98,22 @@ internal static class DiskFindings
         _ => null,
     };
 
-    private static Finding? Syncs(Checkup checkup, NodeCheckup node)
-    {
-        var isRecent = node.RecentSyncs is { Count: >= SyncsMin };
-        if ((isRecent ? node.RecentSyncs : node.AllSyncs) is not { Count: >= SyncsMin } syncs)
-        {
-            return null;
-        }
-
-        var (slow, seconds) = syncs.SlowerThan(SlowSyncSeconds);
-        var time = isRecent ? $"in the last {checkup.Seconds:0.#} s" : "since it started";
-        return slow * SlowOneIn > syncs.Count
-            ? new Finding(
-                Severity.Weak, "slow-disk",
-                $"The disk of {node.Name} is slow: {slow} of {syncs.Count} log syncs {time} took longer than "
-                    + $"{seconds * 1000:0} ms. Every write waits for a sync on a majority.",
-                "Put the data directory on a faster disk (a dedicated SSD), or reduce other load on it. If the node is "
-                    + "the leader, run 'kvorum leader move'.")
+    private static Finding? Filling(NodeCheckup node, string code, string what, Forecast? forecast, string toDo) =>
+        forecast is { IsDue: true }
+            ? new Finding(Severity.Advice, code, Prediction($"the {what} of {node.Name}", forecast), toDo)
             : null;
-    }
+
+    private static string Prediction(string what, Forecast forecast) =>
+        $"At the growth rate of the last {TimeText.Of(forecast.WindowSeconds)}, {what} will be full in about "
+            + $"{TimeText.Of(forecast.FullInSeconds)}.";
+
+    /// <summary>Syncs of long ago count only for a node that does not check its disk itself.</summary>
+    private static Finding? Syncs(Checkup checkup, NodeCheckup node) => node switch
+    {
+        { RecentSyncs: { Count: >= SyncsMin } recent } =>
+            recent.IsSlow ? Slow(node.Name, recent, $"in the last {checkup.Seconds:0.#} s") : null,
+        { Now.SelfCheck: null, AllSyncs: { Count: >= SyncsMin, IsSlow: true } all } =>
+            Slow(node.Name, all, "since it started"),
+        _ => null,
+    };
 }

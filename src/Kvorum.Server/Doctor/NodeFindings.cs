@@ -6,6 +6,9 @@ internal static class NodeFindings
     /// <summary>Entries; fewer are on their way in a cluster that works hard.</summary>
     public const ulong LagMin = 1_000;
 
+    public const string RegainVote =
+        "Keep all nodes running: it regains its vote once it has contacted the others and caught up.";
+
     public static IEnumerable<Finding> Of(Checkup checkup)
     {
         foreach (var node in checkup.Answered)
@@ -26,7 +29,7 @@ internal static class NodeFindings
                 yield return About(
                     node, Severity.Weak, "no-vote",
                     $"{node.Name} is running but does not vote: {node.Now.NoVoteReason ?? "see its log"}.",
-                    "Keep all nodes running: it regains its vote once it has contacted the others and caught up.");
+                    RegainVote);
             }
 
             if (node.NotReady is { } reason && node.Now is { Leader: not null, MayVote: true, Alarms.Count: 0 })

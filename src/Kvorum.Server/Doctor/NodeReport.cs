@@ -94,6 +94,9 @@ internal sealed record NodeReport
 
     public IReadOnlyList<string> AuthWarnings { get; init; } = [];
 
+    /// <summary>Null for releases 0.1 and 0.2.</summary>
+    public SelfReport? SelfCheck { get; init; }
+
     public int Pid { get; init; }
 
     public string Version { get; init; } = "";
@@ -128,6 +131,7 @@ internal sealed record NodeReport
         { MayVote: false } => "does not vote",
         { HasQuorum: false } => "no quorum",
         { Alarms: [_, ..] } => $"alarm {string.Join('+', Alarms)}",
+        _ when SelfCheck?.Problems.FirstOrDefault(IsOwn) is { } problem => problem.Code.Replace('-', ' '),
         _ => "ok",
     };
 
@@ -149,6 +153,8 @@ internal sealed record NodeReport
             return new NodeReport { Endpoint = endpoint, Problem = "the response is not a Kvorum node status" };
         }
     }
+
+    private bool IsOwn(Finding problem) => problem.Severity is not Severity.Advice && problem.Nodes.All(Name.Equals);
 
     private static NodeReport Read(Uri? endpoint, JsonElement status, DateTimeOffset receivedAt, TimeSpan roundTrip) =>
         new()
@@ -191,6 +197,7 @@ internal sealed record NodeReport
                 : [],
             Mirror = MirrorReport.Of(status),
             Backup = BackupStatus.Of(status),
+            SelfCheck = SelfReport.Of(status),
             Pid = (int)Number(status, "pid"),
             Version = Text(status, "version") ?? "",
             ClusterVersion = NumberOrNull(status, "cluster_version") ?? 1,

@@ -41,7 +41,7 @@ internal static class QuorumFindings
         if (hasQuorum && checkup.Answered.All(node => node.IsLasting(report => report.Leader is null)))
         {
             yield return new Finding(
-                Severity.Broken, "no-leader",
+                Severity.Broken, Finding.NoLeader,
                 "A quorum responds, but there is no leader: writes and reads cannot complete.",
                 "An election takes about a second: run this again. If the problem persists, check that the nodes can "
                     + "reach each other's peer URLs. A new cluster elects its first leader only after all its nodes "

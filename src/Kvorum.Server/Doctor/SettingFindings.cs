@@ -23,6 +23,11 @@ internal static class SettingFindings
             .SelectMany(node => node.Now.PeerRoundTripsMs.Select(peer => (node.Name, peer.Key, Ms: Math.Min(
                 peer.Value, leader?.Before?.PeerRoundTripsMs.GetValueOrDefault(peer.Key, peer.Value) ?? peer.Value))))
             .DefaultIfEmpty().MaxBy(link => link.Ms);
+        return Latency(from, to, roundTripMs, timeoutMs);
+    }
+
+    public static Finding? Latency(string from, string to, long roundTripMs, long timeoutMs)
+    {
         if (roundTripMs * 100 <= timeoutMs * RoundTripPercentMax)
         {
             return null;

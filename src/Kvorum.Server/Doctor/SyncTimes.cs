@@ -11,7 +11,15 @@ internal sealed record SyncTimes(IReadOnlyList<(double Seconds, long Count)> Buc
 {
     private const string Name = "kvorum_wal_sync_duration_seconds_bucket{le=\"";
 
+    /// <summary>Above a heartbeat's interval, every write feels it.</summary>
+    public const double SlowSeconds = 0.1;
+
+    /// <summary>One slow sync in so many is no finding.</summary>
+    private const int SlowOneIn = 20;
+
     public long Count => Buckets[^1].Count;
+
+    public bool IsSlow => SlowerThan(SlowSeconds).Count * SlowOneIn > Count;
 
     /// <summary>Of a node in this process.</summary>
     public static SyncTimes Of(DurationHistogram syncs)

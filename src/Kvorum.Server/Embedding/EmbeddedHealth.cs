@@ -4,7 +4,7 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// A node among the health checks of its program. Unhealthy: the node has stopped, only a new start of the program
-/// brings it back. Degraded: it runs, but a linearizable read does not get through now; a new start would not help.
+/// brings it back. Degraded: it runs, but writes or linearizable reads fail; a new start would not help.
 /// </summary>
 internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
 {
@@ -25,6 +25,7 @@ internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
 
         var checks = await readiness.ReadyAsync(cancellationToken).ConfigureAwait(false);
         string[] failures = [.. checks.Select(check => check.Failure).OfType<string>().Distinct()];
+        failures = failures.Length > 0 ? failures : [.. server.Health().Failures];
         return failures.Length == 0
             ? HealthCheckResult.Healthy()
             : HealthCheckResult.Degraded(string.Join("; ", failures));

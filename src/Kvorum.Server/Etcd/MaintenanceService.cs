@@ -45,6 +45,11 @@ internal sealed class MaintenanceService(EtcdNode node)
         }
 
         response.Errors.Add(status.Alarms.Select(TextOf));
+        if (response.Errors.Count == 0)
+        {
+            response.Errors.Add(node.Context.Health().Failures);
+        }
+
         return new ValueTask<V3.StatusResponse>(response);
     }
 

@@ -88,7 +88,9 @@ internal sealed class Readiness(ServerContext context)
         [
             .. serving, leader, quorum, new(DataCorruption, isCorrupt ? "alarm activated: CORRUPT" : null),
             new(SerializableRead, local), new(LinearizableRead, failure),
-            new("disk", status.IsDiskFull ? "the disk is full: the log cannot be written" : null),
+            new("disk", status.IsDiskFull ? "the disk is full: the log cannot be written"
+                : status.Impairment is Impairment.DiskHung ? "the disk hangs: a log sync does not return"
+                : null),
         ];
     }
 

@@ -3,6 +3,7 @@ using Kvorum.Node;
 using Kvorum.Server.Dashboard;
 using Kvorum.Server.Lab;
 using Kvorum.Server.Mirror;
+using Kvorum.Server.Monitoring;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
 
@@ -105,6 +106,8 @@ public sealed partial class KvorumServer
         context.Mirror = mirror?.Board;
         var backups = BackupSchedule.Of(context, logger);
         context.Backup = () => backups?.Status();
+        var selfCheck = new SelfCheck(context, [tls.Clients, tls.Peers], logger);
+        context.Health = selfCheck.Report;
         var watch = new MembershipWatch(
             context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time);
         watch.Follow(host.Node);
@@ -129,7 +132,8 @@ public sealed partial class KvorumServer
                 watch.RunAsync(stop), new Figures(context).RunAsync(stop), context.Gate.Monitor.RunAsync(stop),
                 new PeerUrlUpdate(context, () => host.Transport.HasOldPeer(), logger).RunAsync(stop),
                 audit?.RunAsync(stop) ?? Task.CompletedTask, RestoreRecord.MoveBesideAsync(context, logger, stop),
-                backups?.RunAsync(stop) ?? Task.CompletedTask, mirror?.RunAsync(stop) ?? Task.CompletedTask);
+                backups?.RunAsync(stop) ?? Task.CompletedTask, mirror?.RunAsync(stop) ?? Task.CompletedTask,
+                selfCheck.RunAsync(stop));
             server.LogUrls(options);
             return server;
         }

@@ -11,6 +11,7 @@ internal static class MetricsPage
     {
         var status = context.Status;
         WriteRaft(page, status, context);
+        HealthMetrics.Write(page, status, context.Health());
         WriteStore(page, status);
         WriteWork(page, context.Metrics);
         WritePeers(page, status, context);

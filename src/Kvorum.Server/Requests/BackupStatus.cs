@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 
@@ -10,13 +11,7 @@ namespace Kvorum.Server;
 internal sealed record BackupStatus(
     string Directory, long IntervalSeconds, string? File, long? AgeSeconds, string? Problem, long Failures)
 {
-    public string Summary => AgeSeconds switch
-    {
-        null => "no backup yet",
-        < 120 => $"last backup {AgeSeconds} s ago",
-        < 7_200 => $"last backup {AgeSeconds / 60} min ago",
-        _ => $"last backup {AgeSeconds / 3_600} h ago",
-    };
+    public string Summary => AgeSeconds is { } age ? $"last backup {TimeText.Of(age)} ago" : "no backup yet";
 
     /// <returns>Null for a node without scheduled backups.</returns>
     public static BackupStatus? Of(JsonElement status) => !status.TryGetProperty("backup", out var backup)

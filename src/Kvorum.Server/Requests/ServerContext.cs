@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 
@@ -87,6 +88,9 @@ internal sealed class ServerContext : IDisposable
 
     /// <summary>Returns null on a node without scheduled backups.</summary>
     public Func<BackupStatus?> Backup { get; set; } = () => null;
+
+    /// <summary>Runs the node's self-check.</summary>
+    public Func<SelfReport> Health { get; set; } = () => SelfReport.Empty;
 
     /// <summary>True once the server stops: it is not ready any more and takes no new work.</summary>
     public bool IsDraining => _draining.IsCancellationRequested;

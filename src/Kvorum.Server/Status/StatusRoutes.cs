@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using Kvorum.Node;
+using Kvorum.Server.Doctor;
 using Kvorum.Server.Mirror;
 using Microsoft.AspNetCore.Http;
 
@@ -13,15 +14,18 @@ internal sealed class StatusRoutes(ServerContext context)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         using var body = new ResponseBuffer();
-        Write(body, isForRoot: ClientRequest.Of(http).Check(new Need(Access.Root)) is Refusal.None);
+        Write(body, context.Health(), ClientRequest.Of(http).Check(new Need(Access.Root)) is Refusal.None);
         http.Response.Headers.CacheControl = "no-store";
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
 
-    public void Write(ResponseBuffer body, bool isForRoot)
+    /// <summary>The status as any user would get it, without the network: an embedded node may have no port.</summary>
+    public static NodeReport OwnReport(ServerContext context, SelfReport health)
     {
-        using var json = body.OpenJson();
-        Write(json, context.Status, isForRoot);
+        using var body = new ResponseBuffer();
+        new StatusRoutes(context).Write(body, health, isForRoot: !context.Gate.Auth.IsEnabled);
+        var url = context.ClientUrlOf(context.Self.Node) is { } text ? new Uri(text) : null;
+        return NodeReport.Parse(url, body.ToArray(), context.Time.GetUtcNow());
     }
 
     public async Task GetTextAsync(HttpContext http, RequestTarget target)
@@ -34,8 +38,10 @@ internal sealed class StatusRoutes(ServerContext context)
         await body.SendAsync(http, StatusCodes.Status200OK, "text/plain").ConfigureAwait(false);
     }
 
-    private void Write(Utf8JsonWriter json, NodeStatus status, bool isForRoot)
+    private void Write(ResponseBuffer body, SelfReport health, bool isForRoot)
     {
+        using var json = body.OpenJson();
+        var status = context.Status;
         var isLeader = status.Role is NodeRole.Leader;
         json.WriteStartObject();
         json.WriteBoolean("ok"u8, true);
@@ -61,6 +67,7 @@ internal sealed class StatusRoutes(ServerContext context)
         WriteHistory(json, status);
         WriteLatency(json, status);
         AuthWarnings.Write(json, context);
+        health.Write(json);
         json.WriteEndObject();
         json.WriteEndObject();
     }

@@ -252,6 +252,36 @@ public sealed class DiagnosisTests
         Assert.Equal("no-answer", Assert.Single(Diagnosis.Of(Ward.Checkup(Ward.Dead(1), Ward.Dead(2)))).Code);
     }
 
+    [Fact]
+    public void A_problem_that_nodes_report_is_listed_once_and_a_symptom_only_without_its_cause()
+    {
+        static NodeReport Reporting(int number, string code) => Ward.Node(number) with
+        {
+            SelfCheck = new([new Finding(Severity.Weak, code, "", "") { Nodes = ["n2"] }], null, null),
+        };
+
+        static string[] Codes(params NodeReport[] nodes) =>
+            [.. Diagnosis.Of(Ward.Checkup(nodes)).Select(one => one.Code)];
+
+        var (first, third) = (Reporting(1, "voter-unavailable"), Reporting(3, "voter-unavailable"));
+        Assert.Equal(["voter-unavailable"], Codes(first, Ward.Node(2), third));
+        Assert.Equal(["node-down"], Codes(first, Ward.Dead(2), third));
+        var stuck = Reporting(2, "disk-hung") with { AppliedIndex = 1, StateHashIndex = 1 };
+        Assert.Equal(["disk-hung"], Codes(first, stuck, third));
+        Assert.Equal(["disk-full"], Codes(first, Reporting(2, "disk-full") with { DiskFreeBytes = 0 }, third));
+    }
+
+    [Fact]
+    public void A_forecast_is_a_finding_when_it_is_due_and_an_outlook_before()
+    {
+        var node = Ward.Node(2) with { SelfCheck = new([], new(3 * 86_400, 3_600), new(400 * 86_400, 86_400)) };
+        Assert.Equal(
+            "At the growth rate of the last 60 min, the quota of n2 will be full in about 3 days.", Only(node).What);
+        Assert.Equal(
+            ["At the growth rate of the last 24 h, the disk of n2 will be full in about 400 days."],
+            DiskFindings.Outlook(Ward.Checkup(Ward.Node(1), node)));
+    }
+
     /// <summary>What is found when the second of three nodes is so.</summary>
     private static Finding Only(NodeReport second) =>
         Assert.Single(Diagnosis.Of(Ward.Checkup(Ward.Node(1), second, Ward.Node(3))));

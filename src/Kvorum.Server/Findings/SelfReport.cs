@@ -1,0 +1,47 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace Kvorum.Server.Doctor;
+
+/// <summary>When a resource will be exhausted if its use keeps growing as it did during a window of time.</summary>
+internal sealed record Forecast(long FullInSeconds, long WindowSeconds)
+{
+    /// <summary>A trend is not extrapolated further than this many times its own length.</summary>
+    private const int WindowsMax = 100;
+
+    private const long DueSecondsMax = 30 * 24 * 3600;
+
+    /// <summary>Whether an operator should act on it.</summary>
+    [JsonIgnore]
+    public bool IsDue => FullInSeconds <= Math.Min(WindowsMax * WindowSeconds, DueSecondsMax);
+}
+
+/// <summary>The result of a node's self-check: the <c>health</c> field of its status.</summary>
+/// <param name="Problems">Most severe first.</param>
+/// <param name="Quota">Null while the data does not grow, or there is no quota.</param>
+/// <param name="Disk">Null while free space does not shrink.</param>
+internal sealed record SelfReport(IReadOnlyList<Finding> Problems, Forecast? Quota, Forecast? Disk)
+{
+    public static readonly SelfReport Empty = new([], null, null);
+
+    /// <summary>Why requests to this node fail.</summary>
+    [JsonIgnore]
+    public IEnumerable<string> Failures =>
+        Problems.Where(problem => problem.Severity is Severity.Broken).Select(problem => problem.What);
+
+    /// <returns>Null for a node of release 0.1 or 0.2.</returns>
+    public static SelfReport? Of(JsonElement status) =>
+        status.TryGetProperty("health", out var health) ? health.Deserialize(SelfReportJson.Default.SelfReport) : null;
+
+    public void Write(Utf8JsonWriter json)
+    {
+        json.WritePropertyName("health"u8);
+        JsonSerializer.Serialize(json, this, SelfReportJson.Default.SelfReport);
+    }
+}
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower, UseStringEnumConverter = true,
+    RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(SelfReport))]
+internal sealed partial class SelfReportJson : JsonSerializerContext;

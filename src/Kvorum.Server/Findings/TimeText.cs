@@ -1,0 +1,15 @@
+namespace Kvorum.Server.Doctor;
+
+/// <summary>Approximate durations for people.</summary>
+internal static class TimeText
+{
+    /// <summary>"90 s", "12 min", "3 days".</summary>
+    public static string Of(long seconds) => seconds switch
+    {
+        < 120 => $"{seconds} s",
+        < 7_200 => $"{seconds / 60} min",
+        < 172_800 => $"{seconds / 3_600} h",
+        < 63_072_000 => $"{seconds / 86_400} days",
+        _ => $"{seconds / 31_536_000} years",
+    };
+}

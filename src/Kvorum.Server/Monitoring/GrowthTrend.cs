@@ -1,0 +1,53 @@
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Server.Monitoring;
+
+/// <summary>Estimates from samples of a resource's use when it will be exhausted. Not thread-safe.</summary>
+/// <remarks>
+/// A minute, an hour and a day are each divided into four periods, of which the lowest use is kept. The rate is the
+/// smallest rise from one period to the next, so neither a single import nor a sawtooth counts as growth.
+/// </remarks>
+internal sealed class GrowthTrend
+{
+    private const int Periods = 4;
+
+    private readonly Window[] _windows = [new(15), new(15 * 60), new(6 * 3600)];
+
+    /// <param name="second">Of a monotonic clock.</param>
+    /// <param name="room">The bytes that remain.</param>
+    /// <returns>The earliest forecast that is due, else that of the longest window with growth.</returns>
+    public Forecast? Add(long second, long used, long room)
+    {
+        Forecast[] forecasts = [.. _windows.Select(window => window.Add(second, used, room)).OfType<Forecast>()];
+        return forecasts.Where(forecast => forecast.IsDue).MinBy(forecast => forecast.FullInSeconds)
+            ?? forecasts.LastOrDefault();
+    }
+
+    private sealed class Window(int periodSeconds)
+    {
+        /// <summary>Oldest first. The last is the current period's, which is incomplete.</summary>
+        private readonly List<long> _lows = [];
+        private long _period;
+
+        public Forecast? Add(long second, long used, long room)
+        {
+            var period = second / periodSeconds;
+            if (period > _period + 1)
+            {
+                _lows.Clear(); // The process did not run.
+            }
+
+            if (period != _period || _lows.Count == 0)
+            {
+                _lows.Add(used);
+                _lows.RemoveRange(0, Math.Max(0, _lows.Count - Periods - 1));
+            }
+
+            (_period, _lows[^1]) = (period, Math.Min(_lows[^1], used));
+            var rise = _lows.Count > Periods ? _lows.Zip(_lows.Skip(1), (before, after) => after - before).Min() : 0;
+            return rise > 0
+                ? new Forecast((long)((double)Math.Max(0, room) / rise * periodSeconds), Periods * periodSeconds)
+                : null;
+        }
+    }
+}

@@ -1,0 +1,148 @@
+using Kvorum.Node;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Server.Monitoring;
+
+/// <summary>The problems that show in a node's last few seconds. An election is too short to be one.</summary>
+/// <param name="samples">One per second, oldest first.</param>
+internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong, string> nameOf, long electionTimeoutMs)
+{
+    /// <summary>Errors in fewer of the seconds can be the effect of a single election or burst.</summary>
+    private const int ErrorSecondsMin = 3;
+
+    private readonly NodeStatus _then = samples[0].Status;
+    private readonly NodeStatus _now = samples[^1].Status;
+
+    private string Name => _now.Name;
+
+    private bool HasLedThroughout => Lasts(status => status.Role is NodeRole.Leader && status.Term == _now.Term);
+
+    public IEnumerable<Finding> Find()
+    {
+        if (_now.Role is NodeRole.Stopped)
+        {
+            return [];
+        }
+
+        Finding?[] own = [Unavailable(), Impaired() ?? SlowDisk(), Overloaded(), Voteless()];
+        return own.OfType<Finding>().Select(finding => finding with { Nodes = [Name] })
+            .Concat(_now.Members.Where(member => member.IsVoter && member.Node != _now.Node).SelectMany(Voter))
+            .Concat(HasLedThroughout ? samples[^1].RoundTripsMs.Keys.Select(Latency).OfType<Finding>() : []);
+    }
+
+    /// <summary>The most specific reason why requests to this node fail.</summary>
+    private Finding? Unavailable()
+    {
+        if (_now.Mending is null && Lasts(status => ReferenceEquals(status, _now)))
+        {
+            return new Finding(
+                Severity.Broken, "replica-stalled", $"{Name} has stopped processing Raft messages and requests.",
+                "Check its disk and CPU. If the problem persists, restart the node.");
+        }
+
+        if (_now.Mending is { } repair)
+        {
+            return new Finding(
+                Severity.Weak, "repairing", $"{Name} does not serve requests or vote: {repair}.",
+                "Keep the other nodes running, and check this node's disk.");
+        }
+
+        if (Lasts(status => status.Leader is null))
+        {
+            return new Finding(
+                Severity.Broken, Finding.NoLeader, $"{Name} has no leader, so writes and reads sent to it fail.",
+                "Check that a majority of the voters is running and that they reach each other's peer URLs.");
+        }
+
+        if (HasLedThroughout && _now.CommitIndex < _then.LastLogIndex && _now.CommitIndex == _then.CommitIndex)
+        {
+            return new Finding(
+                Severity.Broken, "commit-stalled", $"Writes fail: {Name} is the leader, but no majority stores them.",
+                "Check the disks of all voters and the network between them.");
+        }
+
+        return SecondsWith((before, after) => after.Failures > before.Failures) >= ErrorSecondsMin
+            ? new Finding(
+                Severity.Broken, Finding.RequestsFailing, $"Writes or reads sent to {Name} keep failing.",
+                "Check its log for slow requests and elections, and the load on its disk, CPU and network.")
+            : null;
+    }
+
+    private Finding? Impaired()
+    {
+        var severity = _now.Role is NodeRole.Leader ? Severity.Broken : Severity.Weak;
+        return _now.Impairment switch
+        {
+            Impairment.DiskFull => new Finding(
+                Severity.Broken, "disk-full", $"The disk of {Name} is full: it cannot write its log.",
+                DiskFindings.FreeSpace),
+            Impairment.DiskHung => new Finding(
+                severity, "disk-hung",
+                $"The disk of {Name} hangs: a log sync has not returned for {_now.SyncAge.TotalSeconds:0} s.",
+                "Check the device and the kernel log. If it does not recover, replace the member ('kvorum member "
+                    + "replace')."),
+            Impairment.FarBehind => new Finding(
+                severity, "far-behind", $"{Name} is {_now.BehindAge.TotalSeconds:0} s behind the leader.",
+                "If LAG in 'kvorum status' does not fall, check its link to the leader and its disk."),
+            Impairment.ApplyStalled => new Finding(
+                severity, "apply-stalled",
+                $"Committed entries have waited {_now.ApplyAge.TotalSeconds:0} s to be applied on {Name}.",
+                "If LAG in 'kvorum status' does not fall, check its CPU, memory and disk."),
+            _ => null,
+        };
+    }
+
+    private Finding? Voteless() => Lasts(status => status is { MayVote: false, Leader: not null })
+        && _now.Members.Any(member => member.Node == _now.Node && member.IsVoter)
+        ? new Finding(Severity.Weak, "no-vote", $"{Name} is running but does not vote.", NodeFindings.RegainVote)
+        : null;
+
+    /// <summary>A second counts if slow syncs ended in it, or one was in progress at its end.</summary>
+    private Finding? SlowDisk()
+    {
+        var syncs = samples[^1].Syncs.Since(samples[0].Syncs);
+        var seconds = SecondsWith((before, after) =>
+            after.Syncs.Since(before.Syncs).IsSlow || after.Status.SyncAge.TotalSeconds > SyncTimes.SlowSeconds);
+        return syncs.IsSlow && seconds >= samples.Count - 2
+            ? DiskFindings.Slow(Name, syncs, $"in the last {samples.Count - 1} s")
+            : null;
+    }
+
+    private Finding? Overloaded() => SecondsWith((before, after) => after.Refusals > before.Refusals) >= ErrorSecondsMin
+        ? new Finding(
+            Severity.Weak, "overloaded", $"{Name} keeps refusing clients because their memory budget is used up.",
+            "Raise its memory limit, or spread the clients over all nodes. The metric kvorum_memory_reserved_bytes "
+                + "shows what uses the budget.")
+        : null;
+
+    private IEnumerable<Finding> Voter(MemberStatus voter)
+    {
+        var state = LastsFor(voter, member => !member.IsConnected) ? "is not connected to"
+            : !HasLedThroughout ? null
+            : LastsFor(voter, member => !member.IsActive) ? "is connected but does not respond to"
+            : LastsFor(voter, member => member.Match < _then.LastLogIndex) ? "is seconds behind with the log of"
+            : null;
+        if (state is not null)
+        {
+            var name = nameOf(voter.Node);
+            yield return new Finding(
+                Severity.Weak, Finding.VoterUnavailable,
+                $"{name} {state} {Name}, so the cluster tolerates one failure fewer.",
+                $"Check that {name} is running, then its log, its disk and its network.")
+            {
+                Nodes = [name],
+            };
+        }
+    }
+
+    private Finding? Latency(string peer) => SettingFindings.Latency(
+        Name, peer, samples.Min(sample => sample.RoundTripsMs.GetValueOrDefault(peer)), electionTimeoutMs);
+
+    private bool Lasts(Func<NodeStatus, bool> condition) => samples.All(sample => condition(sample.Status));
+
+    private bool LastsFor(MemberStatus voter, Func<MemberStatus, bool> condition) =>
+        Lasts(status => status.Members.Any(member => member.Node == voter.Node && condition(member)));
+
+    private int SecondsWith(Func<Sample, Sample, bool> condition) =>
+        samples.Zip(samples.Skip(1), condition).Count(holds => holds);
+}

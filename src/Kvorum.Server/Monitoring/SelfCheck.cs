@@ -1,0 +1,96 @@
+using Kvorum.Server.Doctor;
+using Kvorum.Server.Rest;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server.Monitoring;
+
+/// <summary>
+/// Diagnoses this node once a second and logs what changes. The status, the metrics and the health checks show the same
+/// report, and 'kvorum doctor' and the dashboard include it in their findings.
+/// </summary>
+internal sealed partial class SelfCheck(ServerContext context, LiveCredentials[] ports, ILogger logger)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    private readonly long _startedAt = context.Time.GetTimestamp();
+    private readonly GrowthTrend _data = new();
+    private readonly GrowthTrend _disk = new();
+
+    /// <summary>Counted in samples and not in time, so that a pause of this process accuses no other node.</summary>
+    private readonly int _windowSamples = (int)Math.Max(5, 4 * (context.Options.ElectionTimeout / Interval));
+
+    private volatile Sample[] _window = [];
+    private volatile SelfReport _forecasts = SelfReport.Empty;
+    private Dictionary<string, Finding> _logged = [];
+
+    /// <summary>Includes the present moment, so a problem is gone as soon as its cause is. Thread-safe.</summary>
+    public SelfReport Report()
+    {
+        var own = StatusRoutes.OwnReport(context, _forecasts);
+        return Report(_window, Sample.Of(context, own), own);
+    }
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        using var timer = new PeriodicTimer(Interval, context.Time);
+        try
+        {
+            while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
+            {
+                var own = StatusRoutes.OwnReport(context, _forecasts);
+                var (window, sample) = (_window, Sample.Of(context, own));
+                Log(Report(window, sample, own).Problems);
+                _window = [.. window.TakeLast(_windowSamples - 1), sample];
+                _forecasts = Forecast(sample, own);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The server stops.
+        }
+    }
+
+    private SelfReport Report(Sample[] window, Sample now, NodeReport own)
+    {
+        var lasting = window.Length < _windowSamples
+            ? []
+            : new LastingProblems([.. window, now], context.NameOf, own.ElectionTimeoutMs).Find();
+        var problems = Diagnosis.OfOneNode(own).Concat(lasting)
+            .Concat(ports.SelectMany(port => CertificateExpiry.Of(port, own.Name, context.Time.GetUtcNow())));
+        return _forecasts with { Problems = [.. problems.OrderBy(problem => problem.Severity)] };
+    }
+
+    /// <summary>The log and history that the node can drop grow only for a while, so they are no trend.</summary>
+    private SelfReport Forecast(Sample sample, NodeReport own)
+    {
+        var second = (long)context.Time.GetElapsedTime(_startedAt).TotalSeconds;
+        var (used, transient) = (own.KeptBytes, sample.Status.WalBytes + own.StoreBytes - own.KeptBytes);
+        return new SelfReport(
+            [],
+            own.StoreBytesMax is { } quota ? _data.Add(second, used, quota - used) : null,
+            own.DiskFreeBytes is { } free ? _disk.Add(second, -(free + transient), free) : null);
+    }
+
+    private void Log(IReadOnlyList<Finding> problems)
+    {
+        var current = problems.DistinctBy(problem => problem.Key).ToDictionary(problem => problem.Key);
+        foreach (var (_, problem) in _logged.Where(entry => !current.ContainsKey(entry.Key)))
+        {
+            LogResolved(logger, problem.Code, problem.Nodes.Count > 0 ? problem.Nodes[0] : "the cluster");
+        }
+
+        foreach (var (_, problem) in current.Where(entry => !_logged.ContainsKey(entry.Key)))
+        {
+            var level = problem.Severity is Severity.Broken ? LogLevel.Error : LogLevel.Warning;
+            LogProblem(logger, level, problem.Code, problem.What, problem.ToDo);
+        }
+
+        _logged = current;
+    }
+
+    [LoggerMessage(EventId = 2860, Message = "Problem {Code}: {What} {ToDo}")]
+    private static partial void LogProblem(ILogger logger, LogLevel level, string code, string what, string toDo);
+
+    [LoggerMessage(2861, LogLevel.Information, "Problem {Code} of {Node} has ended.")]
+    private static partial void LogResolved(ILogger logger, string code, string node);
+}

@@ -1,0 +1,92 @@
+using Kvorum.Node;
+using Kvorum.Server.Doctor;
+using Kvorum.Server.Monitoring;
+
+namespace Kvorum.Server.Tests.Health;
+
+public sealed class LastingProblemsTests
+{
+    private static readonly Dictionary<string, (string Expected, Func<Sample, int, Sample> Change)> Faults = new()
+    {
+        ["disconnected"] = ("voter-unavailable n2",
+            (one, _) => WithPeer(one, peer => peer with { IsConnected = false })),
+        ["paused"] = ("voter-unavailable n2", (one, _) => WithPeer(one, peer => peer with { IsActive = false })),
+        ["not storing"] = ("voter-unavailable n2", (one, _) => WithPeer(one, peer => peer with { Match = 0 })),
+        ["no leader"] = ("no-leader n1",
+            (one, _) => one with { Status = one.Status with { Role = NodeRole.Follower, Leader = null } }),
+        ["no vote"] = ("no-vote n1", (one, _) => one with { Status = one.Status with { MayVote = false } }),
+        ["no commit"] = ("commit-stalled n1", (one, second) =>
+            one with { Status = one.Status with { CommitIndex = one.Status.CommitIndex - (100 * (ulong)second) } }),
+        ["failures"] = ("requests-failing n1", (one, second) => one with { Failures = second }),
+        ["refusals"] = ("overloaded n1", (one, second) => one with { Refusals = second }),
+        ["slow syncs"] = ("slow-disk n1", (one, second) => one with { Syncs = Syncs(0, slow: second) }),
+        ["far peer"] = ("high-latency n1 n2",
+            (one, _) => one with { RoundTripsMs = new Dictionary<string, long> { ["n2"] = 400 } }),
+    };
+
+    public static TheoryData<string> Names => [.. Faults.Keys];
+
+    [Fact]
+    public void A_busy_leader_has_no_problem() => Assert.Empty(Find(Busy));
+
+    [Theory]
+    [MemberData(nameof(Names))]
+    public void A_fault_is_reported_only_if_it_lasts(string name)
+    {
+        var (expected, change) = Faults[name];
+        Assert.Equal([expected], Find(second => change(Busy(second), second)));
+        Assert.Empty(Find(second => second < 4 ? Busy(second) : change(Busy(second), second - 3)));
+    }
+
+    [Fact]
+    public void A_status_that_is_never_renewed_means_a_stalled_replica()
+    {
+        var frozen = Busy(0);
+        Assert.Equal(["replica-stalled n1"], Find(_ => frozen).Take(1));
+    }
+
+    [Fact]
+    public void An_absent_learner_costs_no_fault_tolerance() => Assert.Empty(
+        Find(second => WithPeer(Busy(second), peer => peer with { IsVoter = false, IsConnected = false })));
+
+    [Theory]
+    [InlineData(Impairment.DiskFull, "disk-full n1")]
+    [InlineData(Impairment.DiskHung, "disk-hung n1")]
+    [InlineData(Impairment.FarBehind, "far-behind n1")]
+    [InlineData(Impairment.ApplyStalled, "apply-stalled n1")]
+    public void An_impairment_is_reported_at_once(Impairment impairment, string expected) => Assert.Equal(
+        [expected],
+        Find(second => Busy(second) is var one && second < 5
+            ? one
+            : one with { Status = one.Status with { Impairment = impairment } }));
+
+    private static string[] Find(Func<int, Sample> sampleAt) =>
+    [
+        .. new LastingProblems([.. Enumerable.Range(0, 6).Select(sampleAt)], node => $"n{node}", 1000).Find()
+            .Select(finding => finding.Key),
+    ];
+
+    /// <summary>A hundred entries a second, of which a few are always in flight.</summary>
+    private static Sample Busy(int second)
+    {
+        var last = 101UL + (100UL * (ulong)second);
+        var status = FakeKvorum.Leading with
+        {
+            LastLogIndex = last,
+            CommitIndex = last - 2,
+            Members = [.. FakeKvorum.Leading.Members.Select(
+                member => member with { IsConnected = true, IsActive = true, Match = last - 2 })],
+        };
+        return new Sample(status, Syncs(100 * second, slow: 0), 0, 0, new Dictionary<string, long> { ["n2"] = 5 });
+    }
+
+    private static SyncTimes Syncs(int fast, int slow) => new([(0.1024, fast), (double.PositiveInfinity, fast + slow)]);
+
+    private static Sample WithPeer(Sample sample, Func<MemberStatus, MemberStatus> change) => sample with
+    {
+        Status = sample.Status with
+        {
+            Members = [.. sample.Status.Members.Select(member => member.Node == 2 ? change(member) : member)],
+        },
+    };
+}

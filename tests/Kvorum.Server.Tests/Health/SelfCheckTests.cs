@@ -1,0 +1,47 @@
+using System.Text.Json;
+using Kvorum.Server.Doctor;
+using Kvorum.Server.Tests.Lab;
+
+namespace Kvorum.Server.Tests.Health;
+
+public sealed class SelfCheckTests
+{
+    [Fact]
+    public async Task A_hung_disk_appears_in_the_log_the_metrics_the_status_and_the_findings_until_it_recovers()
+    {
+        await using var cluster = await LabCluster.StartAsync();
+        var leader = await cluster.LeaderAsync();
+        var sick = (leader % 3) + 1;
+        await cluster.BreakAsync($$"""{"kind":"slow-disk","nodes":["n{{sick}}"],"amount":60000}""");
+        await cluster.PutUntilDoneAsync(leader, "key", "value");
+
+        Assert.Contains("Check the device", await cluster.Logs.WaitForAsync($"disk-hung: The disk of n{sick} hangs"));
+        await cluster.Logs.WaitForAsync($"voter-unavailable: n{sick} is seconds behind");
+        var metrics = await GetAsync(cluster, sick, "/metrics");
+        Assert.Contains($$"""kvorum_problem{code="disk-hung",severity="weak",member="n{{sick}}"} 1""", metrics);
+        Assert.DoesNotContain("""kvorum_pending_age_seconds{work="sync"} 0""", metrics);
+        using var status = JsonDocument.Parse(await GetAsync(cluster, sick, "/"));
+        var problem = status.RootElement.GetProperty("status").GetProperty("health").GetProperty("problems")[0];
+        Assert.Equal(["severity", "code", "what", "to_do", "nodes"], problem.EnumerateObject().Select(one => one.Name));
+        var reports = await ReportsAsync(cluster);
+        Assert.Equal("disk hung", reports[sick - 1].Health);
+        Assert.Equal(
+            ["disk-hung"],
+            Diagnosis.Merge([], reports).Where(one => one.Nodes.Contains($"n{sick}")).Select(one => one.Code));
+
+        await cluster.HealAsync();
+        await cluster.Logs.WaitForAsync($"Problem disk-hung of n{sick} has ended");
+        await LabCluster.WaitAsync(
+            "no problem", () => cluster.Servers.All(server => server.Context.Health().Problems.Count == 0));
+    }
+
+    private static async Task<NodeReport[]> ReportsAsync(LabCluster cluster) => await Task.WhenAll(
+        Enumerable.Range(1, 3).Select(async node =>
+            NodeReport.Parse(null, System.Text.Encoding.UTF8.GetBytes(await GetAsync(cluster, node, "/")))));
+
+    private static async Task<string> GetAsync(LabCluster cluster, int node, string path)
+    {
+        using var response = await cluster.SendAsync(node, "GET", path);
+        return await response.Content.ReadAsStringAsync(LabCluster.Cancel);
+    }
+}
