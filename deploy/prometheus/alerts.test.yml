@@ -58,6 +58,9 @@ tests:
       - { series: 'kvorum_backup_interval_seconds{job="good"}', values: 3600x40 }
       - { series: 'process_open_fds{job="other"}', values: 900x40 }
       - { series: 'process_max_fds{job="other"}', values: 1024x40 }
+      - { series: 'kvorum_store_size_bytes{job="history"}', values: 99x40 }
+      - { series: 'kvorum_store_live_bytes{job="history"}', values: 50x40 }
+      - { series: 'etcd_server_quota_backend_bytes{job="history"}', values: 100x40 }
       - { series: 'kvorum_store_size_bytes{job="bad"}', values: 90x40 }
       - { series: 'etcd_server_quota_backend_bytes{job="bad"}', values: 100x40 }
       - { series: 'kvorum_backup_age_seconds{job="bad"}', values: Inf+0x40 }

@@ -67,11 +67,12 @@ groups:
         annotations:
           summary: "One log sync in 100 on {{ $labels.instance }} takes more than 250 ms."
       - alert: KvorumQuotaNearlyFull
-        expr: kvorum_store_size_bytes / etcd_server_quota_backend_bytes > 0.85
+        # History may fill the rest. Releases 0.1 and 0.2 export only the total.
+        expr: (kvorum_store_live_bytes or kvorum_store_size_bytes) / etcd_server_quota_backend_bytes > 0.85
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} uses more than 85% of its quota; compact or delete keys."
+          summary: "{{ $labels.instance }} uses more than 85% of its quota; delete keys or raise it."
       - alert: KvorumMemoryBudgetExhausted
         expr: sum by (job, instance) (rate(kvorum_memory_refusals_total[5m])) > 0
         for: 10m
