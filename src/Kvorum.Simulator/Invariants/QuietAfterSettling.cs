@@ -20,7 +20,7 @@ internal sealed class QuietAfterSettling
         _elections = 0;
     }
 
-    public string? Elected(int node, ulong term, long now, int priority)
+    public string? Elected(int node, ulong term, long now, int priority = 0)
     {
         // A step up in priority may come late, after a member that flapped has proved itself.
         var isStepUp = priority > _priority;

@@ -17,6 +17,16 @@ public sealed class EtcdSettingsTests : IDisposable
 
     /// <summary>A row that says "honored" must change what the server or the log is given.</summary>
     [Fact]
+    public void Started_as_etcd_a_node_moves_leadership_for_latency_only_on_request()
+    {
+        var asEtcd = new Dictionary<string, string> { [EtcdCommandLine.AsEtcd] = "true" };
+        Assert.True(Read([]).ToServerOptions().MovesLeaderForLatency);
+        Assert.False(Read(new() { ["leader-latency-moves"] = "false" }).ToServerOptions().MovesLeaderForLatency);
+        Assert.False(Read(asEtcd).ToServerOptions().MovesLeaderForLatency);
+        Assert.True(Read(new(asEtcd) { ["leader-latency-moves"] = "true" }).ToServerOptions().MovesLeaderForLatency);
+    }
+
+    [Fact]
     public void Every_honored_flag_reaches_the_server()
     {
         var values = new Dictionary<string, string>

@@ -1,0 +1,70 @@
+namespace Kvorum.Simulator.Tests;
+
+/// <summary>Leader placement from the measurements to the transfer, in simulated time.</summary>
+[Collection(nameof(OneMutant))]
+[Trait("Build", "mutants")]
+public class PlacementTests
+{
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void Leadership_leaves_a_slow_member_once_and_fails_no_write(int part)
+    {
+        // Whoever wins the first election is the slow member in one of these runs.
+        var results = Enumerable.Range(1, 3)
+            .Select(place => Simulation.Run(Plan(new SimSettings { SlowMember = place, SlowPart = part }))).ToArray();
+        Assert.All(results, result => Assert.Null(result.Violation));
+        Assert.All(results.SelectMany(run => run.History), one => Assert.Equal(OperationOutcome.Done, one.Outcome));
+        Assert.Equal(1, results.Max(result => result.Marks.GetValueOrDefault("transfer.asked")));
+    }
+
+    [Fact]
+    public void A_member_with_a_slow_disk_gives_leadership_back()
+    {
+        var toNode1 = new Fault(1, FaultKind.TransferLeadership, 6_000_000, 0, [2], 1);
+        var result = Simulation.Run(Plan(new SimSettings { SlowMember = 1 }) with { Faults = [toNode1] });
+        Assert.Null(result.Violation);
+        Assert.Equal(4, result.Marks["vote.for.transfer"]); // Two voters, there and back.
+    }
+
+    [Fact]
+    public void Equally_slow_links_and_disks_move_nothing()
+    {
+        var result = Simulation.Run(Plan(new SimSettings { SiteDelay = 50_000, SyncMean = 50_000 }));
+        Assert.Null(result.Violation);
+        Assert.DoesNotContain("transfer.asked", result.Marks.Keys);
+    }
+
+    [Fact]
+    public void A_tie_breaker_that_keeps_leading_is_found()
+    {
+        // Nodes 1 and 2 have priority 0, and one of them leads while node 3 is down.
+        var plan = Plan(new SimSettings { LeaderPriorities = 100 }) with
+        {
+            Faults = [new Fault(1, FaultKind.Crash, 5_000_000, 5_000_000, [3], 0)],
+        };
+        Assert.Null(Simulation.Run(plan).Violation);
+        Assert.SkipUnless(MutantCatalog.IsBuiltIn, "Only a build made with -p:Mutants=true has the seeded bugs.");
+        MutantCatalog.SwitchOn(90);
+        try
+        {
+            // In some runs a later fault removes that leader anyway.
+            var results = Enumerable.Range(1, 10).Select(seed => Simulation.Run(plan with { Seed = (ulong)seed }));
+            Assert.Contains(results, result => result.Violation?.Rule == "V6");
+        }
+        finally
+        {
+            MutantCatalog.SwitchOn(0);
+        }
+    }
+
+    private static SimPlan Plan(SimSettings settings) => new(
+        11,
+        settings with { NewBuilds = 3, Clients = 8, RequestTimeout = 5_000_000, SafetyPhase = 16_000_000 },
+        [],
+        [
+            .. Enumerable.Range(0, 120).Select(i => new PlannedOperation(
+                i, 1 + (i % 8), 3_000_000 + (i * 100_000), [new Step(StepKind.Write, $"k{i % 8}", $"v{i}", null)],
+                IsLocal: false, HasSession: false)),
+        ]);
+}
