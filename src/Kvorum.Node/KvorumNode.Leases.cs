@@ -145,6 +145,11 @@ public sealed partial class KvorumNode
 
     private Task<RangeResult> ReadAsync(PendingRead pending, CancellationToken cancel)
     {
+        if (_judge.Refusal(isWrite: false, pending.DeadlineTick - (_running?.Now ?? 0)) is { } refusal)
+        {
+            return Task.FromException<RangeResult>(refusal);
+        }
+
         _inbox.Add(pending);
         _replicaWorker.Wake(Handoff.AfterCallers);
         return cancel.CanBeCanceled ? Cancellable(pending, cancel) : pending.Task;

@@ -49,6 +49,16 @@ public sealed partial class KvorumNode
             command = command.Identity is null ? command : command with { Identity = null };
         }
 
+        if (TryRelay(command, timeout, cancel) is { } relayed)
+        {
+            return relayed;
+        }
+
+        if (_judge.Refusal(isWrite: true, timeout.Ticks / _options.TickInterval.Ticks) is { } refusal)
+        {
+            return Task.FromException<CommandResult>(refusal);
+        }
+
         if (!CommandCost.ReturnsDeletedRange(command) && CostOf(command) is var cost
             && _proposalGate.HasSessionRoom(command, cost) && _proposalGate.TryAdmit(command, cost) is CommandStatus.Ok)
         {
@@ -135,7 +145,7 @@ public sealed partial class KvorumNode
     private Task<CommandResult> SubmitAsync(
         Command command, CommandCost cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
-        TaskCompletionSource<CommandResult> pending;
+        PendingProposal pending;
         try
         {
             pending = _proposals.Submit(
@@ -145,6 +155,11 @@ public sealed partial class KvorumNode
         {
             _proposalGate.Release(cost);
             throw;
+        }
+
+        if (command is LeaseRenew renewal && CanRelay && _board.Current.Role is not NodeRole.Leader)
+        {
+            pending.IsRelayed = _relay.TryAdd(renewal, pending, isProposed: true);
         }
 
         if (ProposalGate.IsReserved(cost))

@@ -81,7 +81,8 @@ public sealed partial class KvorumNode
         _proposals = new Proposals(
             _inbox, NewCompletions, Metrics, options.InboxMax,
             Math.Min(options.InboxBytesMax, options.Memory.ProposalBytes), _raftOptions.ProposalsMax,
-            options.Memory.BatchBytes, seed >> 1);
+            options.Memory.BatchBytes, seed >> 1, options.HeartbeatTicks);
+        _relay = new RenewalRelay(transport, NewCompletions(), options, seed >> 1);
         _reads = new ReadDesk(_pendingReads, NewCompletions(), Metrics, seed >> 1);
         _room = LogRoom.Of(options);
         _syncs = new SyncClock(time);
@@ -115,7 +116,7 @@ public sealed partial class KvorumNode
         };
         _watchWorker = executor.Attach($"{options.Name} watch", Guarded(_watches.Turn));
         recovery.Machine.Engine.TellOfDamage(Fail);
-        _leases = new LeaseClock(_ticksPerSecond, options.ElectionTicks);
+        _leases = new LeaseClock(_ticksPerSecond, options.ElectionTicks, () => _clock.Elapsed);
         _checkpoints = new LeaseCheckpoints(
             _ticksPerSecond, Math.Max(1, options.LeaseCheckpointInterval.Ticks / options.TickInterval.Ticks));
         FollowLeases();
@@ -153,7 +154,6 @@ public sealed partial class KvorumNode
         var (state, machine, now) = (_recovery.State, _recovery.Machine, _mending?.Now ?? 0);
         var raft = new RaftNode(_raftOptions with { Incarnation = _recovery.Directory.Identity.Incarnation }, state);
         _auth.Inspect(state, IsIncomplete(raft));
-        _leases.Begin(now);
         _checkpoints.Begin(now, raft.LastEntry.Index.Value);
         FollowLeases(); // Nobody could renew a lease here while the log was being repaired.
         var compactor = new LogCompactor(
@@ -246,6 +246,7 @@ public sealed partial class KvorumNode
                     _time, Metrics, Math.Max(1, interval.Ticks / _options.TickInterval.Ticks))
                 : null,
             Judge = _judge,
+            Relay = _relay,
             Board = _board,
             Recorder = _recorder,
             Metrics = Metrics,

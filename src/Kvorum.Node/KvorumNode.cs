@@ -39,7 +39,6 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly TickClock _clock;
     private readonly RaftOptions _raftOptions;
-    private readonly ImpairmentJudge _judge;
     private readonly StatusBoard _board;
     private readonly LeaseClock _leases;
     private readonly LeaseCheckpoints _checkpoints;
@@ -197,6 +196,12 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         if (FitnessNotice.Decode(frame.Span) is { } fitness)
         {
             _fitness.Receive(peer, fitness);
+            return true;
+        }
+
+        if (RenewalFrame.Decode(frame) is { } renewal)
+        {
+            OnRenewalFrame(peer, renewal);
             return true;
         }
 
@@ -435,6 +440,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             _admin.Add(_inbox.DrainAdmins());
             var stopped = new NodeStoppedException(reason);
             _proposals.FailAll(reason);
+            _relay.FailAll(reason);
             _reads.FailAll(stopped);
             _running?.Parts.Applier.FailQuestions(stopped);
             _admin.FailAll(reason);

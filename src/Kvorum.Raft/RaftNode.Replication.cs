@@ -84,6 +84,7 @@ public sealed partial class RaftNode
         peer.CommitSent = LogIndex.Max(peer.CommitSent, commit);
         var term = commit >= _log.Start.Index ? _log.TermOf(commit) : Term.Zero;
         peer.Resend.OnHeartbeat(_lastReadRound, _now);
+        peer.Inflight.OnHeartbeat(_now);
         _effects.AddSend(new Heartbeat(
             _options.Group, _options.Node, peer.Node, _term, new EntryId(term, commit), _lastReadRound));
     }
@@ -408,6 +409,7 @@ public sealed partial class RaftNode
         }
 
         peer.Resend.OnHeartbeatReply(reply.ReadRound, _now);
+        peer.Inflight.OnHeartbeatReply(_now);
         if (reply.ReadRound > peer.ReadRound)
         {
             Invariant.Holds(reply.ReadRound <= _lastReadRound, "Only rounds that began are confirmed.");
@@ -415,14 +417,14 @@ public sealed partial class RaftNode
             CompleteReadRounds(lead);
         }
 
-        // The peer lives, but what was sent is not answered: lost, or its disk is slow. Sending again harms neither.
+        // The peer lives, but what was sent is not answered: lost, or its link or disk is slow.
         var silence = _now - peer.MovedAt;
-        if (peer.IsPaused && silence >= peer.Resend.Ticks(heartbeatsMin: 1))
+        if (peer.IsPaused && silence >= peer.Resend.Ticks(heartbeatsMin: 1, peer.ProbeBytes))
         {
             peer.IsPaused = false;
         }
         else if (peer.State == ProgressState.Replicate && peer.Inflight.Count > 0
-            && silence >= peer.Resend.Ticks(heartbeatsMin: 2))
+            && silence >= peer.Resend.Ticks(heartbeatsMin: 2, peer.Inflight.OldestBytes))
         {
             peer.BecomeProbe(peer.Match.Next);
         }

@@ -86,6 +86,15 @@ public sealed partial class RaftNode
     /// <summary>The last entry that is on this node's disk.</summary>
     public LogIndex DurableIndex => _writes.Durable;
 
+    /// <summary>
+    /// The last entry that a follower has received, or that a leader has sent to a quorum. Entries that fill a peer's
+    /// window count only once they are acknowledged.
+    /// </summary>
+    public LogIndex SentIndex => _lead is { } lead
+        ? new LogIndex(ReachedByVoters(
+            lead, _log.Last.Index.Value, static peer => (peer.Inflight.IsFull ? peer.Match : peer.Next.Previous).Value))
+        : _log.Last.Index;
+
     /// <summary>The last <see cref="CommitInterest"/>.</summary>
     public bool AwaitsCommits { get; private set; } = true;
 

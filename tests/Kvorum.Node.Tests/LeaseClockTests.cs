@@ -9,7 +9,10 @@ public class LeaseClockTests
     private const long Election = 50;
     private const ulong Term = 7;
 
-    private readonly LeaseClock _clock = new(Second, Election);
+    private readonly LeaseClock _clock;
+    private long _now;
+
+    public LeaseClockTests() => _clock = new(Second, Election, () => _now);
 
     [Fact]
     public void A_lease_ends_an_election_timeout_after_its_time_and_names_its_renewal()
@@ -24,7 +27,7 @@ public class LeaseClockTests
     public void A_lease_lives_its_whole_time_on_a_node_that_had_to_mend_its_log_first()
     {
         const long Mended = 5_000;
-        _clock.Begin(Mended);
+        _now = Mended;
         _clock.OnChanged(new LeaseChange(1, 2, RenewedAt: 11)); // Applied before the first tick.
         Lead(from: Mended + 1);
         Assert.Empty(Expired(at: Mended + (2 * Second) + Election - 1));
@@ -145,17 +148,78 @@ public class LeaseClockTests
         Assert.InRange(_clock.Queued, 1, 2_048);
     }
 
+    [Theory]
+    [InlineData(60 * Second, 10 * Second)]
+    [InlineData(8 * Second, (8 * Second) + Election)]
+    public void After_an_outage_a_lease_lasts_as_long_again_up_to_its_time(long outage, long extension)
+    {
+        _clock.OnChanged(new LeaseChange(1, 10, RenewedAt: 11));
+        Assert.Null(Serve(until: 3 * Second));
+        _now += outage - 1;
+        var end = _now + 1;
+        Assert.Equal(end + extension + Election, Serve(until: 100 * Second));
+    }
+
+    [Fact]
+    public void A_short_outage_right_after_a_long_one_leaves_the_whole_time()
+    {
+        _clock.OnChanged(new LeaseChange(1, 10, RenewedAt: 11));
+        _now = 60 * Second;
+        Assert.Null(Serve(until: 62 * Second));
+        _now = (64 * Second) - 1;
+        Assert.Equal((74 * Second) + Election, Serve(until: 100 * Second));
+    }
+
+    [Fact]
+    public void Repeated_outages_do_not_keep_a_dead_lease()
+    {
+        _clock.OnChanged(new LeaseChange(1, 10, RenewedAt: 11));
+        for (var outage = 0; outage < LeaseClock.ExtensionsMax; outage++)
+        {
+            _now += 60 * Second;
+            Assert.Null(Serve(until: _now + (2 * Second)));
+        }
+
+        _now += 60 * Second;
+        Assert.NotNull(Serve(until: _now + (2 * Second)));
+    }
+
+    [Fact]
+    public void Terms_shorter_than_an_election_timeout_do_not_keep_a_dead_lease()
+    {
+        _clock.OnChanged(new LeaseChange(1, 2, RenewedAt: 11));
+        var end = Enumerable.Range(1, 1_000).FirstOrDefault(tick => Expired(tick, Term + (ulong)(tick / 10)).Count > 0);
+        Assert.Equal((2 * Second) + (4 * Election), end);
+    }
+
+    /// <summary>Leads a cluster that takes renewals. Returns the tick at which a lease ends, if one does.</summary>
+    private long? Serve(long until)
+    {
+        while (_now < until)
+        {
+            _now++;
+            _clock.NoteRenewable();
+            if (Expired(_now).Count > 0)
+            {
+                return _now;
+            }
+        }
+
+        return null;
+    }
+
     private void Lead(long from)
     {
         Expired(at: from);
         Expired(at: from + Election); // It has led for an election timeout.
-        _clock.Tick(from, Term, []);
+        Expired(at: from);
     }
 
     private List<LeaseExpire> Expired(long at, ulong term = Term)
     {
         var expired = new List<LeaseExpire>();
-        _clock.Tick(at, term, expired);
+        _now = at;
+        _clock.Tick(term, expired);
         return expired;
     }
 }

@@ -276,6 +276,8 @@ internal sealed class Endpoint : IDisposable
                 : Attempt<TResponse>.Failed(hadNoEffect: false, "the response contained no message");
         }
 
+        detail = MessageReader<TResponse>.HeaderOf(response, KvorumMetadata.Reason) ?? detail;
+
         // A node says so when another attempt may do better; what stands between may fail without saying anything.
         var effect = MessageReader<TResponse>.HeaderOf(response, KvorumMetadata.Effect)
             ?? (IsRefusedBeforeProposal(detail) ? KvorumMetadata.NoEffect : null);

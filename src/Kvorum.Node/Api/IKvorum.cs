@@ -47,6 +47,7 @@ public interface IKvorum
     Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) => Task.FromResult(user.IsRoot);
 
     /// <summary>Proposes a command, on any node, and waits until it is committed and applied on this node.</summary>
+    /// <remarks>A follower that lags answers a <see cref="LeaseRenew"/> once the leader has applied it.</remarks>
     /// <param name="timeout">
     /// How long to wait. After a timeout the outcome is unknown, unless nothing had been proposed yet.
     /// </param>
@@ -59,6 +60,7 @@ public interface IKvorum
     /// <exception cref="DiskFullException">
     /// This node is the leader and its disk is full; nothing was proposed.
     /// </exception>
+    /// <exception cref="NodeImpairedException">This node cannot keep up; nothing was proposed.</exception>
     /// <exception cref="ProposalDroppedException">A change of leader dropped it; no effect.</exception>
     /// <exception cref="OutcomeUnknownException">Timed out, or the leader was lost, after proposing.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping; nothing was proposed.</exception>

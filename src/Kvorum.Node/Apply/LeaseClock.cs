@@ -8,20 +8,31 @@ namespace Kvorum.Node;
 /// </summary>
 /// <remarks>
 /// A lease ends an election timeout later than its time to live after the renewal was applied here, because the
-/// client counts from the answer, which may come from a slower node; and not before a new leader has led for an
-/// election timeout: a renewal that the old one answered may not be applied here yet.
+/// client counts from the answer, which may come from a slower node. A new leader waits an election timeout for
+/// clients to find it. After an outage, in which nobody could renew, a lease lasts as long again as the outage, up to
+/// its time to live. Both delays are limited, so that elections and outages cannot keep a dead client's lease for ever.
 /// </remarks>
-internal sealed class LeaseClock(long ticksPerSecond, long electionTicks)
+/// <param name="clock"><see cref="TickClock.Elapsed"/>.</param>
+internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<long> clock)
 {
     /// <summary>How many ends of leases are proposed in one tick.</summary>
     internal const int ExpiredPerTickMax = 256;
 
+    /// <summary>How often outages extend a lease that is not renewed.</summary>
+    internal const int ExtensionsMax = 2;
+
+    /// <summary>A new leader does not wait for a lease that has been over for this many election timeouts.</summary>
+    private const int OverdueElections = 3;
+
     private readonly Lock _lock = new();
-    private readonly Dictionary<long, (long Deadline, ulong RenewedAt)> _leases = [];
+    private readonly Dictionary<long, Timing> _leases = [];
     private readonly PriorityQueue<(long Id, ulong RenewedAt), (long Deadline, long Id)> _queue = new();
-    private long _now;
     private ulong _term;
     private long _notBefore;
+
+    /// <summary>The election that follows every start is no outage.</summary>
+    private long _renewableAt = clock() + (2 * electionTicks);
+    private (long End, long Ticks) _outage = (long.MinValue / 2, 0);
 
     /// <summary>Places in the queue, stale ones too.</summary>
     internal int Queued
@@ -32,18 +43,6 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks)
             {
                 return _queue.Count;
             }
-        }
-    }
-
-    /// <summary>
-    /// The replica begins at this tick, which is not 0 when its log had to be mended first. Said before it applies
-    /// anything.
-    /// </summary>
-    public void Begin(long now)
-    {
-        lock (_lock)
-        {
-            _now = now;
         }
     }
 
@@ -64,64 +63,92 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks)
             else
             {
                 // A checkpoint of the same renewal makes no lease longer.
-                var deadline = _now + (change.TtlSeconds * ticksPerSecond) + electionTicks;
+                var deadline = clock() + (change.TtlSeconds * ticksPerSecond) + electionTicks;
                 var isKnown = _leases.TryGetValue(change.Id, out var lease) && lease.RenewedAt == change.RenewedAt;
-                Schedule(change.Id, change.RenewedAt, isKnown ? Math.Min(deadline, lease.Deadline) : deadline);
+                var seconds = (int)Math.Min(change.TtlSeconds, int.MaxValue);
+                Schedule(change.Id, isKnown
+                    ? lease with { Deadline = Math.Min(deadline, lease.Deadline), Seconds = seconds }
+                    : new Timing(deadline, change.RenewedAt, seconds, ExtensionsMax));
             }
         }
     }
 
-    /// <summary>
-    /// Takes note of the time and tells which leases are over. Replica thread.
-    /// </summary>
-    /// <param name="term">The term this node leads; 0 when it does not.</param>
-    /// <param name="expired">Receives what to propose.</param>
-    public void Tick(long now, ulong term, List<LeaseExpire> expired)
+    /// <summary>Called in every tick in which clients can renew; a gap between two calls is an outage.</summary>
+    public void NoteRenewable()
     {
         lock (_lock)
         {
-            _now = now;
+            var now = clock();
+            if (now - _renewableAt >= electionTicks)
+            {
+                // It began an election timeout before it was noticed. The rest of an earlier one is still owed.
+                var owed = _outage.End + _outage.Ticks - _renewableAt;
+                _outage = (now, Math.Max(now - _renewableAt + electionTicks, owed));
+            }
+
+            _renewableAt = now;
+        }
+    }
+
+    /// <summary>Tells which leases are over. Replica thread.</summary>
+    /// <param name="term">The term this node leads; 0 when it does not.</param>
+    /// <param name="expired">Receives what to propose.</param>
+    public void Tick(ulong term, List<LeaseExpire> expired)
+    {
+        lock (_lock)
+        {
+            var now = clock();
             if (term != _term)
             {
                 _term = term;
                 _notBefore = now + electionTicks;
             }
 
-            if (term == 0 || now < _notBefore)
-            {
-                return;
-            }
-
-            while (expired.Count < ExpiredPerTickMax
-                && _queue.TryPeek(out var next, out var due) && due.Deadline <= now)
+            var until = now < _notBefore ? now - (OverdueElections * electionTicks) : now;
+            while (term != 0 && expired.Count < ExpiredPerTickMax
+                && _queue.TryPeek(out var next, out var due) && due.Deadline <= until)
             {
                 _queue.Dequeue();
-                if (_leases.TryGetValue(next.Id, out var lease) && lease == (due.Deadline, next.RenewedAt))
+                if (!IsCurrent(next, due.Deadline, out var lease))
                 {
-                    expired.Add(new LeaseExpire(next.Id, next.RenewedAt, term));
-
-                    // Should the proposal come to nothing, it is made again.
-                    Schedule(next.Id, next.RenewedAt, now + electionTicks);
+                    continue;
                 }
+
+                if (EndOf(lease) is var end && end > now)
+                {
+                    Schedule(next.Id, lease with { Deadline = end, Extensions = lease.Extensions - 1 });
+                    continue;
+                }
+
+                // Should the proposal come to nothing, it is made again.
+                expired.Add(new LeaseExpire(next.Id, next.RenewedAt, term));
+                Schedule(next.Id, lease with { Deadline = now + electionTicks });
             }
         }
     }
 
     /// <summary>What is left of a lease's time, in whole seconds; 0 when it is over. Any thread.</summary>
+    /// <remarks>A follower promises no extension: its outage may have been its own.</remarks>
     public long SecondsLeft(long id)
     {
         lock (_lock)
         {
             return _leases.TryGetValue(id, out var lease)
-                ? Math.Max(0, lease.Deadline - electionTicks - _now) / ticksPerSecond
+                ? Math.Max(0, (_term == 0 ? lease.Deadline : EndOf(lease)) - electionTicks - clock()) / ticksPerSecond
                 : 0;
         }
     }
 
-    private void Schedule(long id, ulong renewedAt, long deadline)
+    private long EndOf(Timing lease) => lease.Extensions == 0 ? lease.Deadline : Math.Max(
+        lease.Deadline, _outage.End + Math.Min(lease.Seconds * ticksPerSecond, _outage.Ticks) + electionTicks);
+
+    private bool IsCurrent((long Id, ulong RenewedAt) place, long deadline, out Timing lease) =>
+        _leases.TryGetValue(place.Id, out lease) && (lease.Deadline, lease.RenewedAt) == (deadline, place.RenewedAt);
+
+    private void Schedule(long id, Timing lease)
     {
-        _leases[id] = (deadline, renewedAt);
-        _queue.Enqueue((id, renewedAt), (deadline, id));
+        _leases[id] = lease;
+        _queue.Enqueue((id, lease.RenewedAt), (lease.Deadline, id));
         if (_queue.Count > (2 * _leases.Count) + 1_024)
         {
             DropStale();
@@ -134,10 +161,12 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks)
     private void DropStale()
     {
         var valid = _queue.UnorderedItems
-            .Where(item => _leases.TryGetValue(item.Element.Id, out var lease)
-                && lease == (item.Priority.Deadline, item.Element.RenewedAt))
-            .ToList();
+            .Where(item => IsCurrent(item.Element, item.Priority.Deadline, out _)).ToList();
         _queue.Clear();
         _queue.EnqueueRange(valid.Select(item => (item.Element, item.Priority)));
     }
+
+    /// <param name="Seconds">What the log last said is left of it.</param>
+    /// <param name="Extensions">How many it may still get.</param>
+    private readonly record struct Timing(long Deadline, ulong RenewedAt, int Seconds, int Extensions);
 }

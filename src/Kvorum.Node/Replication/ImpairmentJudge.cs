@@ -12,8 +12,8 @@ internal readonly record struct Vitals(
 
 /// <summary>
 /// The one place that decides whether this node is impaired, and whether it sends its clients elsewhere. Ages are
-/// counted in ticks, which skip a pause of the process, so a pause alone impairs nothing. The replica's thread calls it;
-/// any thread reads the verdict.
+/// counted in ticks, which skip a pause of the process, so a pause alone impairs nothing. The replica's thread calls
+/// it; any thread reads the verdict.
 /// </summary>
 internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
 {
@@ -25,6 +25,8 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
     private volatile Impairment _impairment;
     private volatile bool _isRefusing;
     private volatile bool _isRefusingWrites;
+    private volatile bool _isLagging;
+    private long _patienceTicks;
     private Impairment _logged;
     private LogIndex _leaderCommit;
     private long _now;
@@ -48,8 +50,21 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
     /// <inheritdoc cref="NodeStatus.IsRefusing"/>
     public bool IsRefusing => _isRefusing;
 
-    /// <summary>Also true on a full follower that is still current: it would not see its own write.</summary>
-    public bool IsRefusingWrites => _isRefusingWrites;
+    /// <summary>A follower that would answer a lease renewal late, long before that counts as an impairment.</summary>
+    public bool IsLagging => _isLagging;
+
+    /// <summary>
+    /// A caller whose timeout is longer than this may see the node catch up, and waits. Nobody waits for a disk.
+    /// </summary>
+    public long PatienceTicks => Volatile.Read(ref _patienceTicks);
+
+    /// <param name="isWrite">A full follower that is still current can read, but would not see its own write.</param>
+    /// <returns>Null if the request may go on.</returns>
+    public NodeImpairedException? Refusal(bool isWrite, long timeoutTicks) =>
+        (isWrite ? _isRefusingWrites : _isRefusing) && timeoutTicks <= PatienceTicks
+        && _impairment is not Impairment.None and var impairment
+            ? new NodeImpairedException(impairment)
+            : null;
 
     /// <summary>Heartbeats name only what this node has acknowledged; these messages tell what it lacks.</summary>
     public void OnReceived(Message message) => _leaderCommit = LogIndex.Max(_leaderCommit, message switch
@@ -80,6 +95,10 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
             _ => true,
         };
         _isRefusingWrites = _isRefusing || (_impairment is Impairment.DiskFull && !vitals.IsLeader && !vitals.IsAlone);
+        var lagTicks = Math.Max(_applyTicks, _behindTicks);
+        _isLagging = !vitals.IsLeader && (_isRefusingWrites || lagTicks >= options.ElectionTicks / 2);
+        var isDisk = _impairment is Impairment.DiskFull or Impairment.DiskHung;
+        Volatile.Write(ref _patienceTicks, isDisk ? long.MaxValue / 4 : 2 * Math.Max(LimitTicks, lagTicks));
         Report();
         return before != (_impairment, _isRefusing, _isRefusingWrites);
     }
@@ -114,9 +133,10 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
             ? Math.Max(_syncTicks, _lastSyncTicks) >= LimitTicks / 2
             : _syncTicks >= LimitTicks;
         var lagTicksMax = _impairment is Impairment.None ? LimitTicks : LimitTicks / 4;
+        var applyTicksMax = _impairment is Impairment.ApplyStalled ? lagTicksMax : LimitTicks;
         return vitals.IsDiskFull ? Impairment.DiskFull
             : isHung ? Impairment.DiskHung
-            : _applyTicks >= (_impairment is Impairment.ApplyStalled ? lagTicksMax : LimitTicks) ? Impairment.ApplyStalled
+            : _applyTicks >= applyTicksMax ? Impairment.ApplyStalled
             : _behindTicks >= lagTicksMax ? Impairment.FarBehind
             : Impairment.None;
     }

@@ -249,7 +249,12 @@ internal sealed class Replica
         }
 
         _expiredLeases.Clear();
-        _leases.Tick(_now, _raft.Role is Role.Leader ? _raft.Term.Value : 0, _expiredLeases);
+        if (_raft.Leader is not null && (_raft.Role is not Role.Leader || _room.Admits(0)))
+        {
+            _leases.NoteRenewable();
+        }
+
+        _leases.Tick(_raft.Role is Role.Leader ? _raft.Term.Value : 0, _expiredLeases);
         foreach (var expired in _expiredLeases)
         {
             _proposals.Add(expired);
@@ -261,7 +266,20 @@ internal sealed class Replica
         var vitals = new Vitals(
             _raft.LastEntry.Index, _raft.DurableIndex, _raft.CommitIndex, _raft.AppliedIndex, Parts.Syncs.Age,
             _room.IsRefusing, _raft.Leader is not null, _raft.Role is Role.Leader, _raft.Membership.Members.Count == 1);
-        _hasNews |= Parts.Judge.Tick(_now, vitals);
+        var judge = Parts.Judge;
+        var hasChanged = judge.Tick(_now, vitals);
+        _hasNews |= hasChanged;
+        Parts.Relay.Tick(_now, _raft.Leader?.Value, judge.IsLagging);
+
+        // Writes that wait for a slow state machine are committed: their results are worth the wait.
+        if (judge.IsRefusing && (hasChanged || _now % Parts.Options.ElectionTicks == 0))
+        {
+            _reads.Expire(_now + judge.PatienceTicks, new NodeImpairedException(judge.Impairment));
+            if (judge.Impairment is not Impairment.ApplyStalled)
+            {
+                _proposals.Refuse(_now + judge.PatienceTicks, judge.Impairment);
+            }
+        }
     }
 
     private void SubmitProposals()

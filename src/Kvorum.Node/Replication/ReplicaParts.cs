@@ -72,6 +72,8 @@ internal sealed class ReplicaParts
 
     public required ImpairmentJudge Judge { get; init; }
 
+    public required RenewalRelay Relay { get; init; }
+
     public required StatusBoard Board { get; init; }
 
     public required FlightRecorder Recorder { get; init; }

@@ -22,6 +22,9 @@ internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : Tas
     /// <summary>Null unless it is traced.</summary>
     public ProposalTimeline? Timeline { get; init; }
 
+    /// <summary>A renewal whose result can come from the leader, so that it outlasts an impairment.</summary>
+    public bool IsRelayed { get; set; }
+
     public bool IsDone => Task.IsCompleted;
 }
 

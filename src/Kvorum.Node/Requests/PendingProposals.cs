@@ -83,6 +83,14 @@ internal sealed class PendingProposals
         }
     }
 
+    public PendingProposal[] Waiters()
+    {
+        lock (_lock)
+        {
+            return [.. _batches.SelectMany(static batch => batch.Unsettled)];
+        }
+    }
+
     /// <summary>The replica stops: every outcome is unknown.</summary>
     public void FailAll(string why, Completions completions)
     {
@@ -121,6 +129,8 @@ internal sealed class PendingProposals
         private int _settled;
 
         public int Length => waiters.Length;
+
+        public IEnumerable<PendingProposal> Unsettled => waiters.Skip(_settled);
 
         public bool IsSettled => _settled == waiters.Length;
 

@@ -89,13 +89,13 @@ internal sealed class PendingReads
         }
     }
 
-    public void Expire(long tick, Completions completions)
+    public void Expire(long tick, Completions completions, KvorumException? reason = null)
     {
         lock (_lock)
         {
             for (var i = _asked.Count - 1; i >= 0; i--)
             {
-                if (ExpireAll(_asked[i].Reads, tick, completions))
+                if (ExpireAll(_asked[i].Reads, tick, completions, reason))
                 {
                     _count -= _asked[i].Reads.Length;
                     _asked.RemoveAt(i);
@@ -104,7 +104,7 @@ internal sealed class PendingReads
 
             for (var i = _confirmed.Count - 1; i >= 0; i--)
             {
-                if (ExpireAll(_confirmed[i].Reads, tick, completions))
+                if (ExpireAll(_confirmed[i].Reads, tick, completions, reason))
                 {
                     _count -= _confirmed[i].Reads.Length;
                     _confirmed.RemoveAt(i);
@@ -150,7 +150,7 @@ internal sealed class PendingReads
     }
 
     /// <returns>Whether nobody of the group waits any more.</returns>
-    private static bool ExpireAll(PendingRead[] reads, long tick, Completions completions)
+    private static bool ExpireAll(PendingRead[] reads, long tick, Completions completions, KvorumException? reason)
     {
         var waiting = 0;
         foreach (var read in reads)
@@ -162,7 +162,7 @@ internal sealed class PendingReads
 
             if (read.DeadlineTick <= tick)
             {
-                completions.Fail(read, new ReadTimeoutException());
+                completions.Fail(read, reason ?? new ReadTimeoutException());
             }
             else
             {

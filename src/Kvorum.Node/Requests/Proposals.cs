@@ -12,7 +12,7 @@ namespace Kvorum.Node;
 /// </param>
 internal sealed class Proposals(
     ReplicaInbox inbox, Func<Completions> newCompletions, NodeMetrics metrics, int callersMax, long bytesMax,
-    int proposalsMax, long batchBytesMax, ulong lastRequestId)
+    int proposalsMax, long batchBytesMax, ulong lastRequestId, int heartbeatTicks = 10)
 {
     /// <summary>How long large batches wait after the leader refused one.</summary>
     private const int RefusedPauseTicks = 3;
@@ -23,6 +23,7 @@ internal sealed class Proposals(
     private readonly Completions _applierCompletions = newCompletions();
     private readonly LinkedList<ProposalBatch> _held = new();
     private readonly List<ForwardedBatch> _forwarded = [];
+    private readonly ProposalPace _pace = new(batchBytesMax, heartbeatTicks);
     private readonly ProposalTimer _timer = new();
     private ulong _lastRequestId = lastRequestId;
     private ProposalBatch? _current;
@@ -35,12 +36,15 @@ internal sealed class Proposals(
     /// <summary>A large batch found no room in this turn: small ones, such as lease renewals, overtake it.</summary>
     private bool _isLargeRefused;
 
+    /// <summary>Large batches wait for the links; small ones overtake them too.</summary>
+    private bool _isPaced;
+
     /// <summary>Until a command has come with a timeline, steps are not observed.</summary>
     private volatile bool _isTimed;
 
     /// <summary>Any thread; wake the replica afterwards. Cancelling the result ends the wait.</summary>
     /// <exception cref="KvorumException">The queue is full, or the node has stopped.</exception>
-    public TaskCompletionSource<CommandResult> Submit(
+    public PendingProposal Submit(
         Command command, long deadlineTick, long askedAt = 0, bool mayRereadRows = true,
         ProposalTimeline? timeline = null)
     {
@@ -83,14 +87,15 @@ internal sealed class Proposals(
 
         var first = 0;
         var bytes = 0L;
+        var isWaiting = _held.Count > 0 || _pace.IsFull(ForwardedBytes);
         for (var i = 0; i < batch.Count; i++)
         {
             var size = batch.Commands[i].Length;
-            var changesKind = i > first && _held.Count > 0 && IsSmall(size, 1) != IsSmall(bytes, i - first);
-            if (i - first == proposalsMax || changesKind || (i > first && bytes + size > batchBytesMax))
+            var changesKind = i > first && isWaiting && IsSmall(size, 1) != IsSmall(bytes, i - first);
+            if (i - first == proposalsMax || changesKind || (i > first && bytes + size > LinkWindow.InitialBytes))
             {
                 _held.AddLast(Slice(batch, first, i - first));
-                (first, bytes) = (i, 0);
+                (first, bytes, isWaiting) = (i, 0, true);
             }
 
             bytes += size;
@@ -119,8 +124,9 @@ internal sealed class Proposals(
         }
 
         // More would overflow the transport's queue, and the outcome of a dropped batch is unknown.
-        var forwardedBytes = _forwarded.Sum(static batch => batch.Bytes);
-        _current = _isLargeRefused || forwardedBytes > batchBytesMax
+        var forwardedBytes = ForwardedBytes;
+        _isPaced = _pace.IsFull(forwardedBytes);
+        _current = _isLargeRefused || _isPaced
             ? _held.FirstOrDefault(static batch => IsSmall(batch.Bytes, batch.Count))
             : head.Value;
         if (_current is null || forwardedBytes > 3 * batchBytesMax)
@@ -134,6 +140,11 @@ internal sealed class Proposals(
     /// <summary>A step is over; none of its effects is carried out yet.</summary>
     public void Stepped(RaftNode raft, Input input, Effects effects)
     {
+        if (_pace.AppendedBytes > 0 || input is Propose)
+        {
+            _pace.OnSent(raft.SentIndex);
+        }
+
         if (_isTimed)
         {
             _timer.Stepped(raft, input, effects, _current);
@@ -145,6 +156,8 @@ internal sealed class Proposals(
 
     /// <summary>What the batch that <see cref="Next"/> gave takes, in bytes.</summary>
     public long NextBytes => _current?.Bytes ?? 0;
+
+    private long ForwardedBytes => _forwarded.Sum(static batch => batch.Bytes);
 
     /// <summary>The batch that <see cref="Next"/> gave is not proposed; its callers hear why.</summary>
     public void RefuseNext(KvorumException reason)
@@ -164,6 +177,7 @@ internal sealed class Proposals(
     {
         Invariant.Holds(_current is not null, "Only a proposed batch is appended.");
         Register(first, _current.Waiters.AsSpan(0, _current.Count));
+        Pace(first, _current.Count, _current.Bytes);
     }
 
     /// <returns>False: stop proposing for now; a batch that was not taken keeps its place.</returns>
@@ -177,7 +191,11 @@ internal sealed class Proposals(
                 break;
             case ProposeResult.Forwarded:
                 // Its places stay taken until the leader answers: one that does not must not be sent more and more.
-                _forwarded.Add(new ForwardedBatch(propose.RequestId, _current));
+                _forwarded.Add(new ForwardedBatch(propose.RequestId, _current)
+                {
+                    SentAt = _pace.Now,
+                    BytesAhead = _pace.AppendedBytes + ForwardedBytes + _current.Bytes,
+                });
                 break;
             case ProposeResult.Refused when !IsSmall(_current.Bytes, _current.Count):
                 _isLargeRefused = true;
@@ -207,9 +225,11 @@ internal sealed class Proposals(
         }
 
         var part = batch.Waiters.AsSpan(outcome.Offset, outcome.Count);
+        _pace.OnAnswered(batch.SentAt, batch.BytesAhead);
         if (outcome.Accepted)
         {
             Register(outcome.First, part);
+            Pace(outcome.First, outcome.Count, batch.Bytes * outcome.Count / batch.Waiters.Length);
         }
         else if (outcome.IsHandingOver)
         {
@@ -245,7 +265,26 @@ internal sealed class Proposals(
     {
         GiveUp(0, isLeaderGone: true);
         _deferred = 0;
-        _hasGivenUp = false;
+        _hasGivenUp = _isPaced = false;
+        _pace.Clear();
+    }
+
+    /// <summary>This node is impaired: callers that would give up before it recovers hear so now.</summary>
+    public void Refuse(long untilTick, Impairment impairment)
+    {
+        var unknown = new OutcomeUnknownException(
+            $"this node cannot apply it, because {NodeImpairedException.CauseOf(impairment)}");
+        ExpireHeld(untilTick, new NodeImpairedException(impairment));
+        foreach (var waiter in _pending.Waiters().Concat(_forwarded.SelectMany(static batch => batch.Unanswered())))
+        {
+            if (waiter is { IsDone: false, IsRelayed: false } && waiter.DeadlineTick <= untilTick)
+            {
+                _completions.Fail(waiter, unknown);
+                metrics.ProposalsFailed++;
+            }
+        }
+
+        _completions.Flush();
     }
 
     /// <summary>Tells callers whose time is up.</summary>
@@ -256,6 +295,7 @@ internal sealed class Proposals(
         _pauseTicks = Math.Max(0, _pauseTicks - 1);
         _deferred = 0;
         GiveUp(tick, isLeaderGone: false);
+        _pace.OnTick(tick);
         ExpireHeld(tick);
         for (var i = _forwarded.Count - 1; i >= 0; i--)
         {
@@ -305,7 +345,7 @@ internal sealed class Proposals(
     /// <summary>
     /// Held commands were never proposed: when their time is up they are taken out and surely had no effect.
     /// </summary>
-    private void ExpireHeld(long tick)
+    private void ExpireHeld(long tick, KvorumException? reason = null)
     {
         for (var left = _held.Count; left > 0; left--)
         {
@@ -316,9 +356,10 @@ internal sealed class Proposals(
             for (var i = 0; i < batch.Count; i++)
             {
                 var waiter = batch.Waiters[i];
-                if (waiter.DeadlineTick <= tick || waiter.IsDone)
+                if ((waiter.DeadlineTick <= tick && (reason is null || !waiter.IsRelayed)) || waiter.IsDone)
                 {
-                    _completions.Fail(waiter, new NoLeaderException());
+                    _completions.Fail(waiter, reason
+                        ?? (_isPaced ? new OverloadedException("the link to the peers") : new NoLeaderException()));
                     metrics.ProposalsFailed++;
                     batch.Bytes -= batch.Commands[i].Length;
                     continue;
@@ -362,6 +403,14 @@ internal sealed class Proposals(
                 Fail(_forwarded[i].Unanswered(), new OutcomeUnknownException("contact with the leader was lost"));
                 Remove(i);
             }
+        }
+    }
+
+    private void Pace(EntryId first, int count, long bytes)
+    {
+        if (!IsSmall(bytes, count))
+        {
+            _pace.OnAppended(first.Index.Plus((ulong)count - 1), bytes);
         }
     }
 
@@ -418,6 +467,10 @@ internal sealed class Proposals(
         public ProposalBatch Sent => sent;
 
         public long Bytes => sent.Bytes;
+
+        public long SentAt { get; init; }
+
+        public long BytesAhead { get; init; }
 
         public int Answered { get; private set; }
 

@@ -61,15 +61,16 @@ internal sealed class ReadDesk(PendingReads pending, Completions completions, No
         completions.Flush();
     }
 
-    public void Expire(long tick)
+    /// <param name="reason">Null for a timeout.</param>
+    public void Expire(long tick, KvorumException? reason = null)
     {
         _isWaitingForTick = false;
-        pending.Expire(tick, completions);
+        pending.Expire(tick, completions, reason);
         for (var i = _held.Count - 1; i >= 0; i--)
         {
             if (_held[i].DeadlineTick <= tick)
             {
-                completions.Fail(_held[i], new ReadTimeoutException());
+                completions.Fail(_held[i], reason ?? new ReadTimeoutException());
                 _held.RemoveAt(i);
                 metrics.ReadsFailed++;
             }

@@ -37,6 +37,9 @@ public static class KvorumMetadata
     /// </summary>
     public const string Effect = "kvorum-effect";
 
+    /// <summary>The cause of a failure whose status text is fixed by what etcd's clients retry.</summary>
+    public const string Reason = "kvorum-reason";
+
     /// <summary>The call surely had no effect.</summary>
     public const string NoEffect = "none";
 

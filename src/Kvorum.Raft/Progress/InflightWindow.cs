@@ -3,22 +3,32 @@ namespace Kvorum.Raft;
 /// <summary>
 /// The unanswered <see cref="AppendEntries"/> to one peer: a ring that limits how far a leader runs ahead.
 /// </summary>
-internal sealed class InflightWindow(int messagesMax, long bytesMax)
+/// <remarks>
+/// Heartbeats measure the link, because every release answers each at once and in order. Acknowledgements cannot: they
+/// also wait for the disk, and a slow disk needs a larger window, not a smaller one.
+/// </remarks>
+internal sealed class InflightWindow(int messagesMax, long bytesMax, int heartbeatTicks = 10)
 {
-    private readonly (LogIndex Last, int Bytes)[] _ring = new (LogIndex, int)[messagesMax];
+    private const int HeartbeatsMax = 1024;
+
+    private readonly (LogIndex Last, int Bytes, ulong At)[] _ring = new (LogIndex, int, ulong)[messagesMax];
+    private readonly Queue<(ulong At, long BytesAhead)> _heartbeats = new();
+    private readonly LinkWindow _link = new(bytesMax, heartbeatTicks);
     private int _head;
 
     public int Count { get; private set; }
 
     public long Bytes { get; private set; }
 
-    public bool IsFull => Count == _ring.Length || Bytes >= bytesMax;
+    public int OldestBytes => Count > 0 ? _ring[_head].Bytes : 0;
+
+    public bool IsFull => Count == _ring.Length || Bytes >= _link.Bytes;
 
     /// <summary>A message that ends at <paramref name="last"/> left.</summary>
-    public void Add(LogIndex last, int bytes)
+    public void Add(LogIndex last, int bytes, ulong now = 0)
     {
         Invariant.Holds(!IsFull, "A full window sends nothing.");
-        _ring[(_head + Count) % _ring.Length] = (last, bytes);
+        _ring[(_head + Count) % _ring.Length] = (last, bytes, now);
         Count++;
         Bytes += bytes;
     }
@@ -28,9 +38,32 @@ internal sealed class InflightWindow(int messagesMax, long bytesMax)
     {
         while (Count > 0 && _ring[_head].Last <= match)
         {
+            while (_heartbeats.TryPeek(out var heartbeat) && heartbeat.At < _ring[_head].At)
+            {
+                _heartbeats.Dequeue(); // It was lost, or its response would have come first.
+            }
+
             Bytes -= _ring[_head].Bytes;
             _head = (_head + 1) % _ring.Length;
             Count--;
+        }
+    }
+
+    public void OnHeartbeat(ulong now)
+    {
+        if (_heartbeats.Count == HeartbeatsMax)
+        {
+            _heartbeats.Dequeue();
+        }
+
+        _heartbeats.Enqueue((now, Bytes));
+    }
+
+    public void OnHeartbeatReply(ulong now)
+    {
+        if (_heartbeats.TryDequeue(out var heartbeat))
+        {
+            _link.Sample(heartbeat.At, heartbeat.BytesAhead, now);
         }
     }
 

@@ -28,12 +28,16 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     /// <summary>The next index to send (paper: nextIndex); ahead of acknowledgements while replicating.</summary>
     public LogIndex Next { get; private set; } = next;
 
-    public InflightWindow Inflight { get; } = new(options.InflightMessagesMax, options.InflightBytesMax);
+    public InflightWindow Inflight { get; } =
+        new(options.InflightMessagesMax, options.InflightBytesMax, options.HeartbeatTicks);
 
     public ResendTimeout Resend { get; } = new(options);
 
     /// <summary>Probing, and the one message allowed is unanswered.</summary>
     public bool IsPaused { get; set; }
+
+    /// <summary>The payload of the last probe, in bytes.</summary>
+    public int ProbeBytes { get; private set; }
 
     /// <summary>A read of old entries is under way.</summary>
     public bool IsFetching { get; set; }
@@ -98,6 +102,7 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
         if (State == ProgressState.Probe)
         {
             IsPaused = true;
+            ProbeBytes = bytes;
             MovedAt = now;
             return;
         }
@@ -108,7 +113,7 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
         }
 
         Next = last.Next;
-        Inflight.Add(last, bytes);
+        Inflight.Add(last, bytes, now);
     }
 
     public void BecomeProbe(LogIndex next)
@@ -142,6 +147,7 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
         State = ProgressState.Replicate;
         Next = Match.Next;
         IsPaused = false;
+        ProbeBytes = 0;
         Snapshot = null;
         Inflight.Clear();
     }

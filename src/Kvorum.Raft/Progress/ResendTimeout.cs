@@ -7,6 +7,11 @@ namespace Kvorum.Raft;
 /// </remarks>
 internal sealed class ResendTimeout(RaftOptions options)
 {
+    /// <summary>What a thin link carries in a heartbeat interval: 5 Mbit/s by default.</summary>
+    private const int BytesPerHeartbeat = 64 * 1024;
+
+    private const int TransferElectionsMax = 3;
+
     private ulong _newestRound;
     private (ulong Round, ulong SentAt)? _pending;
     private ulong _lastSampleTicks = ulong.MaxValue;
@@ -15,6 +20,10 @@ internal sealed class ResendTimeout(RaftOptions options)
     /// <summary>Two round trips: at least so many heartbeats, at most an election timeout.</summary>
     public ulong Ticks(int heartbeatsMin) => Math.Max(
         (ulong)(heartbeatsMin * options.HeartbeatTicks), Math.Min(2 * _roundTripTicks, (ulong)options.ElectionTicks));
+
+    /// <summary>The same plus the time to transfer a message: copies would fill a link that is slow.</summary>
+    public ulong Ticks(int heartbeatsMin, int bytes) => Ticks(heartbeatsMin) + (ulong)Math.Min(
+        bytes / BytesPerHeartbeat * options.HeartbeatTicks, TransferElectionsMax * options.ElectionTicks);
 
     public void OnHeartbeat(ulong round, ulong now)
     {

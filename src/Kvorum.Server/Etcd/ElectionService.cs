@@ -26,6 +26,7 @@ internal sealed class ElectionService(EtcdNode node)
     private async ValueTask<V3.CampaignResponse> CampaignAsync(V3.CampaignRequest request, GrpcCall call)
     {
         using var guard = node.GuardLeaderIfAsked(call);
+        using var impairment = node.GuardAgainstImpairment(call);
         var name = request.Name.Memory;
         var (place, wasThere) = await LockQueue.EnterAsync(name, request.Lease, request.Value.Memory, call)
             .ConfigureAwait(false);
@@ -92,6 +93,7 @@ internal sealed class ElectionService(EtcdNode node)
         MessageReader<V3.LeaderRequest> requests, MessageWriter<V3.LeaderResponse> responses, GrpcCall call)
     {
         using var guard = node.GuardLeaderIfAsked(call);
+        using var impairment = node.GuardAgainstImpairment(call);
         var name = (await requests.ReadOnlyAsync().ConfigureAwait(false)).Name;
         call.Memory.KeepBody();
         while (true)

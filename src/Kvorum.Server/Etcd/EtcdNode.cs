@@ -65,6 +65,27 @@ internal sealed class EtcdNode(ServerContext context)
     }
 
     /// <summary>
+    /// Ends a call that waits for changes while this node is impaired and would not see them. Clients resume on another
+    /// endpoint after Unavailable, unless its text is "no leader". The caller disposes what it gets.
+    /// </summary>
+    /// <exception cref="NodeImpairedException">It is impaired already.</exception>
+    public ITimer GuardAgainstImpairment(GrpcCall call)
+    {
+        var period = Context.Options.ElectionTimeout;
+        return Refusal() is { } refusal ? throw refusal : Context.Time.CreateTimer(
+            _ =>
+            {
+                if (Refusal() is { } late)
+                {
+                    call.End(new GrpcException(GrpcStatusCode.Unavailable, EtcdErrors.StatusOf(late).Detail));
+                }
+            },
+            null, period, period);
+
+        NodeImpairedException? Refusal() => Status is { IsRefusing: true } status ? new(status.Impairment) : null;
+    }
+
+    /// <summary>
     /// Clients take a confirmed watch as proof of a leader, so it waits for one, or for its guard to end the call.
     /// </summary>
     public async Task WaitForLeaderIfAskedAsync(GrpcCall call)

@@ -19,6 +19,7 @@ internal sealed class LockService(EtcdNode node)
     private async ValueTask<V3.LockResponse> LockAsync(V3.LockRequest request, GrpcCall call)
     {
         using var guard = node.GuardLeaderIfAsked(call);
+        using var impairment = node.GuardAgainstImpairment(call);
         var name = request.Name.Memory;
         var (place, _) = await LockQueue.EnterAsync(name, request.Lease, default, call).ConfigureAwait(false);
         var revision = await LockQueue.WaitAsync(name, place, call).ConfigureAwait(false);

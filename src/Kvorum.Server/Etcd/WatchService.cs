@@ -18,6 +18,7 @@ internal sealed class WatchService(EtcdNode node)
         MessageReader<V3.WatchRequest> requests, MessageWriter<V3.WatchResponse> responses, GrpcCall call)
     {
         using var guard = node.GuardLeaderIfAsked(call);
+        using var impairment = node.GuardAgainstImpairment(call);
         using var stream = new WatchStream(node, responses, call);
         await stream.RunAsync(requests).ConfigureAwait(false);
     }

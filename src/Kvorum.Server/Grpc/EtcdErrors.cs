@@ -11,6 +11,9 @@ internal static class EtcdErrors
 {
     public const string NoLeaderText = "etcdserver: no leader";
 
+    /// <summary>etcd's Go client sends a write to another endpoint only after Unavailable with this text.</summary>
+    public const string RetryWriteText = "there is no connection available";
+
     private const string SpaceExceededText = "etcdserver: mvcc: database space exceeded";
     private const string ClusterCorruptText = "etcdserver: corrupt cluster";
 
@@ -85,6 +88,7 @@ internal static class EtcdErrors
         OutcomeUnknownException => (GrpcStatusCode.Unavailable, "etcdserver: request timed out"),
         OutOfMemoryException => (GrpcStatusCode.Unavailable, "kvorum: out of memory; the outcome is unknown"),
         ReadTimeoutException => (GrpcStatusCode.Unavailable, "etcdserver: request timed out"),
+        NodeImpairedException => (GrpcStatusCode.Unavailable, $"kvorum: {failure.Message}"),
         NodeStoppedException => (GrpcStatusCode.Unavailable, "etcdserver: server stopped"),
         ArgumentException argument => (GrpcStatusCode.InvalidArgument, argument.Message),
         OperationCanceledException => (GrpcStatusCode.Canceled, "etcdserver: request canceled"),

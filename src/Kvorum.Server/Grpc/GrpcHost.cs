@@ -89,18 +89,7 @@ internal sealed class GrpcHost
                 _logger.CallFailed(failure, method.Path);
             }
 
-            Fail(http, code, detail);
-
-            // A final failure carries no effect header, which would invite a retry.
-            if (failure is KvorumException expected
-                and not (ExceedsBudgetException or CallerRefusedException or ClusterVersionException
-                    or MigratingException))
-            {
-                var headers = response.HasStarted ? Trailers(http) : response.Headers;
-                headers[KvorumMetadata.Effect] = expected.IsSafeToRetry && call is not { IsApplied: true }
-                    ? KvorumMetadata.NoEffect
-                    : "unknown";
-            }
+            Fail(http, code, detail, failure, method, hadEffect: call is { IsApplied: true });
         }
         finally
         {
@@ -133,6 +122,30 @@ internal sealed class GrpcHost
         else if (limits.MessageBytes > RequestLimits.Default.MessageBytes)
         {
             Rest.RequestBody.LiftHostLimit(http);
+        }
+    }
+
+    private static void Fail(
+        HttpContext http, GrpcStatusCode code, string detail, Exception failure, GrpcMethod method, bool hadEffect)
+    {
+        var response = http.Response;
+        var isKeyWrite = method is { Service: "etcdserverpb.KV", Name: not "Range" };
+        if (failure is NodeImpairedException && !hadEffect && isKeyWrite)
+        {
+            (response.Headers[KvorumMetadata.Reason], detail) = (detail, EtcdErrors.RetryWriteText);
+        }
+
+        Fail(http, code, detail);
+
+        // A final failure carries no effect header, which would invite a retry.
+        if (failure is KvorumException expected
+            and not (ExceedsBudgetException or CallerRefusedException or ClusterVersionException
+                or MigratingException))
+        {
+            var headers = response.HasStarted ? Trailers(http) : response.Headers;
+            headers[KvorumMetadata.Effect] = expected.IsSafeToRetry && !hadEffect
+                ? KvorumMetadata.NoEffect
+                : "unknown";
         }
     }
 

@@ -146,6 +146,9 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
     public static readonly Problem NodeSilent =
         new("node-silent", 504, "The node did not respond", Outcome.Unknown);
 
+    public static readonly Problem NodeImpaired =
+        new("node-impaired", 503, "The node is impaired", Outcome.NotProposed);
+
     public static readonly Problem NodeStopped =
         new("node-stopped", 503, "The node has stopped", Outcome.NotProposed);
 

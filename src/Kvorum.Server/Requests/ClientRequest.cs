@@ -118,7 +118,7 @@ internal partial class ClientRequest : IDisposable
     }
 
     /// <summary>Undoes a write of this request for a caller that has given up or lost its permission.</summary>
-    public Task CleanUpAsync(Command command)
+    public async Task CleanUpAsync(Txn command)
     {
         if (IsAudited(command))
         {
@@ -126,7 +126,14 @@ internal partial class ClientRequest : IDisposable
             _ = _gate.Audit?.RecordAsync(EventOf("clean-up", new Need(Access.User, command)), reservedBytes: 0);
         }
 
-        return _gate.ForServer().ProposeAsync(command, _gate.Timeout, CancellationToken.None);
+        try
+        {
+            await _gate.ForServer().ProposeAsync(command, _gate.Timeout, CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (NodeImpairedException) when (Node is KvorumNode node)
+        {
+            node.ProposeCleanUp(command, _gate.Timeout);
+        }
     }
 
     public async Task<CommandResult> ReadAsync(Txn txn, Consistency consistency, int copies = 1)

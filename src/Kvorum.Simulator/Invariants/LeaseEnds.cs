@@ -6,17 +6,30 @@ namespace Kvorum.Simulator;
 /// <summary>
 /// L1, by the ticks of the leader that proposes the end of a lease: it does so when the time to live and an election
 /// timeout are over since it heard of the last renewal. A change of leaders puts the end off by an election timeout,
-/// not by a whole life: else a lease would live for as long as leaders come and go.
+/// not by a whole life: else a lease would live for as long as leaders come and go. Only an outage puts it off by more,
+/// and L2 says that it must: after an outage longer than its time to live, a lease gets time to be renewed.
 /// </summary>
 internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
 {
     private readonly NodeTime?[] _nodes = new NodeTime?[SimSettings.PlacesMax + 1];
     private readonly Dictionary<long, long> _seconds = [];
 
+    /// <summary>Leases that a checkpoint has shortened, and with them their time after an outage.</summary>
+    private readonly HashSet<long> _checkpointed = [];
+
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered) => Begin(node);
 
     /// <summary>A process counts its ticks from the start.</summary>
     public void Begin(int node) => _nodes[node] = new NodeTime();
+
+    /// <summary>A leader without space cannot renew, and a jump of its clock may look like a pause.</summary>
+    public override void Struck(Fault fault)
+    {
+        if (fault.Kind is FaultKind.DiskFull or FaultKind.NoSpace or FaultKind.ClockJump)
+        {
+            _nodes[fault.Nodes[0]]?.GapUntil = Now + fault.Duration;
+        }
+    }
 
     public override void Restored(int node, SnapshotDescriptor snapshot, ulong stateHash) => _nodes[node]?.ForgetAll();
 
@@ -32,6 +45,11 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
                 var id = command is LeaseRenew renew ? renew.Id : Granted((LeaseGrant)command!);
                 _nodes[node]?.Heard(id);
             }
+            else if (entry.Kind is EntryKind.Command && KindOf(entry.Payload) is CommandKind.LeaseCheckpoint
+                && CommandCodec.TryDecode(entry.Payload, out command))
+            {
+                _checkpointed.UnionWith(((LeaseCheckpoint)command!).Leases.Select(static lease => lease.Id));
+            }
         }
     }
 
@@ -39,7 +57,7 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
     {
         if (input is Tick)
         {
-            Ticked(node, raft.Role is Role.Leader ? raft.Term.Value : 0);
+            Ticked(node, raft.Role is Role.Leader ? raft.Term.Value : 0, hasLeader: raft.Leader is not null);
         }
         else if (input is Propose propose && raft.Role is Role.Leader)
         {
@@ -55,7 +73,14 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
     }
 
     /// <param name="term">The one that the node leads; 0 when it does not.</param>
-    public void Ticked(int node, ulong term) => _nodes[node]?.Tick(term);
+    public void Ticked(int node, ulong term, bool hasLeader = true)
+    {
+        _nodes[node]?.Tick(term);
+        if (hasLeader)
+        {
+            _nodes[node]?.Served(Now, settings);
+        }
+    }
 
     /// <summary>It may propose before the first tick of its term: what it held back since an earlier one.</summary>
     public void Led(int node, ulong term) => _nodes[node]?.Lead(term);
@@ -70,6 +95,15 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
         // One election timeout is the shipped margin; another one, the proposal may wait for its turn.
         var life = seconds * 1_000_000 / settings.TickMicroseconds;
         var due = Math.Max(time.HeardAt(expire.Id) + life, time.LeadsSince) + (2 * settings.ElectionTicks);
+        due = time.GapEnd is { } gapEnd ? Math.Max(due, gapEnd + life + (2 * settings.ElectionTicks)) : due;
+        if (time.Outage is var outage && outage.Ticks > life + (2 * settings.ElectionTicks) && expire.Term == time.Term
+            && time.HeardAt(expire.Id) > outage.GapEndBefore && !_checkpointed.Contains(expire.Id)
+            && time.GapEnd == outage.End && time.Now < outage.End + life && Now < outage.EndTime + (seconds * 400_000))
+        {
+            Report("L2", $"Node {node} expires lease {expire.Id} at tick {time.Now}, although nobody could renew it "
+                + $"for {outage.Ticks} ticks until tick {outage.End}; its time to live is {life} ticks.");
+        }
+
         if (time.Now > due)
         {
             Report("L1", $"Node {node} expires lease {expire.Id} too late, at tick {time.Now}: last renewal at tick "
@@ -95,7 +129,18 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
         private readonly Dictionary<long, long> _heardAt = [];
         private readonly HashSet<LeaseExpire> _proposed = [];
         private long _restoredAt;
-        private ulong _term;
+        private (long Tick, long Time)? _served;
+
+        public ulong Term { get; private set; }
+
+        /// <summary>The last tick that ended what the node may take for an outage: no leader, or a pause.</summary>
+        public long? GapEnd { get; private set; }
+
+        /// <summary>Until this time of the world every tick counts as the end of a gap.</summary>
+        public long GapUntil { get; set; }
+
+        /// <summary>That gap, in ticks without a leader; the gap or the snapshot before it.</summary>
+        public (long Ticks, long End, long EndTime, long GapEndBefore) Outage { get; private set; }
 
         public long Now { get; private set; }
 
@@ -107,11 +152,24 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
             Lead(term);
         }
 
+        public void Served(long time, SimSettings settings)
+        {
+            var (ticks, lasted) = (Now - (_served?.Tick ?? 0), time - (_served?.Time ?? time));
+            if (ticks >= settings.ElectionTicks || lasted >= settings.ElectionTicks * settings.TickMicroseconds / 2
+                || _served?.Time < GapUntil)
+            {
+                Outage = (ticks, Now, time, Math.Max(GapEnd ?? 0, _restoredAt));
+                GapEnd = Now;
+            }
+
+            _served = (Now, time);
+        }
+
         public void Lead(ulong term)
         {
-            if (term != _term)
+            if (term != Term)
             {
-                _term = term;
+                Term = term;
                 LeadsSince = Now;
             }
         }

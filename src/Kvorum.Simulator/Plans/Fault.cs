@@ -28,6 +28,9 @@ public enum FaultKind : byte
     // operation of the recovery at which the power fails.
     KillThenPowerLoss = 27,
 
+    // For Duration the process runs for a moment after each pause of Amount, while its clock goes on.
+    Starve = 35,
+
     // Disk (D1 to D18).
     SlowDisk = 40,
     SyncError = 41,

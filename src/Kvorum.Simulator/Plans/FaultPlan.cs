@@ -49,6 +49,7 @@ internal static class FaultPlan
         FaultKind.SlowLink => chance.Pick([5_000L, 50_000, 500_000]),
         FaultKind.CrashAtDiskOperation => chance.Pick([1L, 2, 3, 5, 8, 20]),
         FaultKind.CrashAfterSend => chance.Pick([1L, 1, 2, 5, 20]),
+        FaultKind.Starve => chance.Pick([100_000L, 400_000]),
         FaultKind.RestartLoop => chance.Pick([20_000L, 100_000, 500_000]),
         FaultKind.SlowDisk => chance.Pick([10_000L, 100_000, 1_000_000]),
         FaultKind.DiskFull => chance.Pick([0L, 512, 8_192, settings.WalSegmentBytes]),

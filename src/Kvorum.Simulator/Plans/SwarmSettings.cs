@@ -126,6 +126,9 @@ internal static class SwarmSettings
             LeasesPerMinute = chance.Pick([0, 0, 0, 15, 60]),
             CompactionsPerMinute = chance.Pick([0, 0, 0, 10, 60]),
             LeaseCheckpoint = chance.Pick([300_000_000L, 500_000, 2_000_000]),
+            Faults = settings.Faults.Count > 0 && chance.Below(8) == 0
+                ? [.. settings.Faults, new(FaultKind.Starve, 4, 4_000_000)]
+                : settings.Faults,
         };
 
     /// <summary>

@@ -198,6 +198,7 @@ internal static class FaultWords
             FaultKind.CrashAfterSend => ("kill", Text($"{node} will crash after {fault.Amount} more messages")),
             FaultKind.KillThenPowerLoss => ("kill", $"{node} will be killed, and lose power while it recovers"),
             FaultKind.Pause => ("pause", $"{node} is paused"),
+            FaultKind.Starve => ("pause", $"{node} gets little processor time"),
             FaultKind.RestartLoop => ("kill", $"{node} crashes repeatedly"),
             FaultKind.PowerLoss => ("kill", "all nodes lose power"),
             FaultKind.GracefulStop => ("stop", $"{node} shuts down gracefully"),

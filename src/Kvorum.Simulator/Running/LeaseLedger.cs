@@ -162,10 +162,31 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
     {
         var life = lease.Seconds * Second * Second / FastestClock;
         return lease.IsExpired && lease.RenewedAt > 0 && lease.EndedAt < lease.RenewedAt + life
+            && lease.EndedAt < lease.RenewedAt + life - JumpsInStarvation(lease)
             ? string.Create(
                 CultureInfo.InvariantCulture,
                 $"{lease} ended {lease.EndedAt - lease.RenewedAt} µs after its last acknowledged renewal was requested")
             : null;
+    }
+
+    /// <summary>
+    /// A node forgets a jump of its clock, unless it has just been paused repeatedly: then the jump looks like one more
+    /// pause, and counts for at most twice the longest. See <see cref="Node.TickClock.Elapsed"/>.
+    /// </summary>
+    private long JumpsInStarvation(Lease lease)
+    {
+        var seriesTime = 2L * Node.TickClock.SeriesTicks * plan.Settings.TickMicroseconds;
+        return plan.Faults.Where(jump => jump.Kind is FaultKind.ClockJump && jump.At < lease.EndedAt).Sum(jump =>
+        {
+            var pauses = plan.Faults.Where(fault =>
+                fault.Kind is FaultKind.Pause or FaultKind.Starve or FaultKind.ClockJump
+                && fault.Nodes[0] == jump.Nodes[0] && fault.At <= jump.At && fault != jump).ToList();
+            var isInSeries = pauses.Sum(static fault => fault.Kind is FaultKind.Starve ? 2 : 1) >= 2
+                && pauses.Exists(fault => fault.At + fault.Duration + seriesTime >= jump.At);
+            return isInSeries && jump.At >= lease.RenewedAt
+                ? Math.Min(jump.Amount, 2 * pauses.Max(static fault => Math.Max(fault.Duration, fault.Amount)))
+                : 0;
+        });
     }
 
     private sealed class Lease(long id, long seconds, long grantedAt)

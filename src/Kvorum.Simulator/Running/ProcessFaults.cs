@@ -17,6 +17,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
             case FaultKind.CrashAfterSend: Arm(node, fault); break;
             case FaultKind.KillThenPowerLoss: PlanKill(node, fault); break;
             case FaultKind.Pause: Pause(node, fault); break;
+            case FaultKind.Starve: Starve(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount)); break;
             case FaultKind.RestartLoop:
                 Loop(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount), ChanceOf(fault));
                 break;
@@ -95,6 +96,15 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         {
             // The machine was frozen: its clock, too. The event comes before what waits for the end of the pause.
             driver.After(fault.Duration, () => node.Clock.StoodStillSince(began));
+        }
+    }
+
+    private void Starve(SimNode node, long until, long pause)
+    {
+        if (world.Now + pause <= Math.Min(until, settings.SafetyPhase))
+        {
+            node.PausedUntil = Math.Max(node.PausedUntil, world.Now + pause);
+            driver.After(pause + (2 * settings.TickMicroseconds), () => Starve(node, until, pause));
         }
     }
 

@@ -367,6 +367,7 @@ internal sealed class SimNode
             WatchRecentEventsMax = 64,
             WatchQueuedEventsMax = 8,
             DefersCommitNotices = settings.DefersCommitNotices && !IsOldBuild,
+            ImpairedAfter = TimeSpan.FromMicroseconds(settings.TickMicroseconds * 3L * settings.ElectionTicks),
             Observer = process,
             SupportedVersion = IsOldBuild ? ClusterVersion.Initial : ClusterVersion.Latest,
         };

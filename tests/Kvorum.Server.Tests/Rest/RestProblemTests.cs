@@ -13,6 +13,7 @@ public sealed class RestProblemTests
         { nameof(OutcomeUnknownException), 503, "outcome-unknown", "unknown" },
         { nameof(ProposalDroppedException), 503, "proposal-dropped", "no-effect" },
         { nameof(NodeStoppedException), 503, "node-stopped", "not-proposed" },
+        { nameof(NodeImpairedException), 503, "node-impaired", "not-proposed" },
         { nameof(InvalidOperationException), 500, "internal", "unknown" },
     };
 
@@ -115,6 +116,7 @@ public sealed class RestProblemTests
         nameof(ProposalDroppedException) => new ProposalDroppedException(),
         nameof(ReadTimeoutException) => new ReadTimeoutException(),
         nameof(NodeStoppedException) => new NodeStoppedException("it was asked to"),
+        nameof(NodeImpairedException) => new NodeImpairedException(Impairment.DiskFull),
         _ => new InvalidOperationException("a bug"),
     };
 }

@@ -132,6 +132,25 @@ public class LeaseRuleTests
         Assert.Null(broken); // What comes too late is told, by the tests above.
     }
 
+    [Fact]
+    public void A_lease_that_ends_right_after_a_long_outage_breaks_L2()
+    {
+        string? broken = null;
+        var settings = new SimSettings();
+        var ends = new LeaseEnds(settings);
+        ends.Attach(new SimWorld(1, null), (rule, _) => broken = rule);
+        ends.Begin(1);
+        ends.Ticked(1, 0);
+        ends.Applied(1, [Entry(1, new LeaseGrant(7, 5))], [default], 0);
+        for (var tick = 0; tick < 2_000 + settings.ElectionTicks; tick++)
+        {
+            ends.Ticked(1, tick < 2_000 ? 0 : Leads, hasLeader: tick >= 2_000);
+        }
+
+        ends.Proposed(1, new LeaseExpire(7, 1, Leads));
+        Assert.Equal("L2", broken);
+    }
+
     private static string? Proposal(SimSettings settings, long leadsFrom, long at)
     {
         string? broken = null;

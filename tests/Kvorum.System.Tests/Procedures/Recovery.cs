@@ -30,6 +30,54 @@ internal static class Recovery
         Assert.Contains("The log is damaged", member.Log);
     }
 
+    public static async Task FillFollowerAsync(Deployment deployment)
+    {
+        var member = deployment.NewMember();
+        using var disk = SmallDisk.TryMount(member.DataDir, bytes: 256 << 20, out var reason);
+        Assert.SkipWhen(disk is null, reason);
+        Member[] members = [deployment.NewMember(), deployment.NewMember(), member];
+        Deployment.Introduce(members);
+        Array.ForEach(members, one => one.Start());
+        await deployment.BeginAsync();
+        if (await deployment.LeaderAsync() == member)
+        {
+            await deployment.KvorumAsync("leader", "move", members[0].Name);
+        }
+
+        // This client tries the small node first.
+        using var client = deployment.Credentials.Connect(Credentials.Root, [member.ClientUrl, members[0].ClientUrl]);
+        await using var watch = client.Watch(KeyRange.Prefix("moved/"), new() { FromRevision = 1 })
+            .GetAsyncEnumerator();
+        await deployment.EtcdctlAsync("put", "moved/before", "1");
+        Assert.True(await watch.MoveNextAsync());
+        disk.Fill();
+        using var healthy = deployment.Credentials.Connect(Credentials.Root, [members[0].ClientUrl]);
+        await Wait.UntilAsync("the warning", Wait.Usual, async () =>
+        {
+            await healthy.PutAsync("ballast", System.Security.Cryptography.RandomNumberGenerator.GetBytes(512 << 10));
+            return member.Log.Contains("impaired: its disk is full", StringComparison.Ordinal);
+        });
+
+        await client.PutAsync("moved/after", "2");
+        Assert.True(await watch.MoveNextAsync().AsTask().WaitAsync(Wait.Usual));
+        for (var i = 0; i < 2 * members.Length; i++)
+        {
+            await deployment.EtcdctlAsync("put", "anywhere", $"{i}"); // It picks its first endpoint by chance.
+        }
+
+        await deployment.Workload.ProgressAsync();
+        disk.Free();
+        await deployment.SettledAsync();
+        await Wait.UntilAsync(
+            "the recovery", Wait.Usual, () => member.Log.Contains("has recovered", StringComparison.Ordinal));
+        await deployment.KvorumAsync("check", "consistency");
+
+        // The small disk goes away with this method.
+        await member.StopAsync();
+        disk.Dispose();
+        member.Start();
+    }
+
     public static async Task RestoreAsync(Deployment deployment)
     {
         var members = await deployment.StartAsync();

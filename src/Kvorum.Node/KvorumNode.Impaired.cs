@@ -1,0 +1,63 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Node;
+
+/// <summary>What a node that lags or is impaired refuses, and what it has the leader do instead.</summary>
+public sealed partial class KvorumNode
+{
+    private readonly ImpairmentJudge _judge;
+    private readonly RenewalRelay _relay;
+
+    private bool CanRelay => _recovery.Machine.ClusterVersion >= ClusterVersion.Unattended;
+
+    /// <summary>Proposes the undoing of a write, also on an impaired node. Nobody learns its outcome.</summary>
+    /// <exception cref="ArgumentException">It is invalid, or exceeds <see cref="KvLimits"/>.</exception>
+    public void ProposeCleanUp(Txn undo, TimeSpan timeout) => _ = CommandValidation.Check(undo) is { } problem
+        ? throw new ArgumentException(problem, nameof(undo))
+        : TrySubmit(undo with { Identity = Auth.IsEnabled ? AuthIdentity.Trusted : null }, timeout);
+
+    private Task<CommandResult>? TryRelay(Command command, TimeSpan timeout, CancellationToken cancel)
+    {
+        if (!_judge.IsLagging || command is not LeaseRenew renewal || !CanRelay)
+        {
+            return null;
+        }
+
+        var pending = new PendingProposal(DeadlineTick(timeout), _time.GetTimestamp());
+        return !_relay.TryAdd(renewal, pending, isProposed: false) ? null
+            : cancel.CanBeCanceled ? Cancellable(pending, cancel)
+            : pending.Task;
+    }
+
+    private void OnRenewalFrame(ulong peer, RenewalFrame frame)
+    {
+        if (frame.Command is not { } renewal)
+        {
+            _relay.OnResponse(frame);
+            return;
+        }
+
+        // A failure gets no response: the follower asks again, until its caller's time is up.
+        var timeout = TimeSpan.FromTicks(_options.TickInterval.Ticks * _judge.LimitTicks);
+        var applied = _board.Current.Role is NodeRole.Leader ? TrySubmit(renewal, timeout) : null;
+        _ = applied?.ContinueWith(
+            done => _transport.Send(peer, new RenewalFrame(frame.RequestId, null, done.Result).Encode()),
+            CancellationToken.None,
+            TaskContinuationOptions.OnlyOnRanToCompletion | TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default);
+    }
+
+    private Task<CommandResult>? TrySubmit(Command command, TimeSpan timeout)
+    {
+        try
+        {
+            var pending = _proposals.Submit(command, DeadlineTick(timeout));
+            _replicaWorker.Wake();
+            return pending.Task;
+        }
+        catch (KvorumException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,141 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Renews leases for the clients of a follower that lags. Only applying a renewal shows whether the lease exists and
+/// the caller may renew it, so the leader proposes it, applies it and sends back the result. Renewing twice does no
+/// harm, so a renewal that this node has already proposed may be relayed as well. Thread-safe.
+/// </summary>
+/// <param name="lastRequestId">Differs from start to start, so that a late response is nobody's.</param>
+internal sealed class RenewalRelay(
+    ITransport transport, Completions completions, NodeOptions options, ulong lastRequestId)
+{
+    /// <summary>The bytes of the renewals that wait, each counted with <see cref="RenewalOverheadBytes"/>.</summary>
+    private const long BytesMax = 8 * 1024 * 1024;
+
+    private const int RenewalOverheadBytes = 256;
+
+    private readonly Lock _lock = new();
+    private readonly List<Renewal> _waiting = [];
+    private readonly Dictionary<ulong, PendingProposal> _sent = [];
+    private ulong _lastRequestId = lastRequestId;
+    private long _bytes;
+    private bool _isClosed;
+
+    /// <param name="isProposed">The waiter also waits for an entry, and is relayed only if the node lags.</param>
+    /// <returns>False if there is no room, or the node has stopped.</returns>
+    public bool TryAdd(LeaseRenew command, PendingProposal waiter, bool isProposed)
+    {
+        var renewal = new Renewal(command, waiter, isProposed, CommandCodec.Size(command) + RenewalOverheadBytes);
+        lock (_lock)
+        {
+            if (_isClosed || _bytes + renewal.Bytes > BytesMax)
+            {
+                return false;
+            }
+
+            _bytes += renewal.Bytes;
+            _waiting.Add(renewal);
+            return true;
+        }
+    }
+
+    /// <summary>Sends what is due, again after a change of leader or a silence. Replica thread.</summary>
+    public void Tick(long now, ulong? leader, bool isLagging)
+    {
+        List<byte[]>? frames = null;
+        lock (_lock)
+        {
+            var kept = 0;
+            for (var i = 0; i < _waiting.Count; i++)
+            {
+                var renewal = _waiting[i];
+                if (IsOver(renewal, now, leader))
+                {
+                    _bytes -= renewal.Bytes;
+                    _sent.Remove(renewal.RequestId);
+                    continue;
+                }
+
+                _waiting[kept++] = renewal;
+                if (leader is { } to && to != options.Node && (isLagging || !renewal.IsProposed)
+                    && (to != renewal.SentTo || now - renewal.SentAt >= 2L * options.ElectionTicks))
+                {
+                    (frames ??= []).Add(Request(renewal, to, now));
+                }
+            }
+
+            _waiting.RemoveRange(kept, _waiting.Count - kept);
+            completions.Flush();
+        }
+
+        frames?.ForEach(frame => transport.Send(leader.GetValueOrDefault(), frame));
+    }
+
+    public void OnResponse(RenewalFrame response)
+    {
+        lock (_lock)
+        {
+            if (_sent.Remove(response.RequestId, out var waiter))
+            {
+                completions.Complete(waiter, response.Result);
+                completions.Flush();
+            }
+        }
+    }
+
+    public void FailAll(string why)
+    {
+        lock (_lock)
+        {
+            _isClosed = true;
+            foreach (var renewal in _waiting.Where(static renewal => !renewal.IsProposed))
+            {
+                completions.Fail(renewal.Waiter, new OutcomeUnknownException(why));
+            }
+
+            _waiting.Clear();
+            completions.Flush();
+        }
+    }
+
+    private bool IsOver(Renewal renewal, long now, ulong? leader)
+    {
+        if (renewal.Waiter.IsDone)
+        {
+            return true;
+        }
+
+        if (renewal.IsProposed || (renewal.Waiter.DeadlineTick > now && leader != options.Node))
+        {
+            return false;
+        }
+
+        completions.Fail(renewal.Waiter, renewal.SentTo == 0
+            ? new NoLeaderException()
+            : new OutcomeUnknownException("the leader did not respond in time"));
+        return true;
+    }
+
+    private byte[] Request(Renewal renewal, ulong leader, long now)
+    {
+        if (renewal.SentTo == 0)
+        {
+            _sent[renewal.RequestId = ++_lastRequestId] = renewal.Waiter;
+        }
+
+        (renewal.SentTo, renewal.SentAt) = (leader, now);
+        return new RenewalFrame(renewal.RequestId, renewal.Command).Encode();
+    }
+
+    private sealed record Renewal(LeaseRenew Command, PendingProposal Waiter, bool IsProposed, int Bytes)
+    {
+        public ulong RequestId { get; set; }
+
+        /// <summary>Zero until it is sent.</summary>
+        public ulong SentTo { get; set; }
+
+        public long SentAt { get; set; }
+    }
+}

@@ -1,0 +1,41 @@
+namespace Kvorum.Simulator.Tests;
+
+/// <summary>Whether a key on a lease is still there when it is read.</summary>
+public class LeaseTimeTests
+{
+    [Fact]
+    public void A_lease_can_be_renewed_three_seconds_after_a_long_outage() => Assert.Equal("v1", Read("""
+        fault 1 Crash at 4 for 12 nodes 1 amount 0
+        fault 2 Crash at 4 for 12 nodes 2 amount 0
+        operation 3 client 1 at 20.5 session: keep-alive 1
+        operation 4 client 1 at 23: read k
+        """));
+
+    [Fact]
+    public void A_dead_lease_ends_on_time_on_a_starved_node() => Assert.Null(Read("""
+        set voters 1
+        fault 1 Starve at 3.5 for 20 nodes 1 amount 400000
+        operation 4 client 1 at 12: read k
+        """));
+
+    [Fact]
+    public void A_jump_of_the_clock_ends_no_lease() => Assert.Equal("v1", Read("""
+        set voters 1
+        fault 1 ClockJump at 4 for 0 nodes 1 amount 3600000000
+        operation 4 client 1 at 7.5: read k
+        """));
+
+    private static string? Read(string story)
+    {
+        var plan = ScenarioText.Parse($"""
+            seed 1
+            {story}
+            operation 1 client 1 at 3 session: grant 1 5
+            operation 2 client 1 at 3.1 session: write k v1 lease 1
+            """).Plan;
+        var result = Simulation.Run(plan with { Settings = plan.Settings with { SafetyPhase = 25_000_000 } });
+        Assert.Null(result.Violation);
+        Assert.All(result.History, operation => Assert.Equal(OperationOutcome.Done, operation.Outcome));
+        return result.History.Single(operation => operation.Steps[0].Kind is StepKind.Read).Steps[0].Seen?.Value;
+    }
+}
