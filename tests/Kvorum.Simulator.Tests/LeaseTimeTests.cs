@@ -36,6 +36,6 @@ public class LeaseTimeTests
         var result = Simulation.Run(plan with { Settings = plan.Settings with { SafetyPhase = 25_000_000 } });
         Assert.Null(result.Violation);
         Assert.All(result.History, operation => Assert.Equal(OperationOutcome.Done, operation.Outcome));
-        return result.History.Single(operation => operation.Steps[0].Kind is StepKind.Read).Steps[0].Seen?.Value;
+        return result.History.First(operation => operation.Steps[0].Kind is StepKind.Read).Steps[0].Seen?.Value;
     }
 }

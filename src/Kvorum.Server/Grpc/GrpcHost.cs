@@ -129,8 +129,9 @@ internal sealed class GrpcHost
         HttpContext http, GrpcStatusCode code, string detail, Exception failure, GrpcMethod method, bool hadEffect)
     {
         var response = http.Response;
-        var isKeyWrite = method is { Service: "etcdserverpb.KV", Name: not "Range" };
-        if (failure is NodeImpairedException && !hadEffect && isKeyWrite)
+
+        // The Go client treats nearly every unary call as a write, even a login.
+        if (failure is NodeImpairedException && !hadEffect && method is { IsStreaming: false, Name: not "Range" })
         {
             (response.Headers[KvorumMetadata.Reason], detail) = (detail, EtcdErrors.RetryWriteText);
         }
