@@ -1,7 +1,7 @@
 namespace Kvorum.Simulator;
 
 /// <summary>One run of a plan: the world put together, its phases in order, and what came of it.</summary>
-internal sealed class SimRun
+internal sealed partial class SimRun
 {
     private readonly SimPlan _plan;
     private readonly SimSettings _settings;
@@ -351,21 +351,6 @@ internal sealed class SimRun
         }
 
         CheckEqual("after all leases ended");
-    }
-
-    private void CheckSpace()
-    {
-        if (_violation is null && !_isCut && _settings.QuotaBytes > 0)
-        {
-            RunUntil(_world.Now + (4 * SettleTime), () => Wrong() is null && AreReplicasEqual());
-            if (Wrong() is { } wrong)
-            {
-                Violate("S1", wrong);
-            }
-        }
-
-        string? Wrong() => SpaceRules.Check(
-            [.. _nodes.Where(_roster.IsMember).Select(node => node.Process?.Kvorum.Status).OfType<Node.NodeStatus>()]);
     }
 
     /// <summary>Whoever watches is told, in the end, of all that was written.</summary>
