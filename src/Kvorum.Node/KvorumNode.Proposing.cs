@@ -110,6 +110,7 @@ public sealed partial class KvorumNode
         {
             if (Interlocked.Increment(ref _waitingAtGate) > Math.Max(1, _options.InboxMax / 16) || !hasTime)
             {
+                Interlocked.Increment(ref Metrics.ProposalsFailed);
                 throw new OverloadedException("the memory for the state and for responses");
             }
 

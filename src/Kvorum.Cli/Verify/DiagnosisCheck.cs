@@ -8,17 +8,20 @@ namespace Kvorum.Cli.Verify;
 /// <summary>Checks that the nodes and 'kvorum doctor' report a lasting fault, and nothing once it is healed.</summary>
 internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics statistics, CancellationToken cancel)
 {
+    /// <summary>A diagnosis is due in ten seconds; the rest allows for a busy machine.</summary>
+    private const double DiagnosisSecondsMax = 25;
+
     private static readonly TimeSpan ResponseMax = TimeSpan.FromSeconds(1);
 
-    private readonly HashSet<string> _faults = [];
+    private readonly HashSet<string> _diagnosed = [];
     private NodeLook[] _before = [];
     private IReadOnlyList<Finding> _findings = [];
 
     /// <summary>How long the diagnosis of this round's fault took; null if it was not awaited.</summary>
     public TimeSpan? Delay { get; private set; }
 
-    /// <summary>True the first time only, so that every run diagnoses each kind of fault.</summary>
-    public bool IsFirst(string fault) => _faults.Add(fault);
+    /// <summary>Whether a fault with these codes has been diagnosed in this run.</summary>
+    public bool HasSeen(string[] codes) => _diagnosed.Contains(codes[0]);
 
     /// <summary>Waits until a node's self-check, and the doctor with one of the codes, name the target.</summary>
     /// <param name="since">Started when the fault was injected.</param>
@@ -29,9 +32,11 @@ internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics stati
         var view = await AwaitAsync(
             $"a finding {string.Join(" or ", codes)} about {targets[0].Name}",
             now => IsDiagnosed(now)
-                || now.Answered.Any(node => node.IsLeader && isHarmless?.Invoke(node.Name) is true));
+                || now.Answered.Any(node => node.IsLeader && isHarmless?.Invoke(node.Name) is true),
+            DiagnosisSecondsMax);
         if (IsDiagnosed(view))
         {
+            _diagnosed.Add(codes[0]);
             Delay = since.Elapsed;
             statistics.Count(Coverage.Diagnoses);
         }
@@ -52,11 +57,12 @@ internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics stati
         Delay = null;
     }
 
-    private async Task<ClusterView> AwaitAsync(string goal, Predicate<ClusterView> condition)
+    private async Task<ClusterView> AwaitAsync(
+        string goal, Predicate<ClusterView> condition, double secondsMax = Eventually.SecondsMax)
     {
         try
         {
-            return await Eventually.GetAsync(goal, ExamineAsync, cancel, condition);
+            return await Eventually.GetAsync(goal, ExamineAsync, cancel, condition, secondsMax);
         }
         catch (AnomalyException e)
         {

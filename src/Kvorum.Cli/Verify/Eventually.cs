@@ -7,7 +7,7 @@ namespace Kvorum.Cli.Verify;
 /// <summary>Liveness checks: retries what a healthy cluster must eventually do.</summary>
 internal static class Eventually
 {
-    private const double SecondsMax = 120;
+    public const double SecondsMax = 120;
 
     /// <summary>No attempt counts for more, so that a stall of the whole machine does not use up the limit.</summary>
     private const double AttemptSecondsMax = 5;
@@ -22,10 +22,11 @@ internal static class Eventually
 
     /// <param name="goal">Completes "timed out waiting for".</param>
     public static async Task<T> GetAsync<T>(
-        string goal, Func<Task<T>> attempt, CancellationToken cancel, Predicate<T>? accepts = null)
+        string goal, Func<Task<T>> attempt, CancellationToken cancel, Predicate<T>? accepts = null,
+        double secondsMax = SecondsMax)
     {
         var lastError = "";
-        for (var seconds = 0.0; seconds < SecondsMax;)
+        for (var seconds = 0.0; seconds < secondsMax;)
         {
             var clock = Stopwatch.StartNew();
             try
@@ -45,6 +46,6 @@ internal static class Eventually
             seconds += Math.Min(clock.Elapsed.TotalSeconds, AttemptSecondsMax);
         }
 
-        throw new AnomalyException("liveness", $"timed out after {SecondsMax} s waiting for {goal}.{lastError}");
+        throw new AnomalyException("liveness", $"timed out after {secondsMax} s waiting for {goal}.{lastError}");
     }
 }

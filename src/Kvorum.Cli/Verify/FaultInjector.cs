@@ -33,7 +33,7 @@ internal sealed class FaultInjector(
             || (random.Next(4) == 0 && settings.Faults.Contains("large-values") && settings.Faults.Contains(fault));
         return fault switch
         {
-            "kill" => KillAsync([target], () => HoldAsync(fault, ["node-down"])),
+            "kill" => KillAsync([target], () => HoldAsync(["node-down"])),
             "kill-all" => KillAsync(cluster.Nodes, () => Task.CompletedTask),
             "pause" => PauseAsync(),
             "partition" when random.Next(3) == 0 => UseLabAsync("cut", OnLink, PartitionCodes, isLink: true),
@@ -54,11 +54,11 @@ internal sealed class FaultInjector(
 
     /// <param name="codes">The findings that describe the fault; none if the defaults tolerate it.</param>
     /// <param name="isLink">The fault is on a link, which matters only if one end leads.</param>
-    private async Task HoldAsync(string kind, string[] codes, bool isLink = false)
+    private async Task HoldAsync(string[] codes, bool isLink = false)
     {
         var since = Stopwatch.StartNew();
         var duration = Task.Delay(_duration, cancel);
-        if (codes.Length > 0 && (diagnosis.IsFirst(kind) || _duration >= LastingMin))
+        if (codes.Length > 0 && (!diagnosis.HasSeen(codes) || _duration >= LastingMin))
         {
             await diagnosis.RequireAsync(
                 isLink ? [target, _peer] : [target], codes, since,
@@ -93,7 +93,7 @@ internal sealed class FaultInjector(
         target.Pause();
         try
         {
-            await HoldAsync("pause", ["not-reached", "node-down"]);
+            await HoldAsync(["not-reached", "node-down"]);
         }
         finally
         {
@@ -105,9 +105,9 @@ internal sealed class FaultInjector(
     private async Task UseLabAsync(string kind, string fields, string[] codes, bool isLink = false)
     {
         // The expiry covers a timed-out request that takes effect after the heal.
-        var fault = $$"""{"kind":"{{kind}}",{{fields}},"seconds":150}""";
+        var fault = $$"""{"kind":"{{kind}}",{{fields}},"seconds":60}""";
         await cluster.SendAsync(target, HttpMethod.Post, "/lab/faults", fault, cancel);
-        await HoldAsync(kind, codes, isLink);
+        await HoldAsync(codes, isLink);
         await cluster.SendAsync(target, HttpMethod.Post, "/lab/heal", null, cancel);
     }
 

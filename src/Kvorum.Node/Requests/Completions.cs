@@ -24,7 +24,11 @@ internal sealed class Completions(
         Next().Add(waiter, result, null);
     }
 
-    public void Fail(PendingProposal waiter, Exception error) => Next().Add(waiter, default, error);
+    public void Fail(PendingProposal waiter, Exception error)
+    {
+        Interlocked.Increment(ref metrics.ProposalsFailed);
+        Next().Add(waiter, default, error);
+    }
 
     public void Run(PendingRead read)
     {
@@ -32,7 +36,11 @@ internal sealed class Completions(
         NextRead().Add(read, null);
     }
 
-    public void Fail(PendingRead read, Exception error) => NextRead().Add(read, error);
+    public void Fail(PendingRead read, Exception error)
+    {
+        Interlocked.Increment(ref metrics.ReadsFailed);
+        NextRead().Add(read, error);
+    }
 
     /// <summary>Hands over what was gathered.</summary>
     public void Flush()

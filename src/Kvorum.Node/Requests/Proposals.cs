@@ -58,8 +58,16 @@ internal sealed class Proposals(
             Retryable = mayRereadRows && command.Session is not null && CommandCost.NeedsView(command) ? command : null,
             Timeline = timeline,
         };
-        _queue.Add(command, waiter);
-        return waiter;
+        try
+        {
+            _queue.Add(command, waiter);
+            return waiter;
+        }
+        catch (OverloadedException)
+        {
+            Interlocked.Increment(ref metrics.ProposalsFailed);
+            throw;
+        }
     }
 
     /// <summary>Applier thread: gives the callers of applied entries their results.</summary>
@@ -280,7 +288,6 @@ internal sealed class Proposals(
             if (waiter is { IsDone: false, IsRelayed: false } && waiter.DeadlineTick <= untilTick)
             {
                 _completions.Fail(waiter, unknown);
-                metrics.ProposalsFailed++;
             }
         }
 
@@ -309,7 +316,6 @@ internal sealed class Proposals(
                 else if (!waiter.IsDone)
                 {
                     _completions.Fail(waiter, new OutcomeUnknownException("the leader did not respond in time"));
-                    metrics.ProposalsFailed++;
                 }
             }
 
@@ -360,7 +366,6 @@ internal sealed class Proposals(
                 {
                     _completions.Fail(waiter, reason
                         ?? (_isPaced ? new OverloadedException("the link to the peers") : new NoLeaderException()));
-                    metrics.ProposalsFailed++;
                     batch.Bytes -= batch.Commands[i].Length;
                     continue;
                 }
@@ -440,7 +445,6 @@ internal sealed class Proposals(
             _completions.Fail(waiter, error);
         }
 
-        metrics.ProposalsFailed += waiters.Length;
         _completions.Flush();
     }
 

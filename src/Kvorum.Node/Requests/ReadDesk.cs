@@ -72,7 +72,6 @@ internal sealed class ReadDesk(PendingReads pending, Completions completions, No
             {
                 completions.Fail(_held[i], reason ?? new ReadTimeoutException());
                 _held.RemoveAt(i);
-                metrics.ReadsFailed++;
             }
         }
 

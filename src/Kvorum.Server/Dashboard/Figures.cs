@@ -25,6 +25,7 @@ internal sealed class Figures(ServerContext context)
         {
             while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
             {
+                context.DiskFreeBytes = DataDisk.FreeBytes(context.Options.DataPath);
                 context.Recording.Add("metrics", Write);
             }
         }
@@ -63,7 +64,7 @@ internal sealed class Figures(ServerContext context)
         json.WriteNumber("required_version"u8, status.RequiredVersion);
         json.WriteString("version"u8, context.Version.Split('+')[0]);
         json.WriteNumber("uptime_seconds"u8, Rest.StatusRoutes.UptimeSeconds(context));
-        if (DataDisk.FreeBytes(context.Options.DataPath) is { } free)
+        if (context.DiskFreeBytes is { } free)
         {
             json.WriteNumber("disk_free_bytes"u8, free);
         }

@@ -131,7 +131,8 @@ internal sealed record NodeReport
         { MayVote: false } => "does not vote",
         { HasQuorum: false } => "no quorum",
         { Alarms: [_, ..] } => $"alarm {string.Join('+', Alarms)}",
-        _ when SelfCheck?.Problems.FirstOrDefault(IsOwn) is { } problem => problem.Code.Replace('-', ' '),
+        _ when SelfCheck?.Problems.Where(IsOwn).MinBy(problem => problem.IsSymptom) is { } problem =>
+            problem.Code.Replace('-', ' '),
         _ => "ok",
     };
 

@@ -152,6 +152,7 @@ public sealed partial class KvorumServer
             node => host.Transport.ClientUrlOf(node), time, () => host.Transport.FramesDropped)
         {
             Recording = recording,
+            DiskFreeBytes = DataDisk.FreeBytes(options.DataPath),
             SharesCaWithPeers = tls.SharesCa,
             BytesSent = () => host.Transport.BytesSent,
             PeerTraffic = () => host.Transport.Traffic,

@@ -54,17 +54,20 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
                 "Check that a majority of the voters is running and that they reach each other's peer URLs.");
         }
 
-        if (HasLedThroughout && _now.CommitIndex < _then.LastLogIndex && _now.CommitIndex == _then.CommitIndex)
+        var isStalled = _now.CommitIndex < _then.LastLogIndex
+            && Lasts(status => status.Term == _now.Term && status.CommitIndex == _now.CommitIndex);
+        if (isStalled && HasLedThroughout)
         {
             return new Finding(
                 Severity.Broken, "commit-stalled", $"Writes fail: {Name} is the leader, but no majority stores them.",
                 "Check the disks of all voters and the network between them.");
         }
 
-        return SecondsWith((before, after) => after.Failures > before.Failures) >= ErrorSecondsMin
+        return isStalled || _now.IsRefusing
+            || SecondsWith((before, after) => after.Failures > before.Failures) >= ErrorSecondsMin
             ? new Finding(
                 Severity.Broken, Finding.RequestsFailing, $"Writes or reads sent to {Name} keep failing.",
-                "Check its log for slow requests and elections, and the load on its disk, CPU and network.")
+                "Check the disks of all voters, its log for slow requests and elections, and its CPU and network.")
             : null;
     }
 

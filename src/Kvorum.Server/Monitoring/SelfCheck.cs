@@ -37,16 +37,30 @@ internal sealed partial class SelfCheck(ServerContext context, LiveCredentials[]
         {
             while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
             {
-                var own = StatusRoutes.OwnReport(context, _forecasts);
-                var (window, sample) = (_window, Sample.Of(context, own));
-                Log(Report(window, sample, own).Problems);
-                _window = [.. window.TakeLast(_windowSamples - 1), sample];
-                _forecasts = Forecast(sample, own);
+                Check();
             }
         }
         catch (OperationCanceledException)
         {
             // The server stops.
+        }
+    }
+
+    private void Check()
+    {
+        try
+        {
+            var own = StatusRoutes.OwnReport(context, _forecasts);
+            var (window, sample) = (_window, Sample.Of(context, own));
+            _window = [.. window.TakeLast(_windowSamples - 1), sample];
+            _forecasts = Forecast(sample, own);
+            Log(Report(window, sample, own).Problems);
+        }
+#pragma warning disable CA1031 // One failed check must not end all later ones unnoticed.
+        catch (Exception error)
+#pragma warning restore CA1031
+        {
+            LogFailure(logger, error);
         }
     }
 
@@ -90,6 +104,9 @@ internal sealed partial class SelfCheck(ServerContext context, LiveCredentials[]
 
     [LoggerMessage(EventId = 2860, Message = "Problem {Code}: {What} {ToDo}")]
     private static partial void LogProblem(ILogger logger, LogLevel level, string code, string what, string toDo);
+
+    [LoggerMessage(2862, LogLevel.Error, "The self-check failed unexpectedly.")]
+    private static partial void LogFailure(ILogger logger, Exception error);
 
     [LoggerMessage(2861, LogLevel.Information, "Problem {Code} of {Node} has ended.")]
     private static partial void LogResolved(ILogger logger, string code, string node);

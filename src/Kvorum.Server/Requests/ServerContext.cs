@@ -13,6 +13,7 @@ internal sealed class ServerContext : IDisposable
     private readonly Func<long>? _outgoingFramesDropped;
     private readonly CancellationTokenSource _draining = new();
     private CancellationTokenSource _nodeStreams;
+    private long _diskFreeBytes = -1;
 
     /// <param name="clientUrlOf">The client URL last heard from a peer; null when it was never heard.</param>
     /// <param name="outgoingFramesDropped">Frames the transport dropped so far.</param>
@@ -88,6 +89,13 @@ internal sealed class ServerContext : IDisposable
 
     /// <summary>Returns null on a node without scheduled backups.</summary>
     public Func<BackupStatus?> Backup { get; set; } = () => null;
+
+    /// <summary>Measured once a second, because the question can block on a network file system that hangs.</summary>
+    public long? DiskFreeBytes
+    {
+        get => Volatile.Read(ref _diskFreeBytes) is >= 0 and var bytes ? bytes : null;
+        set => Volatile.Write(ref _diskFreeBytes, value ?? -1);
+    }
 
     /// <summary>Runs the node's self-check.</summary>
     public Func<SelfReport> Health { get; set; } = () => SelfReport.Empty;

@@ -89,7 +89,7 @@ internal sealed class StatusRoutes(ServerContext context)
         WriteNumberOrNull(json, "engine_bytes_max"u8, engineBytesMax);
         json.WriteNumber("wal_bytes"u8, status.WalBytes);
         json.WriteNumber("wal_segment_bytes"u8, context.Options.WalSegmentBytes);
-        WriteNumberOrNull(json, "disk_free_bytes"u8, DataDisk.FreeBytes(context.Options.DataPath));
+        WriteNumberOrNull(json, "disk_free_bytes"u8, context.DiskFreeBytes);
         json.WriteNumber("sessions"u8, status.SessionCount);
         json.WriteNumber("leader_priority"u8, status.LeaderPriority);
 

@@ -35,6 +35,22 @@ public sealed class SelfCheckTests
             "no problem", () => cluster.Servers.All(server => server.Context.Health().Problems.Count == 0));
     }
 
+    [Fact]
+    public async Task Every_node_reports_failing_writes_when_the_disks_of_a_majority_hang()
+    {
+        await using var cluster = await LabCluster.StartAsync();
+        var leader = await cluster.LeaderAsync();
+        var (first, second) = ((leader % 3) + 1, ((leader + 1) % 3) + 1);
+        await cluster.BreakAsync($$"""{"kind":"slow-disk","nodes":["n{{first}}","n{{second}}"],"amount":60000}""");
+
+        Assert.InRange(await cluster.PutAsync(first, "key", "value"), 500, 599);
+
+        Assert.Contains("""kvorum_proposals_total{result="failed"} 1""", await GetAsync(cluster, first, "/metrics"));
+        await LabCluster.WaitAsync(
+            "reports of failure", () => cluster.Servers.All(server => server.Context.Health().Failures.Any()));
+        await cluster.HealAsync();
+    }
+
     private static async Task<NodeReport[]> ReportsAsync(LabCluster cluster) => await Task.WhenAll(
         Enumerable.Range(1, 3).Select(async node =>
             NodeReport.Parse(null, System.Text.Encoding.UTF8.GetBytes(await GetAsync(cluster, node, "/")))));
