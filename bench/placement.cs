@@ -3,10 +3,11 @@
 
 // Whether leadership leaves a slow node, and stays when all nodes are slow:
 //
-//   KVORUM_BINARY=out/kvorum dotnet run -c Release bench/placement.cs [seconds of the equal case, default 600] [port]
+//   KVORUM_BINARY=out/kvorum dotnet run -c Release bench/placement.cs [cases] [seconds of the equal case] [port]
 //
-// Each case starts three nodes, and four clients write through a follower. Exits with 1 if a write fails, if the 99th
-// percentile is not back at twice its normal value within 10 s, or if leadership moves in the equal case.
+// The cases are disk, links, process and equal, separated by commas; the default is all four, and 600 s. Each starts
+// three nodes, and four clients write through a follower. Exits with 1 if a write fails, if the 99th percentile of any
+// two seconds after the first ten exceeds twice its normal value, or if leadership moves in the equal case.
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
@@ -15,10 +16,25 @@ using System.Runtime.InteropServices;
 using System.Text.Json.Nodes;
 
 const int Stop = 19, Continue = 18; // Linux's signals.
+const int WarmUpSeconds = 20, NormalSeconds = 10, FaultSeconds = 20;
 
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
-var equalSeconds = args.Length > 0 ? int.Parse(args[0], null) : 600;
-var firstPort = args.Length > 1 ? int.Parse(args[1], null) : 25940;
+var titles = new Dictionary<string, string>
+{
+    ["disk"] = "leader's disk",
+    ["links"] = "leader's links",
+    ["process"] = "leader's process",
+    ["equal"] = "all disks and links",
+};
+string[] cases = args.Length > 0 ? args[0].Split(',') : [.. titles.Keys];
+if (!cases.All(titles.ContainsKey))
+{
+    Console.Error.WriteLine($"Expected cases among {string.Join(',', titles.Keys)}, found {args[0]}.");
+    return 2;
+}
+
+var equalSeconds = args.Length > 1 ? int.Parse(args[1], null) : 600;
+var firstPort = args.Length > 2 ? int.Parse(args[2], null) : 25940;
 var binary = Path.GetFullPath(Environment.GetEnvironmentVariable("KVORUM_BINARY") ?? "out/kvorum");
 int[] numbers = [0, 1, 2];
 var clock = Stopwatch.StartNew();
@@ -27,7 +43,7 @@ using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
 Console.WriteLine("| 50 ms slower | p99 before | first 3 s | after 10 s | recovered in | elections | failed writes |");
 Console.WriteLine("| --- | ---: | ---: | ---: | ---: | ---: | ---: |");
 var isGood = true;
-foreach (var name in new[] { "leader's disk", "leader's links", "leader's process", "all disks and links" })
+foreach (var name in cases.Select(name => titles[name]))
 {
     // Not among the temporary files: these may be in memory, where a sync costs nothing.
     var directory = Directory.CreateDirectory($"kvorum-bench-placement-{Environment.ProcessId}").FullName;
@@ -64,19 +80,25 @@ async Task<bool> MeasureAsync(string name, Process[] nodes)
     var writes = new ConcurrentQueue<(double At, double Milliseconds, bool IsDone)>();
     using var end = new CancellationTokenSource();
     List<Task> work = [.. Enumerable.Range(0, 4).Select(_ => WriteAsync(follower, writes, end.Token))];
-    await Task.Delay(TimeSpan.FromSeconds(15));
+    await Task.Delay(TimeSpan.FromSeconds(WarmUpSeconds + NormalSeconds));
     var start = clock.Elapsed.TotalSeconds;
     work.Add(InjectAsync(name, leader, nodes[leader].Id, end.Token));
-    var seconds = isEqual ? equalSeconds : 20;
+    var seconds = isEqual ? equalSeconds : FaultSeconds;
     await Task.Delay(TimeSpan.FromSeconds(seconds));
     await end.CancelAsync();
     await Task.WhenAll(work);
 
-    var normal = P99(-10, 0);
+    var normal = P99(-NormalSeconds, 0);
     var elections = (await LeaderAsync(follower)).Term - term;
     var failed = writes.Count(write => !write.IsDone);
-    var recovery = Enumerable.Range(0, 16).Cast<int?>()
-        .FirstOrDefault(at => P99(at ?? 0, (at ?? 0) + 2) <= 2 * normal && P99(at ?? 0, seconds) <= 2 * normal);
+
+    // The start of the earliest two-second window from which on every window passes.
+    int? recovery = null;
+    for (var at = seconds - 2; at >= 0 && P99(at, at + 2) <= 2 * normal; at--)
+    {
+        recovery = at;
+    }
+
     Console.WriteLine(
         $"| {name} | {normal:N1} ms | {P99(0, 3):N1} ms | {P99(10, seconds):N1} ms "
         + $"| {(recovery is null ? "-" : $"{recovery} s")} | {elections} | {failed} of {writes.Count:N0} |");
