@@ -76,6 +76,74 @@ public sealed class LeaderChoiceTests
         Assert.NotNull(Run(15));
     }
 
+    [Theory]
+    [InlineData(5, false)]
+    [InlineData(15, true)]
+    public void A_leader_that_recovers_after_a_transfer_is_judged_again(int secondsWell, bool moves)
+    {
+        _choice.Begin(_now, isByTransfer: true);
+        _linkDelays[1] = 50;
+        Assert.Null(Run(12));
+        _linkDelays[1] = 0;
+        Assert.Null(Run(secondsWell));
+        _linkDelays[1] = 50;
+        Assert.Equal(moves, Run(3) is not null);
+    }
+
+    [Theory]
+    [InlineData(2, true)]
+    [InlineData(10, false)]
+    public void A_throttled_leader_hands_over_unless_it_is_nearly_always_busy(int roundsPerCalmOne, bool moves)
+    {
+        Assert.Null(Run(60));
+        _nodes[1] = _nodes[1] with { Stall = 50_000 };
+        LeaderMove? move = null;
+        for (var round = 0; round < (moves ? 14 : 1200) && move is null; round++)
+        {
+            _isBusy = round % roundsPerCalmOne != 0;
+            move = Step();
+        }
+
+        Assert.Equal(moves, move is not null);
+    }
+
+    [Fact]
+    public void Disks_that_all_stall_now_and_then_keep_their_leader()
+    {
+        var chance = new Random(1);
+        var ages = new long[4];
+        for (var heartbeat = 0; heartbeat < 6000; heartbeat++)
+        {
+            // Each disk stalls for 700 ms about every 5 s.
+            for (var node = 1; node <= 3; node++)
+            {
+                var isStalled = ages[node] > 0 ? ages[node] < 700_000 : chance.Next(50) == 0;
+                ages[node] = isStalled ? ages[node] + 100_000 : 0;
+                SetSync(node, Math.Max(2_000, ages[node]));
+            }
+
+            // A leader decides in every round, and at every heartbeat while its disk is slow.
+            _now += Second / 10;
+            Assert.Null(heartbeat % 5 == 0 || _nodes[1].IsDiskSlow ? Step(after: 0) : null);
+        }
+    }
+
+    [Theory]
+    [InlineData(2, 8)]
+    [InlineData(60, 4)]
+    public void A_disk_that_hangs_or_stays_slow_hands_over(int secondsPerSync, int secondsMax)
+    {
+        Assert.Null(Run(60));
+        LeaderMove? move = null;
+        for (var age = 0L; age < secondsMax * Second && move is null; age += Second / 10)
+        {
+            SetSync(1, age % (secondsPerSync * Second));
+            move = Step(after: Second / 10);
+        }
+
+        Assert.Equal(LeaderMoveReason.SlowDisk, move?.Reason);
+    }
+
     [Fact]
     public void Transfers_that_fail_become_rarer()
     {
@@ -151,6 +219,20 @@ public sealed class LeaderChoiceTests
     }
 
     [Fact]
+    public void Stalls_that_fall_within_turns_do_not_make_a_process_look_well()
+    {
+        var meter = new StallMeter(tick: 10_000);
+        meter.EndTurn(0);
+        meter.BeginTurn(400_000);
+        meter.EndTurn(400_000);
+        meter.EndRound(400_000);
+        meter.BeginTurn(410_000);
+        meter.EndTurn(900_000);
+        meter.EndRound(900_000);
+        Assert.Equal((true, 400_000), (meter.IsBusy, meter.Stalls.Last));
+    }
+
+    [Fact]
     public void A_fitness_notice_has_the_specified_bytes()
     {
         var fitness = new Fitness(7, 4, 5, [(9, 6)]) { IsDiskFull = true, IsBehind = true };
@@ -166,9 +248,12 @@ public sealed class LeaderChoiceTests
     private LeaderMove? Run(int seconds) =>
         Enumerable.Range(0, 2 * seconds).Select(_ => Step()).FirstOrDefault(move => move is not null);
 
-    private LeaderMove? Step()
+    private void SetSync(int node, long time) =>
+        _nodes[node] = _nodes[node] with { Sync = time, IsDiskSlow = time > 500_000 };
+
+    private LeaderMove? Step(long after = Second / 2)
     {
-        _now += Second / 2;
+        _now += after;
         Rival[] rivals = [RivalOf(2), RivalOf(3)];
         _choice.Observe(_now, rivals);
         return _choice.Decide(_now, FitnessOf(1), _isBusy, rivals);

@@ -25,9 +25,11 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
 
     // Waits, in election timeouts.
     private const int Confirmation = 2;
+    private const int DiskConfirmation = 3;
     private const int SteadyMin = 3;
     private const int TenureMin = 5;
     private const int Probation = 10;
+    private const int Recovery = 10;
     private const int PauseMin = 10;
     private const int Forgiveness = 60;
     private const int WaitMax = 600;
@@ -35,12 +37,18 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     private readonly SortedDictionary<ulong, Health> _health = [];
     private readonly (long Until, long Length)[] _pauses = new (long, long)[4];
     private long? _transferredAt;
-    private long? _outdoneSince;
+    private long _decidedAt;
+    private long _slowDiskFor;
+    private long _outdoneFor;
+    private long _outdoneAt;
     private long _heldUntil;
 
     /// <summary>This node has become leader.</summary>
-    public void Begin(long now, bool isByTransfer) =>
-        (_transferredAt, _outdoneSince, _heldUntil) = (isByTransfer ? now : null, null, 0);
+    public void Begin(long now, bool isByTransfer)
+    {
+        (_transferredAt, _decidedAt) = (isByTransfer ? now : null, now);
+        (_slowDiskFor, _outdoneFor, _heldUntil) = (0, 0, 0);
+    }
 
     /// <summary>
     /// Follows the other voters' health, in every role. Each relapse doubles the time for which a voter must stay
@@ -73,15 +81,18 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     /// <returns>Null for nearly always.</returns>
     public LeaderMove? Decide(long now, Fitness own, bool isBusy, IReadOnlyList<Rival> rivals)
     {
+        // One look after a pause of the process says little about the time in between.
+        var elapsed = Math.Min(now - _decidedAt, timeout);
+        _decidedAt = now;
         Rival[] ready = [.. rivals.Where(rival => rival is { IsCaughtUp: true, Fitness: not { IsDiskFull: true } })];
-        var move = ForDisk(own, ready, rivals) ?? ForPriority(now, own, ready, rivals)
-            ?? ForLatency(now, own, isBusy ? [] : ready, rivals);
+        var move = ForDisk(elapsed, own, ready, rivals) ?? ForPriority(now, own, ready, rivals)
+            ?? ForLatency(now, elapsed, own, isBusy, ready, rivals);
         if (move is null || now < _pauses[(int)move.Reason].Until)
         {
             return null;
         }
 
-        // The same reason again means that the transfer failed or did not last. A slow disk is too harmful to wait.
+        // The same reason again means that the transfer failed or did not last. A disk that stays slow cannot wait.
         var (until, length) = _pauses[(int)move.Reason];
         length = move.Reason is LeaderMoveReason.SlowDisk ? PauseMin * timeout
             : Longer(length, now - until, move.Reason is LeaderMoveReason.Priority ? Confirmation : PauseMin);
@@ -89,11 +100,15 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
         return move;
     }
 
-    private LeaderMove? ForDisk(Fitness own, Rival[] ready, IReadOnlyList<Rival> rivals)
+    private LeaderMove? ForDisk(long elapsed, Fitness own, Rival[] ready, IReadOnlyList<Rival> rivals)
     {
         var better = ready.Where(rival => own.IsDiskFull || (own.IsDiskSlow && 2 * rival.AckTime <= own.Sync));
         var reason = own.IsDiskFull ? LeaderMoveReason.FullDisk : LeaderMoveReason.SlowDisk;
-        return better.MaxBy(rival => (RankOf(rival, own, rivals), -rival.AckTime)) is { } best
+        var best = better.MaxBy(rival => (RankOf(rival, own, rivals), -rival.AckTime));
+
+        // Every disk stalls now and then, so this one must be the slower one for most of the time.
+        _slowDiskFor = Math.Clamp(_slowDiskFor + (best is null ? -elapsed : elapsed), 0, DiskConfirmation * timeout);
+        return best is not null && (own.IsDiskFull || _slowDiskFor == DiskConfirmation * timeout)
             ? new LeaderMove(best.Node, reason, own.Sync, best.AckTime)
             : null;
     }
@@ -113,7 +128,8 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             : null;
     }
 
-    private LeaderMove? ForLatency(long now, Fitness own, Rival[] ready, IReadOnlyList<Rival> rivals)
+    private LeaderMove? ForLatency(
+        long now, long elapsed, Fitness own, bool isBusy, Rival[] ready, IReadOnlyList<Rival> rivals)
     {
         // Both ends measure a link. The lower value cancels a clock that runs at the wrong rate.
         (ulong, long)[] trips =
@@ -127,7 +143,7 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             .Where(rival => IsClearlyFaster(rival.Cost, cost)).OrderBy(rival => rival.Cost).FirstOrDefault();
         if (best.Cost is not { } bestCost)
         {
-            _outdoneSince = null;
+            (_outdoneFor, _heldUntil) = (0, now - _outdoneAt < Recovery * timeout ? _heldUntil : 0);
             return null;
         }
 
@@ -137,8 +153,10 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             _heldUntil = now + (WaitMax * timeout);
         }
 
-        _outdoneSince ??= now;
-        return now - _outdoneSince >= Confirmation * timeout && now >= _heldUntil
+        // Four busy rounds cancel a calm one, so a leader that is nearly always busy stays.
+        _outdoneAt = now;
+        _outdoneFor = Math.Clamp(_outdoneFor + (isBusy ? -elapsed / 4 : elapsed), 0, (Confirmation + 1) * timeout);
+        return !isBusy && _outdoneFor > Confirmation * timeout && now >= _heldUntil
             ? new LeaderMove(best.Node, LeaderMoveReason.Latency, cost ?? 0, bestCost)
             : null;
     }

@@ -14,6 +14,7 @@ internal sealed class StallMeter(long tick)
     private long _squares;
     private long _longest;
     private long _working;
+    private long _calmStall;
 
     public SampleWindow Stalls { get; } = new(FitnessBook.SamplesMax);
 
@@ -44,8 +45,12 @@ internal sealed class StallMeter(long tick)
     public void EndRound(long now)
     {
         var length = Math.Max(1, now - _roundBegunAt);
-        Stalls.Add(Math.Min(_longest, 2 * _squares / length));
+        var stall = Math.Min(_longest, 2 * _squares / length);
         IsBusy = 2 * _working > length;
+
+        // A stall within a turn looks like work, so a busy round cannot show that the stalls have ended.
+        _calmStall = IsBusy ? _calmStall : stall;
+        Stalls.Add(Math.Max(stall, _calmStall));
         (_roundBegunAt, _squares, _longest, _working) = (now, 0, 0, 0);
     }
 }
