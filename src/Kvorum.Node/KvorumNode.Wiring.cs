@@ -246,6 +246,7 @@ public sealed partial class KvorumNode
                     _time, Metrics, Math.Max(1, interval.Ticks / _options.TickInterval.Ticks))
                 : null,
             Judge = _judge,
+            Gate = _proposalGate,
             Relay = _relay,
             Board = _board,
             Recorder = _recorder,

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
@@ -24,12 +25,15 @@ public sealed partial class RocksEngine
     /// <summary>Since space was last reclaimed. What an earlier process left is unknown, so it may be much.</summary>
     private long _droppedBytes = long.MaxValue / 2;
 
-    /// <summary>Uncompressed, but never more than the files take.</summary>
-    public long DataBytes => _isCounted ? Math.Min(_sizes.Total, BytesUsed) : BytesUsed;
+    /// <summary>What a byte takes in the files, at most 1. Unlike their size, it does not grow with waste.</summary>
+    private double _compression = 1;
 
-    public long HistoryBytes => _isCounted && _sizes is { History: > 0, Total: > 0 } sizes
-        ? (long)((Int128)DataBytes * sizes.History / sizes.Total)
-        : 0;
+    /// <summary>The size of the files when that was measured.</summary>
+    private long _fileBytes;
+
+    public long DataBytes => BytesUsed is var used && _isCounted ? Compressed(_sizes.Total) : used;
+
+    public long HistoryBytes => _isCounted ? Compressed(Math.Max(0, _sizes.History)) : 0;
 
     public void UseClusterVersion(int version) => _mayStoreSizes = version >= ClusterVersion.Unattended;
 
@@ -38,6 +42,7 @@ public sealed partial class RocksEngine
     public long FindCompaction(long bytes)
     {
         var revision = 0L;
+        bytes = (long)(bytes / Volatile.Read(ref _compression));
         using var cursor = _database.OpenCursor(_database.NewestReads);
         var isAtKey = cursor.Seek(Keys.Superseded(_generation, new Revision(_supersededFrom, 0), Obsolete.Row));
         for (var rows = 0; rows < CountedRowsMax && bytes > 0; rows++, isAtKey = cursor.MoveNext())
@@ -52,6 +57,24 @@ public sealed partial class RocksEngine
         }
 
         return Math.Min(revision, Revision);
+    }
+
+    private long Compressed(long bytes) => (long)(bytes * Volatile.Read(ref _compression));
+
+    private void MeasureCompression(long fileBytes)
+    {
+        if (!_isCompressed || Interlocked.Exchange(ref _fileBytes, fileBytes) == fileBytes)
+        {
+            return;
+        }
+
+        var raw = _database.TextProperty("rocksdb.aggregated-table-properties")
+            .Split(';', StringSplitOptions.TrimEntries)
+            .Select(pair => pair.Split('='))
+            .Sum(pair => pair is ["raw key size" or "raw value size", var bytes]
+                ? long.Parse(bytes, CultureInfo.InvariantCulture)
+                : 0);
+        Volatile.Write(ref _compression, fileBytes > 0 && fileBytes < raw ? (double)fileBytes / raw : 1);
     }
 
     /// <summary>The size of what the work list's entry at the cursor drops.</summary>
@@ -142,7 +165,7 @@ public sealed partial class RocksEngine
             return false;
         }
 
-        return ((!_isCounted || _sizes.Live > _reclaimAboveBytes) && BytesUsed > _reclaimAboveBytes)
+        return ((!_isCounted || Compressed(_sizes.Live) > _reclaimAboveBytes) && BytesUsed > _reclaimAboveBytes)
             || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy
                 && BytesUsed > Volatile.Read(ref _bytesGoal));
     }

@@ -24,6 +24,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     private readonly Staging _staging;
     private readonly SpaceReclaimer _reclaimer;
     private readonly long _reclaimAboveBytes;
+    private readonly bool _isCompressed;
 
     /// <summary>What goes around the staging: loaded rows, and what compaction drops.</summary>
     private readonly Batch _batch = new();
@@ -50,7 +51,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     {
         _path = path;
         _buffersBytesMax = options.WriteBuffersMax * options.WriteBufferBytes;
-        _database = database;
+        (_database, _isCompressed) = (database, options.IsCompressed);
         _staging = new Staging(database);
         (_reclaimer, _reclaimAboveBytes) = (new SpaceReclaimer(database), options.ReclaimAboveBytes);
         try
@@ -91,8 +92,9 @@ public sealed partial class RocksEngine : IDeltaEngine
             var now = Environment.TickCount64;
             if (now - Volatile.Read(ref _measuredAt) >= MeasureInterval && Newest is var newest && newest.TryHold())
             {
-                _bytesUsed = _database.Property("rocksdb.live-sst-files-size")
-                    + _database.Property("rocksdb.cur-size-all-mem-tables");
+                var fileBytes = _database.Property("rocksdb.live-sst-files-size");
+                _bytesUsed = fileBytes + _database.Property("rocksdb.cur-size-all-mem-tables");
+                MeasureCompression(fileBytes);
                 _database.ReportBackgroundError(); // A node asks for the size regularly, also while it is idle.
                 newest.LetGo();
                 Volatile.Write(ref _measuredAt, now);

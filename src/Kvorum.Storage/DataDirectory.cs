@@ -34,6 +34,9 @@ public sealed class DataDirectory : IDisposable
     private const int OwnerNoteBytesMax = 256;
     private const int LossBytesMax = 4096;
 
+    private const string Remedy = "Restore the file or, if other members have the data, move the directory away and "
+        + "start the node with the same settings.";
+
     private readonly IDisk _disk;
     private readonly IDisposable _lock;
     private readonly Lock _saving = new();
@@ -352,7 +355,7 @@ public sealed class DataDirectory : IDisposable
         {
             throw new DataDirectoryException(
                 $"{Path}: the file '{IdentityName}' is missing beside {left}, so the data's owner is unknown. "
-                + "Restore the file, or remove the directory and add the node to the cluster as a new member.");
+                + Remedy);
         }
 
         _disk.SyncDirectory(Path); // The identity relies on notes that a killed process may have left unsynced.
@@ -372,8 +375,7 @@ public sealed class DataDirectory : IDisposable
         return version > 0 && IdentityFile.TryRead(bytes, out var identity, out marks)
             ? identity
             : throw new DataDirectoryException(
-                $"{path}: the identity file is damaged ({length} bytes, checksum mismatch). Restore the file, or "
-                + "remove the directory and add the node to the cluster as a new member.");
+                $"{path}: the identity file is damaged ({length} bytes, checksum mismatch). {Remedy}");
     }
 
     private void ReadIdentity(ulong clusterId, NodeId node)

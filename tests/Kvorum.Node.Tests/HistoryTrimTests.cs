@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Kvorum.Kv;
 
 namespace Kvorum.Node.Tests;
@@ -50,17 +51,97 @@ public sealed class HistoryTrimTests
     }
 
     [Fact]
-    public async Task A_disk_that_fills_up_limits_history()
+    public async Task Without_a_quota_some_history_stays_beside_much_live_data()
     {
-        var free = long.MaxValue / 2;
-        await using var cluster = await TestCluster.StartAsync(
-            1, options => options with { FreeDiskBytes = () => Volatile.Read(ref free) });
+        await using var cluster = await TestCluster.StartAsync(1, options => options with { MemoryBytesMax = 8 * MiB });
+        await OverwriteAsync(cluster[1], 8 * MiB, keys: 280);
+        await TestCluster.UntilAsync(
+            "a trim", () => cluster[1].Status is { CompactedRevision: > 0, HistoryBytes: < MiB });
+        Assert.InRange(cluster[1].Status.HistoryBytes, MiB / 4, MiB);
+    }
+
+    [Fact]
+    public async Task Only_a_lasting_shortage_that_a_trim_can_end_limits_history()
+    {
+        const long Plenty = long.MaxValue / 2;
+        var (readings, usual) = (new ConcurrentQueue<long>(), Plenty);
+        await using var cluster = await TestCluster.StartAsync(1, options => options with
+        {
+            FreeDiskBytes = () => readings.TryDequeue(out var free) ? free : Volatile.Read(ref usual),
+            DiskShortageMin = TimeSpan.FromSeconds(1),
+        });
         await OverwriteAsync(cluster[1], 8 * MiB, keys: 1);
+        Array.ForEach([Plenty, 6 * MiB, Plenty, MiB, MiB, Plenty], readings.Enqueue);
+        await TestCluster.UntilAsync("a brief shortage and a full disk", () => readings.IsEmpty);
         Assert.Equal(0, cluster[1].Status.CompactedRevision);
 
-        Volatile.Write(ref free, MiB);
+        Volatile.Write(ref usual, 6 * MiB);
         await TestCluster.UntilAsync("a compaction", () => cluster[1].Status.EngineBytes < 6 * MiB);
         Assert.InRange(cluster[1].Status.HistoryBytes, 3 * MiB, 6 * MiB);
+    }
+
+    [Theory]
+    [InlineData(ClusterVersion.Migration, 7 * MiB, CommandStatus.Ok)]
+    [InlineData(ClusterVersion.Unattended, 5 * MiB, CommandStatus.SpaceExceeded)]
+    public async Task A_quota_is_reduced_only_from_version_5_on(int version, long quota, CommandStatus last)
+    {
+        await using var cluster = await TestCluster.StartAsync(1, options => options with
+        {
+            MemoryBytesMax = 8 * MiB,
+            EngineBytesMax = 7 * MiB,
+            ReducesQuota = true,
+            SupportedVersion = version,
+        });
+        for (var key = 0; key < 6; key++)
+        {
+            await TestCluster.PutAsync(cluster[1], $"{key}", new string('v', MiB));
+        }
+
+        Assert.Equal(last, (await TestCluster.PutAsync(cluster[1], "last", Value)).Status);
+        Assert.Equal(quota, cluster[1].Status.EngineBytesMax);
+    }
+
+    [Fact]
+    public async Task History_gives_way_to_a_large_delete()
+    {
+        await using var cluster = await TestCluster.StartAsync(
+            1, options => options with { MemoryBytesMax = 64 * MiB, EngineBytesMax = 40 * MiB });
+        await OverwriteAsync(cluster[1], 26 * MiB, keys: 1);
+        await Parallel.ForAsync(
+            0, 350, async (i, _) => await TestCluster.PutAsync(cluster[1], $"k{i}".PadRight(30_000), ""));
+
+        var delete = new DeleteRange("k"u8.ToArray(), "l"u8.ToArray());
+        Assert.Equal(CommandStatus.Ok, (await ProposeAsync(cluster[1], delete)).Status);
+        Assert.InRange(cluster[1].Status.CompactedRevision, 1, 1_000);
+    }
+
+    [Fact]
+    public async Task History_gives_way_to_a_transaction_that_rewrites_many_values()
+    {
+        await using var cluster = await TestCluster.StartAsync(
+            1, options => options with { EngineBytesMax = 16 * MiB });
+        for (var i = 0; i < 14; i++)
+        {
+            await TestCluster.PutAsync(cluster[1], $"{i % 6}", new string('v', MiB));
+        }
+
+        var puts = Enumerable.Range(0, 6).Select(key => TestCluster.PutOf($"{key}", "") with { KeepsValue = true });
+        var rewrite = new Txn([], [.. puts.Select(put => new TxnOperation { Put = put })], []);
+        Assert.Equal(CommandStatus.Ok, (await ProposeAsync(cluster[1], rewrite)).Status);
+    }
+
+    [Fact]
+    public async Task The_alarm_of_a_disconnected_member_ends()
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        await cluster.StopAsync(3);
+        var leader = await cluster.LeaderAsync();
+        await ProposeAsync(leader, new SetAlarm(new(3, AlarmKind.SpaceExceeded), IsRaised: true));
+        Assert.Equal(CommandStatus.SpaceExceeded, (await TestCluster.PutAsync(leader, "k", "v")).Status);
+
+        await TestCluster.UntilAsync("the alarm", () => leader.Status.Alarms.Count == 1);
+        await TestCluster.UntilAsync("its end", () => leader.Status.Alarms.Count == 0);
+        Assert.Equal(CommandStatus.Ok, (await TestCluster.PutAsync(leader, "k", "v")).Status);
     }
 
     [Theory]
@@ -96,7 +177,11 @@ public sealed class HistoryTrimTests
     {
         await using var cluster = await TestCluster.StartAsync(
             3, options => options with { KeepsSpaceAlarm = options.Node == 1 });
-        await cluster[1].TransferLeadershipAsync(2, TestCluster.Patience, Cancel);
+        if (await cluster.LeaderAsync() != cluster[2])
+        {
+            await cluster[1].TransferLeadershipAsync(2, TestCluster.Patience, Cancel);
+        }
+
         Alarm[] kept = [new(0, AlarmKind.SpaceExceeded), new(1, AlarmKind.SpaceExceeded)];
         foreach (var alarm in kept.Concat([new(3, AlarmKind.SpaceExceeded), new(9, AlarmKind.SpaceExceeded)]))
         {

@@ -86,7 +86,8 @@ public class ProposalGateTests
     public async Task Deletes_that_fit_one_by_one_are_not_all_taken_at_once()
     {
         await using var cluster = await TestCluster.StartAsync(
-            1, options => options with { MemoryBytesMax = 32 * MiB, EngineBytesMax = 18 * MiB });
+            1,
+            options => options with { MemoryBytesMax = 32 * MiB, EngineBytesMax = 18 * MiB, KeepsAllHistory = true });
         await ProposeAsync(cluster, 400, i => new Put(Bytes($"k{i:D3}".PadRight(30_000)), default));
 
         var results = await ProposeAsync(cluster, 4, i => new DeleteRange(Bytes($"k{i}"), Bytes($"k{i + 1}")));

@@ -45,6 +45,32 @@ public sealed class SpaceTests
         }
     }
 
+    [Fact]
+    public void Dropping_compressed_history_lowers_the_size_at_once_and_by_what_was_asked()
+    {
+        using var directory = new TestDirectory();
+        using var script = new EngineScript(RocksEngine.Open(directory.Path, new RocksOptions()));
+        var engine = script.Engine;
+        engine.UseClusterVersion(ClusterVersion.Unattended);
+        script.Maintain();
+        var (random, noise) = (new Random(1), new byte[750]);
+        for (var i = 0; i < 2_000; i++)
+        {
+            random.NextBytes(noise);
+            script.Put($"{i % 100}", Convert.ToBase64String(noise).PadRight(4_000));
+            script.Publish();
+        }
+
+        engine.Flush();
+        Assert.True(SpinWait.SpinUntil(() => engine.DataBytes < 3_000_000, 60_000));
+        var before = engine.DataBytes;
+        Assert.InRange(before, 2_000_000, 3_000_000);
+        script.Compact(engine.FindCompaction(before / 4));
+
+        Assert.InRange(engine.CompactedRevision, 550, 650);
+        Assert.InRange(engine.DataBytes, before * 7 / 10, before * 8 / 10);
+    }
+
     [Theory]
     [InlineData(1 << 20)]
     [InlineData(64 << 20)] // Everything is still in the write buffer.

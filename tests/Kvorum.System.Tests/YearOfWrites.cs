@@ -3,6 +3,7 @@ using Kvorum.Client;
 namespace Kvorum.SystemTests;
 
 /// <summary>Overwrites, deletes and leased puts that average 500 bytes, on about 80 MB of live data.</summary>
+/// <remarks>A quarter of the bytes are runs of zeros, which compress.</remarks>
 /// <param name="batch">Writes per request.</param>
 internal sealed class YearOfWrites(KvorumClient client, int batch)
 {
@@ -12,17 +13,18 @@ internal sealed class YearOfWrites(KvorumClient client, int batch)
     private static readonly Kind Medium = new("medium", 7_000, 1_000, 9_000);
     private static readonly Kind Large = new("large", 250, 20_000, 180_000);
 
-    private readonly byte[] _noise = System.Security.Cryptography.RandomNumberGenerator.GetBytes(4 << 20);
+    private readonly byte[] _noise =
+        [.. Enumerable.Range(0, 4 << 20).Select(place => (byte)(place % 256 < 64 ? 0 : Random.Shared.Next(256)))];
+
     private long _written;
     private long _lease;
 
     public long Written => Volatile.Read(ref _written);
 
-    public Task FillAsync(CancellationToken cancel) => Parallel.ForEachAsync(
-        new[] { Small, Medium, Large }.SelectMany(kind => Enumerable.Range(0, kind.Keys)
-            .Select(key => Put(kind, key)).Chunk(Math.Min(100, 1_000_000 / kind.BytesMax))),
-        new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = cancel },
-        async (steps, token) => await client.CommitAsync(new Transaction().Then(steps), cancel: token));
+    public Task FillAsync(CancellationToken cancel) => PutAllAsync([Small, Medium, Large], cancel);
+
+    /// <summary>Adds 25 MB of history in few requests.</summary>
+    public Task AgeAsync(CancellationToken cancel) => PutAllAsync([Large], cancel);
 
     /// <summary>Leased puts go to a new lease from now on, and the former one expires.</summary>
     public async Task ChangeLeaseAsync(CancellationToken cancel) =>
@@ -41,6 +43,12 @@ internal sealed class YearOfWrites(KvorumClient client, int batch)
 
             Interlocked.Add(ref _written, batch);
         });
+
+    private Task PutAllAsync(Kind[] kinds, CancellationToken cancel) => Parallel.ForEachAsync(
+        kinds.SelectMany(kind => Enumerable.Range(0, kind.Keys)
+            .Select(key => Put(kind, key)).Chunk(Math.Min(100, 1_000_000 / kind.BytesMax))),
+        new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = cancel },
+        async (steps, token) => await client.CommitAsync(new Transaction().Then(steps), cancel: token));
 
     private async Task<bool> TryCommitAsync(long request, CancellationToken cancel)
     {

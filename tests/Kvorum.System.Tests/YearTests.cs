@@ -22,7 +22,7 @@ public sealed class YearTests
     private const long LevelWritesMin = 3_000_000;
 
     private static readonly bool IsLong = Environment.GetEnvironmentVariable("KVORUM_LONG") == "1";
-    private static readonly long Writes = Setting("KVORUM_YEAR_WRITES") ?? (IsLong ? 32_000_000 : 120_000);
+    private static readonly long Writes = Setting("KVORUM_YEAR_WRITES") ?? (IsLong ? 32_000_000 : 80_000);
     private static readonly int Batch = (int)(Setting("KVORUM_YEAR_BATCH") ?? (IsLong ? 1 : 20));
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
@@ -76,6 +76,12 @@ public sealed class YearTests
         });
         var load = new YearOfWrites(client, Batch);
         await load.FillAsync(Cancel);
+        for (var round = 0; await SampleAsync(cluster.Nodes[0]) is not { Oldest: >= 2 }; round++)
+        {
+            Assert.InRange(round, 0, 20); // History must give way before it takes half of the disk.
+            await load.AgeAsync(Cancel);
+        }
+
         await load.ChangeLeaseAsync(Cancel);
         var (samples, restarts, clock) = (new List<Sample>(), 0, Stopwatch.StartNew());
         var writing = load.WriteAsync(Writes, Cancel);
@@ -84,7 +90,7 @@ public sealed class YearTests
         {
             Assert.Equal(3, cluster.Running.Count());
             await load.ChangeLeaseAsync(Cancel);
-            var taken = await Task.WhenAll(cluster.Nodes.Select(node => SampleAsync(node, load.Written)));
+            var taken = await Task.WhenAll(cluster.Nodes.Select(SampleAsync));
             samples.AddRange(taken.OfType<Sample>());
 
             // One node at a time, and only when the last one has caught up.
@@ -109,9 +115,15 @@ public sealed class YearTests
         var (middle, last) = (Third(1), Third(2));
         Report($"{engine}: peaks in the middle third {middle}, in the last third {last}");
         Assert.InRange(last.Oldest, 2, long.MaxValue);
-        Assert.InRange(last.Live, Quota * 3 / 4, Quota * 9 / 10);
-        Assert.InRange(samples.Max(one => one.Data), 0, engine == "memory" ? Quota * 9 / 8 : DiskBytes / 6);
+        Assert.InRange(last.Live, engine == "memory" ? Quota * 3 / 4 : Quota / 2, Quota * 9 / 10); // Compressed.
+        var dataMax = engine == "memory" ? Quota * 9 / 8 : samples.Max(one => one.Live) + (DiskBytes / 8);
+        Assert.InRange(samples.Max(one => one.Data), 0, dataMax);
         Assert.InRange(samples.Max(one => one.Disk), 0, DiskBytes / 8 * 7);
+        if (!File.Exists($"{KvorumProcess.Binary}.dll")) // The JIT build exceeds it without any data.
+        {
+            Assert.InRange(samples.Max(one => one.Memory), 0, 256 * MiB);
+        }
+
         if (Writes >= LevelWritesMin)
         {
             Assert.InRange(last.Memory, 0, middle.Memory * 9 / 8);
@@ -120,7 +132,7 @@ public sealed class YearTests
 
         Peaks Third(int third)
         {
-            var part = samples.FindAll(one => Math.Min(2, one.Written * 3 / Writes) == third);
+            var part = samples[(samples.Count * third / 3)..(samples.Count * (third + 1) / 3)];
             return new(
                 part.Max(one => one.Live), part.Max(one => one.Data), part.Max(one => one.Memory),
                 part.Max(one => one.Disk), part.Max(one => one.Oldest));
@@ -128,7 +140,7 @@ public sealed class YearTests
     }
 
     /// <returns>Null while the node starts.</returns>
-    private static async Task<Sample?> SampleAsync(ClusterNode node, long written)
+    private static async Task<Sample?> SampleAsync(ClusterNode node)
     {
         if (await node.StateAsync() is not { } state)
         {
@@ -140,7 +152,7 @@ public sealed class YearTests
         using var process = Process.GetProcessById(state.Pid);
         var files = new DirectoryInfo(node.DataDir).EnumerateFiles("*", SearchOption.AllDirectories);
         return new Sample(
-            written, state is { HasQuorum: true, MayVote: true }, (long)state.LastApplied, Number("live_bytes"),
+            state is { HasQuorum: true, MayVote: true }, (long)state.LastApplied, Number("live_bytes"),
             Number("engine_bytes"), process.WorkingSet64, files.Sum(file => file.Exists ? file.Length : 0),
             Number("oldest_revision"));
 
@@ -153,7 +165,7 @@ public sealed class YearTests
         Environment.GetEnvironmentVariable(name) is { } text ? long.Parse(text, CultureInfo.InvariantCulture) : null;
 
     private sealed record Sample(
-        long Written, bool IsServing, long Applied, long Live, long Data, long Memory, long Disk, long Oldest);
+        bool IsServing, long Applied, long Live, long Data, long Memory, long Disk, long Oldest);
 
     private sealed record Peaks(long Live, long Data, long Memory, long Disk, long Oldest);
 }

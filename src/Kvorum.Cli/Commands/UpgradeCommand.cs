@@ -76,7 +76,8 @@ internal static class UpgradeCommand
         {
             Console.WriteLine(
                 $"From cluster version {Kv.ClusterVersion.Unattended} on, a node without --auto-compaction-retention "
-                + "drops the oldest history when space runs out. Set it to 0 to keep all history.");
+                + "drops the oldest history when space runs out. Set it to 0 to keep all history. The memory "
+                + "engine's quota is then at most 5/8 of the memory limit.");
         }
     }
 }

@@ -2,7 +2,8 @@ namespace Kvorum.Kv;
 
 /// <summary>
 /// Tells whether a client's compaction would have succeeded had members not trimmed history. It knows only the entries
-/// that this replica applied, so it is not part of the state.
+/// that this replica applied since it started, so it is not part of the state. A trim that came in a snapshot or in the
+/// engine's files is unknown, and a session's retry gets the stored result: both report the revision as compacted.
 /// </summary>
 internal sealed class TrimHistory
 {

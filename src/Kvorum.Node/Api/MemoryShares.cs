@@ -4,7 +4,7 @@ namespace Kvorum.Node;
 /// The byte limits of a node's queues and caches, as shares of its memory limit. Each has a ceiling above which more
 /// memory gains nothing, and each queue takes one item of any size while it is empty.
 /// </summary>
-internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes)
+internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, bool ReducesQuota = false)
 {
     private const long MiB = 1024 * 1024;
 
@@ -65,6 +65,12 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes)
 
     /// <summary>Recent watch events; likewise those not matched yet, and the queues of all watchers.</summary>
     public long WatchBytes => Share(64, WatchLimits.RecentBytesMax);
+
+    /// <summary>With the quota that is in force at a cluster version.</summary>
+    public MemoryShares At(int clusterVersion) =>
+        ReducesQuota && QuotaBytes < long.MaxValue && clusterVersion >= Kv.ClusterVersion.Unattended
+            ? this with { QuotaBytes = Math.Min(QuotaBytes, DataBytes) }
+            : this;
 
     private long Share(int divisor, long ceiling) => Math.Min(BytesMax / divisor, ceiling);
 }

@@ -146,6 +146,12 @@ public sealed record NodeOptions
     public long EngineBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>
+    /// From cluster version 5 on, a finite <see cref="EngineBytesMax"/> is at most <see cref="LargestQuotaIn"/> the
+    /// memory limit. Default false.
+    /// </summary>
+    public bool ReducesQuota { get; init; }
+
+    /// <summary>
     /// The leader compacts history older than this, hourly or once per this period if that is shorter. Default: not
     /// set.
     /// </summary>
@@ -217,12 +223,15 @@ public sealed record NodeOptions
     /// <summary>False only in simulations, which have no timers: writes above the quota do not wait for room.</summary>
     internal bool WaitsForRoom { get; init; } = true;
 
+    /// <summary>How long the disk must be short of space before history gives way.</summary>
+    internal TimeSpan DiskShortageMin { get; init; } = TimeSpan.FromMinutes(1);
+
     /// <summary>The highest cluster version; the simulator lowers it to run a node as an older build.</summary>
     internal int SupportedVersion { get; init; } = ClusterVersion.Latest;
 
     internal long ElectionMicroseconds => TickInterval.Ticks * ElectionTicks / TimeSpan.TicksPerMicrosecond;
 
-    internal MemoryShares Memory => new(MemoryBytesMax, EngineBytesMax);
+    internal MemoryShares Memory => new(MemoryBytesMax, EngineBytesMax, ReducesQuota);
 
     /// <summary>The initial cluster, or the contacts of a joining node.</summary>
     internal IReadOnlyList<MemberAddress> Initial => InitialMembers.Count > 0
@@ -236,6 +245,8 @@ public sealed record NodeOptions
     internal bool TrimsHistory(KvMachine machine) =>
         !KeepsAllHistory && HistoryAge is null && HistoryRevisions is null
         && machine is { ClusterVersion: >= ClusterVersion.Unattended, Migration: not { RefusesWrites: true } };
+
+    internal long QuotaOf(KvMachine machine) => Memory.At(machine.ClusterVersion).QuotaBytes;
 
     internal long TicksOf(TimeSpan time) => Math.Max(1, time.Ticks / TickInterval.Ticks);
 

@@ -73,7 +73,7 @@ internal sealed class Applier
     public required Func<bool> IsStateCaptured { get; init; }
 
     /// <summary>Any thread.</summary>
-    public bool IsShortOfMemory => StateBytes > Memory.StateBytes;
+    public bool IsShortOfMemory => StateBytes > Memory.At(_machine.ClusterVersion).StateBytes;
 
     private long StateBytes => _machine.Engine.KeepsRecords ? 0 : _machine.Engine.BytesUsed;
 

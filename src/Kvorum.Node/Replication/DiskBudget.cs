@@ -15,10 +15,11 @@ internal sealed class DiskBudget(ReplicaParts parts)
     /// <summary>The segment in use, the next one, and the one in which the log starts.</summary>
     private const int ExtraSegments = 3;
 
-    /// <summary>Dropping less history than this saves no disk.</summary>
-    private const long HistoryBytesMin = 4 << 20;
-
     private long _dataBytesMax = long.MaxValue;
+
+    /// <summary>Since when each measurement has allowed less data than the limit, and the most that one did.</summary>
+    private (long Since, long Bytes)? _shortage;
+
     private volatile bool _isMeasuring;
     private long _nextTick;
     private ulong _measuredIndex;
@@ -28,19 +29,46 @@ internal sealed class DiskBudget(ReplicaParts parts)
     {
         var engine = parts.Machine.Engine;
         if (now >= _nextTick && !_isMeasuring && parts.Options.FreeDiskBytes is { } freeBytes
-            && (engine.Applied.Value != _measuredIndex || engine.HistoryBytes > HistoryBytesMin))
+            && (engine.Applied.Value != _measuredIndex || engine.HistoryBytes > HistoryTrimmer.HistoryBytesMin))
         {
             (_nextTick, _measuredIndex) = (now + parts.Options.TicksOf(TimeSpan.FromSeconds(1)), engine.Applied.Value);
             _isMeasuring = true;
             parts.Snapshots.WithFileBytes(fileBytes =>
             {
-                Volatile.Write(ref _dataBytesMax, freeBytes() is { } free ? Divide(free, fileBytes) : long.MaxValue);
+                var limit = freeBytes() is { } free ? Follow(now, Divide(free, fileBytes), free) : long.MaxValue;
+                Volatile.Write(ref _dataBytesMax, limit);
                 _isMeasuring = false;
             });
             parts.SnapshotsWorker.Wake();
         }
 
         return Volatile.Read(ref _dataBytesMax);
+    }
+
+    /// <summary>
+    /// The next limit. Another program may need the disk only briefly, while dropped history is gone on all members. So
+    /// the limit rises at once, but falls only after a lasting shortage.
+    /// </summary>
+    private long Follow(long now, long allowed, long free)
+    {
+        // Nothing is freed before a snapshot of the remaining data fits, or a merge's next file.
+        var needed = parts.Machine.Engine.KeepsRecords ? parts.Options.WalSegmentBytes : allowed;
+        if (allowed >= _dataBytesMax || needed > free)
+        {
+            _shortage = null;
+            return Math.Max(allowed, _dataBytesMax);
+        }
+
+        if (_dataBytesMax == long.MaxValue)
+        {
+            return Math.Max(allowed, HistoryTrimmer.LimitThatKeeps(parts.Machine.BytesUsed));
+        }
+
+        var (since, most) = _shortage ?? (now, allowed);
+        most = Math.Max(most, allowed);
+        var hasLasted = now - since >= parts.Options.TicksOf(parts.Options.DiskShortageMin);
+        _shortage = hasLasted ? null : (since, most);
+        return hasLasted ? most : _dataBytesMax;
     }
 
     private long Divide(long free, long fileBytes)
@@ -52,6 +80,6 @@ internal sealed class DiskBudget(ReplicaParts parts)
         var live = parts.Machine.BytesUsed - engine.HistoryBytes;
         return Math.Max(
             (space - log - (ExtraSegments * segment)) / (engine.KeepsRecords ? EngineCopiesMax : CopiesMax),
-            HistoryTrimmer.LimitThatKeeps(live + Math.Max(HistoryBytesMin, free / ShareDivisor)));
+            HistoryTrimmer.LimitThatKeeps(live + Math.Max(HistoryTrimmer.HistoryBytesMin, free / ShareDivisor)));
     }
 }

@@ -9,10 +9,14 @@ namespace Kvorum.Node;
 /// </summary>
 /// <remarks>
 /// A step is 1/32 of the limit. Two steps below the limit, history is dropped down to three steps below it. Recent
-/// history, which watchers and paginated reads may need, goes only within one step of the limit.
+/// history, which watchers and paginated reads may need, goes only within one step of the limit, or for a write
+/// that waits at the <see cref="ProposalGate"/>.
 /// </remarks>
 internal sealed class HistoryTrimmer(ReplicaParts parts)
 {
+    /// <summary>Dropping less history than this saves too little disk or memory.</summary>
+    public const long HistoryBytesMin = 4 << 20;
+
     private const int StepsPerLimit = 32;
 
     private static readonly TimeSpan Recent = TimeSpan.FromSeconds(10);
@@ -29,6 +33,12 @@ internal sealed class HistoryTrimmer(ReplicaParts parts)
     /// <summary>The last compaction proposed, which may be lost, and when the engine was last asked.</summary>
     private (long Revision, long Tick) _last = (0, long.MinValue / 2);
 
+    /// <summary>The most data beside which a waiting write fits.</summary>
+    private long _wantedBytes = long.MaxValue;
+
+    /// <summary>Until this tick, the engine keeps as little waste as it can, for that write.</summary>
+    private long _packsUntil;
+
     private long _nextLog;
 
     /// <summary>The limit under which trimming leaves so many bytes.</summary>
@@ -36,7 +46,9 @@ internal sealed class HistoryTrimmer(ReplicaParts parts)
 
     public void OnTick(long now, RaftNode raft)
     {
-        if (parts.Applier.IsShortOfMemory)
+        _wantedBytes = _found is null ? parts.Gate.TakeWantedBytes() : _wantedBytes;
+        _packsUntil = _wantedBytes < long.MaxValue ? now + _second : _packsUntil;
+        if (parts.Applier.IsShortOfMemory || now < _packsUntil)
         {
             parts.ApplierWorker.Wake(); // Writers wait, and nobody tells the engine when a reader lets go.
         }
@@ -44,7 +56,8 @@ internal sealed class HistoryTrimmer(ReplicaParts parts)
         NoteAge(now, raft);
         var (limit, resource) = Limit(now);
         var step = limit / StepsPerLimit;
-        var excess = parts.Machine.BytesUsed - limit;
+        var shortfall = parts.Machine.BytesUsed - _wantedBytes;
+        var excess = Math.Max(parts.Machine.BytesUsed - limit, Math.Max(0, shortfall) - (2 * step));
         if (excess <= -2 * step || raft.Leader is null || !parts.Options.TrimsHistory(parts.Machine)
             || parts.Machine.IsCorrupt)
         {
@@ -52,14 +65,14 @@ internal sealed class HistoryTrimmer(ReplicaParts parts)
             return;
         }
 
-        var isUrgent = excess > -step;
+        var isUrgent = excess > -step || shortfall > 0;
         if (_found is { IsCompleted: true })
         {
             var found = _found.IsCompletedSuccessfully ? _found.Result : 0;
             _found = null;
             Trim(isUrgent ? found : Math.Min(found, _times.RevisionAt(now - parts.Options.TicksOf(Recent))));
         }
-        else if (_found is null && _engine.HistoryBytes > (excess > 0 ? 0 : step / 4)
+        else if (_found is null && _engine.HistoryBytes > (excess > 0 || shortfall > 0 ? 0 : step / 4)
             && now - _last.Tick >= (isUrgent && _engine.CompactedRevision >= _last.Revision ? 1 : _second))
         {
             _last = (0, now);
@@ -91,10 +104,14 @@ internal sealed class HistoryTrimmer(ReplicaParts parts)
     /// <summary>The most data that this node keeps, and what sets that limit. Tells the engine, too.</summary>
     private (long Bytes, string Resource) Limit(long now)
     {
-        var (quota, disk) = (parts.Options.EngineBytesMax, _disk.DataBytesMax(now));
-        var memory = _engine.KeepsRecords || quota < long.MaxValue ? long.MaxValue : parts.Options.Memory.DataBytes;
+        var (quota, disk) = (parts.Options.QuotaOf(parts.Machine), _disk.DataBytesMax(now));
+        var shares = parts.Options.Memory;
+        var floor = parts.Machine.BytesUsed - _engine.HistoryBytes + Math.Min(HistoryBytesMin, shares.BytesMax / 16);
+        var memory = _engine.KeepsRecords || quota < long.MaxValue
+            ? long.MaxValue
+            : Math.Max(shares.DataBytes, LimitThatKeeps(floor));
         var least = Math.Min(quota, Math.Min(memory, disk));
-        _engine.LimitWaste(_engine.KeepsRecords ? least : parts.Options.Memory.PackedStateBytes);
+        _engine.LimitWaste(_engine.KeepsRecords ? least : now < _packsUntil ? 0 : shares.PackedStateBytes);
         return (least, least == quota ? "quota" : least == memory ? "memory" : "disk");
     }
 

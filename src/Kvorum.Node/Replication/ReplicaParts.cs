@@ -27,6 +27,8 @@ internal sealed class ReplicaParts
 
     public required Proposals Proposals { get; init; }
 
+    public required ProposalGate Gate { get; init; }
+
     public required ReadDesk Reads { get; init; }
 
     public required LogCompactor Compactor { get; init; }

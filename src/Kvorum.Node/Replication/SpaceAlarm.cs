@@ -17,6 +17,7 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
     private const int FreeDivisor = 32;
 
     private static readonly TimeSpan RoomMin = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan AbsenceMin = TimeSpan.FromSeconds(5);
 
     private readonly IEngine _engine = parts.Machine.Engine;
     private readonly Alarm _own = new(parts.Options.Node, AlarmKind.SpaceExceeded);
@@ -37,7 +38,7 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
 
     public void OnTick(long now, RaftNode raft)
     {
-        var quota = parts.Options.EngineBytesMax;
+        var quota = parts.Options.QuotaOf(parts.Machine);
         var bytes = parts.Machine.BytesUsed - (parts.Options.TrimsHistory(parts.Machine) ? _engine.HistoryBytes : 0);
         var wanted = raft.Leader is null ? null
             : bytes > quota && !parts.Machine.Alarms.Contains(_own) ? new SetAlarm(_own, IsRaised: true)
@@ -62,7 +63,8 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
         {
             (_since, _least) = (now, (bytes, _engine.Revision)); // The engine is still giving memory back.
         }
-        else if (now - _since >= (wanted.IsRaised ? parts.Options.ElectionTicks : parts.Options.TicksOf(RoomMin)))
+        else if (now - _since >= (wanted.IsRaised ? parts.Options.ElectionTicks
+            : parts.Options.TicksOf(IsAway(wanted.Alarm.Node) ? AbsenceMin : RoomMin)))
         {
             _since = null; // Should the proposal come to nothing, all this begins again.
             Propose(wanted, bytes);
@@ -70,8 +72,8 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
     }
 
     /// <summary>
-    /// This node's alarm if it has room; on the leader, also that of a former member. An alarm in nobody's name is an
-    /// operator's, and stays.
+    /// This node's alarm if it has room; on the leader, also that of a former member and, if it has room, that of a
+    /// disconnected one, which raises it again if it must. An alarm in nobody's name is an operator's, and stays.
     /// </summary>
     private SetAlarm? Obsolete(RaftNode raft, bool hasRoom)
     {
@@ -85,16 +87,20 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
             .Where(alarm => alarm == _own
                 ? hasRoom
                 : alarm is { Kind: AlarmKind.SpaceExceeded, Node: not 0 } && raft.Role is Role.Leader
-                    && raft.Membership.Members.All(member => member.Node.Value != alarm.Node))
+                    && (raft.Membership.Members.All(member => member.Node.Value != alarm.Node)
+                        || (hasRoom && IsAway(alarm.Node))))
             .Select(alarm => new SetAlarm(alarm, IsRaised: false))
             .FirstOrDefault();
     }
+
+    private bool IsAway(ulong node) =>
+        parts.Board.Current.Members.Any(member => member.Node == node && !member.IsConnected);
 
     private void Propose(SetAlarm change, long bytes)
     {
         if (change.IsRaised)
         {
-            Log.SpaceExceeded(parts.Logger, bytes, parts.Options.EngineBytesMax);
+            Log.SpaceExceeded(parts.Logger, bytes, parts.Options.QuotaOf(parts.Machine));
         }
         else
         {

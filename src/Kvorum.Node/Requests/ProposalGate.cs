@@ -22,10 +22,13 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
     private long _growthBytes;
     private long _responseBytes;
     private long _tombstoneBytes;
+    private long _wantedBytes = long.MaxValue;
 
     /// <summary>A delete adds a tombstone for each key, which can double a state that is in memory.</summary>
-    public bool CountsTombstones => !machine.Engine.KeepsRecords && options.EngineBytesMax < _memory.DeletingStateBytes
+    public bool CountsTombstones => !machine.Engine.KeepsRecords && Quota < _memory.DeletingStateBytes
         && HeldBytes > _memory.DeletingStateBytes / 2;
+
+    private long Quota => options.QuotaOf(machine);
 
     private long HeldBytes => machine.Engine.BytesUsed + machine.LeaseBytes;
 
@@ -35,12 +38,13 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
 
     /// <summary>An engine in memory holds too much waste, until readers or maintenance free it.</summary>
     private bool AwaitsMemory => machine.Engine is { KeepsRecords: false, BytesUsed: var held } engine
-        && held > _memory.StateBytes && held > (engine.DataBytes / 8 * 9) + WasteBytesMin;
+        && held > _memory.At(machine.ClusterVersion).StateBytes
+        && held > (engine.DataBytes / 8 * 9) + WasteBytesMin;
 
     /// <summary>The newest revision's tombstones outlast any compaction, so only a write lets trimming go on.</summary>
     private bool IsTrimmingStuck => options.TrimsHistory(machine)
         && machine.Engine.CompactedRevision == machine.Engine.Revision
-        && machine.BytesUsed - machine.Engine.HistoryBytes <= options.EngineBytesMax;
+        && machine.BytesUsed - machine.Engine.HistoryBytes <= Quota;
 
     public static bool IsReserved(in CommandCost cost) =>
         Math.Max(cost.GrowthBytes + cost.TombstoneBytes, cost.ResponseBytes) >= ReservedBytesMin;
@@ -61,7 +65,8 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
 
         if (cost.TombstoneBytes > TombstoneRoom)
         {
-            return CommandStatus.DeleteTooLarge;
+            var dataBytes = (_memory.DeletingStateBytes - cost.TombstoneBytes - WasteBytesMin) / 9 * 8;
+            return TryMakeRoom(dataBytes) ? null : CommandStatus.DeleteTooLarge;
         }
 
         // Grants end first, so that the leases granted can still get keys.
@@ -71,7 +76,7 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
             return command is LeaseGrant ? CommandStatus.TooManyLeases : CommandStatus.SpaceExceeded;
         }
 
-        var room = HasQuota && cost.GrowthBytes > 0 ? options.EngineBytesMax - machine.BytesUsed : long.MaxValue;
+        var room = HasQuota && cost.GrowthBytes > 0 ? Quota - machine.BytesUsed : long.MaxValue;
         if (room < 0 && IsTrimmingStuck)
         {
             room = 0;
@@ -97,9 +102,10 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
         }
 
         // The last command may pass the quota, which raises the alarm, but not by rewriting many stored values.
-        if (cost.GrowthBytes - room > 2L * options.Limits.CommandBytes)
+        var growth = cost.GrowthBytes - (2L * options.Limits.CommandBytes);
+        if (growth > room)
         {
-            return CommandStatus.SpaceExceeded;
+            return TryMakeRoom(Quota - growth) ? null : CommandStatus.SpaceExceeded;
         }
 
         return !IsReserved(cost) || TryReserve(cost, room) ? CommandStatus.Ok : null;
@@ -115,6 +121,33 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
         }
     }
 
+    /// <summary>The most data beside which the writes fit that have waited for a trim since the last call.</summary>
+    public long TakeWantedBytes()
+    {
+        lock (_lock)
+        {
+            (var bytes, _wantedBytes) = (_wantedBytes, long.MaxValue);
+            return bytes;
+        }
+    }
+
+    /// <summary>Asks the <see cref="HistoryTrimmer"/> to leave so much data, if only history is in the way.</summary>
+    private bool TryMakeRoom(long dataBytes)
+    {
+        var engine = machine.Engine;
+        var droppable = engine.CompactedRevision < engine.Revision ? engine.HistoryBytes : 0;
+        if (!options.WaitsForRoom || !options.TrimsHistory(machine) || machine.BytesUsed - droppable > dataBytes)
+        {
+            return false;
+        }
+
+        lock (_lock)
+        {
+            _wantedBytes = Math.Min(_wantedBytes, dataBytes);
+            return true;
+        }
+    }
+
     private bool TryReserve(in CommandCost cost, long room)
     {
         // A follower that lags sees room that is gone, so what it has in flight is bounded in any case.
@@ -125,6 +158,11 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
                 || (cost.TombstoneBytes > 0 && _tombstoneBytes + cost.TombstoneBytes > TombstoneRoom))
             {
                 return false;
+            }
+
+            if (cost.GrowthBytes + cost.TombstoneBytes > KvLimits.CommandBytesMax)
+            {
+                _wantedBytes = long.MaxValue; // It may have been this command's. Others that wait ask again.
             }
 
             _growthBytes += cost.GrowthBytes;

@@ -155,4 +155,12 @@ internal sealed unsafe class Database
         ulong value;
         return Native.rocksdb_property_int(Handle, name, &value) == 0 ? (long)value : 0;
     }
+
+    public string TextProperty(string name)
+    {
+        var value = Native.rocksdb_property_value(Handle, name);
+        var text = System.Runtime.InteropServices.Marshal.PtrToStringUTF8((nint)value);
+        Native.rocksdb_free(value);
+        return text ?? "";
+    }
 }

@@ -36,6 +36,9 @@ internal static unsafe partial class Native
     [LibraryImport(RocksLibrary.Name, StringMarshalling = StringMarshalling.Utf8)]
     public static partial int rocksdb_property_int(nint database, string name, ulong* value);
 
+    [LibraryImport(RocksLibrary.Name, StringMarshalling = StringMarshalling.Utf8)]
+    public static partial byte* rocksdb_property_value(nint database, string name);
+
     [LibraryImport(RocksLibrary.Name)]
     public static partial nint rocksdb_create_snapshot(nint database);
 

@@ -71,7 +71,8 @@ internal sealed record MemberNote(
         {
             throw new IOException(
                 $"{Path.Combine(dataPath, FileName)}: cannot read the node's identity ({error.Message}). Restore the "
-                + "file, or remove the directory and add the node to the cluster as a new member.",
+                + "file or, if other members have the data, move the directory away and start the node with the same "
+                + "settings.",
                 error);
         }
     }

@@ -3,7 +3,26 @@ namespace Kvorum.Server.Doctor;
 /// <summary>Warns about uncompacted history while there is still time to restart nodes with a retention.</summary>
 internal static class HistoryFindings
 {
-    public static IEnumerable<Finding> Of(Checkup checkup)
+    public static IEnumerable<Finding> Of(Checkup checkup) => Filling(checkup).Concat(Differing(checkup));
+
+    private static IEnumerable<Finding> Differing(Checkup checkup)
+    {
+        var names = checkup.Answered.Where(node => node.Now.ClusterVersion >= Kv.ClusterVersion.Unattended)
+            .ToLookup(node => node.Now.TrimsHistory, node => node.Name);
+        if (names.Count == 2)
+        {
+            yield return new Finding(
+                Severity.Advice, "retention-differs",
+                $"No retention is set on {string.Join(", ", names[true])}. When space runs out there, the oldest "
+                    + $"history is dropped on all members, despite the retention of {string.Join(", ", names[false])}.",
+                "Set the same --auto-compaction-retention on every node, or on none. Started as etcd, it is 0.")
+            {
+                Nodes = [.. names[true]],
+            };
+        }
+    }
+
+    private static IEnumerable<Finding> Filling(Checkup checkup)
     {
         var nodes = checkup.Answered.Where(node => IsFilling(node.Now)).ToArray();
         if (nodes.MinBy(node => node.Now.StoreBytesMax - node.Now.StoreBytes) is not { Now: var now } fullest)

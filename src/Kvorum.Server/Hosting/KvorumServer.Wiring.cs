@@ -44,7 +44,8 @@ public sealed partial class KvorumServer
             loggers.CreateLogger<KvorumServer>().RequestLimitsReduced(bytes, operations);
         }
 
-        if (ServerLimits.QuotaOf(options) is var quota && quota < options.EngineBytesMax)
+        var quota = NodeOptions.LargestQuotaIn(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
+        if (options is { Engine: null, EngineBytesMax: < long.MaxValue } && quota < options.EngineBytesMax)
         {
             loggers.CreateLogger<KvorumServer>().QuotaReduced(quota);
         }
@@ -223,7 +224,9 @@ public sealed partial class KvorumServer
             OpenEngine = options.Engine is { } engine
                 ? () => engine.Open(new EngineOwner(options.DataPath, note.ClusterId, note.Node))
                 : MemoryEngine.Create,
-            EngineBytesMax = ServerLimits.QuotaOf(options),
+            EngineBytesMax = options.EngineBytesMax
+                ?? (options.Engine is null ? ServerLimits.EngineBytesDefault : long.MaxValue),
+            ReducesQuota = options.Engine is null,
             FreeDiskBytes = () => DataDisk.FreeBytes(options.DataPath),
             KeepsAllHistory = options.KeepsAllHistory,
             KeepsSpaceAlarm = options.KeepsSpaceAlarm,

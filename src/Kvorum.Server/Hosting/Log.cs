@@ -18,8 +18,8 @@ internal static partial class Log
     public static partial void RequestLimitsReduced(this ILogger logger, int bytes, int operations);
 
     [LoggerMessage(2800, LogLevel.Warning,
-        "Using --quota-backend-bytes {Bytes}: the memory engine can hold at most 5/8 of the memory limit. For more, "
-        + "raise that limit or use --engine rocksdb.")]
+        "Using --quota-backend-bytes {Bytes} from cluster version 5 on: the memory engine can hold at most 5/8 of the "
+        + "memory limit. For more, raise that limit or use --engine rocksdb.")]
     public static partial void QuotaReduced(this ILogger logger, long bytes);
 
     [LoggerMessage(2152, LogLevel.Warning,

@@ -72,15 +72,6 @@ internal static class ServerLimits
     /// </summary>
     public static long EngineBytesDefault => Math.Max(1, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
 
-    /// <summary>The quota in force: the configured one, as far as memory can hold it.</summary>
-    public static long QuotaOf(ServerOptions options) => options switch
-    {
-        { Engine: not null } or { EngineBytesMax: long.MaxValue } => options.EngineBytesMax ?? long.MaxValue,
-        { EngineBytesMax: { } quota } =>
-            Math.Min(quota, Node.NodeOptions.LargestQuotaIn(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes)),
-        _ => EngineBytesDefault,
-    };
-
     /// <summary>
     /// For the <see cref="MemoryBudget"/>: a sixth of that memory, after 64 MiB for the program and its collector.
     /// </summary>

@@ -24,6 +24,19 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
+    public void A_member_that_drops_history_which_others_keep_is_reported()
+    {
+        var keeping = Ward.Node(1) with { ClusterVersion = 5, SupportedVersion = 5 };
+        var trimming = Ward.Node(2) with { ClusterVersion = 5, SupportedVersion = 5, TrimsHistory = true };
+        Assert.Equal(["n2"], Assert.Single(Of(keeping, trimming)).Nodes);
+        Assert.Empty(Of(keeping with { TrimsHistory = true }, trimming));
+        Assert.Empty(Of(keeping with { ClusterVersion = 4 }, trimming));
+
+        static IEnumerable<Finding> Of(params NodeReport[] nodes) =>
+            Diagnosis.Of(Ward.Checkup(nodes)).Where(finding => finding.Code == "retention-differs");
+    }
+
+    [Fact]
     public void The_summary_names_a_leader_that_any_node_knows_or_reports_an_election()
     {
         var unaware = Ward.Node(1) with { Leader = null };
