@@ -10,12 +10,6 @@ public sealed partial class KvorumNode
 
     private bool CanRelay => _recovery.Machine.ClusterVersion >= ClusterVersion.Unattended;
 
-    /// <summary>Proposes the undoing of a write, also on an impaired node. Nobody learns its outcome.</summary>
-    /// <exception cref="ArgumentException">It is invalid, or exceeds <see cref="KvLimits"/>.</exception>
-    public void ProposeCleanUp(Txn undo, TimeSpan timeout) => _ = CommandValidation.Check(undo) is { } problem
-        ? throw new ArgumentException(problem, nameof(undo))
-        : TrySubmit(undo with { Identity = Auth.IsEnabled ? AuthIdentity.Trusted : null }, timeout);
-
     private Task<CommandResult>? TryRelay(Command command, TimeSpan timeout, CancellationToken cancel)
     {
         if (!_judge.IsLagging || command is not LeaseRenew renewal || !CanRelay)

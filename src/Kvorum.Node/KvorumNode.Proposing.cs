@@ -54,7 +54,9 @@ public sealed partial class KvorumNode
             return relayed;
         }
 
-        if (_judge.Refusal(isWrite: true, timeout.Ticks / _options.TickInterval.Ticks) is { } refusal)
+        // A renewal keeps its lease once it is in the log, even if this node cannot report the result.
+        if (command is not LeaseRenew
+            && _judge.Refusal(isWrite: true, timeout.Ticks / _options.TickInterval.Ticks) is { } refusal)
         {
             return Task.FromException<CommandResult>(refusal);
         }

@@ -118,7 +118,7 @@ public sealed partial class KvorumNode
         recovery.Machine.Engine.TellOfDamage(Fail);
         _leases = new LeaseClock(_ticksPerSecond, options.ElectionTicks, () => _clock.Elapsed);
         _checkpoints = new LeaseCheckpoints(
-            _ticksPerSecond, Math.Max(1, options.LeaseCheckpointInterval.Ticks / options.TickInterval.Ticks));
+            _ticksPerSecond, Math.Max(1, options.LeaseCheckpointInterval.Ticks / options.TickInterval.Ticks), _leases);
         FollowLeases();
     }
 

@@ -20,13 +20,10 @@ public sealed class ImpairedFollowerTests
         await Assert.ThrowsAsync<NodeImpairedException>(() => TestCluster.GetAsync(follower, "old"));
         Assert.Equal("1", await TestCluster.GetAsync(follower, "old", Consistency.Local));
 
-        var undo = new Txn([], [new TxnOperation { DeleteRange = new("old"u8.ToArray(), default) }], []);
-        follower.ProposeCleanUp(undo, TestCluster.Patience);
         disk.Full = null;
         await TestCluster.UntilAsync("the recovery", () => follower.Status.Impairment is Impairment.None);
         await TestCluster.PutAsync(follower, "yes", "1");
         Assert.Null(await TestCluster.GetAsync(follower, "no"));
-        Assert.Null(await TestCluster.GetAsync(follower, "old"));
     }
 
     [Fact]
@@ -103,14 +100,70 @@ public sealed class ImpairedFollowerTests
     }
 
     [Fact]
-    public async Task Before_the_upgrade_is_finalized_a_full_follower_refuses_renewals()
+    public async Task Before_the_upgrade_is_finalized_a_full_follower_forwards_renewals()
     {
         await using var cluster = new TestCluster(
             3, options => options with { SupportedVersion = ClusterVersion.Migration });
         var (leader, follower, disk) = await StartAsync(cluster);
+        await ProposeAsync(leader, new LeaseGrant(1, 600));
+        await cluster.ConvergedAsync();
         disk.Full = ".wal";
         await FallBehindAsync(leader, follower);
-        await Assert.ThrowsAsync<NodeImpairedException>(() => ProposeAsync(follower, new LeaseRenew(1)));
+        var last = leader.Status.LastLogIndex;
+        await Assert.ThrowsAsync<OutcomeUnknownException>(() => ProposeAsync(follower, new LeaseRenew(1)));
+        await TestCluster.UntilAsync("the renewal in the log", () => leader.Status.AppliedIndex > last);
+    }
+
+    [Fact]
+    public async Task A_leader_that_applies_nothing_still_logs_renewals()
+    {
+        await using var cluster = new TestCluster(
+            3, options => options with { ImpairedAfter = TimeSpan.FromSeconds(1) });
+        var (leader, _, _) = await StartAsync(cluster);
+        await ProposeAsync(leader, new LeaseGrant(1, 600));
+        using var release = new ManualResetEventSlim();
+        var entered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var stall = leader.AskApplierAsync(
+            _ => entered.TrySetResult() && release.Wait(2 * TestCluster.Patience), Cancel);
+        await entered.Task;
+        var put = ProposeAsync(leader, TestCluster.PutOf("waits", "1"));
+        try
+        {
+            await TestCluster.UntilAsync("refusals", () => leader.Status.IsRefusing);
+            var last = leader.Status.LastLogIndex;
+            await Assert.ThrowsAsync<OutcomeUnknownException>(
+                () => leader.ProposeAsync(new LeaseRenew(1), TimeSpan.FromSeconds(1), Cancel));
+            await TestCluster.UntilAsync("the renewal in the log", () => leader.Status.CommitIndex > last);
+        }
+        finally
+        {
+            release.Set();
+            await Task.WhenAll(stall, put);
+        }
+    }
+
+    [Fact]
+    public async Task A_relayed_renewal_is_judged_by_the_permissions_on_the_leader()
+    {
+        await using var cluster = new TestCluster(3);
+        var (leader, follower, disk) = await StartAsync(cluster);
+        await ProposeAsync(leader, new LeaseGrant(1, 600));
+        await ProposeAsync(leader, TestCluster.PutOf("leased", "1") with { Lease = 1 });
+        var grant = new AuthChange(AuthAction.GrantRole) { User = "bob", Role = "root" };
+        await ProposeAsync(leader, new AuthChange(AuthAction.AddUser) { User = "bob" });
+        await ProposeAsync(leader, grant);
+        await AuthTests.EnableAsync(leader);
+        await cluster.ConvergedAsync();
+        disk.Full = ".wal";
+        var put = TestCluster.PutOf("k", "v") with { Identity = AuthIdentity.Trusted };
+        await ProposeAsync(leader, put);
+        await TestCluster.UntilAsync("a full disk", () => follower.Status.Impairment is Impairment.DiskFull);
+
+        var renewal = new LeaseRenew(1) { Identity = new("bob", leader.Auth.Revision) };
+        Assert.Equal(600, (await ProposeAsync(follower, renewal)).Count);
+        await ProposeAsync(leader, grant with { Action = AuthAction.RevokeRole, Identity = AuthIdentity.Trusted });
+        Assert.Equal(CommandStatus.PermissionDenied, (await ProposeAsync(follower, renewal)).Status);
+        Assert.Equal(CommandStatus.UserEmpty, (await ProposeAsync(follower, new LeaseRenew(1))).Status);
     }
 
     [Fact]

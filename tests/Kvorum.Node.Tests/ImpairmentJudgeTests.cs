@@ -122,6 +122,19 @@ public sealed class ImpairmentJudgeTests : IDisposable
         Assert.Equal((Impairment.ApplyStalled, !isAlone), (_judge.Impairment, _judge.IsRefusing));
     }
 
+    [Theory]
+    [InlineData(1_000, false)]
+    [InlineData(1_000_000, true)]
+    public void Renewals_are_relayed_while_large_entries_arrive(int bytes, bool isRelayed)
+    {
+        LogEntry[] entries = [new(default, EntryKind.Command, new byte[bytes])];
+        _judge.OnReceived(new AppendEntries(default, new(2), new(1), new(1), default, default, entries));
+        Run(1);
+        Assert.Equal((isRelayed, false), (_judge.IsLagging, _judge.IsRefusing));
+        Run(Options.ElectionTicks);
+        Assert.False(_judge.IsLagging);
+    }
+
     private void LeaderCommitted(ulong index) =>
         _judge.OnReceived(new ReadIndexReply(default, new(2), new(1), new(1), 1, true, new LogIndex(index)));
 

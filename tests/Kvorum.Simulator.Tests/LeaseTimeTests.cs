@@ -3,6 +3,9 @@ namespace Kvorum.Simulator.Tests;
 /// <summary>Whether a key on a lease is still there when it is read.</summary>
 public class LeaseTimeTests
 {
+    /// <summary>A key whose write may fail.</summary>
+    private const string Lost = "lost";
+
     [Fact]
     public void A_lease_can_be_renewed_three_seconds_after_a_long_outage() => Assert.Equal("v1", Read("""
         fault 1 Crash at 4 for 12 nodes 1 amount 0
@@ -25,6 +28,20 @@ public class LeaseTimeTests
         operation 4 client 1 at 7.5: read k
         """));
 
+    [Theory]
+    [InlineData(1, 2, 3)]
+    [InlineData(2, 3, 1)]
+    [InlineData(3, 1, 2)]
+    public void A_lease_can_be_renewed_after_all_disks_were_full(int first, int second, int last) =>
+        Assert.Equal("v1", Read($"""
+            fault 1 NoSpace at 4 for 12 nodes {first} amount 1000000
+            fault 2 NoSpace at 4 for 12 nodes {second} amount 1000000
+            fault 3 NoSpace at 4 for 16 nodes {last} amount 1000000
+            operation 3 client 2 at 4.5 session: write {Lost} v2
+            operation 4 client 1 at 20.5 session: keep-alive 1
+            operation 5 client 1 at 23: read k
+            """));
+
     private static string? Read(string story)
     {
         var plan = ScenarioText.Parse($"""
@@ -35,7 +52,9 @@ public class LeaseTimeTests
             """).Plan;
         var result = Simulation.Run(plan with { Settings = plan.Settings with { SafetyPhase = 25_000_000 } });
         Assert.Null(result.Violation);
-        Assert.All(result.History, operation => Assert.Equal(OperationOutcome.Done, operation.Outcome));
+        Assert.All(
+            result.History.Where(operation => operation.Steps[0].Key != Lost),
+            operation => Assert.Equal(OperationOutcome.Done, operation.Outcome));
         return result.History.First(operation => operation.Steps[0].Kind is StepKind.Read).Steps[0].Seen?.Value;
     }
 }

@@ -10,7 +10,7 @@ namespace Kvorum.Node;
 /// A lease shorter than the interval, or renewed within it, costs no entry. The exception is one that was not renewed
 /// since this node started: its interval begins short and doubles, or frequent restarts would keep it alive for ever.
 /// </remarks>
-internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks)
+internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, LeaseClock clock)
 {
     private const int RecoveredIntervalSecondsMin = 2;
 
@@ -86,11 +86,8 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks)
                 }
 
                 Queue(id, lease, now + Interval(lease.RenewedAt, now));
-                var ticks = lease.Until - now;
-                if (term != 0 && ticks > 0)
+                if (term != 0 && clock.SecondsToKeep(id) is > 0 and var seconds)
                 {
-                    // Rounded up: a lease may live longer, never shorter.
-                    var seconds = (ticks + ticksPerSecond - 1) / ticksPerSecond;
                     (left ??= []).Add(new LeaseLeft(id, lease.RenewedAt, seconds));
                 }
             }
@@ -105,15 +102,13 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks)
 
     private void Note(LeaseChange change)
     {
-        var until = _now + (change.TtlSeconds * ticksPerSecond);
         if (_leases.TryGetValue(change.Id, out var lease))
         {
-            until = change.RenewedAt == lease.RenewedAt ? Math.Min(until, lease.Until) : until;
-            _leases[change.Id] = lease with { Until = until, RenewedAt = change.RenewedAt, NotedAt = _now };
+            _leases[change.Id] = lease with { RenewedAt = change.RenewedAt, NotedAt = _now };
         }
         else if (change.TtlSeconds * ticksPerSecond > Interval(change.RenewedAt, _now))
         {
-            Queue(change.Id, new Place(until, change.RenewedAt, _now, 0), _now + Interval(change.RenewedAt, _now));
+            Queue(change.Id, new Place(change.RenewedAt, _now, 0), _now + Interval(change.RenewedAt, _now));
         }
     }
 
@@ -123,8 +118,7 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks)
         _queue.Add((at, id));
     }
 
-    /// <param name="Until">When its time is over.</param>
     /// <param name="NotedAt">When the log last said how long it lives.</param>
     /// <param name="QueuedAt">Its place in the queue.</param>
-    private readonly record struct Place(long Until, ulong RenewedAt, long NotedAt, long QueuedAt);
+    private readonly record struct Place(ulong RenewedAt, long NotedAt, long QueuedAt);
 }

@@ -62,12 +62,12 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
             }
             else
             {
-                // A checkpoint of the same renewal makes no lease longer.
+                // A checkpoint of the same renewal makes no lease longer, and keeps what an outage has added.
                 var deadline = clock() + (change.TtlSeconds * ticksPerSecond) + electionTicks;
                 var isKnown = _leases.TryGetValue(change.Id, out var lease) && lease.RenewedAt == change.RenewedAt;
                 var seconds = (int)Math.Min(change.TtlSeconds, int.MaxValue);
                 Schedule(change.Id, isKnown
-                    ? lease with { Deadline = Math.Min(deadline, lease.Deadline), Seconds = seconds }
+                    ? EndingAt(lease, Math.Min(deadline, EndOf(lease))) with { Seconds = seconds }
                     : new Timing(deadline, change.RenewedAt, seconds, ExtensionsMax));
             }
         }
@@ -91,7 +91,7 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
     }
 
     /// <summary>Tells which leases are over. Replica thread.</summary>
-    /// <param name="term">The term this node leads; 0 when it does not.</param>
+    /// <param name="term">The term this node leads; 0 when it does not, or cannot take renewals.</param>
     /// <param name="expired">Receives what to propose.</param>
     public void Tick(ulong term, List<LeaseExpire> expired)
     {
@@ -116,7 +116,7 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
 
                 if (EndOf(lease) is var end && end > now)
                 {
-                    Schedule(next.Id, lease with { Deadline = end, Extensions = lease.Extensions - 1 });
+                    Schedule(next.Id, EndingAt(lease, end));
                     continue;
                 }
 
@@ -138,6 +138,19 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
                 : 0;
         }
     }
+
+    /// <summary>What a checkpoint says is left. Rounded up: a lease may live longer, never shorter.</summary>
+    public long SecondsToKeep(long id)
+    {
+        lock (_lock)
+        {
+            var ticks = _leases.TryGetValue(id, out var lease) ? EndOf(lease) - electionTicks - clock() : 0;
+            return (Math.Max(0, ticks) + ticksPerSecond - 1) / ticksPerSecond;
+        }
+    }
+
+    private static Timing EndingAt(Timing lease, long end) =>
+        lease with { Deadline = end, Extensions = lease.Extensions - (end > lease.Deadline ? 1 : 0) };
 
     private long EndOf(Timing lease) => lease.Extensions == 0 ? lease.Deadline : Math.Max(
         lease.Deadline, _outage.End + Math.Min(lease.Seconds * ticksPerSecond, _outage.Ticks) + electionTicks);

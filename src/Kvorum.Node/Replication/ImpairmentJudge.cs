@@ -31,6 +31,7 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
     private LogIndex _leaderCommit;
     private long _now;
     private long _since;
+    private long _largeEntryAt = long.MinValue / 2;
     private long _warnedAt = long.MinValue / 2;
 
     /// <summary>Ticks with a leader: without one nobody can catch up.</summary>
@@ -67,13 +68,20 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
             : null;
 
     /// <summary>Heartbeats name only what this node has acknowledged; these messages tell what it lacks.</summary>
-    public void OnReceived(Message message) => _leaderCommit = LogIndex.Max(_leaderCommit, message switch
+    public void OnReceived(Message message)
     {
-        AppendEntries append => append.Commit,
-        ReadIndexReply { Accepted: true } reply => reply.Index,
-        InstallSnapshot install => install.Snapshot.LastIncluded.Index,
-        _ => LogIndex.Zero,
-    });
+        _leaderCommit = LogIndex.Max(_leaderCommit, message switch
+        {
+            AppendEntries append => append.Commit,
+            ReadIndexReply { Accepted: true } reply => reply.Index,
+            InstallSnapshot install => install.Snapshot.LastIncluded.Index,
+            _ => LogIndex.Zero,
+        });
+        foreach (ref readonly var entry in message is AppendEntries sent ? sent.Entries.Span : default)
+        {
+            _largeEntryAt = entry.Payload.Length >= LinkWindow.BytesMin ? _now : _largeEntryAt;
+        }
+    }
 
     /// <returns>Whether the verdict changed.</returns>
     public bool Tick(long now, in Vitals vitals)
@@ -96,7 +104,10 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
         };
         _isRefusingWrites = _isRefusing || (_impairment is Impairment.DiskFull && !vitals.IsLeader && !vitals.IsAlone);
         var lagTicks = Math.Max(_applyTicks, _behindTicks);
-        _isLagging = !vitals.IsLeader && (_isRefusingWrites || lagTicks >= options.ElectionTicks / 2);
+
+        // Amid large entries a renewal would wait for all that this node has yet to receive, before any lag shows.
+        _isLagging = !vitals.IsLeader && (_isRefusingWrites || lagTicks >= options.ElectionTicks / 2
+            || now - _largeEntryAt < options.ElectionTicks);
         var isDisk = _impairment is Impairment.DiskFull or Impairment.DiskHung;
         Volatile.Write(ref _patienceTicks, isDisk ? long.MaxValue / 4 : 2 * Math.Max(LimitTicks, lagTicks));
         Report();

@@ -13,6 +13,9 @@ internal sealed class Replica
     /// <summary>A status is at most this old, in ticks: not all it tells of comes from the replica.</summary>
     private const int StatusTicksMax = 10;
 
+    /// <summary>The room in the log below which renewals count as refused.</summary>
+    private const int RenewalBytes = 256;
+
     private readonly RaftNode _raft;
     private readonly ReplicaInbox _inbox;
     private readonly Outbox _outbox;
@@ -242,19 +245,26 @@ internal sealed class Replica
             _proposals.Add(expire);
         }
 
-        _state.OnTick(_now, _raft);
+        ExpireLeases();
+        _state.OnTick(_now, _raft); // Its lease checkpoints include an outage that ended in this tick.
         if (_roundTrips is not null && _raft.Role is Role.Leader && _roundTrips.IsProbeDue(_now))
         {
             Step(_reads.Probe());
         }
+    }
 
-        _expiredLeases.Clear();
-        if (_raft.Leader is not null && (_raft.Role is not Role.Leader || _room.Admits(0)))
+    private void ExpireLeases()
+    {
+        // A follower cannot see how much room the leader has left, but disks tend to fill up together.
+        var isLeader = _raft.Role is Role.Leader;
+        var isRenewable = isLeader ? _room.Admits(RenewalBytes) : _raft.Leader is not null && !_room.IsFull;
+        if (isRenewable)
         {
             _leases.NoteRenewable();
         }
 
-        _leases.Tick(_raft.Role is Role.Leader ? _raft.Term.Value : 0, _expiredLeases);
+        _expiredLeases.Clear();
+        _leases.Tick(isLeader && isRenewable ? _raft.Term.Value : 0, _expiredLeases);
         foreach (var expired in _expiredLeases)
         {
             _proposals.Add(expired);

@@ -17,7 +17,7 @@ internal sealed class ProposalPace(long bytesMax, int heartbeatTicks)
     /// <summary>This node's entries that have yet to cross a link from the leader, in bytes.</summary>
     public long AppendedBytes { get; private set; }
 
-    /// <param name="forwardedBytes">What was sent to the leader and is not answered.</param>
+    /// <param name="forwardedBytes">Large batches that were sent to the leader and are not answered.</param>
     public bool IsFull(long forwardedBytes) => AppendedBytes + forwardedBytes >= _link.Bytes;
 
     public void OnTick(long now)

@@ -95,7 +95,7 @@ internal sealed class Proposals(
 
         var first = 0;
         var bytes = 0L;
-        var isWaiting = _held.Count > 0 || _pace.IsFull(ForwardedBytes);
+        var isWaiting = _held.Count > 0 || _pace.IsFull(LargeForwardedBytes);
         for (var i = 0; i < batch.Count; i++)
         {
             var size = batch.Commands[i].Length;
@@ -131,13 +131,13 @@ internal sealed class Proposals(
             return null;
         }
 
-        // More would overflow the transport's queue, and the outcome of a dropped batch is unknown.
-        var forwardedBytes = ForwardedBytes;
-        _isPaced = _pace.IsFull(forwardedBytes);
+        _isPaced = _pace.IsFull(LargeForwardedBytes);
         _current = _isLargeRefused || _isPaced
             ? _held.FirstOrDefault(static batch => IsSmall(batch.Bytes, batch.Count))
             : head.Value;
-        if (_current is null || forwardedBytes > 3 * batchBytesMax)
+
+        // More would overflow the transport's queue, and the outcome of a dropped batch is unknown.
+        if (_current is null || ForwardedBytes > 3 * batchBytesMax)
         {
             return null;
         }
@@ -166,6 +166,10 @@ internal sealed class Proposals(
     public long NextBytes => _current?.Bytes ?? 0;
 
     private long ForwardedBytes => _forwarded.Sum(static batch => batch.Bytes);
+
+    /// <summary>Small batches are not paced, so they do not count: a steady flow would starve the large ones.</summary>
+    private long LargeForwardedBytes =>
+        _forwarded.Sum(static batch => IsSmall(batch.Bytes, batch.Waiters.Length) ? 0 : batch.Bytes);
 
     /// <summary>The batch that <see cref="Next"/> gave is not proposed; its callers hear why.</summary>
     public void RefuseNext(KvorumException reason)

@@ -118,22 +118,21 @@ internal partial class ClientRequest : IDisposable
     }
 
     /// <summary>Undoes a write of this request for a caller that has given up or lost its permission.</summary>
+    /// <remarks>Not on an impaired node: it could take effect after the caller's retry on another member.</remarks>
     public async Task CleanUpAsync(Txn command)
     {
+        if (_gate.Status.IsRefusing)
+        {
+            return;
+        }
+
         if (IsAudited(command))
         {
             // Without a reservation, so that it is never refused: the caller cannot retry it.
             _ = _gate.Audit?.RecordAsync(EventOf("clean-up", new Need(Access.User, command)), reservedBytes: 0);
         }
 
-        try
-        {
-            await _gate.ForServer().ProposeAsync(command, _gate.Timeout, CancellationToken.None).ConfigureAwait(false);
-        }
-        catch (NodeImpairedException) when (Node is KvorumNode node)
-        {
-            node.ProposeCleanUp(command, _gate.Timeout);
-        }
+        await _gate.ForServer().ProposeAsync(command, _gate.Timeout, CancellationToken.None).ConfigureAwait(false);
     }
 
     public async Task<CommandResult> ReadAsync(Txn txn, Consistency consistency, int copies = 1)

@@ -170,8 +170,8 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
     }
 
     /// <summary>
-    /// A node forgets a jump of its clock, unless it has just been paused repeatedly: then the jump looks like one more
-    /// pause, and counts for at most twice the longest. See <see cref="Node.TickClock.Elapsed"/>.
+    /// A node forgets a jump of its monotonic clock, unless it has just been paused repeatedly: then the jump looks
+    /// like one more pause, and counts for at most twice the longest. See <see cref="Node.TickClock.Elapsed"/>.
     /// </summary>
     private long JumpsInStarvation(Lease lease)
     {
@@ -184,9 +184,11 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
             var isInSeries = pauses.Sum(static fault => fault.Kind is FaultKind.Starve ? 2 : 1) >= 2
                 && pauses.Exists(fault => fault.At + fault.Duration + seriesTime >= jump.At);
             return isInSeries && jump.At >= lease.RenewedAt
-                ? Math.Min(jump.Amount, 2 * pauses.Max(static fault => Math.Max(fault.Duration, fault.Amount)))
+                ? Math.Min(jump.Amount, 2 * pauses.Max(LengthOf))
                 : 0;
         });
+
+        static long LengthOf(Fault pause) => pause.Kind is FaultKind.Pause ? pause.Duration : pause.Amount;
     }
 
     private sealed class Lease(long id, long seconds, long grantedAt)

@@ -32,6 +32,22 @@ public class LeaseRuleTests
         Assert.Equal("L1", Apply(new LeaseExpire(7, 1, 1), at: 8 * Second)?.Rule);
     }
 
+    [Theory]
+    [InlineData(false, 200_000, "L1")]
+    [InlineData(true, 700_000, null)]
+    [InlineData(true, 1_000_000, "L1")]
+    public void Only_a_jump_amid_pauses_may_shorten_a_lease_and_by_two_pauses(bool hasJump, long early, string? rule)
+    {
+        Fault starve = new(1, FaultKind.Starve, Second, 4 * Second, [1], 400_000);
+        Fault jump = new(2, FaultKind.ClockJump, 3 * Second, 0, [1], 3_600 * Second);
+        var plan = new SimPlan(1, new SimSettings(), hasJump ? [starve, jump] : [starve], []);
+        var leases = new LeaseLedger(plan, _marks);
+        var done = new CommandResult(CommandStatus.Ok, 2, 0);
+        leases.Applied(new LeaseGrant(7, 5), done, [], Second);
+        leases.Acknowledged(7, invoked: Second);
+        Assert.Equal(rule, leases.Applied(new LeaseExpire(7, 1, 1), done, [], (6 * Second) - early)?.Rule);
+    }
+
     [Fact]
     public void A_renewal_that_is_acknowledged_after_the_early_end_breaks_L1_and_an_unanswered_one_does_not()
     {
