@@ -25,7 +25,7 @@ internal sealed class GrowthTrend
 
     private sealed class Window(int periodSeconds)
     {
-        /// <summary>Oldest first. The last is the current period's, which is incomplete.</summary>
+        /// <summary>Oldest first. The last is the current period's, which may still fall and so is not used.</summary>
         private readonly List<long> _lows = [];
         private long _period;
 
@@ -40,11 +40,11 @@ internal sealed class GrowthTrend
             if (period != _period || _lows.Count == 0)
             {
                 _lows.Add(used);
-                _lows.RemoveRange(0, Math.Max(0, _lows.Count - Periods - 1));
+                _lows.RemoveRange(0, Math.Max(0, _lows.Count - Periods - 2));
             }
 
             (_period, _lows[^1]) = (period, Math.Min(_lows[^1], used));
-            var rise = _lows.Count > Periods ? _lows.Zip(_lows.Skip(1), (before, after) => after - before).Min() : 0;
+            var rise = _lows.Count > Periods + 1 ? Enumerable.Range(0, Periods).Min(i => _lows[i + 1] - _lows[i]) : 0;
             return rise > 0
                 ? new Forecast((long)((double)Math.Max(0, room) / rise * periodSeconds), Periods * periodSeconds)
                 : null;
