@@ -27,8 +27,17 @@ internal sealed class YearOfWrites(KvorumClient client, int batch)
     public Task AgeAsync(CancellationToken cancel) => PutAllAsync([Large], cancel);
 
     /// <summary>Leased puts go to a new lease from now on, and the former one expires.</summary>
-    public async Task ChangeLeaseAsync(CancellationToken cancel) =>
-        Volatile.Write(ref _lease, await client.GrantFixedLeaseAsync(TimeSpan.FromSeconds(3), cancel: cancel));
+    public async Task ChangeLeaseAsync(CancellationToken cancel)
+    {
+        try
+        {
+            Volatile.Write(ref _lease, await client.GrantFixedLeaseAsync(TimeSpan.FromSeconds(3), cancel: cancel));
+        }
+        catch (KvorumUnavailableException e) when (e.Message.Contains("lease expired", StringComparison.Ordinal))
+        {
+            await ChangeLeaseAsync(cancel); // A restart delayed the response for longer than the lease lasts.
+        }
+    }
 
     /// <summary>Fails on the first write that is refused or times out.</summary>
     public Task WriteAsync(long count, CancellationToken cancel) => Parallel.ForAsync(

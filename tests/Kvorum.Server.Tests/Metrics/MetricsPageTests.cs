@@ -33,7 +33,8 @@ public sealed partial class MetricsPageTests
                 Assert.True(sample.Success, line);
                 var name = sample.Groups["name"].Value;
                 Assert.Contains(name, new[] { family, family + "_bucket", family + "_sum", family + "_count" });
-                Assert.True(double.TryParse(sample.Groups["value"].Value, CultureInfo.InvariantCulture, out _), line);
+                var value = sample.Groups["value"].Value;
+                Assert.True(value is "+Inf" || double.TryParse(value, CultureInfo.InvariantCulture, out _), line);
             }
         }
 
