@@ -10,12 +10,19 @@ public class PlacementTests
     [InlineData(2)]
     public void Leadership_leaves_a_slow_member_once_and_fails_no_write(int part)
     {
-        // Whoever wins the first election is the slow member in one of these runs.
-        var results = Enumerable.Range(1, 3)
-            .Select(place => Simulation.Run(Plan(new SimSettings { SlowMember = place, SlowPart = part }))).ToArray();
+        // The slow member wins the first election in some of these runs.
+        SimPlan[] plans =
+        [
+            .. Enumerable.Range(0, 9).Select(run =>
+                Plan(new SimSettings { SlowMember = 1 + (run % 3), SlowPart = part }) with { Seed = (ulong)run / 3 }),
+        ];
+        var results = Array.ConvertAll(plans, plan => Simulation.Run(plan));
         Assert.All(results, result => Assert.Null(result.Violation));
         Assert.All(results.SelectMany(run => run.History), one => Assert.Equal(OperationOutcome.Done, one.Outcome));
-        Assert.Equal(1, results.Max(result => result.Marks.GetValueOrDefault("transfer.asked")));
+
+        // Later phases may cut the successor off, and the slow member may then win an ordinary election.
+        var untilFaults = plans.Select(plan => Simulation.RunUntil(plan, plan.Settings.SafetyPhase));
+        Assert.Equal(1, untilFaults.Max(result => result.Marks.GetValueOrDefault("transfer.asked")));
     }
 
     [Fact]
