@@ -25,7 +25,7 @@ public sealed partial class RocksEngine
     /// <summary>Since space was last reclaimed. What an earlier process left is unknown, so it may be much.</summary>
     private long _droppedBytes = long.MaxValue / 2;
 
-    /// <summary>What a byte takes in the files, at most 1. Unlike their size, it does not grow with waste.</summary>
+    /// <summary>What a byte takes in the files, at most 1: the average of live rows, history and waste.</summary>
     private double _compression = 1;
 
     /// <summary>The size of the files when that was measured.</summary>

@@ -60,8 +60,10 @@ public sealed class HistoryTrimTests
         Assert.InRange(cluster[1].Status.HistoryBytes, MiB / 4, MiB);
     }
 
-    [Fact]
-    public async Task Only_a_lasting_shortage_that_a_trim_can_end_limits_history()
+    [Theory]
+    [InlineData(8)]
+    [InlineData(40)] // A quarter of the node's files is more than is free.
+    public async Task Only_a_lasting_shortage_that_a_trim_can_end_limits_history(int historyMiB)
     {
         const long Plenty = long.MaxValue / 2;
         var (readings, usual) = (new ConcurrentQueue<long>(), Plenty);
@@ -70,7 +72,7 @@ public sealed class HistoryTrimTests
             FreeDiskBytes = () => readings.TryDequeue(out var free) ? free : Volatile.Read(ref usual),
             DiskShortageMin = TimeSpan.FromSeconds(1),
         });
-        await OverwriteAsync(cluster[1], 8 * MiB, keys: 1);
+        await OverwriteAsync(cluster[1], historyMiB * MiB, keys: 1);
         Array.ForEach([Plenty, 6 * MiB, Plenty, MiB, MiB, Plenty], readings.Enqueue);
         await TestCluster.UntilAsync("a brief shortage and a full disk", () => readings.IsEmpty);
         Assert.Equal(0, cluster[1].Status.CompactedRevision);

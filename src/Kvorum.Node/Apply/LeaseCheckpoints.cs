@@ -65,7 +65,7 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
     }
 
     /// <summary>Takes note of the time. Replica thread.</summary>
-    /// <param name="term">The term this node leads; 0 when it does not.</param>
+    /// <param name="term">The term this node leads; 0 when it does not, or cannot take renewals.</param>
     /// <returns>What to propose; null for nearly always.</returns>
     public LeaseCheckpoint? Tick(long now, ulong term)
     {

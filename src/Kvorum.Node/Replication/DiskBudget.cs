@@ -55,7 +55,7 @@ internal sealed class DiskBudget(ReplicaParts parts)
         var needed = parts.Machine.Engine.KeepsRecords ? parts.Options.WalSegmentBytes : allowed;
         if (allowed >= _dataBytesMax || needed > free)
         {
-            _shortage = null;
+            _shortage = allowed >= _dataBytesMax ? null : _shortage;
             return Math.Max(allowed, _dataBytesMax);
         }
 
@@ -78,8 +78,11 @@ internal sealed class DiskBudget(ReplicaParts parts)
         var log = Math.Min(parts.Options.SnapshotLogBytes, Math.Max(segment, space / ShareDivisor));
         parts.Compactor.LimitLog(log);
         var live = parts.Machine.BytesUsed - engine.HistoryBytes;
+        var share = (space - log - (ExtraSegments * segment)) / (engine.KeepsRecords ? EngineCopiesMax : CopiesMax);
+
+        // The snapshot that frees the old files must fit beside them.
         return Math.Max(
-            (space - log - (ExtraSegments * segment)) / (engine.KeepsRecords ? EngineCopiesMax : CopiesMax),
+            engine.KeepsRecords || share <= free ? share : free / 2,
             HistoryTrimmer.LimitThatKeeps(live + Math.Max(HistoryTrimmer.HistoryBytesMin, free / ShareDivisor)));
     }
 }

@@ -245,15 +245,15 @@ internal sealed class Replica
             _proposals.Add(expire);
         }
 
-        ExpireLeases();
-        _state.OnTick(_now, _raft); // Its lease checkpoints include an outage that ended in this tick.
+        TimeLeases();
+        _state.OnTick(_now, _raft);
         if (_roundTrips is not null && _raft.Role is Role.Leader && _roundTrips.IsProbeDue(_now))
         {
             Step(_reads.Probe());
         }
     }
 
-    private void ExpireLeases()
+    private void TimeLeases()
     {
         // A follower cannot see how much room the leader has left, but disks tend to fill up together.
         var isLeader = _raft.Role is Role.Leader;
@@ -264,10 +264,16 @@ internal sealed class Replica
         }
 
         _expiredLeases.Clear();
-        _leases.Tick(isLeader && isRenewable ? _raft.Term.Value : 0, _expiredLeases);
+        var term = isLeader && isRenewable ? _raft.Term.Value : 0;
+        _leases.Tick(term, _expiredLeases);
         foreach (var expired in _expiredLeases)
         {
             _proposals.Add(expired);
+        }
+
+        if (Parts.Checkpoints.Tick(_now, term) is { } checkpoint)
+        {
+            _proposals.Add(checkpoint);
         }
     }
 

@@ -29,11 +29,6 @@ internal sealed class StateUpkeep(ReplicaParts parts)
             parts.Proposals.Add(new Compact(revision) { Identity = SenderOf(parts.Machine) });
         }
 
-        if (parts.Checkpoints.Tick(now, raft.Role is Role.Leader ? raft.Term.Value : 0) is { } checkpoint)
-        {
-            parts.Proposals.Add(checkpoint);
-        }
-
         // Any node may ask: the leader may have more memory.
         var isShort = raft.Leader is not null && parts.Machine.SessionBytes > parts.Options.Memory.SessionPressureBytes;
         if (_sessions.Tick(now, isShort, parts.Applier.StateHash) is { } expire)
