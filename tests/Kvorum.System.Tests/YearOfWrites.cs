@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Kvorum.Client;
 
 namespace Kvorum.SystemTests;
@@ -29,11 +30,13 @@ internal sealed class YearOfWrites(KvorumClient client, int batch)
     /// <summary>Leased puts go to a new lease from now on, and the former one expires.</summary>
     public async Task ChangeLeaseAsync(CancellationToken cancel)
     {
+        var (ttl, clock) = (TimeSpan.FromSeconds(3), Stopwatch.StartNew());
         try
         {
-            Volatile.Write(ref _lease, await client.GrantFixedLeaseAsync(TimeSpan.FromSeconds(3), cancel: cancel));
+            Volatile.Write(ref _lease, await client.GrantFixedLeaseAsync(ttl, cancel: cancel));
         }
-        catch (KvorumUnavailableException e) when (e.Message.Contains("lease expired", StringComparison.Ordinal))
+        catch (KvorumUnavailableException e)
+            when (clock.Elapsed >= ttl && e.Message.Contains("lease expired", StringComparison.Ordinal))
         {
             await ChangeLeaseAsync(cancel); // A restart delayed the response for longer than the lease lasts.
         }

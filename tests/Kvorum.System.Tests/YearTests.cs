@@ -126,6 +126,7 @@ public sealed class YearTests
 
         if (Writes >= LevelWritesMin)
         {
+            Assert.InRange(last.Oldest, middle.Oldest + 1, long.MaxValue);
             Assert.InRange(last.Memory, 0, middle.Memory * 9 / 8);
             Assert.InRange(last.Disk, 0, middle.Disk * 5 / 4);
         }

@@ -30,7 +30,7 @@ public sealed partial class RestStatusTests
                 "time", "uptime_seconds", "client_urls", "connected", "member_kinds",
                 "live_bytes", "history_bytes", "oldest_revision", "history_seconds", "trims_history",
                 "election_timeout_ms",
-                "round_trip_ms",
+                "round_trip_ms", "health",
             ],
             status.EnumerateObject().Select(property => property.Name));
         Assert.Equal("n1", status.GetProperty("id").GetString());
