@@ -42,6 +42,18 @@ public sealed class DoctorCommandTests
     });
 
     [Fact]
+    public Task Status_and_the_doctor_name_a_paused_node() => Cluster.RunAsync(3, async cluster =>
+    {
+        var (leader, paused) = (await cluster.LeaderAsync(), await cluster.FollowerAsync());
+        paused.Pause();
+        var doctor = DiagnoseAsync(["doctor", "--output", "json", "--endpoints", leader.ClientUrl]);
+        using var status = await KvorumProcess.RunAsync(["status", "--endpoints", leader.ClientUrl]);
+
+        Assert.Matches($"{paused.Name}: no response within [45]", status.Errors);
+        Assert.Equal([("not-reached", paused.Name)], (await doctor).Findings);
+    });
+
+    [Fact]
     public async Task The_doctor_finds_a_full_disk()
     {
         using var directory = new TemporaryDirectory();

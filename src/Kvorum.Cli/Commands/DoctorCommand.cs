@@ -11,7 +11,7 @@ namespace Kvorum.Cli.Commands;
 internal static class DoctorCommand
 {
     /// <summary>A node that takes longer to say how it is has not answered.</summary>
-    private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(5);
 
     public static Command Create()
     {

@@ -179,7 +179,8 @@ internal static class MemberCommand
             await cluster.UpdateMemberAsync(Convert.ToUInt64(member.Id, 16), url, cancel: cancel).ConfigureAwait(false);
             var text = MemberCalls.UrlText(url);
             OutputFormat.PrintDone(
-                parsed.Format(), $"{node} is now at {text}.", new() { ["name"] = node, ["peer_url"] = text });
+                parsed.Format(), $"The membership now lists {node} at {text}. Restart it with that peer URL.",
+                new() { ["name"] = node, ["peer_url"] = text });
             return ExitCode.Done;
         });
     }

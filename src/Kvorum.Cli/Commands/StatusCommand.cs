@@ -18,7 +18,10 @@ internal static class StatusCommand
             "Discover and show all nodes. Exits with 1 if any is unreachable, 4 if all are.");
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            var view = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, cluster.Options.Timeout, cancel)
+            var timeout = parsed.GetValue<string?>("--timeout") is null
+                ? DoctorCommand.AnswerMax
+                : cluster.Options.Timeout;
+            var view = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, timeout, cancel)
                 .ConfigureAwait(false);
             Print(parsed.Format(), view);
             return CodeOf(view);

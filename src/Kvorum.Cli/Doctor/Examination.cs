@@ -14,20 +14,24 @@ internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoi
     public async Task<Checkup> RunAsync(CancellationToken cancel)
     {
         var clock = Stopwatch.StartNew();
-        var (_, before) = await LookAsync(cancel).ConfigureAwait(false);
-        if (before.Any(look => look.Report.Problem is null))
+        var (_, before) = await LookAsync(timeout, cancel).ConfigureAwait(false);
+
+        // Waiting for a node that hangs has been pause enough, and need not take as long again.
+        var hasWaited = clock.Elapsed >= timeout && timeout >= Pause;
+        if (!hasWaited && before.Any(look => look.Report.Problem is null))
         {
             await Task.Delay(Pause, cancel).ConfigureAwait(false);
         }
 
         var seconds = clock.Elapsed.TotalSeconds;
-        var (membership, now) = await LookAsync(cancel).ConfigureAwait(false);
+        var (membership, now) = await LookAsync(hasWaited ? timeout * 0.6 : timeout, cancel).ConfigureAwait(false);
         return Checkup.Of(before, now, membership, seconds);
     }
 
-    private async Task<(MembersReport? Membership, NodeLook[] Nodes)> LookAsync(CancellationToken cancel)
+    private async Task<(MembersReport? Membership, NodeLook[] Nodes)> LookAsync(
+        TimeSpan limit, CancellationToken cancel)
     {
-        var view = await ClusterView.AskAsync(client, endpoints, timeout, cancel).ConfigureAwait(false);
+        var view = await ClusterView.AskAsync(client, endpoints, limit, cancel).ConfigureAwait(false);
         var looks = await Task.WhenAll(view.Nodes.Select(async node =>
         {
             var notReady = NotReadyAsync(node, cancel);

@@ -28,6 +28,8 @@ internal static class ErrorText
         KvorumRefusedException { Reason: "PermissionDenied" } => $"{Environment.NewLine}'kvorum user get NAME' shows "
             + "your permissions; root adds more with 'kvorum role grant-permission'. Administration needs the role "
             + "root.",
+        KvorumUnavailableException when error.Message.Contains("no response within", StringComparison.Ordinal) =>
+            $"{Environment.NewLine}'kvorum doctor' shows whether the cluster has a quorum.",
         KvorumUnavailableException when error.Message.Contains(Refused, StringComparison.Ordinal) =>
             $"{Environment.NewLine}{StartOrName}{Environment.NewLine}To wait for a node that is starting, pass "
             + "--timeout, such as --timeout 30s.",

@@ -204,7 +204,10 @@ internal sealed record ServeSettings
         {
             errors.Add(
                 $"--initial-cluster: expected '{Name}' at one of its --initial-advertise-peer-urls "
-                + $"({string.Join(", ", advertisedPeers.Select(UrlText))}), found {UrlText(self.PeerUrl)}");
+                + $"({string.Join(", ", advertisedPeers.Select(UrlText))}), found {UrlText(self.PeerUrl)}"
+                + (DataPathCheck.HoldsNode(DataDir ?? DefaultDataDir)
+                    ? ". To move this member, set --initial-advertise-peer-urls to its new URL"
+                    : ""));
         }
 
         if (Join.Count > 0 && (InitialCluster is { Count: > 1 } || InitialClusterState is ClusterState.Existing))

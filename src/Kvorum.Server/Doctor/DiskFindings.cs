@@ -28,10 +28,11 @@ internal static class DiskFindings
         {
             yield return new Finding(
                 Severity.Broken, "alarm-nospace",
-                "Alarm NOSPACE is active: the store exceeds its quota, and all nodes refuse puts. Reads and deletes "
-                    + "still work.",
-                "Delete unneeded keys, or restart the nodes with a larger --quota-backend-bytes. If a retention is "
-                    + "set, also compact at the latest revision. If the alarm stays, run 'kvorum alarm disarm'.");
+                "Alarm NOSPACE is active: the store has reached its quota, and all nodes refuse puts. Reads and "
+                    + "deletes still work.",
+                "Delete keys until more than 3% of the quota is free, or restart the nodes with a larger "
+                    + "--quota-backend-bytes. If a retention is set, also compact at the latest revision. If the alarm "
+                    + "stays, run 'kvorum alarm disarm'.");
         }
 
         foreach (var node in checkup.Answered.Where(node => node.Now.State != "Stopped"))
@@ -76,7 +77,8 @@ internal static class DiskFindings
                 Severity.Weak, "quota-nearly-used",
                 $"The store on {node.Name} uses {SizeText.Of(node.Now.KeptBytes)} of its {SizeText.Of(max)} quota; "
                     + "above the quota, all nodes refuse puts.",
-                "Delete unneeded keys and compact, or restart the nodes with a larger --quota-backend-bytes.")
+                $"Delete unneeded keys{(node.Now.TrimsHistory ? "" : " and compact")}, or restart the nodes with a "
+                    + "larger --quota-backend-bytes.")
             : null;
 
     /// <summary>

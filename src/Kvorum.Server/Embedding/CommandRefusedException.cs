@@ -7,7 +7,7 @@ namespace Kvorum.Server;
 public sealed class CommandRefusedException(CommandStatus status) : KvorumException(status switch
 {
     CommandStatus.SpaceExceeded =>
-        "Alarm NOSPACE: writes fail until keys are deleted, history is compacted and the alarm is cleared.",
+        "Alarm NOSPACE: writes fail until there is room again; 'kvorum doctor' says what to do.",
     CommandStatus.ClusterCorrupt => "Alarm CORRUPT: requests fail until the alarm is cleared.",
     CommandStatus.Migrating => new MigratingException().Message,
     _ => $"The command was refused: {status}. Nothing was changed.",

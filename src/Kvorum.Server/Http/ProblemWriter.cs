@@ -74,7 +74,7 @@ internal static class ProblemWriter
             case CommandStatus.SpaceExceeded:
                 throw new ProblemException(
                     Problem.SpaceExceeded,
-                    "Alarm NOSPACE: writes fail until keys are deleted, history is compacted and the alarm is cleared. "
+                    "Alarm NOSPACE: writes fail until there is room again; 'kvorum doctor' says what to do. "
                     + "Reads and deletes still work.");
             case CommandStatus.ClusterCorrupt:
                 throw new ProblemException(

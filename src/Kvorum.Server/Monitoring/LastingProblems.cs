@@ -123,7 +123,7 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
         var state = LastsFor(voter, member => !member.IsConnected) ? "is not connected to"
             : !HasLedThroughout ? null
             : LastsFor(voter, member => !member.IsActive) ? "is connected but does not respond to"
-            : LastsFor(voter, member => member.Match < _then.LastLogIndex) ? "is seconds behind with the log of"
+            : LastsFor(voter, member => member.Match < _then.LastLogIndex) ? "does not store the recent log entries of"
             : null;
         if (state is not null)
         {

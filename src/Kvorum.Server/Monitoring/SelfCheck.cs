@@ -79,10 +79,11 @@ internal sealed partial class SelfCheck(ServerContext context, LiveCredentials[]
     {
         var second = (long)context.Time.GetElapsedTime(_startedAt).TotalSeconds;
         var (used, transient) = (own.KeptBytes, sample.Status.WalBytes + own.StoreBytes - own.KeptBytes);
+        var disk = own.DiskFreeBytes is { } free ? _disk.Add(second, -(free + transient), free) : null;
         return new SelfReport(
             [],
             own.StoreBytesMax is { } quota ? _data.Add(second, used, quota - used) : null,
-            own.DiskFreeBytes is { } free ? _disk.Add(second, -(free + transient), free) : null);
+            disk is { IsDue: false, WindowSeconds: <= 60 } ? null : disk); // Other programs' files come and go.
     }
 
     private void Log(IReadOnlyList<Finding> problems)

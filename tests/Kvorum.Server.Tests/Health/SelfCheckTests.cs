@@ -16,7 +16,7 @@ public sealed class SelfCheckTests
         await cluster.PutUntilDoneAsync(leader, "key", "value");
 
         Assert.Contains("Check the device", await cluster.Logs.WaitForAsync($"disk-hung: The disk of n{sick} hangs"));
-        await cluster.Logs.WaitForAsync($"voter-unavailable: n{sick} is seconds behind");
+        await cluster.Logs.WaitForAsync($"voter-unavailable: n{sick} does not store");
         var metrics = await GetAsync(cluster, sick, "/metrics");
         Assert.Contains($$"""kvorum_problem{code="disk-hung",severity="weak",member="n{{sick}}"} 1""", metrics);
         Assert.DoesNotContain("""kvorum_pending_age_seconds{work="sync"} 0""", metrics);
