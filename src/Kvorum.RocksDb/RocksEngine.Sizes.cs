@@ -59,6 +59,17 @@ public sealed partial class RocksEngine
         return Math.Min(revision, Revision);
     }
 
+    private void Demand(long needed)
+    {
+        const int noSpace = 28; // ENOSPC
+        var free = new DriveInfo(_path).AvailableFreeSpace;
+        if (free < needed)
+        {
+            throw new IOException(
+                $"'{_path}' has {free >> 20} MiB free; its next files may need {needed >> 20} MiB.", noSpace);
+        }
+    }
+
     private long Compressed(long bytes) => (long)(bytes * Volatile.Read(ref _compression));
 
     private void MeasureCompression(long fileBytes)

@@ -45,6 +45,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     private byte[] _historyRow = new byte[1024];
     private int _isDisposed;
     private long _bytesUsed;
+    private long _bufferedBytes;
     private long _measuredAt = -MeasureInterval;
 
     private RocksEngine(string path, Database database, RocksOptions options)
@@ -93,7 +94,8 @@ public sealed partial class RocksEngine : IDeltaEngine
             if (now - Volatile.Read(ref _measuredAt) >= MeasureInterval && Newest is var newest && newest.TryHold())
             {
                 var fileBytes = _database.Property("rocksdb.live-sst-files-size");
-                _bytesUsed = fileBytes + _database.Property("rocksdb.cur-size-all-mem-tables");
+                _bufferedBytes = _database.Property("rocksdb.cur-size-all-mem-tables");
+                _bytesUsed = fileBytes + _bufferedBytes;
                 MeasureCompression(fileBytes);
                 _database.ReportBackgroundError(); // A node asks for the size regularly, also while it is idle.
                 newest.LetGo();
@@ -155,17 +157,9 @@ public sealed partial class RocksEngine : IDeltaEngine
     public void TellOfDamage(Action<EngineCorruptException> tell) => _database.Damaged = tell;
 
     /// <summary>For what is in memory, and for merging: RocksDB does not go on after it found a full disk.</summary>
-    public void DemandRoom()
-    {
-        const int noSpace = 28; // ENOSPC
-        var needed = _buffersBytesMax + Math.Min(BytesUsed, MergedBytesMax);
-        var free = new DriveInfo(_path).AvailableFreeSpace;
-        if (free < needed)
-        {
-            throw new IOException(
-                $"'{_path}' has {free >> 20} MiB free; its next files may need {needed >> 20} MiB.", noSpace);
-        }
-    }
+    public void DemandRoom() => Demand(_buffersBytesMax + Math.Min(BytesUsed, MergedBytesMax));
+
+    public void DemandRoomToFlush() => Demand(Volatile.Read(ref _bufferedBytes));
 
     public bool TryGetNewest(ReadOnlySpan<byte> key, out Row row)
     {

@@ -90,6 +90,11 @@ public interface IEngine : IDisposable
     {
     }
 
+    /// <summary>As <see cref="DemandRoom"/>, but only for what <see cref="Flush"/> would write now.</summary>
+    void DemandRoomToFlush()
+    {
+    }
+
     /// <summary>Makes everything staged visible to new views at once, with the log index it belongs to.</summary>
     void Publish(LogIndex applied, long revision);
 

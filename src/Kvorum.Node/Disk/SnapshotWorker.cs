@@ -286,6 +286,7 @@ internal sealed class SnapshotWorker(
     /// <summary>Whoever keeps its rows over a restart has nothing to write but what it has not written yet.</summary>
     private SnapshotDescriptor WriteWithoutBody(EntryId lastIncluded, Membership membership)
     {
+        files.Machine.Engine.DemandRoomToFlush(); // A flush that finds the disk full is fatal, but this is retried.
         var durable = files.Machine.Engine.Flush();
         Invariant.Holds(durable >= lastIncluded.Index, "What was published before a flush is durable after it.");
         return EngineSnapshots.Publish(files.Snapshots, lastIncluded, membership);
