@@ -16,7 +16,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     private readonly bool _isOptional;
     private readonly ILogger _logger;
     private readonly CancellationTokenSource _stop = new();
-    private readonly Lock _taking = new();
+    private readonly object _taking = new();
     private DistributedDictionary<string>? _settings;
     private Task? _following;
 

@@ -6,7 +6,12 @@ namespace Kvorum.Client;
 
 /// <summary>Stores Data Protection's keys and revocations, each as XML at <c>NAME/GUID</c>.</summary>
 /// <remarks>The contract is synchronous. Data Protection caches the key ring, and retries after a failure.</remarks>
-internal sealed class KeyRingRepository(KvorumClient client, string name) : IDeletableXmlRepository
+internal sealed class KeyRingRepository(KvorumClient client, string name)
+#if NET9_0_OR_GREATER
+    : IDeletableXmlRepository
+#else
+    : IXmlRepository
+#endif
 {
     private readonly Bytes _prefix = $"{name}/";
 
@@ -20,6 +25,7 @@ internal sealed class KeyRingRepository(KvorumClient client, string name) : IDel
         Task.Run(() => client.PutAsync($"{name}/{Guid.NewGuid():N}", xml)).GetAwaiter().GetResult();
     }
 
+#if NET9_0_OR_GREATER
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
     {
         ArgumentNullException.ThrowIfNull(chooseElements);
@@ -39,6 +45,7 @@ internal sealed class KeyRingRepository(KvorumClient client, string name) : IDel
             return false;
         }
     }
+#endif
 
     /// <summary>An unreadable element is an error: skipping a revocation would make its key valid again.</summary>
     private static StoredElement Parse(KeyValue item)
@@ -55,11 +62,24 @@ internal sealed class KeyRingRepository(KvorumClient client, string name) : IDel
     }
 
     /// <summary>Deeper keys belong to a key ring with a longer name.</summary>
-    private List<StoredElement> Read() => Task.Run(() => client.ScanAsync(KeyRange.Prefix(_prefix))
-        .Where(item => !item.Key.Span[_prefix.Length..].Contains((byte)'/'))
-        .Select(Parse).ToListAsync().AsTask()).GetAwaiter().GetResult();
+    private List<StoredElement> Read() => Task.Run(async () =>
+    {
+        List<StoredElement> elements = [];
+        await foreach (var item in client.ScanAsync(KeyRange.Prefix(_prefix)).ConfigureAwait(false))
+        {
+            if (!item.Key.Span[_prefix.Length..].Contains((byte)'/'))
+            {
+                elements.Add(Parse(item));
+            }
+        }
 
-    private sealed record StoredElement(Bytes Key, XElement Element) : IDeletableElement
+        return elements;
+    }).GetAwaiter().GetResult();
+
+    private sealed record StoredElement(Bytes Key, XElement Element)
+#if NET9_0_OR_GREATER
+        : IDeletableElement
+#endif
     {
         public int? DeletionOrder { get; set; }
     }

@@ -55,7 +55,7 @@ public sealed class ContentTests(PackageFeed feed)
         Assert.Empty(Manifest("Kvorum.Client", "frameworkReference"));
         Assert.Empty(Manifest("Kvorum.Aspire.Client", "frameworkReference"));
         Assert.Equal(
-            ["Google.Protobuf", "Microsoft.Extensions.Logging.Abstractions"],
+            ["Google.Protobuf", "Microsoft.Extensions.Logging.Abstractions", "System.Diagnostics.DiagnosticSource"],
             Manifest("Kvorum.Client", "dependency").Select(dependency => (string?)dependency.Attribute("id")));
     }
 

@@ -131,7 +131,7 @@ internal sealed class Endpoint : IDisposable
         {
             using var message = request.ToMessage(Url);
             using var http = await ExchangeAsync(message, authorization, token).ConfigureAwait(false);
-            await http.Content.LoadIntoBufferAsync(RestResponse.BytesMax, token).ConfigureAwait(false);
+            await http.Content.LoadIntoBufferAsync(RestResponse.BytesMax).WaitAsync(token).ConfigureAwait(false);
             var body = await http.Content.ReadAsByteArrayAsync(token).ConfigureAwait(false);
             var response = new RestResponse((int)http.StatusCode, body);
             return new Attempt<RestResponse>(

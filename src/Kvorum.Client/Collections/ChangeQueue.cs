@@ -14,7 +14,7 @@ internal sealed class ChangeQueue<TValue>(DictionaryPicture<TValue> seen)
     /// <summary>Changes that wait for a slow reader.</summary>
     public const int ChangesMax = 10_000;
 
-    private readonly Lock _lock = new();
+    private readonly object _lock = new();
     private readonly Queue<(DictionaryPicture<TValue> After, List<DictionaryChange<TValue>> Changes)> _waiting = new();
 
     /// <summary>Says that there is something to take; more than once is not more.</summary>

@@ -31,7 +31,7 @@ internal sealed class DictionaryCopy<TValue>
     private readonly KvorumClient _client;
     private readonly DictionaryCodec<TValue> _codec;
     private readonly RevisionWaiters _waiters = new();
-    private readonly Lock _publishing = new();
+    private readonly object _publishing = new();
     private readonly List<ChangeQueue<TValue>> _readers = [];
     private readonly TaskCompletionSource _followed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile DictionaryPicture<TValue> _picture = DictionaryPicture<TValue>.Empty;

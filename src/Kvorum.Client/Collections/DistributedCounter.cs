@@ -27,7 +27,7 @@ public sealed class DistributedCounter
 
     private readonly KvorumClient _client;
     private readonly Bytes _key;
-    private readonly Lock _lock = new();
+    private readonly object _lock = new();
     private List<Addition> _waiting = [];
     private bool _isAdding;
 

@@ -211,7 +211,7 @@ public sealed class DistributedQueue<T>
     private static Transaction FirstOf(QueuedItem[] items, Func<QueuedItem, Step> make)
     {
         Transaction? next = null;
-        foreach (var item in items.Reverse())
+        foreach (var item in Enumerable.Reverse(items))
         {
             var attempt = new Transaction()
                 .If(Condition.CreateRevision(item.Key, item.Revision), Condition.Missing(item.TakenKey))

@@ -19,12 +19,12 @@ public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
 
     /// <summary>Creates a serializer that uses reflection.</summary>
     /// <param name="options">
-    /// Null for <see cref="JsonSerializerOptions.Web"/> (camelCase names), which embedded nodes also use.
+    /// Null for <see cref="JsonSerializerDefaults.Web"/> (camelCase names), which embedded nodes also use.
     /// </param>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
     public JsonValueSerializer(JsonSerializerOptions? options = null) =>
-        _type = (JsonTypeInfo<TValue>)(options ?? JsonSerializerOptions.Web).GetTypeInfo(typeof(TValue));
+        _type = (JsonTypeInfo<TValue>)(options ?? JsonReflection.Web()).GetTypeInfo(typeof(TValue));
 
     public Bytes Serialize(TValue value) => JsonSerializer.SerializeToUtf8Bytes(value, _type);
 
@@ -36,4 +36,11 @@ internal static class JsonReflection
 {
     public const string Reason =
         "Reflection-based JSON is incompatible with trimming. Pass the JsonTypeInfo of a source-generated context.";
+
+    private static JsonSerializerOptions? _web;
+
+    [RequiresUnreferencedCode(Reason)]
+    [RequiresDynamicCode(Reason)]
+    public static JsonSerializerOptions Web() =>
+        _web ??= new(JsonSerializerDefaults.Web) { TypeInfoResolver = JsonSerializerOptions.Default.TypeInfoResolver };
 }

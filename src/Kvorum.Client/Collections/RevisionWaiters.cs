@@ -3,7 +3,7 @@ namespace Kvorum.Client;
 /// <summary>Who waits for a copy to come to a revision.</summary>
 internal sealed class RevisionWaiters
 {
-    private readonly Lock _lock = new();
+    private readonly object _lock = new();
     private readonly PriorityQueue<TaskCompletionSource, long> _waiting = new();
     private long _reached;
     private CancellationToken _replaced;

@@ -13,7 +13,7 @@ internal sealed partial class LockSession
 
     private readonly KvorumClient _client;
     private readonly TimeSpan _ttl;
-    private readonly Lock _gate = new();
+    private readonly object _gate = new();
     private readonly Dictionary<string, TicketQueue> _queues = new(StringComparer.Ordinal);
 
     private LockSession(KvorumClient client, string keyPrefix, TimeSpan ttl)
@@ -117,7 +117,8 @@ internal sealed partial class LockSession
         try
         {
             var watch = _client.Watch(range, new WatchOptions { FromRevision = fromRevision, SkipsPuts = true });
-            return await watch.AnyAsync(stop).ConfigureAwait(false);
+            await using var changes = watch.GetAsyncEnumerator(stop);
+            return await changes.MoveNextAsync().ConfigureAwait(false);
         }
         catch (KvorumCompactedException)
         {

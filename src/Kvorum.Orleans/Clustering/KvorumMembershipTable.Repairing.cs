@@ -15,7 +15,7 @@ internal sealed partial class KvorumMembershipTable
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _stop = new();
-    private readonly Lock _remembering = new();
+    private readonly object _remembering = new();
     private Task? _watching;
 
     /// <summary>The newest table that this silo has read, and the token that fires when it may be undone.</summary>

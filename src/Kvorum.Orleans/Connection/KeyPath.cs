@@ -41,10 +41,10 @@ internal readonly struct KeyPath
     {
         var rest = key.Span[_bytes.Length..].ToArray();
         var segments = new List<byte[]>();
-        foreach (var range in rest.AsSpan().Split((byte)'/'))
+        for (int start = 0, end; start <= rest.Length; start = end + 1)
         {
-            var (offset, length) = range.GetOffsetAndLength(rest.Length);
-            segments.Add(WebUtility.UrlDecodeToBytes(rest, offset, length));
+            end = Array.IndexOf(rest, (byte)'/', start) is >= 0 and var slash ? slash : rest.Length;
+            segments.Add(WebUtility.UrlDecodeToBytes(rest, start, end - start));
         }
 
         return segments;

@@ -126,7 +126,13 @@ internal sealed class ProviderConnection : IDisposable
         {
             try
             {
-                return await Client.ScanAsync(range, cancel: cancel).ToListAsync(cancel).ConfigureAwait(false);
+                List<KeyValue> items = [];
+                await foreach (var item in Client.ScanAsync(range, cancel: cancel).ConfigureAwait(false))
+                {
+                    items.Add(item);
+                }
+
+                return items;
             }
             catch (KvorumCompactedException) when (attempt < ScanAttemptsMax)
             {

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Kvorum.Client;
 
 namespace Kvorum.Orleans;
@@ -8,7 +9,7 @@ internal static class Rows
 {
     private static readonly JsonSerializerOptions Json = new(JsonSerializerDefaults.Web)
     {
-        RespectRequiredConstructorParameters = true,
+        TypeInfoResolver = new DefaultJsonTypeInfoResolver { Modifiers = { RequireAllProperties } },
     };
 
     public static Bytes Encode<T>(T row) => JsonSerializer.SerializeToUtf8Bytes(row, Json);
@@ -28,4 +29,12 @@ internal static class Rows
     public static KvorumProviderException Foreign(KeyValue item, string problem) => new(
         $"Key '{item.Key}' is not a row of an Orleans table; delete it or change KeyPrefix. {problem}",
         isSafeToRetry: true);
+
+    private static void RequireAllProperties(JsonTypeInfo type)
+    {
+        foreach (var property in type.Properties)
+        {
+            property.IsRequired = true;
+        }
+    }
 }

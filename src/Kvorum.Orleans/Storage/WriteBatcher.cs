@@ -16,7 +16,7 @@ internal sealed class WriteBatcher(KvorumClient client)
     private const int BatchWritesMax = 64;
     private const int BatchBytesMax = 128 * 1024;
 
-    private readonly Lock _lock = new();
+    private readonly object _lock = new();
     private readonly Dictionary<Bytes, Write> _waiting = [];
     private int _waitingBytes;
     private int _inFlight;

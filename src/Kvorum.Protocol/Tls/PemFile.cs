@@ -65,7 +65,7 @@ public sealed record PemFile
             X509Certificate2Collection found =
             [
                 .. Blocks().Where(block => block.IsCertificate).Select(block => block.Bytes).OfType<byte[]>()
-                    .Select(bytes => X509CertificateLoader.LoadCertificate(bytes)),
+                    .Select(bytes => X509Certificate2.CreateFromPem(PemEncoding.Write("CERTIFICATE", bytes))),
             ];
             return found.Count > 0 ? found : throw Refusal(Expected, Describe());
         }

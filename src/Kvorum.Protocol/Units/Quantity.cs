@@ -30,13 +30,13 @@ public static partial class Quantity
         $@"(?>(?:[0-9]{{1,3}}(?:,[0-9]{{3}}){{2,}}|{Digits}(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][+-]?[0-9]+)?)";
 
     [GeneratedRegex($@"\A(?<sign>[+-])?(?:(?<number>{Number})\s*(?<unit>\p{{L}}+|\z)\s*)+\z")]
-    private static partial Regex Terms { get; }
+    private static partial Regex Terms();
 
     [GeneratedRegex(@"\A0(?:[xX][0-9a-fA-F]{1,15}|[oO][0-7]{1,20}|[bB][01]{1,62})\z")]
-    private static partial Regex Radix { get; }
+    private static partial Regex Radix();
 
     [GeneratedRegex(@"\A(?:([0-9]+),([0-9]+)([\s\p{L}]*)|([1-9][0-9]{0,2})\.([0-9]{3})())\z")]
-    private static partial Regex Separated { get; }
+    private static partial Regex Separated();
 
     /// <summary>A whole number: 10000, 10_000, 1e4, 0x2710.</summary>
     public static decimal? Count(string text)
@@ -124,12 +124,12 @@ public static partial class Quantity
     private static (decimal Number, string Unit)[]? TermsOf(string text)
     {
         text = text.Length <= LengthMax ? text.Trim() : "";
-        if (Radix.IsMatch(text))
+        if (Radix().IsMatch(text))
         {
             return [(Convert.ToInt64(text[2..], text[1] switch { 'x' or 'X' => 16, 'o' or 'O' => 8, _ => 2 }), "")];
         }
 
-        var match = Terms.Match(text);
+        var match = Terms().Match(text);
         var sign = match.Groups["sign"].Value == "-" ? -1 : 1;
         return match.Success
             ? [.. match.Groups["number"].Captures.Zip(
@@ -144,7 +144,7 @@ public static partial class Quantity
     /// <summary>1,5GiB and 10.000 mean different things in different countries.</summary>
     private static void RefuseSeparator(string text, bool mayBePoint)
     {
-        var parts = Separated.Match(text.Trim()).Groups.Values.Skip(1).Where(group => group.Success);
+        var parts = Separated().Match(text.Trim()).Groups.Values.Skip(1).Where(group => group.Success);
         if (parts.Select(group => group.Value).ToArray() is [var whole, var rest, var unit]
             && (mayBePoint || text.Contains(',', StringComparison.Ordinal)))
         {
