@@ -84,7 +84,7 @@ internal static class CommandLine
         }
         catch (CommandFailedException e)
         {
-            report(e.Message);
+            report(e.Message + ErrorText.AdviceFor(e.Message));
             return e.Code;
         }
         catch (KvorumClientException e)

@@ -21,7 +21,7 @@ public static class KvorumClientHosting
 
     /// <summary>
     /// Registers a singleton <see cref="KvorumClient"/> that uses the application's logging. Does nothing if one is
-    /// already registered.
+    /// already registered, except for the client of an embedded node, which it replaces.
     /// </summary>
     /// <param name="endpoints">
     /// Client URLs separated by commas, such as <c>http://host:2379</c>, or a
@@ -36,6 +36,7 @@ public static class KvorumClientHosting
     /// </summary>
     public static IServiceCollection AddKvorumClient(this IServiceCollection services, KvorumClientOptions options)
     {
+        RemoveEmbeddedClient(services);
         var earlier = ClientOf(services);
         var own = ClientOf(services.AddKvorumClient(_ => options));
         services.AddOptions<StartCheck>().ValidateOnStart().Configure<IServiceProvider>((_, provider) =>
@@ -53,6 +54,7 @@ public static class KvorumClientHosting
         this IServiceCollection services, Func<IServiceProvider, KvorumClientOptions> options)
     {
         ArgumentNullException.ThrowIfNull(options);
+        RemoveEmbeddedClient(services);
         services.TryAddSingleton(provider =>
         {
             var chosen = options(provider);
@@ -126,6 +128,16 @@ public static class KvorumClientHosting
         ArgumentNullException.ThrowIfNull(client);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         return builder.Add(new ClusterSettingsSource(client, prefix, optional));
+    }
+
+    /// <summary><c>AddKvorum</c> marks its default client by registering the descriptor under this key.</summary>
+    private static void RemoveEmbeddedClient(IServiceCollection services)
+    {
+        if (services.FirstOrDefault(service => typeof(KvorumClient).Equals(service.ServiceKey))
+            is { KeyedImplementationInstance: ServiceDescriptor embedded })
+        {
+            services.Remove(embedded);
+        }
     }
 
     private static ServiceDescriptor? ClientOf(IServiceCollection services) =>

@@ -45,6 +45,12 @@ public sealed record KvorumClientOptions
     /// <summary>The clock for timeouts and leases. Default: the system clock.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
+    /// <summary>Stands for an embedded node. Names under "invalid" never resolve (RFC 6761).</summary>
+    internal static Uri InProcessUrl { get; } = new("http://embedded-node.invalid");
+
+    /// <summary>Opens a connection to <see cref="InProcessUrl"/>.</summary>
+    internal Func<CancellationToken, Task<Stream>>? ConnectInProcess { get; init; }
+
     /// <summary>A fixed token, in place of a login.</summary>
     internal string? Token { get; init; }
 

@@ -31,17 +31,17 @@ internal static partial class Log
     [LoggerMessage(2007, LogLevel.Error, "A peer connection failed unexpectedly.")]
     public static partial void PeerConnectionFailed(this ILogger logger, Exception error);
 
-    [LoggerMessage(2008, LogLevel.Information, "Node {Name} serves clients at {ClientUrls} and peers at {PeerUrls}.")]
+    [LoggerMessage(2008, LogLevel.Information, "Node '{Name}' serves clients at {ClientUrls} and peers at {PeerUrls}.")]
     public static partial void Serving(this ILogger logger, string name, string clientUrls, string peerUrls);
 
-    [LoggerMessage(2009, LogLevel.Information, "Node {Name} stopped accepting requests.")]
+    [LoggerMessage(2009, LogLevel.Information, "Node '{Name}' stopped accepting requests.")]
     public static partial void Draining(this ILogger logger, string name);
 
     [LoggerMessage(2010, LogLevel.Information,
         "Node {Peer} is no longer a peer; closed its connections.")]
     public static partial void PeerRemoved(this ILogger logger, string peer);
 
-    [LoggerMessage(2012, LogLevel.Information, "Node {Name} joined cluster {Cluster} through {Url}.")]
+    [LoggerMessage(2012, LogLevel.Information, "Node '{Name}' joined cluster {Cluster} through {Url}.")]
     public static partial void Joined(this ILogger logger, string name, string cluster, Uri url);
 
     [LoggerMessage(2013, LogLevel.Warning, "Cannot join through {Url} yet: {Reason} Retrying.")]
@@ -124,11 +124,14 @@ internal static partial class Log
     public static partial void PeersUnchecked(this ILogger logger, Uri url, string flag);
 
     [LoggerMessage(2050, LogLevel.Error,
-        "Node {Name} has stopped; the host application continues without it until restarted: {Reason}")]
+        "Node '{Name}' has stopped; the host application continues without it until restarted: {Reason}")]
     public static partial void EmbeddedNodeEnded(this ILogger logger, string name, string reason);
 
-    [LoggerMessage(2051, LogLevel.Error, "Node {Name} did not close cleanly after it stopped.")]
+    [LoggerMessage(2051, LogLevel.Error, "Node '{Name}' did not close cleanly after it stopped.")]
     public static partial void EmbeddedNodeNotClosed(this ILogger logger, Exception error, string name);
+
+    [LoggerMessage(2052, LogLevel.Information, "Waiting for a majority of the cluster's members: {Reason}")]
+    public static partial void WaitingForQuorum(this ILogger logger, string reason);
 
     [LoggerMessage(2011, LogLevel.Warning,
         "Too many unknown peers ({Count}); closed a connection from {From}.")]

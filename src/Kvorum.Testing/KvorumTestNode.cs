@@ -1,3 +1,4 @@
+using Kvorum.Client;
 using Kvorum.Node;
 using Kvorum.Server;
 
@@ -20,6 +21,8 @@ public sealed class KvorumTestNode
         ClientUrl = clientUrl;
         Door = door;
         Kvorum = new GatedKvorum(() => _gate ?? throw new NodeNotStartedException(name));
+        ClientOptions = InProcessListener.ClientOptions(cancel =>
+            _server?.InProcess.ConnectAsync(cancel) ?? throw new IOException($"Node {name} is not running."));
     }
 
     /// <summary>The node's name: "n1", "n2" and so on.</summary>
@@ -30,6 +33,12 @@ public sealed class KvorumTestNode
     /// across restarts; while the node is stopped, its calls throw <see cref="NodeStoppedException"/>.
     /// </summary>
     public IKvorum Kvorum { get; }
+
+    /// <summary>
+    /// Options for a <see cref="KvorumClient"/> that reaches only this node, in memory, like the one that
+    /// <c>AddKvorum</c> registers. The client stays valid across restarts.
+    /// </summary>
+    public KvorumClientOptions ClientOptions { get; }
 
     /// <summary>The node's client URL, which serves HTTP and etcd's gRPC API as <c>kvorum serve</c> does.</summary>
     public Uri ClientUrl { get; }

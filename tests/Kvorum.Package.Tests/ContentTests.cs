@@ -64,6 +64,33 @@ public sealed class ContentTests(PackageFeed feed)
     public void The_hosting_package_depends_only_on_aspire() => Assert.Equal(
         "Aspire.Hosting", (string?)Assert.Single(Manifest("Kvorum.Aspire.Hosting", "dependency")).Attribute("id"));
 
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task An_embedded_node_runs_on_RocksDB_from_the_packages()
+    {
+        var folder = feed.NewFolder("rocks");
+        await Tool.DotnetAsync(folder, "new", "web", "--no-restore");
+        await Tool.DotnetAsync(folder, "add", "package", "Kvorum.RocksDb", "--version", feed.Version);
+        await File.WriteAllTextAsync($"{folder}/Program.cs", """
+            using Kvorum.Client;
+            using Kvorum.RocksDb;
+            using Kvorum.Server;
+
+            var builder = WebApplication.CreateBuilder(args);
+            builder.Logging.ClearProviders();
+            builder.AddKvorum(options => options.UseRocksDb());
+            await using var app = builder.Build();
+            await app.Services.WaitForKvorumAsync();
+            var client = app.Services.GetRequiredService<KvorumClient>();
+            await client.PutAsync("tea", "7");
+            Console.Write((await client.GetAsync("tea"))?.Text);
+            """);
+        await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:UseSharedCompilation=false");
+
+        Assert.Equal("7", await Tool.DotnetAsync(folder, "out/rocks.dll"));
+        Assert.True(File.Exists($"{folder}/kvorum-data/node/engine/CURRENT"));
+    }
+
     /// <summary>Every CI run also covers most of the client natively: the released program is built on it.</summary>
     [Fact]
     [Trait("Campaign", "long")]

@@ -28,27 +28,45 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
     }
 
     [Fact]
-    public async Task A_new_project_embeds_a_node_and_needs_nothing_outside_itself()
+    public async Task Three_copies_of_a_new_project_share_a_dictionary_and_a_lock_and_need_nothing_outside_it()
     {
-        await RunAsync(feed.Clone, Commands("dotnet new web"));
-        var shop = _home.At("moved");
-        Directory.Move(_home.At("shop"), shop);
-        var program = Repository.Examples("README.md").Single(example => example.Contains("AddKvorum"));
-        await File.WriteAllTextAsync(Path.Combine(shop, "Program.cs"), program);
-
-        // With an empty cache, only a source inside the project can supply the package.
-        Directory.Delete(_home.At(".nuget/packages/kvorum"), recursive: true);
-        Assert.DoesNotContain(feed.Clone, await RunAsync(shop, "dotnet nuget list source"));
-        Assert.DoesNotContain("kvorum-packages", await RunAsync(_home.Path, "dotnet nuget list source"));
-        await RunAsync(shop, "dotnet build -o out -p:UseSharedCompilation=false");
-
-        var url = $"http://127.0.0.1:{FreePorts.Block(1)}";
-        using var app = Start(shop, $"exec out/shop --urls {url}");
-        await Wait.UntilAsync("the start", Wait.Usual, () => app.HasExited || app.Output.Contains("Now listening"));
+        var port = FreePorts.Block(24);
+        var shop = await BuildShopAsync(port);
+        using var first = Start(shop, "exec out/shop --copy 1");
+        using var second = Start(shop, "exec out/shop --copy 2");
+        using var third = Start(shop, "exec out/shop --copy 3");
+        await Wait.UntilAsync("the start", 2 * Wait.Usual, () => new[] { first, second, third }
+            .All(copy => copy.HasExited || copy.Output.Contains("Now listening")));
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
-        using var value = new StringContent("7");
-        using var put = await http.PutAsync($"{url}/kvorum/v1/kv/stock/tea", value);
-        Assert.Equal("7", await http.GetStringAsync($"{url}/stock/tea"));
+
+        // Each request reads and then writes, so without the lock some of them would be lost.
+        await Task.WhenAll(Enumerable.Range(0, 30).Select(i => DeliverAsync((i % 3) + 1)));
+        await ShowsAsync(copy: 2, count: 30);
+        first.Signal(KvorumProcess.SigTerm);
+        Assert.Equal(0, await first.WaitForExitAsync(Wait.Usual));
+        await DeliverAsync(2);
+        await ShowsAsync(copy: 3, count: 31);
+
+        using var get = await KvorumProcess.RunAsync(["get", "stock/tea", "--endpoints", $"127.0.0.1:{port + 3}"]);
+        Assert.Equal("31", get.Output.Trim());
+        string[][] commands = [["get", "a"], ["status"], ["health"], ["doctor"], ["member", "list"]];
+        foreach (var command in commands)
+        {
+            foreach (var url in (string[])[$"127.0.0.1:{port + 12}", $"http://127.0.0.1:{port + 12}/kvorum"])
+            {
+                using var lost = await KvorumProcess.RunAsync([.. command, "--endpoints", url, "--timeout", "2s"]);
+                Assert.Contains("options.ClientUrls.Add(", lost.Output + lost.Errors);
+            }
+        }
+
+        async Task DeliverAsync(int copy)
+        {
+            using var response = await http.PostAsync($"http://127.0.0.1:{port + 10 + copy}/stock/tea", null);
+            response.EnsureSuccessStatusCode();
+        }
+
+        Task ShowsAsync(int copy, int count) => Wait.UntilAsync($"{count} on copy {copy}", Wait.Usual, async () =>
+            await http.GetStringAsync($"http://127.0.0.1:{port + 10 + copy}/stock") == $$"""{"tea":{{count}}}""");
     }
 
     public void Dispose() => _home.Dispose();
@@ -60,6 +78,26 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
         var block = Regex.Matches(readme, "(?ms)^```sh\n(.*?)^```").Select(match => match.Groups[1].Value)
             .Single(lines => lines.Contains(command));
         return Regex.Replace(block, "(?m)^(dotnet pack && |kvorum up.*)", "");
+    }
+
+    /// <summary>The README's program, with its three groups of ports moved to a free block.</summary>
+    private async Task<string> BuildShopAsync(int port)
+    {
+        await RunAsync(feed.Clone, Commands("dotnet new web"));
+        var shop = _home.At("moved");
+        Directory.Move(_home.At("shop"), shop);
+        var program = Repository.Examples("README.md").Single(example => example.Contains("AddKvorum"));
+        await File.WriteAllTextAsync(
+            Path.Combine(shop, "Program.cs"), Regex.Replace(program, @"\{(50[789]0) \+", $"{{{port} - 5070 + $1 +"));
+        Assert.Equal(2, Directory.GetFiles(Path.Combine(shop, "kvorum-packages")).Length);
+
+        // With an empty cache, only a source inside the project can supply the package.
+        Directory.Delete(_home.At(".nuget/packages/kvorum"), recursive: true);
+        Assert.DoesNotContain(feed.Clone, await RunAsync(shop, "dotnet nuget list source"));
+        Assert.DoesNotContain("kvorum-packages", await RunAsync(_home.Path, "dotnet nuget list source"));
+        await RunAsync(shop, "dotnet build -o out -p:UseSharedCompilation=false");
+        Assert.Empty(Directory.GetFiles(Path.Combine(shop, "out"), "*rocksdb*", SearchOption.AllDirectories));
+        return shop;
     }
 
     private KvorumProcess Start(string folder, string script)

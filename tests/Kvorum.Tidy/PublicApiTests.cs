@@ -15,7 +15,7 @@ public sealed class PublicApiTests
     [
         "Kvorum.Aspire.Client", "Kvorum.Aspire.Hosting",
         "Kvorum.Raft", "Kvorum.Kv", "Kvorum.Node", "Kvorum.Server", "Kvorum.Client", "Kvorum.Testing",
-        "Kvorum.Client.AspNetCore", "Kvorum.DistributedLock", "Kvorum.Orleans",
+        "Kvorum.Client.AspNetCore", "Kvorum.DistributedLock", "Kvorum.Orleans", "Kvorum.RocksDb",
     ];
 
     [Theory]

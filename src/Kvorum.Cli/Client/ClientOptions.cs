@@ -3,6 +3,7 @@ using Kvorum.Cli.Serve;
 using Kvorum.Cli.Up;
 using Kvorum.Client;
 using Kvorum.Server;
+using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli.Client;
 
@@ -56,8 +57,16 @@ internal sealed class ClientOptions(bool logsIn = true)
             (null, { Length: > 0 } variable) => (variable, $"from environment {EndpointsVariable}"),
             _ => (Nearby(parsed)?.Endpoints ?? usual, "default"),
         };
-        return OptionText.Read(
-            "--endpoints", text, list => SettingText.Endpoints(TypedText.Clean(list), _tls.IsGiven(parsed)), source);
+        try
+        {
+            return OptionText.Read(
+                "--endpoints", text, list => SettingText.Endpoints(TypedText.Clean(list), _tls.IsGiven(parsed)),
+                source);
+        }
+        catch (UsageException e) when (e.Message.Contains("has a path", StringComparison.Ordinal))
+        {
+            throw new UsageException(e.Message + Environment.NewLine + EmbeddedAdvice.Text);
+        }
     }
 
     public TimeSpan Timeout(ParseResult parsed) =>

@@ -1,5 +1,6 @@
 using Kvorum.Client;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Doctor;
 
 namespace Kvorum.Cli;
 
@@ -12,13 +13,22 @@ internal static class ErrorText
         "Start a cluster with 'kvorum up', or name a running one with --endpoints or KVORUM_ENDPOINTS.";
 
     /// <summary>For commands that list a problem, or null, for each endpoint.</summary>
-    public static void SuggestIfAllRefused(IEnumerable<string?> problems)
+    public static void SuggestIfAllRefused(IEnumerable<string?> all)
     {
+        string?[] problems = [.. all];
         if (problems.All(problem => problem == Refused))
         {
             Console.Error.WriteLine(StartOrName);
         }
+        else if (problems.All(EmbeddedAdvice.Fits))
+        {
+            Console.Error.WriteLine(EmbeddedAdvice.Text);
+        }
     }
+
+    /// <summary>A line to append if the message suggests an application's port; otherwise empty.</summary>
+    public static string AdviceFor(string message) =>
+        EmbeddedAdvice.Fits(message) ? Environment.NewLine + EmbeddedAdvice.Text : "";
 
     public static string Of(KvorumClientException error) => error.Message + error switch
     {
@@ -35,6 +45,6 @@ internal static class ErrorText
             + "--timeout, such as --timeout 30s.",
         KvorumUnavailableException when error.Message.Contains("system does not trust", StringComparison.Ordinal) =>
             $"{Environment.NewLine}Pass the certificate of the cluster's CA with --cacert FILE.",
-        _ => "",
+        _ => AdviceFor(error.Message),
     };
 }

@@ -177,7 +177,9 @@ internal sealed class Endpoint : IDisposable
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
             SslOptions = options.Tls ?? new SslClientAuthenticationOptions(),
             ActivityHeadersPropagator = null,
-            ConnectCallback = ConnectAsync,
+            ConnectCallback = options.ConnectInProcess is { } connect && Url == KvorumClientOptions.InProcessUrl
+                ? (_, cancel) => new(connect(cancel))
+                : ConnectAsync,
             PlaintextStreamFilter = (connected, _) =>
             {
                 _wasReached = true;

@@ -194,7 +194,8 @@ internal sealed class VersionFence
     {
         try
         {
-            if (_directory.RequireVersion(version))
+            // A directory that this start created has no older build to return to.
+            if (_directory.RequireVersion(version) && !_directory.IsNew)
             {
                 Log.DirectoryFenced(_logger, version);
             }

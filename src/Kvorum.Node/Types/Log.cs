@@ -7,7 +7,7 @@ namespace Kvorum.Node;
 internal static partial class Log
 {
     [LoggerMessage(1000, LogLevel.Information,
-        "Starting node {Name} ({Node}) of cluster {Cluster}: term {Term}, log {LogStart} to {LastEntry}, applied "
+        "Starting {Name} ({Node}) of cluster {Cluster}: term {Term}, log {LogStart} to {LastEntry}, applied "
         + "{Applied}.")]
     public static partial void Starts(
         ILogger logger, string name, string node, string cluster, ulong term, string logStart, string lastEntry, ulong applied);

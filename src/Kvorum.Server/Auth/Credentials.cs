@@ -17,6 +17,9 @@ internal readonly struct Credentials(string? header, string? commonName)
     /// <summary>Of a verified client certificate. It counts only without a header.</summary>
     public string? CommonName { get; } = commonName;
 
+    /// <summary>The caller is the embedding application, and names no user.</summary>
+    public bool IsApplication { get; private init; }
+
     public bool IsBasic => Header.AsSpan().StartsWith(BasicPrefix, StringComparison.OrdinalIgnoreCase);
 
     public string Token => Header is not null && Header.StartsWith(Bearer + " ", StringComparison.OrdinalIgnoreCase)
@@ -34,7 +37,10 @@ internal readonly struct Credentials(string? header, string? commonName)
         // A browser presents its certificate for other sites' pages too.
         var usesCertificate = header is null && trustsCertificate && !isGateway
             && headers["Sec-Fetch-Site"] is not ["cross-site" or "same-site"];
-        return new Credentials(header, usesCertificate ? http.Features.Get<VerifiedClient>()?.CommonName : null);
+        return new Credentials(header, usesCertificate ? http.Features.Get<VerifiedClient>()?.CommonName : null)
+        {
+            IsApplication = header is null && http.Features.Get<InProcessCaller>() is not null,
+        };
     }
 
     /// <summary>RFC 7617, in UTF-8. Malformed credentials give an empty name, which no user has.</summary>

@@ -24,6 +24,10 @@ internal sealed class Principal(AuthIdentity identity, UInt128 digest = default,
     /// <summary>Unix milliseconds. Expiry stops new requests, but not open streams.</summary>
     public long ExpiresAt => _last.ExpiresAt;
 
+    /// <summary>The in-process client of an embedding application, whose code can read the data anyway.</summary>
+    public static Principal OfApplication() =>
+        new(new AuthIdentity("root", ulong.MaxValue)) { AuditName = "root (embedded)" };
+
     /// <returns>Null after a logout, a password change or the user's deletion.</returns>
     public AuthUser? UserIn(AuthState state, TimeProvider time)
     {

@@ -21,7 +21,9 @@ internal static class Diagnosis
                     Severity.Broken, "no-answer",
                     "No node responds: "
                         + $"{string.Join("; ", checkup.Nodes.Select(node => $"{node.Name}: {node.Now.Problem}"))}.",
-                    "Check --endpoints, and that the nodes are running ('kvorum up', 'kvorum serve')."),
+                    checkup.Nodes.Any(node => EmbeddedAdvice.Fits(node.Now.Problem))
+                        ? EmbeddedAdvice.Text
+                        : "Check --endpoints, and that the nodes are running ('kvorum up', 'kvorum serve')."),
             ];
         }
 

@@ -1,3 +1,6 @@
+using Kvorum.Client;
+using Kvorum.Kv;
+using Kvorum.Node;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
@@ -9,13 +12,15 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// The node in a program. It is there before the program's own services and its web server start, and leaves after
-/// them: so they may use it at any time.
+/// them: so they may use it at any time. A call of its client starts it even earlier.
 /// </summary>
 /// <remarks>
 /// It never ends the program: when it stops by itself it says so, in its log, its health and each call.
 /// </remarks>
-internal sealed class EmbeddedNode : IHostedLifecycleService, IAsyncDisposable
+internal sealed class EmbeddedNode : IAsyncDisposable
 {
+    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(100);
+
     private readonly string _key;
     private readonly IOptionsMonitor<KvorumOptions> _options;
     private readonly IHostEnvironment _environment;
@@ -23,6 +28,11 @@ internal sealed class EmbeddedNode : IHostedLifecycleService, IAsyncDisposable
     private readonly EmbeddedLoggers _loggers;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
+    private readonly Lazy<Task<KvorumServer>> _opening;
+
+    /// <summary>Ends a start that is under way, and prevents a later one. It holds nothing to dispose.</summary>
+    private readonly CancellationTokenSource _abandon = new();
+    private volatile bool _hasClient;
     private volatile KvorumServer? _server;
     private volatile RequestDelegate? _routes;
     private Task _watching = Task.CompletedTask;
@@ -40,9 +50,20 @@ internal sealed class EmbeddedNode : IHostedLifecycleService, IAsyncDisposable
         _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         Kvorum = new GatedKvorum(
             () => Context?.Gate ?? throw new NodeNotStartedException(key.Length > 0 ? key : "of this program"));
+        _opening = new(() => Task.Run(OpenAsync, _abandon.Token));
+        ClientOptions = InProcessListener.ClientOptions(ConnectAsync) with
+        {
+            Loggers = services.GetRequiredService<ILoggerFactory>(),
+            Time = _time,
+        };
     }
 
     public GatedKvorum Kvorum { get; }
+
+    public KvorumClientOptions ClientOptions { get; }
+
+    /// <summary>An in-process client has connected.</summary>
+    public bool HasClient => _hasClient;
 
     /// <summary>What routes and checks need of the node; null until it has started.</summary>
     public ServerContext? Context => _server?.Context;
@@ -52,13 +73,64 @@ internal sealed class EmbeddedNode : IHostedLifecycleService, IAsyncDisposable
     /// <exception cref="IOException">
     /// A port is busy, the data directory cannot be used, or the cluster does not take this node in.
     /// </exception>
-    public async Task StartingAsync(CancellationToken cancellationToken)
+    public async Task StartAsync(CancellationToken cancel)
+    {
+        await using var giveUp = cancel.Register(_abandon.Cancel).ConfigureAwait(false);
+        await _opening.Value.ConfigureAwait(false);
+    }
+
+    /// <summary>Streams of network clients end now: the program's web server waits for them.</summary>
+    public void BeginDraining() => _server?.BeginDraining();
+
+    /// <summary>Hands leadership over and closes the node; takes a few seconds at most.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _abandon.CancelAsync().ConfigureAwait(false);
+        await ((Task)_opening.Value).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (_server is { } server)
+        {
+            await CloseAsync(server, server.Node.Status.Name).ConfigureAwait(false);
+            await _watching.ConfigureAwait(false);
+        }
+    }
+
+    public async Task WaitForQuorumAsync(CancellationToken cancel)
+    {
+        var server = await _opening.Value.WaitAsync(cancel).ConfigureAwait(false);
+        var anyKey = new RangeQuery(new byte[] { 0 }, default) { CountOnly = true };
+        for (var isFirst = true; ; isFirst = false)
+        {
+            try
+            {
+                await Kvorum.ReadAsync(anyKey, Consistency.Linearizable, server.Context.Gate.Timeout, cancel)
+                    .ConfigureAwait(false);
+                return;
+            }
+            catch (KvorumException error) when (error is not NodeStoppedException)
+            {
+                if (isFirst)
+                {
+                    _logger.WaitingForQuorum(error.Message);
+                }
+            }
+
+            await Task.Delay(RetryPause, _time, cancel).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Answers a request whose path begins at the node's root.</summary>
+    public Task HandleAsync(HttpContext http) => _routes is { } routes
+        ? routes(http)
+        : ProblemWriter.WriteAsync(
+            http, Problem.NodeStopped, "The node has not started yet; retry, or use another node.");
+
+    private async Task<KvorumServer> OpenAsync()
     {
         var settings = EmbeddedOptions.Of(_options.Get(_key), _key, _environment.ContentRootPath);
         KvorumServer server;
         try
         {
-            server = await KvorumServer.StartAsync(settings, _loggers, _time, cancellationToken).ConfigureAwait(false);
+            server = await KvorumServer.StartAsync(settings, _loggers, _time, _abandon.Token).ConfigureAwait(false);
         }
         catch (ArgumentException error)
         {
@@ -73,38 +145,25 @@ internal sealed class EmbeddedNode : IHostedLifecycleService, IAsyncDisposable
         _server = server;
         _routes = server.BuildRoutes(_services);
         _watching = WatchAsync(server, settings.Name);
+        return server;
     }
 
-    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    /// <summary>Streams of clients end now: the program's web server waits for them before it stops.</summary>
-    public Task StoppingAsync(CancellationToken cancellationToken)
+    /// <summary>Starts the node if the host has not: a client may be needed before that, as for settings.</summary>
+    private async Task<Stream> ConnectAsync(CancellationToken cancel)
     {
-        _server?.BeginDraining();
-        return Task.CompletedTask;
-    }
-
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    /// <summary>Hands leadership over and closes the node; takes a few seconds at most.</summary>
-    public async Task StoppedAsync(CancellationToken cancellationToken) => await DisposeAsync().ConfigureAwait(false);
-
-    public async ValueTask DisposeAsync()
-    {
-        if (_server is { } server)
+        _hasClient = true;
+        KvorumServer server;
+        try
         {
-            await CloseAsync(server, server.Node.Status.Name).ConfigureAwait(false);
-            await _watching.ConfigureAwait(false);
+            server = await _opening.Value.WaitAsync(cancel).ConfigureAwait(false);
         }
-    }
+        catch (Exception error) when (!cancel.IsCancellationRequested)
+        {
+            throw new IOException($"The embedded node did not start: {error.Message}");
+        }
 
-    /// <summary>Answers a request whose path begins at the node's root.</summary>
-    public Task HandleAsync(HttpContext http) => _routes is { } routes
-        ? routes(http)
-        : ProblemWriter.WriteAsync(
-            http, Problem.NodeStopped, "The node has not started yet; retry, or use another node.");
+        return await server.InProcess.ConnectAsync(cancel).ConfigureAwait(false);
+    }
 
     /// <summary>A node that ended by itself lets go of its ports and its directory; the program goes on.</summary>
     private async Task WatchAsync(KvorumServer server, string name)

@@ -38,13 +38,22 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
         }
 
         var peerUrl = PeerUrlOf(options, name);
+        var dataPath = options.DataPath is { Length: > 0 } typed
+            ? DataPathCheck.Resolve(typed, root)
+            : Path.Combine(root, options.DataPath ?? Path.Combine("kvorum-data", name));
+        if (options.Engine is null && Directory.Exists(Path.Combine(dataPath, "engine")))
+        {
+            throw new ArgumentException(
+                $"--data-dir: expected a node with the memory engine, found one with RocksDB in '{dataPath}'. Add the "
+                + "package Kvorum.RocksDb and call options.UseRocksDb().");
+        }
+
         return new ServerOptions
         {
             IsEmbedded = true,
             Name = name,
-            DataPath = options.DataPath is { Length: > 0 } typed
-                ? DataPathCheck.Resolve(typed, root)
-                : Path.Combine(root, options.DataPath ?? Path.Combine("kvorum-data", name)),
+            DataPath = dataPath,
+            Engine = options.Engine,
             ListenClientUrls = [.. options.ClientUrls],
             AdvertiseClientUrls =
                 [.. options.AdvertiseClientUrls.Count > 0 ? options.AdvertiseClientUrls : options.ClientUrls],

@@ -1,3 +1,4 @@
+using Kvorum.Client;
 using Kvorum.Node;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -24,9 +25,10 @@ public static class KvorumHosting
         ["/etcdserverpb.{service}/{method}", "/v3lockpb.{service}/{method}", "/v3electionpb.{service}/{method}"];
 
     /// <summary>
-    /// Adds an embedded node, and registers <see cref="IKvorum"/> and the health check "kvorum". The node starts before
-    /// the application's hosted services and web server, and stops after them, transferring leadership first. It uses
-    /// the application's clock and loggers, reads no configuration and never exits the process.
+    /// Adds an embedded node, and registers <see cref="IKvorum"/>, the health check "kvorum", and a
+    /// <see cref="KvorumClient"/> that reaches the node in memory, unless the application registers its own. The node
+    /// starts before the application's hosted services and web server, and stops after them, transferring leadership
+    /// first. It uses the application's clock and loggers, reads no configuration and never exits the process.
     /// </summary>
     /// <param name="configure">
     /// Sets the options, which are validated at startup. Without it, the node forms a single-node cluster.
@@ -39,12 +41,14 @@ public static class KvorumHosting
         Add(builder, Options.DefaultName, "kvorum", configure);
         builder.Services.AddSingleton<IKvorum>(services =>
             services.GetRequiredKeyedService<EmbeddedNode>(Options.DefaultName).Kvorum);
+        AddClient(
+            builder, ServiceDescriptor.Singleton(services => new KvorumClient(services.GetKvorumClientOptions())));
         return builder;
     }
 
     /// <summary>
-    /// Adds one of several embedded nodes. Its <see cref="IKvorum"/> is a keyed service
-    /// (<c>[FromKeyedServices("name")]</c>), and its health check is "kvorum-name".
+    /// Adds one of several embedded nodes. Its <see cref="IKvorum"/> and <see cref="KvorumClient"/> are keyed
+    /// services (<c>[FromKeyedServices("name")]</c>), and its health check is "kvorum-name".
     /// </summary>
     public static IHostApplicationBuilder AddKvorum(
         this IHostApplicationBuilder builder, string name, Action<KvorumOptions>? configure = null)
@@ -53,8 +57,33 @@ public static class KvorumHosting
         Add(builder, name, $"kvorum-{name}", configure);
         builder.Services.AddKeyedSingleton<IKvorum>(
             name, (services, _) => services.GetRequiredKeyedService<EmbeddedNode>(name).Kvorum);
+        AddClient(builder, ServiceDescriptor.KeyedSingleton(
+            name, (services, _) => new KvorumClient(services.GetKvorumClientOptions(name))));
         return builder;
     }
+
+    /// <summary>
+    /// The options of a client that reaches an embedded node in memory, for a configuration source or a client with
+    /// another timeout. Such a client acts as root unless <see cref="KvorumClientOptions.User"/> is set. Its first call
+    /// starts the node if the host has not.
+    /// </summary>
+    /// <param name="name">The name given to <c>AddKvorum</c>.</param>
+    /// <exception cref="InvalidOperationException">No such node is registered.</exception>
+    public static KvorumClientOptions GetKvorumClientOptions(this IServiceProvider services, string? name = null) =>
+        NodeOf(services, name, nameof(GetKvorumClientOptions)).ClientOptions;
+
+    /// <summary>
+    /// Starts an embedded node if the host has not, and waits until a majority of its cluster is up. Call it before
+    /// startup code that needs the cluster, because the other instances of the application may start much later.
+    /// </summary>
+    /// <param name="name">The name given to <c>AddKvorum</c>.</param>
+    /// <exception cref="InvalidOperationException">No such node is registered.</exception>
+    /// <exception cref="OptionsValidationException">An option is invalid.</exception>
+    /// <exception cref="IOException">A port is busy, or the data directory is unusable.</exception>
+    /// <exception cref="NodeStoppedException">The node failed, or was removed from its cluster.</exception>
+    public static Task WaitForKvorumAsync(
+        this IServiceProvider services, string? name = null, CancellationToken cancel = default) =>
+        NodeOf(services, name, nameof(WaitForKvorumAsync)).WaitForQuorumAsync(cancel);
 
     /// <summary>
     /// Serves the node's HTTP routes on the application's ports, under a prefix: <c>/kvorum/v1/kv/…</c>,
@@ -83,10 +112,7 @@ public static class KvorumHosting
                 $"Prefix: expected a path like {DefaultPrefix}, found \"{prefix}\".", nameof(prefix));
         }
 
-        var node = endpoints.ServiceProvider.GetKeyedService<EmbeddedNode>(name ?? Options.DefaultName)
-            ?? throw new InvalidOperationException(
-                $"MapKvorum: expected a node {(name is null ? "without a name" : $"called \"{name}\"")} in this "
-                + "program, found none. Call builder.AddKvorum(…) first.");
+        var node = NodeOf(endpoints.ServiceProvider, name, nameof(MapKvorum));
         var routes = endpoints.MapGroup("");
         var start = new PathString(path);
         routes.Map($"{path}/{{**rest}}", http => PrefixedRequest.RunAsync(http, start, node.HandleAsync));
@@ -96,6 +122,28 @@ public static class KvorumHosting
         }
 
         return routes.ExcludeFromDescription();
+    }
+
+    private static EmbeddedNode NodeOf(IServiceProvider services, string? name, string caller) =>
+        services.GetKeyedService<EmbeddedNode>(name ?? Options.DefaultName) ?? throw new InvalidOperationException(
+            $"{caller}: expected a node {(name is null ? "without a name" : $"called \"{name}\"")} in this "
+            + "program, found none. Call builder.AddKvorum(…) first.");
+
+    /// <summary>The application's own client wins, also one that it registers later with <c>TryAdd</c>.</summary>
+    private static void AddClient(IHostApplicationBuilder builder, ServiceDescriptor client)
+    {
+        if (builder is WebApplicationBuilder web)
+        {
+            web.Host.ConfigureContainer<object>((_, _) => web.Services.TryAdd(client)); // Runs in Build().
+            return;
+        }
+
+        // Other builders have no such hook. AddKvorumClient looks for this key, and removes what it names.
+        builder.Services.TryAdd(client);
+        if (!client.IsKeyedService)
+        {
+            builder.Services.AddKeyedSingleton(serviceKey: typeof(KvorumClient), implementationInstance: client);
+        }
     }
 
     private static void Add(
@@ -113,7 +161,8 @@ public static class KvorumHosting
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<KvorumOptions>, EmbeddedOptions>());
         services.AddOptions<KvorumOptions>(key).Configure(configure ?? (_ => { })).ValidateOnStart();
         services.AddKeyedSingleton(key, (provider, _) => new EmbeddedNode(key, provider));
-        services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<EmbeddedNode>(key));
+        services.AddSingleton<IHostedService>(
+            provider => new EmbeddedLifecycle(provider.GetRequiredKeyedService<EmbeddedNode>(key)));
         services.AddHealthChecks().Add(new HealthCheckRegistration(
             check,
             provider => new EmbeddedHealth(provider.GetRequiredKeyedService<EmbeddedNode>(key)),

@@ -70,7 +70,8 @@ internal sealed class GrpcHost
             LiftBodyLimits(http, method.IsStreaming, _context.Gate.Limits);
             call = new GrpcCall(
                 http, GrpcCall.TimeoutOf(request), isJson: false,
-                method.MayLast ? _context.NodeStreamsEnd : null, _context, method.Use);
+                method.MayLast ? http.Features.Get<InProcessCaller>()?.Closing ?? _context.NodeStreamsEnd : null,
+                _context, method.Use);
             await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             await method.RunAsync(http, call, new FramePipe(http, call) { Counters = counters }).ConfigureAwait(false);
             call.Succeeded = true;

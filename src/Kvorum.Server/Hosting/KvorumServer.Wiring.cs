@@ -116,7 +116,7 @@ public sealed partial class KvorumServer
             ? null
             : Listeners.BuildClients(
                 options.ListenClientUrls, tls.Clients, context.Connections, loggers, options.ClientPort);
-        var server = new KvorumServer(host, context, clients, watch, tls, logger);
+        var server = new KvorumServer(host, context, clients, watch, tls, loggers);
         try
         {
             host.MemberRoutes = new PeerPortRoutes(context, server._pages, loggers).HandleAsync;

@@ -25,7 +25,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
 
     private KvorumServer(
         NodeHost host, ServerContext context, WebApplication? clients, MembershipWatch watch, ServerTls tls,
-        ILogger logger)
+        ILoggerFactory loggers)
     {
         _host = host;
         _pages = new OpenPages(context);
@@ -33,7 +33,8 @@ public sealed partial class KvorumServer : IAsyncDisposable
         _clients = clients;
         _watch = watch;
         _tls = tls;
-        _logger = logger;
+        _logger = loggers.CreateLogger<KvorumServer>();
+        InProcess = new InProcessListener(context, BuildRoutes, loggers);
     }
 
     /// <summary>The current node. It is a new instance after the lab has stopped and restarted it.</summary>
@@ -44,6 +45,8 @@ public sealed partial class KvorumServer : IAsyncDisposable
 
     /// <summary>The same for peers.</summary>
     internal IReadOnlyList<Uri> PeerUrls => _host.PeerUrls;
+
+    internal InProcessListener InProcess { get; }
 
     internal FaultLab? Lab => _host.Lab;
 
@@ -108,6 +111,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
 
         try
         {
+            await InProcess.CloseAsync().ConfigureAwait(false);
             if (_host.Lab is not { } lab || await lab.Node.LeaveAsync().ConfigureAwait(false))
             {
                 await _host.CloseAsync(ServerLimits.HandOverTimeout).ConfigureAwait(false);

@@ -12,10 +12,10 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>Builds the two Kestrel hosts: one for clients, one for peers.</summary>
+/// <summary>Builds the Kestrel hosts: for clients, for peers, and for clients in this process.</summary>
 /// <remarks>
-/// Two, because a server that stops must refuse clients first and keep its peers until leadership is handed over; and
-/// because peer connections have a transport of their own.
+/// Separate, because a server that stops must refuse clients first and keep its peers until leadership is handed over;
+/// and because peer connections have a transport of their own.
 /// </remarks>
 internal static class Listeners
 {
@@ -34,23 +34,8 @@ internal static class Listeners
             TlsPort.Clients, credentials, loggers.CreateLogger<TlsListener>(), TimeProvider.System);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
-            kestrel.AddServerHeader = false;
-            kestrel.AllowAlternateSchemes = true; // HTTP/2 requests say "http" on what Kestrel takes for TLS.
-            kestrel.AllowHostHeaderOverride = true; // A target in absolute form wins over Host (RFC 9112 §3.2.2).
-            kestrel.RequestHeaderEncodingSelector = HeaderDecoding.For;
-            var limits = kestrel.Limits;
-            limits.MaxConcurrentConnections = ServerLimits.ClientConnectionsMax;
-            limits.MaxConcurrentUpgradedConnections = ServerLimits.WebSocketsMax;
-            limits.MaxRequestBodySize = ServerLimits.RequestBodyBytesMax;
-            limits.MaxRequestHeaderCount = ServerLimits.RequestHeadersMax;
-            limits.MaxRequestHeadersTotalSize = ServerLimits.RequestHeadersBytesMax;
-            limits.MaxRequestLineSize = Rest.RestLimits.RequestLineBytesMax;
-            limits.RequestHeadersTimeout = ServerLimits.RequestHeadersTimeout;
-            limits.KeepAliveTimeout = TimeSpan.FromDays(3650); // With "infinite", Kestrel closes idle ones at once.
-            limits.MinRequestBodyDataRate = new MinDataRate(bytesPerSecond: 240, ConnectionLimits.RequestBodyGrace);
-            limits.MinResponseDataRate = null; // Set per request: in HTTP/2 one slow stream would end the others.
-            budget.Configure(limits.Http2);
-            Configure(limits.Http2, port);
+            ConfigureForClients(kestrel, budget);
+            Configure(kestrel.Limits.Http2, port);
             kestrel.ConfigureEndpointDefaults(listen =>
             {
                 listen.Protocols = HttpProtocols.Http1AndHttp2;
@@ -77,6 +62,26 @@ internal static class Listeners
         }
 
         return app;
+    }
+
+    /// <summary>Its connections are outside the budget, so network clients cannot crowd the application out.</summary>
+    public static WebApplication BuildInProcess(
+        IConnectionListenerFactory transport, EndPoint endpoint, ConnectionBudget budget, ILoggerFactory loggers)
+    {
+        var builder = EmptyBuilder(loggers);
+        builder.Services.RemoveAll<IConnectionListenerFactory>();
+        builder.Services.AddSingleton(transport);
+        var refusals = new RefusalLog(loggers.CreateLogger<RefusalLog>(), TimeProvider.System);
+        builder.WebHost.ConfigureKestrel(kestrel =>
+        {
+            ConfigureForClients(kestrel, budget);
+            kestrel.Listen(endpoint, listen =>
+            {
+                listen.Protocols = HttpProtocols.Http1AndHttp2;
+                listen.Use(next => PrefaceSniffer.Use(next, ServerLimits.RequestHeadersTimeout, refusals));
+            });
+        });
+        return builder.Build();
     }
 
     public static WebApplication BuildPeers(IReadOnlyList<Uri> urls, PeerTransport transport, ILoggerFactory loggers)
@@ -137,6 +142,26 @@ internal static class Listeners
                 PortOwner.RequireFree(option, url, Resolve(url));
             }
         }
+    }
+
+    private static void ConfigureForClients(KestrelServerOptions kestrel, ConnectionBudget budget)
+    {
+        kestrel.AddServerHeader = false;
+        kestrel.AllowAlternateSchemes = true; // HTTP/2 requests say "http" on what Kestrel takes for TLS.
+        kestrel.AllowHostHeaderOverride = true; // A target in absolute form wins over Host (RFC 9112 §3.2.2).
+        kestrel.RequestHeaderEncodingSelector = HeaderDecoding.For;
+        var limits = kestrel.Limits;
+        limits.MaxConcurrentConnections = ServerLimits.ClientConnectionsMax;
+        limits.MaxConcurrentUpgradedConnections = ServerLimits.WebSocketsMax;
+        limits.MaxRequestBodySize = ServerLimits.RequestBodyBytesMax;
+        limits.MaxRequestHeaderCount = ServerLimits.RequestHeadersMax;
+        limits.MaxRequestHeadersTotalSize = ServerLimits.RequestHeadersBytesMax;
+        limits.MaxRequestLineSize = Rest.RestLimits.RequestLineBytesMax;
+        limits.RequestHeadersTimeout = ServerLimits.RequestHeadersTimeout;
+        limits.KeepAliveTimeout = TimeSpan.FromDays(3650); // With "infinite", Kestrel closes idle ones at once.
+        limits.MinRequestBodyDataRate = new MinDataRate(bytesPerSecond: 240, ConnectionLimits.RequestBodyGrace);
+        limits.MinResponseDataRate = null; // Set per request: in HTTP/2 one slow stream would end the others.
+        budget.Configure(limits.Http2);
     }
 
     private static void Configure(Http2Limits limits, ClientPortOptions port)

@@ -122,7 +122,9 @@ internal partial class ClientRequest
     {
         if (Auth is not { IsEnabled: true } state)
         {
-            return _gate.AwaitsAuth && !_gate.Tokens.IsRecovery(_credentials) ? Refusal.AuthRequired : Refusal.None;
+            return _gate.AwaitsAuth && !_credentials.IsApplication && !_gate.Tokens.IsRecovery(_credentials)
+                ? Refusal.AuthRequired
+                : Refusal.None;
         }
 
         if ((_principal ?? Identify(state)) is not { } principal)
@@ -160,6 +162,7 @@ internal partial class ClientRequest
     private Principal? Identify(AuthState state)
     {
         var found = _credentials.CommonName is { Length: > 0 } name ? new(new AuthIdentity(name, ulong.MaxValue))
+            : _credentials.IsApplication ? Principal.OfApplication()
             : _credentials.IsBasic ? null
             : _gate.Tokens.Verify(_credentials, state, _method);
         return found is null ? null : _principal = found;

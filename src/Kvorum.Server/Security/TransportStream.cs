@@ -3,12 +3,13 @@ using System.IO.Pipelines;
 
 namespace Kvorum.Server;
 
-/// <summary>The bytes of an accepted connection as a stream, for TLS to work on.</summary>
+/// <summary>The bytes of a connection as a stream, for TLS or a client in this process to work on.</summary>
 /// <param name="turns">
 /// Who may compute. Until <see cref="EndHandshake"/> each reading waits for a turn before it hands over what came, and
 /// gives it back at the next one: so a turn is held while a handshake computes, never while it waits for the network.
+/// Null if there is no handshake.
 /// </param>
-internal sealed class TransportStream(IDuplexPipe transport, SemaphoreSlim turns) : Stream
+internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : Stream
 {
     private bool _isShakingHands = true;
     private bool _hasTurn;
@@ -59,7 +60,7 @@ internal sealed class TransportStream(IDuplexPipe transport, SemaphoreSlim turns
             }
 
             HasHeard |= count > 0;
-            if (_isShakingHands)
+            if (_isShakingHands && turns is not null)
             {
                 // What follows computes for a millisecond: never on the thread that brought the bytes, which serves
                 // other connections.
@@ -102,7 +103,7 @@ internal sealed class TransportStream(IDuplexPipe transport, SemaphoreSlim turns
         if (_hasTurn)
         {
             _hasTurn = false;
-            turns.Release();
+            turns?.Release();
         }
     }
 }

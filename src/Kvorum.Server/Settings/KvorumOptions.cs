@@ -81,7 +81,7 @@ public sealed class KvorumOptions
 
     /// <summary>
     /// The store's quota in bytes. Above it, the NOSPACE alarm makes the cluster refuse puts. Default: half of the
-    /// process's memory limit.
+    /// process's memory limit, or no limit with RocksDB.
     /// </summary>
     public long? EngineBytesMax { get; set; }
 
@@ -143,4 +143,18 @@ public sealed class KvorumOptions
     /// and write the data.
     /// </summary>
     public bool AllowInsecure { get; set; }
+
+    /// <summary>Not public, because configuration binding would have to construct it.</summary>
+    internal StorageEngine? Engine { get; private set; }
+
+    /// <summary>
+    /// Replaces the memory engine. The package <c>Kvorum.RocksDb</c> calls this in <c>UseRocksDb</c>.
+    /// </summary>
+    /// <returns>The same options.</returns>
+    public KvorumOptions UseEngine(StorageEngine engine)
+    {
+        ArgumentNullException.ThrowIfNull(engine);
+        Engine = engine;
+        return this;
+    }
 }

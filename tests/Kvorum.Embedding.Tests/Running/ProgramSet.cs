@@ -1,3 +1,5 @@
+using Kvorum.Client;
+using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Server;
 using Kvorum.SystemTests.Running;
@@ -25,6 +27,16 @@ internal sealed class ProgramSet : IAsyncDisposable
     public Uri PeerUrl(int program) => new($"http://127.0.0.1:{_peerPorts[program - 1]}");
 
     public IKvorum Kvorum(int program) => _running[program].Services.GetRequiredService<IKvorum>();
+
+    public KvorumClient Client(int program) => _running[program].Services.GetRequiredService<KvorumClient>();
+
+    /// <summary>The client, once the new cluster has reached the newest cluster version.</summary>
+    public async Task<KvorumClient> FinalizedClientAsync(int program)
+    {
+        await Until.TrueAsync(
+            "the cluster version is raised", () => Kvorum(program).Status.ClusterVersion >= ClusterVersion.Unattended);
+        return Client(program);
+    }
 
     public WebApplication App(int program) => _running[program];
 

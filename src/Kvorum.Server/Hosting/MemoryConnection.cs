@@ -1,0 +1,50 @@
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Connections;
+
+namespace Kvorum.Server;
+
+/// <summary>The server's end of a connection made of two pipes.</summary>
+internal sealed class MemoryConnection : DefaultConnectionContext
+{
+    /// <summary>A writer waits at this limit, as it would for a socket's buffer.</summary>
+    private static readonly PipeOptions Buffers = new(
+        pauseWriterThreshold: 256 * 1024, resumeWriterThreshold: 128 * 1024, useSynchronizationContext: false);
+
+    private readonly Pipe _requests = new(Buffers);
+    private readonly Pipe _responses = new(Buffers);
+
+    public MemoryConnection()
+    {
+        Transport = new Ends(_requests.Reader, _responses.Writer);
+        ClientStream = new ClientEnd(new Ends(_responses.Reader, _requests.Writer));
+    }
+
+    public Stream ClientStream { get; }
+
+    public override void Abort(ConnectionAbortedException abortReason)
+    {
+        _requests.Reader.CancelPendingRead();
+        _responses.Writer.CancelPendingFlush();
+        base.Abort(abortReason);
+    }
+
+    public override async ValueTask DisposeAsync()
+    {
+        // The base class would dispose the token source that a queued Abort is about to cancel.
+        await _requests.Reader.CompleteAsync().ConfigureAwait(false);
+        await _responses.Writer.CompleteAsync().ConfigureAwait(false);
+    }
+
+    private sealed record Ends(PipeReader Input, PipeWriter Output) : IDuplexPipe;
+
+    private sealed class ClientEnd(Ends ends) : TransportStream(ends, turns: null)
+    {
+        protected override void Dispose(bool disposing)
+        {
+            ends.Output.Complete();
+            ends.Input.CancelPendingRead();
+            ends.Input.Complete();
+            base.Dispose(disposing);
+        }
+    }
+}
