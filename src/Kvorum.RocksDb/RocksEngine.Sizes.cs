@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Globalization;
 using Kvorum.Kv;
 
@@ -91,7 +92,13 @@ public sealed partial class RocksEngine
     /// <summary>The size of what the work list's entry at the cursor drops.</summary>
     private long ObsoleteBytes(Cursor entry, nint reads)
     {
-        var place = (Obsolete)entry.Key[^1] == Obsolete.Chain ? entry.Value[(entry.Value.Length / 2)..] : entry.Value;
+        var kind = (Obsolete)entry.Key[^1];
+        if ((kind & Obsolete.Sized) != 0)
+        {
+            return BinaryPrimitives.ReadUInt32LittleEndian(entry.Value[^sizeof(uint)..]);
+        }
+
+        var place = kind == Obsolete.Chain ? entry.Value[(entry.Value.Length / 2)..] : entry.Value;
         return _database.Get(reads, place) is { } stored
             ? DataSizes.Of(Keys.HistoryKeyLength(place), stored.AsSpan(Rows.HistoryHeaderBytes - Rows.HeaderBytes))
             : 0;
@@ -166,8 +173,8 @@ public sealed partial class RocksEngine
     }
 
     /// <summary>
-    /// A merge rewrites all data, so it waits until an eighth as much was dropped. A store whose live data exceeds the
-    /// quota takes no writes, and cannot wait for that.
+    /// A merge rewrites all data, so it waits until an eighth as much was dropped and the files are half as large again
+    /// as the limit on data. A store whose live data exceeds the quota takes no writes, and cannot wait for that.
     /// </summary>
     private bool IsReclaimDue()
     {
@@ -178,6 +185,6 @@ public sealed partial class RocksEngine
 
         return ((!_isCounted || Compressed(_sizes.Live) > _reclaimAboveBytes) && BytesUsed > _reclaimAboveBytes)
             || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy
-                && BytesUsed > Volatile.Read(ref _bytesGoal));
+                && BytesUsed / 3 * 2 > Volatile.Read(ref _bytesGoal));
     }
 }

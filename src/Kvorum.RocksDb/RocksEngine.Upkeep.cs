@@ -129,7 +129,8 @@ public sealed partial class RocksEngine
     /// <returns>The number of history rows deleted.</returns>
     private int Drop(Obsolete kind, ReadOnlySpan<byte> entry)
     {
-        if (kind != Obsolete.Chain)
+        entry = (kind & Obsolete.Sized) == 0 ? entry : entry[..^sizeof(uint)];
+        if ((kind & Obsolete.Chain) == 0)
         {
             _batch.Delete(entry);
             return 1;

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using Kvorum.Kv;
 using Kvorum.Raft;
 
@@ -354,7 +355,6 @@ public sealed partial class RocksEngine : IDeltaEngine
         PutBytes put, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, Revision since, bool isExtended = false)
     {
         var place = Keys.History(_generation, key, Rows.Header(stored).Mod);
-        _stagedSizes = _stagedSizes.Plus(0, isExtended ? 0 : DataSizes.Of(key.Length, stored));
         put(place, Rows.WriteHistory(ref _historyRow, since.Main, stored));
         if (isExtended)
         {
@@ -364,11 +364,11 @@ public sealed partial class RocksEngine : IDeltaEngine
         if (Rows.IsDelta(stored))
         {
             var first = Keys.History(_generation, key, Rows.ChainStart(stored));
-            put(Keys.Superseded(_generation, since, Obsolete.Chain), [.. first, .. place]);
+            AddWork(put, since, Obsolete.Chain, [.. first, .. place], DataSizes.Of(key.Length, stored));
         }
         else
         {
-            put(Keys.Superseded(_generation, since, Obsolete.Row), place);
+            AddWork(put, since, Obsolete.Row, place, DataSizes.Of(key.Length, stored));
         }
     }
 
@@ -377,9 +377,25 @@ public sealed partial class RocksEngine : IDeltaEngine
     {
         var place = Keys.History(_generation, key, revision);
         var row = Rows.Write(ref _row, new RowHeader(revision, 0, 0, 0, IsTombstone: true), default);
-        _stagedSizes = _stagedSizes.Plus(0, DataSizes.Of(key.Length, row));
         put(place, Rows.WriteHistory(ref _historyRow, Rows.Tombstone, row));
         var since = new Revision(revision.Main + 1, revision.Sub);
-        put(Keys.Superseded(_generation, since, Obsolete.Tombstone), place);
+        AddWork(put, since, Obsolete.Tombstone, place, DataSizes.Of(key.Length, row));
+    }
+
+    /// <summary>Adds an entry to compaction's work list. With the size in it, dropping a row needs no read.</summary>
+    private void AddWork(PutBytes put, Revision since, Obsolete kind, ReadOnlySpan<byte> places, long bytes)
+    {
+        _stagedSizes = _stagedSizes.Plus(0, bytes);
+        if (_mayStoreSizes)
+        {
+            var entry = new byte[places.Length + sizeof(uint)];
+            places.CopyTo(entry);
+            BinaryPrimitives.WriteUInt32LittleEndian(entry.AsSpan(places.Length), (uint)bytes);
+            put(Keys.Superseded(_generation, since, kind | Obsolete.Sized), entry);
+        }
+        else
+        {
+            put(Keys.Superseded(_generation, since, kind), places);
+        }
     }
 }

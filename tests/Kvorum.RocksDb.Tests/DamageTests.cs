@@ -87,6 +87,7 @@ public sealed class DamageTests : IDisposable
             Path.Combine(_directory.Path, "full"), TestDirectory.Options with { WriteBufferBytes = 1L << 50 });
         var error = Assert.Throws<IOException>(full.DemandRoom);
         Assert.Equal(28, error.HResult); // ENOSPC
+        full.DemandRoomToFlush(); // Its buffers are empty.
     }
 
     [Fact]

@@ -29,6 +29,9 @@ internal enum Obsolete : byte
 
     /// <summary>A whole value and its deltas. The entry holds the first and last history key.</summary>
     Chain = 2,
+
+    /// <summary>Added to one of the others from cluster version 5 on: the entry ends with the row's size.</summary>
+    Sized = 4,
 }
 
 /// <summary>

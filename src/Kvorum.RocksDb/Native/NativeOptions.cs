@@ -9,6 +9,7 @@ internal sealed partial class NativeOptions
     private const int WarningsOnly = 2;
     private const int TableFormat = 5;
     private const int TwoLevelIndex = 2;
+    private const long MergedBytesGoal = 64 << 20;
 
     private readonly nint _table;
     private readonly nint _cache;
@@ -19,6 +20,12 @@ internal sealed partial class NativeOptions
         rocksdb_options_set_create_if_missing(Handle, 1);
         rocksdb_options_set_write_buffer_size(Handle, (nuint)options.WriteBufferBytes);
         rocksdb_options_set_max_write_buffer_number(Handle, options.WriteBuffersMax);
+
+        // A merge of level 0 rewrites the level below it, so small write buffers are merged in larger numbers.
+        var merged = (int)Math.Clamp(MergedBytesGoal / options.WriteBufferBytes, 4, 16);
+        rocksdb_options_set_level0_file_num_compaction_trigger(Handle, merged);
+        rocksdb_options_set_level0_slowdown_writes_trigger(Handle, merged + 16);
+        rocksdb_options_set_level0_stop_writes_trigger(Handle, merged + 32);
         rocksdb_options_set_max_open_files(Handle, options.OpenFilesMax);
         rocksdb_options_set_max_background_jobs(Handle, options.BackgroundThreadsMax);
         rocksdb_options_set_level_compaction_dynamic_level_bytes(Handle, 1);
@@ -76,6 +83,15 @@ internal sealed partial class NativeOptions
 
     [LibraryImport(RocksLibrary.Name)]
     private static partial void rocksdb_options_set_max_write_buffer_number(nint options, int count);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_options_set_level0_file_num_compaction_trigger(nint options, int files);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_options_set_level0_slowdown_writes_trigger(nint options, int files);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_options_set_level0_stop_writes_trigger(nint options, int files);
 
     [LibraryImport(RocksLibrary.Name)]
     private static partial void rocksdb_options_set_max_open_files(nint options, int count);
