@@ -28,13 +28,7 @@ internal sealed class ElectionService(EtcdNode node)
         using var guard = node.GuardLeaderIfAsked(call);
         using var impairment = node.GuardAgainstImpairment(call);
         var name = request.Name.Memory;
-        var (place, wasThere) = await LockQueue.EnterAsync(name, request.Lease, request.Value.Memory, call)
-            .ConfigureAwait(false);
-        if (wasThere && !place.Value.AsSpan().SequenceEqual(request.Value.Span))
-        {
-            await PutAsync(place.Key, place.CreateRevision, place.Lease, request.Value, call).ConfigureAwait(false);
-        }
-
+        var place = await LockQueue.EnterAsync(name, request.Lease, request.Value.Memory, call).ConfigureAwait(false);
         var revision = await LockQueue.WaitAsync(name, place, call).ConfigureAwait(false);
         return new V3.CampaignResponse
         {

@@ -15,9 +15,12 @@ internal static class LockQueue
     /// <summary>The lease of a caller that brings none; nobody renews it.</summary>
     private const long OwnLeaseSeconds = 60;
 
-    /// <summary>Puts the caller's key into the queue, unless it is there.</summary>
-    /// <returns>The key as it is now, and whether it was there before.</returns>
-    public static async Task<(KeyValue Place, bool WasThere)> EnterAsync(
+    /// <summary>Puts the caller's key into the queue. A key that is there already keeps its position.</summary>
+    /// <remarks>
+    /// Such a key is written again, so that the clean-up of an abandoned call, which may be delayed on another node,
+    /// cannot delete it under the retry that now holds the lock.
+    /// </remarks>
+    public static async Task<KeyValue> EnterAsync(
         ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte> value, GrpcCall call)
     {
         if (lease == 0)
@@ -28,16 +31,13 @@ internal static class LockQueue
         var suffix = "/" + lease.ToString("x", CultureInfo.InvariantCulture);
         byte[] key = [.. name.Span, .. Encoding.ASCII.GetBytes(suffix)];
         var read = new TxnOperation { Range = new RangeQuery(key, default) };
-        var result = await call.ProposeAsync(
-            new Txn(
-                [new Compare(key, CompareTarget.CreateRevision, CompareOperator.Equal)],
-                [new TxnOperation { Put = new Put(key, value) { Lease = lease } }, read],
-                [read])).ConfigureAwait(false);
+        var put = new TxnOperation { Put = new Put(key, value) { Lease = lease } };
+        var result = await call.ProposeAsync(new Txn([], [put, read], [])).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         var done = (TxnResult)result.Detail!; // What a transaction answers that went well.
         call.Memory.Overdraw(call.Memory.Response.Bytes); // The row stays in memory for the whole wait.
         call.Memory.ReleaseResponse();
-        return (((RangeResult)done.Results[^1]).Rows[0], !done.Succeeded);
+        return ((RangeResult)done.Results[^1]).Rows[0];
     }
 
     /// <summary>Waits until nobody is before the place. A caller that gives up leaves the queue.</summary>
@@ -108,9 +108,9 @@ internal static class LockQueue
         {
             var leave = new Txn(
                 [
-                    new Compare(place.Key, CompareTarget.CreateRevision, CompareOperator.Equal)
+                    new Compare(place.Key, CompareTarget.ModRevision, CompareOperator.Equal)
                     {
-                        Number = place.CreateRevision,
+                        Number = place.ModRevision,
                     },
                 ],
                 [new TxnOperation { DeleteRange = new DeleteRange(place.Key, default) }], []);

@@ -21,7 +21,7 @@ internal sealed class LockService(EtcdNode node)
         using var guard = node.GuardLeaderIfAsked(call);
         using var impairment = node.GuardAgainstImpairment(call);
         var name = request.Name.Memory;
-        var (place, _) = await LockQueue.EnterAsync(name, request.Lease, default, call).ConfigureAwait(false);
+        var place = await LockQueue.EnterAsync(name, request.Lease, default, call).ConfigureAwait(false);
         var revision = await LockQueue.WaitAsync(name, place, call).ConfigureAwait(false);
         return new V3.LockResponse
         {

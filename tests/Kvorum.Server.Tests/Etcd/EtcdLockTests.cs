@@ -51,6 +51,27 @@ public class EtcdLockTests(EtcdNodeFixture node)
     }
 
     [Fact]
+    public async Task An_abandoned_call_does_not_take_its_retry_out_of_the_queue()
+    {
+        var holder = await LockAsync("retry", (await _etcd.GrantAsync(600)).ID);
+        var lease = (await _etcd.GrantAsync(600)).ID;
+        var abandoned = await _etcd.Grpc.OpenAsync("/v3lockpb.Lock/Lock", LockResponse.Parser);
+        await abandoned.WriteAsync(new LockRequest { Name = Bytes("retry"), Lease = lease });
+        abandoned.EndRequests();
+        await UntilAsync("retry/", 2);
+        var revision = (await _etcd.PutAsync("retry-mark", "")).Header.Revision;
+        var retry = LockAsync("retry", lease);
+        await UntilAsync(async () => (await _etcd.GetAsync("retry-mark")).Header.Revision > revision);
+
+        var applied = (await _etcd.StatusAsync()).RaftAppliedIndex;
+        abandoned.Abort();
+        await UntilAsync(async () => (await _etcd.StatusAsync()).RaftAppliedIndex > applied);
+        await UnlockAsync(holder.Key);
+
+        Assert.Single((await _etcd.GetAsync(Text((await retry).Key))).Kvs);
+    }
+
+    [Fact]
     public async Task Etcd_12_4_unlocking_what_is_not_locked_is_well()
     {
         await UnlockAsync(Bytes("12.4/none"));
@@ -117,10 +138,13 @@ public class EtcdLockTests(EtcdNodeFixture node)
     }
 
     /// <summary>Waits until so many keys begin with a prefix that ends with a slash.</summary>
-    private async Task UntilAsync(string prefix, long count)
+    private Task UntilAsync(string prefix, long count) =>
+        UntilAsync(async () => (await _etcd.GetAsync(prefix, prefix[..^1] + "0")).Count == count);
+
+    private static async Task UntilAsync(Func<Task<bool>> isSo)
     {
         var asked = TimeProvider.System.GetTimestamp();
-        while ((await _etcd.GetAsync(prefix, prefix[..^1] + "0")).Count != count)
+        while (!await isSo())
         {
             Assert.True(TimeProvider.System.GetElapsedTime(asked) < Peers.TestNode.Patience);
         }
