@@ -13,6 +13,9 @@ internal sealed class Applier
     /// <summary>The engine gets one slice of maintenance for so many applied entries.</summary>
     private const int EntriesPerMaintenance = 256;
 
+    /// <summary>A state that is short of memory takes entries in batches of this size.</summary>
+    private const int ShortBatchBytes = 256 * 1024;
+
     private readonly Lock _lock = new();
     private readonly KvMachine _machine;
     private readonly WatchHub _watches;
@@ -241,15 +244,24 @@ internal sealed class Applier
         while (!rest.IsEmpty)
         {
             rest = rest[ApplyBatch(rest)..];
+            if (IsShortOfMemory && _current.Install is null)
+            {
+                lock (_lock)
+                {
+                    _next.Entries.InsertRange(0, rest); // They wait for maintenance, or for the end of a snapshot.
+                }
+
+                return;
+            }
         }
     }
 
-    /// <summary>Applies and publishes entries until their results or watch events take much memory.</summary>
+    /// <summary>Applies and publishes entries until their results, watch events or rows take much memory.</summary>
     /// <returns>How many.</returns>
     private int ApplyBatch(ReadOnlySpan<LogEntry> span)
     {
         var start = _time.GetTimestamp();
-        var resultBytes = 0L;
+        var (resultBytes, entryBytes) = (0L, 0L);
         List<(int Place, CommandStatus Status)>? replaced = null;
         for (var i = 0; i < span.Length; i++)
         {
@@ -261,7 +273,9 @@ internal sealed class Applier
                 (replaced ??= []).Add((i, status));
             }
 
-            if (resultBytes > KvMachine.ResultBytesMin || _watches.IsBatchFull)
+            entryBytes += span[i].Payload.Length;
+            if (resultBytes > KvMachine.ResultBytesMin || _watches.IsBatchFull
+                || (entryBytes > ShortBatchBytes && IsShortOfMemory))
             {
                 span = span[..(i + 1)];
             }
