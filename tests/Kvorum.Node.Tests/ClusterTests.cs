@@ -48,7 +48,7 @@ public sealed class ClusterTests
         bytesMax = 4 << 20;
         cluster.Start(1);
         await TestCluster.UntilAsync("all is applied and the memory given back", () =>
-            cluster[1].Status is { CompactedRevision: > 1 } status && status.EngineBytes < bytesMax);
+            cluster[1].Status is { CompactedRevision: > 1 } status && status.DataBytes < bytesMax);
         Assert.Equal(CommandStatus.Ok, (await TestCluster.PutAsync(cluster[1], "key", "value")).Status);
         Assert.Empty(await cluster[1].AlarmsAsync(TestCluster.Patience, cancel));
     }

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Kvorum.Kv;
+using Kvorum.Raft;
 
 namespace Kvorum.Node.Tests;
 
@@ -22,12 +23,29 @@ public sealed class HistoryTrimTests
             size, options => options.Node == 1 ? options with { EngineBytesMax = Quota } : options);
         await OverwriteAsync(cluster[(ulong)size], 3 * Quota, keys: 170);
 
-        await TestCluster.UntilAsync("room", () => cluster[1].Status.EngineBytes < Quota);
+        await TestCluster.UntilAsync("room", () => cluster[1].Status.DataBytes < Quota);
         await cluster.ConvergedAsync();
         var status = cluster[1].Status;
-        Assert.InRange(status.EngineBytes, Quota / 8 * 7, Quota);
+        Assert.InRange(status.DataBytes, Quota / 8 * 7, Quota);
         Assert.InRange(status.LiveBytes, 170 * Value.Length, 172 * Value.Length);
         Assert.Empty(status.Alarms);
+        Assert.InRange(status.EngineBytes, status.DataBytes + 1, 2 * Quota);
+    }
+
+    [Fact]
+    public async Task A_backlog_of_entries_does_not_overrun_the_memory_for_the_state()
+    {
+        var peak = new PeakSize();
+        await using var cluster = await TestCluster.StartAsync(
+            1, options => options with { MemoryBytesMax = 96 * MiB, EngineBytesMax = 48 * MiB, Observer = peak });
+        await OverwriteAsync(cluster[1], 120 * MiB, keys: 1_900, random: new Random(1));
+        var revision = cluster[1].Revision;
+        await cluster.StopAsync(1);
+
+        peak.Bytes = 0;
+        cluster.Start(1);
+        await TestCluster.UntilAsync("the replay", () => cluster[1].Revision == revision);
+        Assert.InRange(peak.Bytes, 48 * MiB, cluster.OptionsOf(1).Memory.StateBytes + (2 * MiB));
     }
 
     [Fact]
@@ -47,7 +65,7 @@ public sealed class HistoryTrimTests
     {
         await using var cluster = await TestCluster.StartAsync(1, options => options with { MemoryBytesMax = 8 * MiB });
         await OverwriteAsync(cluster[1], 8 * MiB, keys: 1);
-        await TestCluster.UntilAsync("room", () => cluster[1].Status is { EngineBytes: > 4 * MiB and < 5 * MiB });
+        await TestCluster.UntilAsync("room", () => cluster[1].Status is { DataBytes: > 4 * MiB and < 5 * MiB });
     }
 
     [Fact]
@@ -78,7 +96,7 @@ public sealed class HistoryTrimTests
         Assert.Equal(0, cluster[1].Status.CompactedRevision);
 
         Volatile.Write(ref usual, 6 * MiB);
-        await TestCluster.UntilAsync("a compaction", () => cluster[1].Status.EngineBytes < 6 * MiB);
+        await TestCluster.UntilAsync("a compaction", () => cluster[1].Status.DataBytes < 6 * MiB);
         Assert.InRange(cluster[1].Status.HistoryBytes, 3 * MiB, 6 * MiB);
     }
 
@@ -211,9 +229,12 @@ public sealed class HistoryTrimTests
     private static Task<CommandResult> ProposeAsync(KvorumNode node, Command command) =>
         node.ProposeAsync(command, TestCluster.Patience, Cancel);
 
-    private static Task OverwriteAsync(KvorumNode node, int bytes, int keys) => Parallel.ForAsync(
-        0, bytes / Value.Length, new ParallelOptions { MaxDegreeOfParallelism = 16 }, async (i, _) =>
-            Assert.Equal(CommandStatus.Ok, (await TestCluster.PutAsync(node, $"{i % keys}", Value)).Status));
+    private static Task OverwriteAsync(KvorumNode node, int bytes, int keys, Random? random = null) =>
+        Parallel.ForEachAsync(
+            Enumerable.Range(0, bytes / Value.Length).Select(i => random?.Next(keys) ?? (i % keys)),
+            new ParallelOptions { MaxDegreeOfParallelism = 16 },
+            async (key, _) =>
+                Assert.Equal(CommandStatus.Ok, (await TestCluster.PutAsync(node, $"{key}", Value)).Status));
 
     private static async Task FillAsync(KvorumNode node, int keys)
     {
@@ -225,5 +246,31 @@ public sealed class HistoryTrimTests
         Assert.Single(await node.AlarmsAsync(TestCluster.Patience, Cancel));
 
         Task<CommandResult> PutAsync(int key) => TestCluster.PutAsync(node, $"{key % 2}/{key}", Value);
+    }
+
+    private sealed class PeakSize : ReplicaObserver
+    {
+        private IEngine? _engine;
+
+        public long Bytes { get; set; }
+
+        public override void Started(RaftNode raft, KvMachine machine, RecoveredState recovered) =>
+            _engine = machine.Engine;
+
+        public override void Applied(
+            ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash) =>
+            Bytes = Math.Max(Bytes, _engine!.BytesUsed);
+
+        public override void Synced(WriteId last)
+        {
+        }
+
+        public override void Stepped(RaftNode raft, Input input, Effects effects)
+        {
+        }
+
+        public override void Restored(SnapshotDescriptor snapshot, ulong stateHash)
+        {
+        }
     }
 }

@@ -40,7 +40,7 @@ public class ProposalGateTests
         Assert.Equal(CommandStatus.TooManyLeases, (await ProposeAsync(cluster, new LeaseGrant(-1, 600))).Status);
         await ProposeAsync(cluster, 5, Attach);
         Assert.Equal(CommandStatus.SpaceExceeded, (await ProposeAsync(cluster, Attach(5))).Status);
-        await TestCluster.UntilAsync("leases in the size", () => cluster[1].Status.EngineBytes > MiB);
+        await TestCluster.UntilAsync("leases in the size", () => cluster[1].Status.DataBytes > MiB);
         Assert.Equal(CommandStatus.Ok, (await ProposeAsync(cluster, new LeaseRenew(1))).Status);
 
         await ProposeAsync(cluster, Attach(0) with { Lease = 0 });

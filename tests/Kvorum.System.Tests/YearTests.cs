@@ -98,6 +98,7 @@ public sealed class YearTests
                 && taken.All(one => one?.IsServing == true)
                 && taken.Max(one => one?.Applied) - taken.Min(one => one?.Applied) < 10_000)
             {
+                Report($"{clock.Elapsed:hh\\:mm\\:ss}: {load.Written} writes, {taken[0]}");
                 var node = cluster.Nodes[restarts++ % 3];
                 node.Kill();
                 node.Start();
@@ -154,8 +155,8 @@ public sealed class YearTests
         var files = new DirectoryInfo(node.DataDir).EnumerateFiles("*", SearchOption.AllDirectories);
         return new Sample(
             state is { HasQuorum: true, MayVote: true }, (long)state.LastApplied, Number("live_bytes"),
-            Number("engine_bytes"), process.WorkingSet64, files.Sum(file => file.Exists ? file.Length : 0),
-            Number("oldest_revision"));
+            Number("live_bytes") + Number("history_bytes"), process.WorkingSet64,
+            files.Sum(file => file.Exists ? file.Length : 0), Number("oldest_revision"));
 
         long Number(string name) => (long?)status[name] ?? 0;
     }

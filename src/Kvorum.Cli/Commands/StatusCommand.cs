@@ -180,7 +180,8 @@ internal static class StatusCommand
             json["applied_index"] = report.AppliedIndex;
             json["lag"] = view.LagOf(report);
             json["keys"] = report.KeyCount;
-            json["db_bytes"] = report.StoreBytes;
+            json["db_bytes"] = report.EngineBytes;
+            json["live_bytes"] = report.StoreBytes - report.HistoryBytes;
             json["history_bytes"] = report.HistoryBytes;
             json["oldest_revision"] = Math.Max(1, report.CompactedRevision);
             json["history_seconds"] = report.HistorySeconds;

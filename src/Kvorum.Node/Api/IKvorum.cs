@@ -244,17 +244,20 @@ public sealed record NodeStatus
 
     public required long KeyCount { get; init; }
 
-    /// <summary>Bytes that count toward the quota: keys, values, their history and leases.</summary>
+    /// <summary>Bytes held by the storage engine: <see cref="DataBytes"/> and <see cref="UnusedBytes"/>.</summary>
     public required long EngineBytes { get; init; }
 
-    /// <summary>The part of <see cref="EngineBytes"/> that compaction can free.</summary>
+    /// <summary>The part of <see cref="EngineBytes"/> that holds no data. The engine reclaims it by itself.</summary>
+    public long UnusedBytes { get; init; }
+
+    /// <summary>Bytes that count toward the quota: keys, values, their history and leases.</summary>
+    public long DataBytes => EngineBytes - UnusedBytes;
+
+    /// <summary>The part of <see cref="DataBytes"/> that compaction can free.</summary>
     public long HistoryBytes { get; init; }
 
-    /// <summary>The rest of <see cref="EngineBytes"/>: what only deleting can free.</summary>
-    public long LiveBytes => EngineBytes - HistoryBytes;
-
-    /// <summary>Memory or disk space that the engine takes, including its waste.</summary>
-    public long EngineHeldBytes { get; init; }
+    /// <summary>The rest of <see cref="DataBytes"/>: what only deleting can free.</summary>
+    public long LiveBytes => DataBytes - HistoryBytes;
 
     /// <summary>The oldest revision that can be read.</summary>
     public long OldestRevision => Math.Max(1, CompactedRevision);

@@ -53,6 +53,7 @@ internal sealed class StatusBoard
     {
         var engine = _recovery.Machine.Engine;
         var bytes = _recovery.Machine.BytesUsed;
+        var unused = Math.Max(0, engine.BytesUsed - engine.DataBytes);
         var status = Current with
         {
             Role = (NodeRole)raft.Role,
@@ -66,10 +67,10 @@ internal sealed class StatusBoard
             Revision = engine.Revision,
             CompactedRevision = engine.CompactedRevision,
             KeyCount = engine.KeyCount,
-            EngineBytes = bytes,
+            EngineBytes = bytes + unused,
             EngineBytesMax = _options.QuotaOf(_recovery.Machine),
             HistoryBytes = Math.Clamp(engine.HistoryBytes, 0, Math.Max(0, bytes)),
-            EngineHeldBytes = engine.BytesUsed,
+            UnusedBytes = unused,
             OldestRevisionAge = OldestRevisionAge,
             TrimsHistory = _options.TrimsHistory(_recovery.Machine),
             Alarms = _recovery.Machine.Alarms,

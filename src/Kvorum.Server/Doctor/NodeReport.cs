@@ -43,6 +43,9 @@ internal sealed record NodeReport
 
     public long StoreBytes { get; init; }
 
+    /// <summary><see cref="StoreBytes"/> and the engine's unused space.</summary>
+    public long EngineBytes { get; init; }
+
     /// <summary>The part of <see cref="StoreBytes"/> that compaction can free; 0 when it does not tell.</summary>
     public long HistoryBytes { get; init; }
 
@@ -174,7 +177,9 @@ internal sealed record NodeReport
             Revision = (long)Number(status, "revision"),
             CompactedRevision = (long)Number(status, "compacted_revision"),
             KeyCount = (long)Number(status, "keys"),
-            StoreBytes = (long)Number(status, "engine_bytes"),
+            StoreBytes = NumberOrNull(status, "live_bytes") + NumberOrNull(status, "history_bytes")
+                ?? (long)Number(status, "engine_bytes"),
+            EngineBytes = (long)Number(status, "engine_bytes"),
             HistoryBytes = (long)Number(status, "history_bytes"),
             HistorySeconds = NumberOrNull(status, "history_seconds"),
             TrimsHistory = Flag(status, "trims_history"),

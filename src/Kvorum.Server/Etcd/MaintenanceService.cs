@@ -31,7 +31,7 @@ internal sealed class MaintenanceService(EtcdNode node)
             Version = EtcdVersion.Server,
             StorageVersion = EtcdVersion.Storage,
             DbSize = status.EngineBytes,
-            DbSizeInUse = status.EngineBytes,
+            DbSizeInUse = status.DataBytes,
             DbSizeQuota = status.EngineBytesMax == long.MaxValue ? 0 : status.EngineBytesMax,
             Leader = status.Leader ?? 0,
             RaftIndex = status.CommitIndex,

@@ -30,7 +30,7 @@ internal static class EtcdMetrics
         page.Gauge("etcd_mvcc_db_total_size_in_bytes", "Bytes held by the storage engine.", status.EngineBytes);
         page.Gauge(
             "etcd_mvcc_db_total_size_in_use_in_bytes",
-            "Bytes in use by the storage engine; equals the total size.", status.EngineBytes);
+            "Bytes that count toward the quota.", status.DataBytes);
 
         // Not 0 for no quota: etcd's alert rules divide by it.
         page.Gauge(

@@ -58,10 +58,9 @@ internal static class MetricsPage
         page.Gauge(
             "kvorum_store_compacted_revision", "Revision of the last compaction.", status.CompactedRevision);
         page.Gauge("kvorum_store_keys", "Number of keys.", status.KeyCount);
-        page.Gauge("kvorum_store_size_bytes", "Bytes that count toward the quota.", status.EngineBytes);
+        page.Gauge("kvorum_store_size_bytes", "Bytes held by the storage engine.", status.EngineBytes);
         page.Gauge("kvorum_store_live_bytes", "Bytes of current keys, values and leases.", status.LiveBytes);
         page.Gauge("kvorum_store_history_bytes", "Bytes that compaction can free.", status.HistoryBytes);
-        page.Gauge("kvorum_store_held_bytes", "Bytes that the engine takes, with its waste.", status.EngineHeldBytes);
         page.Gauge("kvorum_store_oldest_revision", "The oldest revision that can be read.", status.OldestRevision);
         page.Gauge("kvorum_store_sessions", "Number of client sessions.", status.SessionCount);
         page.Gauge("kvorum_wal_size_bytes", "Bytes of log segments on disk.", status.WalBytes);

@@ -13,7 +13,7 @@ internal sealed class SpaceRules(Marks marks) : WorldObserver
     {
         foreach (var member in members)
         {
-            if (member.EngineBytes > member.EngineBytesMax && member.CompactedRevision < member.Revision
+            if (member.DataBytes > member.EngineBytesMax && member.CompactedRevision < member.Revision
                 && member.LiveBytes <= member.EngineBytesMax)
             {
                 return $"Node {member.Node} keeps {member.HistoryBytes} bytes of history above its quota.";

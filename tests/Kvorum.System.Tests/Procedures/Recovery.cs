@@ -66,6 +66,8 @@ internal static class Recovery
         }
 
         await deployment.Workload.ProgressAsync();
+        await Wait.UntilAsync("the diagnosis in the log", Wait.Usual, () => member.Log.Contains(
+            $"Problem disk-full: The disk of {member.Name} is full", StringComparison.Ordinal));
         disk.Free();
         await deployment.SettledAsync();
         await Wait.UntilAsync(

@@ -55,7 +55,7 @@ internal sealed class SnapshotFile : IDisposable
 
     /// <summary>What whole lists may add to a backup: half the free quota, so a similar node restores it.</summary>
     public static long ExpansionBytesFor(NodeStatus node) =>
-        Math.Clamp((node.EngineBytesMax - node.EngineBytes) / 2, ExpansionBytesMin, ExpansionBytesMax);
+        Math.Clamp((node.EngineBytesMax - node.DataBytes) / 2, ExpansionBytesMin, ExpansionBytesMax);
 
     /// <summary>
     /// Puts the rows of a captured moment in order and lets go of it. Blocks for as long as it takes to write them to
