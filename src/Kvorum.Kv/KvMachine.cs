@@ -209,6 +209,7 @@ public sealed class KvMachine
                 break;
             case EntryKind.Command:
                 result = ApplyCommand(entry.Payload, entry.Index);
+                _kv.EndLeftLeases();
                 break;
             default:
                 throw new InvariantException("An entry's kind is known to every replica that applies it.");

@@ -15,6 +15,9 @@ internal sealed class KvTransaction(
 
     private readonly ListBuffer _list = new();
 
+    /// <summary>Own leases that their keys have left. A later step of the same transaction may still use one.</summary>
+    private readonly Queue<long> _left = new();
+
     /// <summary>Revision before the command that is running.</summary>
     private long _before = engine.Revision;
 
@@ -284,6 +287,26 @@ internal sealed class KvTransaction(
         return true;
     }
 
+    /// <summary>Grants the lease of a put with a time to live. The caller has checked that there is room.</summary>
+    public long GrantOwn(ReadOnlySpan<byte> key, long ttlSeconds)
+    {
+        var id = OwnLease.FreeId(key, _entry.Index.Value, leases);
+        Invariant.Holds(Grant(id, ttlSeconds), "A put is checked before it is applied.");
+        return id;
+    }
+
+    /// <summary>After a command, ends the own leases that it has left without keys.</summary>
+    public void EndLeftLeases()
+    {
+        while (_left.TryDequeue(out var id))
+        {
+            if (FindLease(id) is { Keys.Count: 0 } unused)
+            {
+                End(unused);
+            }
+        }
+    }
+
     /// <summary>Notes that a lease has less time left than it had when the log last said so.</summary>
     public void Shorten(Lease lease, long seconds)
     {
@@ -381,7 +404,7 @@ internal sealed class KvTransaction(
         var leaseBefore = isUpdate ? previous.Lease : 0;
         if (lease != leaseBefore)
         {
-            leases.Detach(leaseBefore, key);
+            Detach(leaseBefore, key);
             leases.Attach(lease, key);
         }
     }
@@ -408,7 +431,16 @@ internal sealed class KvTransaction(
     {
         if (leases.Count > 0 && engine.TryGetNewest(key, out var row) && row.Header.Lease != 0)
         {
-            leases.Detach(row.Header.Lease, key);
+            Detach(row.Header.Lease, key);
+        }
+    }
+
+    private void Detach(long lease, ReadOnlySpan<byte> key)
+    {
+        leases.Detach(lease, key);
+        if (ClusterVersion >= Kv.ClusterVersion.Unattended && OwnLease.IsOf(key, lease))
+        {
+            _left.Enqueue(lease);
         }
     }
 

@@ -37,6 +37,12 @@ public sealed partial class KvorumNode
             return ProposeOnceSupportedAsync(command, timeline, ClusterVersion.Migration, feature, timeout, cancel);
         }
 
+        if (_recovery.Machine.ClusterVersion < ClusterVersion.Unattended && Put.HasTtl(command))
+        {
+            return ProposeOnceSupportedAsync(
+                command, timeline, ClusterVersion.Unattended, "A put with a time to live", timeout, cancel);
+        }
+
         if (!SupportsAuth)
         {
             if (command is AuthChange or TokenChange)

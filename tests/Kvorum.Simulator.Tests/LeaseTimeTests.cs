@@ -42,6 +42,17 @@ public class LeaseTimeTests
             operation 5 client 1 at 23: read k
             """));
 
+    [Theory]
+    [InlineData(8, "v2")]
+    [InlineData(14, null)]
+    public void A_key_lasts_for_the_time_to_live_of_its_last_put(int readAt, string? value) =>
+        Assert.Equal(value, Read($"""
+            set new-builds 3
+            operation 3 client 1 at 4 session: write k v3 ttl 1
+            operation 4 client 1 at 4.5 session: write k v2 ttl 5
+            operation 5 client 1 at {readAt}: read k
+            """));
+
     private static string? Read(string story)
     {
         var plan = ScenarioText.Parse($"""

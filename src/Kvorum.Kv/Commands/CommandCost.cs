@@ -61,7 +61,8 @@ public struct CommandCost
         {
             case Put put:
                 Grow(put.Key.Length + (put.KeepsValue ? StoredBytes(put.Key, view) : put.Value.Length),
-                    put.Lease == 0 ? 0 : LeaseTable.BytesOf(put.Key.Span));
+                    put.TtlSeconds != 0 ? LeaseTable.BytesPerLease + LeaseTable.BytesOf(put.Key.Span)
+                    : put.Lease == 0 ? 0 : LeaseTable.BytesOf(put.Key.Span));
                 Read(put.ReturnPrevious ? new RangeQuery(put.Key, default) : null, view);
                 break;
             case Append append:

@@ -51,4 +51,7 @@ internal enum CommandFlags : byte
 
     /// <summary>Compact: a member drops history to make room.</summary>
     Trim = 128,
+
+    /// <summary>Put: a time to live follows the lease id, if any.</summary>
+    Ttl = Trim,
 }

@@ -68,6 +68,10 @@ public static class CommandValidation
             $"value: expected none for a put that keeps the value, found {put.Value.Length} bytes",
         Put { KeepsLease: true, Lease: not 0 } put =>
             $"lease: expected none for a put that keeps the lease, found {put.Lease}",
+        Put { TtlSeconds: < 0 or > LeaseGrant.TtlSecondsMax } put =>
+            $"time to live: expected 1 to {LeaseGrant.TtlSecondsMax} seconds, found {put.TtlSeconds}",
+        Put { TtlSeconds: not 0 } and ({ Lease: not 0 } or { KeepsLease: true }) =>
+            "put: expected a lease or a time to live, found both",
         Put put => CheckKey(put.Key) ?? CheckSize("value", put.Value.Length, limits),
         Append append => CheckKey(append.Key) ?? CheckItem(append.Item, limits),
         DeleteRange deleteRange => CheckKey(deleteRange.Key) ?? CheckRangeEnd(deleteRange.RangeEnd),

@@ -6,9 +6,16 @@ namespace Kvorum.Kv;
 public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) : Command
 {
     internal const CommandFlags FlagsAllowed =
-        CommandFlags.ReturnPrevious | CommandFlags.Lease | CommandFlags.KeepsValue | CommandFlags.KeepsLease;
+        CommandFlags.ReturnPrevious | CommandFlags.Lease | CommandFlags.KeepsValue | CommandFlags.KeepsLease
+        | CommandFlags.Ttl;
 
     public long Lease { get; init; }
+
+    /// <summary>
+    /// Puts the key on a new lease of this many seconds, which ends early when the key leaves it; 0 for none. Excludes
+    /// <see cref="Lease"/> and <see cref="KeepsLease"/>, and needs <see cref="ClusterVersion.Unattended"/>.
+    /// </summary>
+    public long TtlSeconds { get; init; }
 
     public bool ReturnPrevious { get; init; }
 
@@ -26,15 +33,26 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
 
     internal override CommandFlags BodyFlags =>
         (ReturnPrevious ? CommandFlags.ReturnPrevious : 0) | (Lease != 0 ? CommandFlags.Lease : 0)
-        | (KeepsValue ? CommandFlags.KeepsValue : 0) | (KeepsLease ? CommandFlags.KeepsLease : 0);
+        | (KeepsValue ? CommandFlags.KeepsValue : 0) | (KeepsLease ? CommandFlags.KeepsLease : 0)
+        | (TtlSeconds != 0 ? CommandFlags.Ttl : 0);
 
-    internal override int BodySize => (Lease != 0 ? 8 : 0) + 2 + 4 + Key.Length + Value.Length;
+    internal override int BodySize =>
+        (Lease != 0 ? 8 : 0) + (TtlSeconds != 0 ? 8 : 0) + 2 + 4 + Key.Length + Value.Length;
+
+    /// <summary>Whether a command is a put with a time to live, or has one in any branch.</summary>
+    public static bool HasTtl(Command? command) => command is Put { TtlSeconds: not 0 }
+        || (command is Txn txn && txn.Any(static operation => HasTtl(operation.Command)));
 
     internal override void WriteBody(ref ByteWriter output)
     {
         if (Lease != 0)
         {
             output.I64(Lease);
+        }
+
+        if (TtlSeconds != 0)
+        {
+            output.I64(TtlSeconds);
         }
 
         output.U16(Key.Length);
@@ -45,12 +63,14 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
 
     internal static Put Read(ref ByteReader input, CommandFlags flags)
     {
-        var lease = ReadLease(ref input, flags);
+        var lease = ReadNumber(ref input, flags & CommandFlags.Lease);
+        var ttlSeconds = ReadNumber(ref input, flags & CommandFlags.Ttl);
         var keyLength = input.U16();
         var valueLength = input.Length(CommandLimits.Ceiling.ValueBytes);
         return new Put(input.Memory(keyLength), input.Memory(valueLength))
         {
             Lease = lease,
+            TtlSeconds = ttlSeconds,
             ReturnPrevious = (flags & CommandFlags.ReturnPrevious) != 0,
             KeepsValue = (flags & CommandFlags.KeepsValue) != 0,
             KeepsLease = (flags & CommandFlags.KeepsLease) != 0,
@@ -65,12 +85,14 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
         : Lease != 0 && kv.FindLease(Lease) is null ? CommandStatus.LeaseNotFound
         : CommandStatus.Ok;
 
-    internal override CommandResult Apply(KvTransaction kv) => Apply(kv, Key.Span, Value.Span, Lease, BodyFlags);
+    internal override CommandResult Apply(KvTransaction kv) =>
+        Apply(kv, Key.Span, Value.Span, Lease, TtlSeconds, BodyFlags);
 
     /// <summary>Applies the body of a put straight out of the entry's bytes: the hot path builds no record.</summary>
     internal static CommandResult ApplyEncoded(KvTransaction kv, ref ByteReader input, CommandFlags flags)
     {
-        var lease = ReadLease(ref input, flags);
+        var lease = ReadNumber(ref input, flags & CommandFlags.Lease);
+        var ttlSeconds = ReadNumber(ref input, flags & CommandFlags.Ttl);
         var keyLength = input.U16();
         var valueLength = input.Length(CommandLimits.Ceiling.ValueBytes);
         var key = input.Span(keyLength);
@@ -78,33 +100,39 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
         Invariant.Holds(input.IsComplete && (flags & ~FlagsAllowed) == 0, "A put in the log is well formed.");
         var returnsPrevious = (flags & CommandFlags.ReturnPrevious) != 0;
         return kv.User is not { } user || user.PermitsPut(key, returnsPrevious, lease == 0 ? null : kv.FindLease(lease))
-            ? Apply(kv, key, value, lease, flags)
+            ? Apply(kv, key, value, lease, ttlSeconds, flags)
             : new CommandResult(CommandStatus.PermissionDenied, kv.Revision);
     }
 
-    /// <summary>A lease that is there but 0 is malformed: it would be a second encoding of the same command.</summary>
-    private static long ReadLease(ref ByteReader input, CommandFlags flags)
+    /// <summary>A number that is there but 0 is malformed: it would be a second encoding of the same command.</summary>
+    private static long ReadNumber(ref ByteReader input, CommandFlags flag)
     {
-        if ((flags & CommandFlags.Lease) == 0)
+        if (flag is CommandFlags.None)
         {
             return 0;
         }
 
-        var lease = input.I64();
-        if (lease == 0)
+        var number = input.I64();
+        if (number == 0)
         {
             input.Fail();
         }
 
-        return lease;
+        return number;
     }
 
     private static CommandResult Apply(
-        KvTransaction kv, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, CommandFlags flags)
+        KvTransaction kv, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, long ttlSeconds,
+        CommandFlags flags)
     {
         if (lease != 0 && kv.FindLease(lease) is null)
         {
             return new CommandResult(CommandStatus.LeaseNotFound, kv.Revision);
+        }
+
+        if (ttlSeconds != 0 && !kv.HasRoomForLeases(1))
+        {
+            return new CommandResult(CommandStatus.TooManyLeases, kv.Revision);
         }
 
         var previous = (flags & CommandFlags.ReturnPrevious) != 0 ? kv.Get(key) : null;
@@ -119,7 +147,7 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
             value = (flags & CommandFlags.KeepsValue) != 0 ? row.CopyValue() : value;
         }
 
-        kv.Put(key, value, lease);
+        kv.Put(key, value, ttlSeconds == 0 ? lease : kv.GrantOwn(key, ttlSeconds));
         return new CommandResult(CommandStatus.Ok, kv.Revision, 0, previous);
     }
 }

@@ -19,6 +19,9 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
 
     private int _pathPosition;
 
+    /// <summary>The leases that the puts checked so far will grant.</summary>
+    private int _grants;
+
     /// <summary>The first read that cannot be served: told when all writes can be done, as by etcd.</summary>
     private CommandStatus _readStatus;
 
@@ -75,7 +78,9 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
 
         if (operation.Put is { } put)
         {
-            return put.Check(Writer);
+            return put.TtlSeconds != 0 && !Writer.HasRoomForLeases(++_grants)
+                ? CommandStatus.TooManyLeases
+                : put.Check(Writer);
         }
 
         if (operation.Append is { } append)

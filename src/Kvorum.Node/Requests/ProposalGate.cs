@@ -70,10 +70,10 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
         }
 
         // Grants end first, so that the leases granted can still get keys.
-        if (cost.LeaseBytes > 0
-            && machine.LeaseBytes > (command is LeaseGrant ? _memory.LeaseBytes / 4 * 3 : _memory.LeaseBytes))
+        var isGrant = cost.LeaseBytes > 0 && (command is LeaseGrant || Put.HasTtl(command));
+        if (cost.LeaseBytes > 0 && machine.LeaseBytes > (isGrant ? _memory.LeaseBytes / 4 * 3 : _memory.LeaseBytes))
         {
-            return command is LeaseGrant ? CommandStatus.TooManyLeases : CommandStatus.SpaceExceeded;
+            return isGrant ? CommandStatus.TooManyLeases : CommandStatus.SpaceExceeded;
         }
 
         var room = HasQuota && cost.GrowthBytes > 0 ? Quota - machine.BytesUsed : long.MaxValue;

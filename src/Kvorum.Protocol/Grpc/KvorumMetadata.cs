@@ -15,6 +15,12 @@ public static class KvorumMetadata
     /// <summary>"true" on a Range with a limit: the caller ignores the count, so the rest is not scanned.</summary>
     public const string SkipCount = "kvorum-skip-count";
 
+    /// <summary>
+    /// Seconds, on a Put: the key gets a lease of its own, and the request's lease fields are ignored. A client sets
+    /// both fields, so that a server without this feature refuses the put instead of storing the key for good.
+    /// </summary>
+    public const string Ttl = "kvorum-ttl";
+
     /// <summary>Asks for <see cref="Leader"/>, <see cref="Incarnations"/> and <see cref="Migrated"/>.</summary>
     public const string Hints = "kvorum-hints";
 

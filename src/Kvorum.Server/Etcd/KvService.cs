@@ -44,7 +44,14 @@ internal sealed class KvService(EtcdNode node)
 
     private async ValueTask<V3.PutResponse> PutAsync(V3.PutRequest request, GrpcCall call)
     {
+        var ttlSeconds = TtlSecondsOf(call);
+        if (ttlSeconds > 0)
+        {
+            (request.Lease, request.IgnoreLease) = (0, false);
+        }
+
         var put = EtcdMapping.ToPut(request);
+        put = ttlSeconds > 0 ? put with { TtlSeconds = ttlSeconds } : put;
         var result = await ProposeAsync(put, request.CalculateSize(), call).ConfigureAwait(false);
         return EtcdMapping.ToPutResponse(result, node.Header(result.Revision));
     }
@@ -94,6 +101,15 @@ internal sealed class KvService(EtcdNode node)
             ? throw EtcdErrors.Unknown($"kvorum: {OversizedResponse.Applied(result)}")
             : result;
     }
+
+    /// <returns>0 if the call asks for no time to live.</returns>
+    private static long TtlSecondsOf(GrpcCall call) => call.Metadata(KvorumMetadata.Ttl) is not { } text ? 0
+        : !long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var seconds) || seconds == 0
+        ? throw new GrpcException(
+            GrpcStatusCode.InvalidArgument, $"{KvorumMetadata.Ttl}: expected seconds, 1 or more, found '{text}'")
+        : seconds > LeaseGrant.TtlSecondsMax
+        ? throw new GrpcException(GrpcStatusCode.OutOfRange, "etcdserver: too large lease TTL")
+        : Math.Max(seconds, call.TtlSecondsMin);
 
     private static void RequireSize(int requestBytes, GrpcCall call)
     {

@@ -15,10 +15,6 @@ internal sealed class LeaseService(EtcdNode node)
     /// <summary>How often another id is drawn when one is taken already.</summary>
     private const int DrawsMax = 8;
 
-    /// <summary>The shortest time to live: one and a half election timeouts, rounded up.</summary>
-    private readonly long _ttlSecondsMin =
-        Math.Max(1, (long)Math.Ceiling(1.5m * (decimal)node.Context.Options.ElectionTimeout.TotalSeconds));
-
     public IEnumerable<GrpcMethod> Methods()
     {
         // Bounds the renewals in flight, which take about 1 KiB each.
@@ -40,7 +36,7 @@ internal sealed class LeaseService(EtcdNode node)
             throw new GrpcException(GrpcStatusCode.OutOfRange, "etcdserver: too large lease TTL");
         }
 
-        var ttl = Math.Max(request.TTL, _ttlSecondsMin);
+        var ttl = Math.Max(request.TTL, call.TtlSecondsMin);
         for (var draw = 0; ; draw++)
         {
             var id = request.ID != 0 ? request.ID : DrawId();

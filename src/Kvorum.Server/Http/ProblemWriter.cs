@@ -76,6 +76,11 @@ internal static class ProblemWriter
                     Problem.SpaceExceeded,
                     "Alarm NOSPACE: writes fail until there is room again; 'kvorum doctor' says what to do. "
                     + "Reads and deletes still work.");
+            case CommandStatus.TooManyLeases:
+                throw new ProblemException(
+                    Problem.SpaceExceeded, "There is no room for another lease, which a key with a ttl needs.");
+            case CommandStatus.LeaseNotFound:
+                throw new ProblemException(Problem.ProposalDropped, "The ttl passed before the key was written.");
             case CommandStatus.ClusterCorrupt:
                 throw new ProblemException(
                     Problem.ClusterCorrupt, "Alarm CORRUPT: requests fail until the alarm is cleared.");

@@ -24,6 +24,7 @@ internal enum QueryFields
     OwnOnly = 2048,
     Delimiter = 4096,
     From = 8192,
+    Ttl = 16384,
 }
 
 /// <summary>What the query parameters of a request say. Unknown, repeated and wrong ones are refused by name.</summary>
@@ -71,6 +72,9 @@ internal readonly struct QueryOptions()
 
     /// <summary>Only what this node itself has.</summary>
     public bool IsOwnOnly { get; init; }
+
+    /// <summary>How long the written key lives; 0 for no expiry.</summary>
+    public long TtlSeconds { get; init; }
 
     /// <exception cref="ProblemException">A parameter is unknown, repeated, or has a wrong value.</exception>
     public static QueryOptions Parse(ReadOnlySpan<char> query, QueryFields allowed)
@@ -140,6 +144,7 @@ internal readonly struct QueryOptions()
             QueryFields.After => this with { After = NumberOf(name, value, long.MaxValue, min: 0) },
             QueryFields.OwnOnly => this with { IsOwnOnly = FlagOf(name, value, hasValue) },
             QueryFields.CountOnly => this with { CountOnly = FlagOf(name, value, hasValue) },
+            QueryFields.Ttl => this with { TtlSeconds = NumberOf(name, value, LeaseGrant.TtlSecondsMax) },
             _ => this with { Cursor = value },
         };
     }
@@ -160,6 +165,7 @@ internal readonly struct QueryOptions()
         "ownOnly" => QueryFields.OwnOnly,
         "delimiter" => QueryFields.Delimiter,
         "from" => QueryFields.From,
+        "ttl" => QueryFields.Ttl,
         _ => QueryFields.None,
     };
 
@@ -168,7 +174,7 @@ internal readonly struct QueryOptions()
         string[] names =
         [
             "consistency", "at", "keyEncoding", "prefix", "limit", "sort", "keysOnly", "countOnly", "cursor", "dryRun",
-            "after", "ownOnly", "delimiter", "from",
+            "after", "ownOnly", "delimiter", "from", "ttl",
         ];
         var known = names.Where(name => (allowed & FieldOf(name)) != 0).ToArray();
         return known.Length == 0 ? "no parameters" : "one of " + string.Join(", ", known);

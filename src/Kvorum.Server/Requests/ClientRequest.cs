@@ -41,6 +41,8 @@ internal partial class ClientRequest : IDisposable
 
     public RequestLimits Limits => _gate.Limits;
 
+    public long TtlSecondsMin => _gate.TtlSecondsMin;
+
     public Migration? Migration => Node.Migration;
 
     public virtual CancellationToken Cancel => Http.RequestAborted;

@@ -26,6 +26,7 @@ internal sealed class RequestGate
             options.BudgetBytes, options.AnswerBytesMax,
             TimeSpan.FromTicks(Math.Min(Timeout.Ticks, ServerLimits.MemoryWaitMax.Ticks)), time);
         Limits = RequestLimits.Of(options);
+        TtlSecondsMin = Math.Max(1, (long)Math.Ceiling(1.5m * (decimal)options.ElectionTimeout.TotalSeconds));
         Passwords = new Passwords(options.Auth.BcryptCost, time);
         Tokens = new Tokens(() => RunningNode, () => Status.ClusterId, options, time);
         Monitor = new AuthMonitor(this, time);
@@ -37,6 +38,9 @@ internal sealed class RequestGate
     public MemoryBudget Budget { get; }
 
     public RequestLimits Limits { get; }
+
+    /// <summary>The shortest time to live: one and a half election timeouts, rounded up.</summary>
+    public long TtlSecondsMin { get; }
 
     public AuthState Auth => _authBeforeRestart is { } before && !_node.IsAuthKnown ? before : _node.Auth;
 

@@ -45,20 +45,16 @@ internal static class KeyRoutes
 
     public static async Task PutAsync(HttpContext http, RequestTarget target)
     {
-        var key = KeyOf(target, QueryOptions.Parse(target.Query, QueryFields.KeyEncoding));
+        var options = QueryOptions.Parse(target.Query, QueryFields.KeyEncoding | QueryFields.Ttl);
+        var (key, request) = (KeyOf(target, options), ClientRequest.Of(http));
         var session = RequestHeaders.Session(http);
         var condition = RequestHeaders.Condition(http, key);
         var value = await RequestBody.ReadAsync(http, MemoryCosts.BodyCopies).ConfigureAwait(false);
-        var put = new Put(key, value);
-        if (condition is null)
-        {
-            var done = await ProposeAsync(http, put with { Session = session }).ConfigureAwait(false);
-            Answer(http, StatusCodes.Status204NoContent, done.Revision, done.Revision);
-            return;
-        }
-
-        var outcome = await ProposeIfAsync(http, condition, new TxnOperation { Put = put }, session)
-            .ConfigureAwait(false);
+        var ttlSeconds = options.TtlSeconds == 0 ? 0 : Math.Max(options.TtlSeconds, request.TtlSecondsMin);
+        var outcome = await ExpiringPut.RunAsync(
+            request, new Put(key, value) { TtlSeconds = ttlSeconds }, session, put => condition is null
+                ? ProposeAsync(http, put with { Session = session })
+                : ProposeIfAsync(http, condition, new TxnOperation { Put = put }, session)).ConfigureAwait(false);
         var isCreated = condition is { Target: CompareTarget.Version, Operator: CompareOperator.Equal };
         Answer(
             http,

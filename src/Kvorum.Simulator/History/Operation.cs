@@ -72,6 +72,9 @@ public sealed record Step(StepKind Kind, string Key, string? Argument, Observati
     /// <summary>The lease that a write puts its key on; 0 for none.</summary>
     public long Lease { get; init; }
 
+    /// <summary>The time to live of a write that is an operation's only step; 0 for none.</summary>
+    public long TtlSeconds { get; init; }
+
     /// <summary>The revision that was asked for; 0 before it was.</summary>
     public long Revision { get; init; }
 }

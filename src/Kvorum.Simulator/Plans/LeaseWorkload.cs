@@ -39,6 +39,22 @@ internal static class LeaseWorkload
             var chance = new ChanceSource(random, ChanceStream.Workload, 0x2000000UL + (ulong)lease);
             new Life(settings, chance, lease, operations).Draw(at + chance.Between(0, gap - 1));
         }
+
+        DrawTtlWrites(new ChanceSource(random, ChanceStream.Workload, 0x2000000UL), settings, operations);
+    }
+
+    /// <summary>On keys that others overwrite and delete, and on a few that are left to expire.</summary>
+    private static void DrawTtlWrites(ChanceSource chance, SimSettings settings, List<PlannedOperation> operations)
+    {
+        var count = settings.TtlWritesPerMinute * settings.SafetyPhase / (60 * Second);
+        for (var number = NumberFirst - (int)count; number < NumberFirst; number++)
+        {
+            var at = chance.Between(0, settings.SafetyPhase - 1);
+            var key = chance.Below(2) == 0 ? $"k.ttl{chance.Below(4)}" : Workload.Register(settings, chance, at);
+            var write = new Step(StepKind.Write, key, $"v{number}", null) { TtlSeconds = chance.Pick(Seconds) };
+            var client = Workload.Client(settings, chance, at);
+            operations.Add(new PlannedOperation(number, client, at, [write], false, true));
+        }
     }
 
     /// <summary>One lease, from grant to end.</summary>

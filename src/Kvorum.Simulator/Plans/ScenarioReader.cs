@@ -9,8 +9,8 @@ internal sealed class ScenarioReader
     private const string OperationForm = "'operation NUMBER client N at SECONDS [local] [session]: STEP; STEP …'";
     private const string StepForm =
         "a step: 'read K', 'write K V', 'delete K', 'append K V', 'expect K V', 'expect-absent K', "
-        + "'write K V lease L', 'grant L SECONDS', 'keep-alive L', 'revoke L', 'time-to-live L', 'compact N' "
-        + "or 'read K at N'";
+        + "'write K V lease L', 'grant L SECONDS', 'keep-alive L', 'revoke L', 'time-to-live L', 'compact N', "
+        + "'write K V ttl SECONDS' or 'read K at N'";
 
     /// <summary>The run waits in the end until all leases are over.</summary>
     private const int LeaseSecondsMax = 60;
@@ -164,7 +164,8 @@ internal sealed class ScenarioReader
     /// <summary>Leases and compactions are commands of their own, and a lease is granted once.</summary>
     private void CheckAlone(PlannedOperation operation)
     {
-        if (operation.Steps.Count > 1 && operation.Steps.Any(step => ClientCommands.IsAlone(step.Kind)))
+        if (operation.Steps.Count > 1
+            && operation.Steps.Any(step => ClientCommands.IsAlone(step.Kind) || step.TtlSeconds > 0))
         {
             throw new FormatException("a lease or compaction step to be alone in its operation");
         }
@@ -238,6 +239,10 @@ internal sealed class ScenarioReader
             ["expect-absent", var key] => new Step(StepKind.CompareValue, key, null, null),
             ["write", var key, var value, "lease", var lease] =>
                 new Step(StepKind.Write, key, value, null) { Lease = long.Parse(Lease(lease), Invariant) },
+            ["write", var key, var value, "ttl", var seconds] => new Step(StepKind.Write, key, value, null)
+            {
+                TtlSeconds = Number(seconds, 1, LeaseSecondsMax, StepForm),
+            },
             ["grant", var lease, var seconds] => new Step(
                 StepKind.Grant, Lease(lease), Number(seconds, 1, LeaseSecondsMax, StepForm).ToString(Invariant), null),
             ["keep-alive", var lease] => new Step(StepKind.KeepAlive, Lease(lease), null, null),

@@ -116,6 +116,8 @@ public static class ScenarioText
     private static string Format(Step step) => step switch
     {
         { Kind: StepKind.Read } => $"read {step.Key}",
+        { Kind: StepKind.Write, TtlSeconds: > 0 } => string.Create(
+            CultureInfo.InvariantCulture, $"write {step.Key} {step.Argument} ttl {step.TtlSeconds}"),
         { Kind: StepKind.Write, Lease: 0 } => $"write {step.Key} {step.Argument}",
         { Kind: StepKind.Write } => string.Create(
             CultureInfo.InvariantCulture, $"write {step.Key} {step.Argument} lease {step.Lease}"),

@@ -75,6 +75,9 @@ internal static class SettingsTable
             "leases-per-minute", s => s.LeasesPerMinute,
             (s, v) => s with { LeasesPerMinute = (int)v }, Max: PerMinuteMax),
         new(
+            "ttl-writes-per-minute", s => s.TtlWritesPerMinute,
+            (s, v) => s with { TtlWritesPerMinute = (int)v }, Max: PerMinuteMax),
+        new(
             "lease-checkpoint-us", s => s.LeaseCheckpoint,
             (s, v) => s with { LeaseCheckpoint = v }, Min: 100_000, Max: Setting.LongMax),
         new(

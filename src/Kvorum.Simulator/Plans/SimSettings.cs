@@ -59,6 +59,9 @@ public sealed record SimSettings
     /// <summary>Leases that clients begin, per simulated minute.</summary>
     public int LeasesPerMinute { get; init; }
 
+    /// <summary>Writes with a time to live, per simulated minute; only where leases are used too.</summary>
+    public int TtlWritesPerMinute { get; init; }
+
     /// <summary>How often the leader writes down what is left of leases, at least a tenth of a second.</summary>
     public long LeaseCheckpoint { get; init; } = 300_000_000;
 

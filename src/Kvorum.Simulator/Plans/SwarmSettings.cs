@@ -129,6 +129,7 @@ internal static class SwarmSettings
             Faults = settings.Faults.Count > 0 && chance.Below(8) == 0
                 ? [.. settings.Faults, new(FaultKind.Starve, 4, 4_000_000)]
                 : settings.Faults,
+            TtlWritesPerMinute = settings.NewBuilds == SimSettings.PlacesMax ? chance.Pick([0, 60]) : 0,
         };
 
     /// <summary>

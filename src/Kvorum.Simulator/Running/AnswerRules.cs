@@ -30,6 +30,8 @@ internal sealed class AnswerRules(ChangeLedger changes, LeaseLedger leases, Mark
             case CommandStatus.Ok when operation.Steps[0].Kind is StepKind.Grant or StepKind.KeepAlive:
                 var lease = ClientCommands.LeaseOf(operation.Steps[0]);
                 return As("L1", operation, leases.Acknowledged(lease, invoked));
+            case CommandStatus.Ok when operation.Steps[0].TtlSeconds > 0:
+                return As("L1", operation, leases.Acknowledged(leases.OwnLeaseAt(result.Revision), invoked));
             case CommandStatus.Ok when result.Detail is TxnResult { Succeeded: true } txn:
                 return As("K5", operation, WrongPast(operation.Steps, txn));
             case CommandStatus.LeaseNotFound:

@@ -92,7 +92,12 @@ internal static class ClientCommands
         var key = Bytes(steps[0].Key);
         return steps[0].Kind switch
         {
-            StepKind.Write => new Put(key, Bytes(steps[0].Argument)) { Lease = steps[0].Lease, Session = session },
+            StepKind.Write => new Put(key, Bytes(steps[0].Argument))
+            {
+                Lease = steps[0].Lease,
+                TtlSeconds = steps[0].TtlSeconds,
+                Session = session,
+            },
             StepKind.Append => new Append(key, Bytes(steps[0].Argument)) { Session = session },
             StepKind.Delete => new DeleteRange(key, default) { Session = session },
             StepKind.Grant => new LeaseGrant(LeaseOf(steps[0]), Number(steps[0])) { Session = session },

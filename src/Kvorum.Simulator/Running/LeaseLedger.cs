@@ -13,6 +13,7 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
 
     private readonly Dictionary<long, Lease> _leases = [];
     private readonly Dictionary<string, Lease> _leaseOf = [];
+    private readonly Dictionary<long, long> _ownLeaseAt = [];
     private readonly List<Operation> _ends = [];
     private int _alive;
 
@@ -46,6 +47,7 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
             wrong = command switch
             {
                 LeaseGrant grant => Begin(grant, now),
+                Put { TtlSeconds: > 0 } put when written.Length > 0 => BeginOwn(put, written[0], now),
                 LeaseRevoke revoke => End(revoke.Id, false, result, written, now),
                 LeaseExpire expire => End(expire.Id, true, result, written, now),
                 _ => null,
@@ -58,6 +60,11 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
             {
                 before.Keys.Remove(change.Key);
                 before.ChangedAt = now;
+                if (before is { IsOwn: true, EndedAt: 0 })
+                {
+                    (before.EndedAt, before.IsLeft) = (now, true);
+                    _alive--;
+                }
             }
 
             if (change is { Value: not null, Lease: not 0 })
@@ -75,6 +82,9 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
 
         return wrong;
     }
+
+    /// <summary>The lease that the put with a time to live at this revision granted; 0 for none.</summary>
+    public long OwnLeaseAt(long revision) => _ownLeaseAt.GetValueOrDefault(revision);
 
     /// <summary>A client was told that a lease was granted or renewed.</summary>
     /// <param name="invoked">When it began to ask for that.</param>
@@ -123,12 +133,26 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
         return null; // Else it is the answer to a copy.
     }
 
+    private (string, string)? BeginOwn(Put put, in WrittenValue written, long now)
+    {
+        if (written.Lease == 0 || _leases.ContainsKey(written.Lease))
+        {
+            return ("K4", $"{written.Key} has a time to live, but no new lease.");
+        }
+
+        Begin(new LeaseGrant(written.Lease, put.TtlSeconds), now);
+        _leases[written.Lease].IsOwn = true;
+        _ownLeaseAt[written.Revision] = written.Lease;
+        return null;
+    }
+
     private (string, string)? End(
         long id, bool isExpired, in CommandResult result, ReadOnlySpan<WrittenValue> written, long now)
     {
         if (!_leases.TryGetValue(id, out var lease) || lease.EndedAt > 0)
         {
-            return null; // The answer to a copy; what was written by it would be seen as another's write.
+            // Else the answer to a copy; what was written by it would be seen as another's write.
+            return lease is { IsLeft: true } ? ("K4", $"{lease} outlived the key that it was made for.") : null;
         }
 
         _alive--;
@@ -218,6 +242,12 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
 
         /// <summary>0 while it lives.</summary>
         public long EndedAt { get; set; }
+
+        /// <summary>A put with a time to live granted it.</summary>
+        public bool IsOwn { get; set; }
+
+        /// <summary>It ended because its own key was overwritten or deleted.</summary>
+        public bool IsLeft { get; set; }
 
         /// <summary>Its time was over; else somebody revoked it.</summary>
         public bool IsExpired { get; set; }

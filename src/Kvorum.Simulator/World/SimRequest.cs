@@ -25,6 +25,13 @@ internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
     public void Begin(Command? command, RangeQuery? query, long lease, bool isLocal, TimeSpan limit)
     {
         _leaseWanted = lease;
+        if (Put.HasTtl(command) && process.Kvorum.Status.ClusterVersion < ClusterVersion.Unattended)
+        {
+            // The node would wait for the version on other threads.
+            answer(new SimAnswer(AttemptOutcome.NoEffect, null, null));
+            return;
+        }
+
         try
         {
             if (command is not null)

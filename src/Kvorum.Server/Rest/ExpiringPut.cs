@@ -1,0 +1,59 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using Kvorum.Kv;
+using Kvorum.Node;
+
+namespace Kvorum.Server.Rest;
+
+/// <summary>A put with a time to live, at any cluster version.</summary>
+internal static class ExpiringPut
+{
+    /// <param name="write">Proposes the put, and throws a <see cref="ProblemException"/> if it is not applied.</param>
+    public static async Task<CommandResult> RunAsync(
+        ClientRequest request, Put put, SessionStamp? session, Func<Put, Task<CommandResult>> write)
+    {
+        try
+        {
+            return await write(put).ConfigureAwait(false);
+        }
+        catch (ClusterVersionException) when (put.TtlSeconds > 0)
+        {
+            // Older members know only a grant and a put.
+        }
+
+        await request.RequireAsync(new Need(Access.User, put)).ConfigureAwait(false);
+        var lease = LeaseOf(put, session);
+        var grant = await request.ProposeAsync(new LeaseGrant(lease, put.TtlSeconds)).ConfigureAwait(false);
+        if (grant.Status is not CommandStatus.LeaseExists)
+        {
+            ProblemWriter.Check(grant.Status, grant.Revision);
+        }
+
+        try
+        {
+            return await write(put with { Lease = lease, TtlSeconds = 0 }).ConfigureAwait(false);
+        }
+        catch (ProblemException e) when (
+            grant.Status is CommandStatus.Ok && (session is null || e.Problem == Problem.PreconditionFailed))
+        {
+            // No other attempt of this request can have put its key on the lease.
+            await request.ProposeAsync(new LeaseRevoke(lease)).ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    /// <summary>A retry must name the same lease, or it would count as another request.</summary>
+    private static long LeaseOf(Put put, SessionStamp? session)
+    {
+        Span<byte> bytes = stackalloc byte[24];
+        RandomNumberGenerator.Fill(bytes);
+        if (session is { } stamp)
+        {
+            BinaryPrimitives.WriteUInt128LittleEndian(bytes, stamp.Client);
+            BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], put.TtlSeconds);
+        }
+
+        var hash = SHA256.HashData([.. bytes, .. put.Key.Span]);
+        return Math.Max(1, BinaryPrimitives.ReadInt64LittleEndian(hash) & long.MaxValue);
+    }
+}
