@@ -12,7 +12,7 @@ public static class AspireKvorumExtensions
 {
     private const string Section = "Aspire:Kvorum:Client";
 
-    /// <summary>Registers a singleton <see cref="KvorumClient"/> with a health check, logging and tracing.</summary>
+    /// <summary>Registers a singleton <see cref="KvorumClient"/> with a health check, logging and telemetry.</summary>
     /// <remarks>
     /// A wrong setting stops the host from starting. An unreachable cluster does not: the health check fails until
     /// the cluster responds.
@@ -62,6 +62,11 @@ public static class AspireKvorumExtensions
             builder.Services.AddOpenTelemetry().WithTracing(tracing => tracing.AddSource("Kvorum.*"));
         }
 
+        if (!settings.DisableMetrics)
+        {
+            builder.Services.AddOpenTelemetry().WithMetrics(metrics => metrics.AddMeter("Kvorum.Client"));
+        }
+
         var check = key is null ? "Kvorum" : $"Kvorum_{key}";
         if (!settings.DisableHealthChecks && builder.Properties.TryAdd($"Aspire.HealthChecks.{check}", true))
         {
@@ -82,6 +87,7 @@ public static class AspireKvorumExtensions
             ConnectionString = connection.Value,
             DisableHealthChecks = IsSet(nameof(KvorumClientSettings.DisableHealthChecks)),
             DisableTracing = IsSet(nameof(KvorumClientSettings.DisableTracing)),
+            DisableMetrics = IsSet(nameof(KvorumClientSettings.DisableMetrics)),
         };
         return (settings, connection.Path);
 

@@ -16,4 +16,7 @@ public sealed class KvorumClientSettings
 
     /// <summary>Does not subscribe OpenTelemetry to the activity sources <c>Kvorum.*</c>.</summary>
     public bool DisableTracing { get; set; }
+
+    /// <summary>Does not subscribe OpenTelemetry to the meter <c>Kvorum.Client</c>.</summary>
+    public bool DisableMetrics { get; set; }
 }

@@ -4,7 +4,7 @@ namespace Kvorum.Client;
 
 /// <summary>What a cache stores at a key (docs/formats.md, "Cache values").</summary>
 /// <param name="Sliding">How long it lives after it was last asked for; zero when that makes no difference.</param>
-/// <param name="End">When it ends however often it is asked for; only with <paramref name="Sliding"/>.</param>
+/// <param name="End">When it ends however often it is asked for; null for never.</param>
 internal readonly record struct CacheValue(TimeSpan Sliding, DateTimeOffset? End, ReadOnlyMemory<byte> Bytes)
 {
     private const byte Version = 1;

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Client;
 
@@ -19,9 +20,11 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     private readonly object _taking = new();
     private DistributedDictionary<string>? _settings;
     private Task? _following;
+    private bool _isMissing;
 
     public ClusterSettings(KvorumClientOptions options, string prefix, bool isOptional)
     {
+        options = options.Loggers is NullLoggerFactory ? options with { Loggers = new StartupLog() } : options;
         _options = options;
         _client = new KvorumClient(options);
         _prefix = prefix;
@@ -33,6 +36,9 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     /// Configuration is read synchronously: this blocks for as long as one call to the cluster may take.
     /// </summary>
     public override void Load() => Task.Run(LoadAsync).GetAwaiter().GetResult();
+
+    /// <summary>Takes the application's loggers, unless the options name others.</summary>
+    public void Offer(ILoggerFactory loggers) => (_options.Loggers as StartupLog)?.ForwardTo(loggers);
 
     /// <summary>Ends what follows the settings, too: it lives by the client.</summary>
     public void Dispose()
@@ -119,14 +125,19 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
 
     private async Task<DistributedDictionary<string>> OpenWhenThereAsync()
     {
-        while (true)
+        for (string? refusal = null; ;)
         {
             try
             {
                 return await OpenAsync().ConfigureAwait(false);
             }
-            catch (KvorumClientException)
+            catch (KvorumClientException e)
             {
+                if (e is KvorumRefusedException && e.Message != refusal)
+                {
+                    _logger.SettingsAway(_prefix, refusal = e.Message); // Waiting alone will not help.
+                }
+
                 await Task.Delay(RetryPause, _options.Time, _stop.Token).ConfigureAwait(false);
             }
         }
@@ -145,6 +156,12 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
                 data[PathOf(key)] = value;
             }
 
+            if (data.Count == 0 && !_isOptional && !_isMissing)
+            {
+                _logger.SettingsMissing(_prefix, string.Join(", ", _options.Endpoints));
+            }
+
+            _isMissing = data.Count == 0;
             if (data.Count == Data.Count && data.All(setting =>
                 Data.TryGetValue(setting.Key, out var before) && before == setting.Value))
             {

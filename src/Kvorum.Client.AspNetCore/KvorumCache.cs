@@ -1,4 +1,9 @@
 using System.Collections.Concurrent;
+using System.Buffers;
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Unicode;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Logging;
 
@@ -19,8 +24,14 @@ internal sealed class KvorumCache(
     /// <summary>Leases of which this program remembers when it renewed them.</summary>
     private const int RenewalsMax = 10_000;
 
+    /// <summary>The longest key that a cluster takes.</summary>
+    private const int KeyBytesMax = ushort.MaxValue;
+
     /// <summary>A hundred years: the cluster takes leases of up to 285.</summary>
     private static readonly TimeSpan TtlMax = TimeSpan.FromDays(36_500);
+
+    /// <summary>68 years, the most that a stored entry can say.</summary>
+    private static readonly TimeSpan SlidingMax = TimeSpan.FromSeconds(int.MaxValue);
 
     private readonly ConcurrentDictionary<long, long> _renewedAt = new();
     private readonly ILogger _logger = loggers.CreateLogger("Kvorum.Client");
@@ -28,7 +39,7 @@ internal sealed class KvorumCache(
     public byte[]? Get(string key) => Task.Run(() => GetAsync(key)).GetAwaiter().GetResult();
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default) =>
-        await FindAsync(key, token).ConfigureAwait(false) is { } found ? found.Bytes.ToArray() : null;
+        (await FindAsync(key, mustRenew: false, token).ConfigureAwait(false))?.Bytes.ToArray();
 
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options) =>
         Task.Run(() => SetAsync(key, value, options)).GetAwaiter().GetResult();
@@ -38,30 +49,27 @@ internal sealed class KvorumCache(
     {
         ArgumentNullException.ThrowIfNull(value);
         ArgumentNullException.ThrowIfNull(options);
-        var now = time.GetUtcNow();
-        var end = options.AbsoluteExpirationRelativeToNow is { } life ? now + life : options.AbsoluteExpiration;
-        if (end <= now)
+        var (at, now) = (KeyOf(key), time.GetUtcNow());
+        var end = EndOf(options, now);
+        var sliding = TimeSpan.Zero;
+        if ((options.SlidingExpiration ?? (end is null ? defaultSliding : null)) is { } asked)
         {
-            throw new ArgumentOutOfRangeException(
-                nameof(options), end, $"Expiration: expected a time after {now:O}, found an earlier one.");
+            sliding = TimeSpan.FromTicks(Math.Clamp(asked.Ticks, TimeSpan.TicksPerMillisecond, SlidingMax.Ticks));
         }
 
-        var sliding = options.SlidingExpiration ?? (end is null ? defaultSliding : TimeSpan.Zero);
-        var stored = new CacheValue(sliding, sliding > TimeSpan.Zero ? end : null, value);
-        var ttl = sliding > TimeSpan.Zero ? sliding + (sliding / RenewalsPerLife) : TimeSpan.MaxValue;
-        if (end - now is { } left && left < ttl)
-        {
-            ttl = left;
-        }
+        // "Never" is often said with the end of time.
+        var ttl = sliding > TimeSpan.Zero ? sliding + (sliding / RenewalsPerLife) : TtlMax;
+        ttl = end - now is { } left && left < ttl ? left : ttl;
 
-        ttl = ttl < TtlMax ? ttl : TtlMax; // "Never" is often said with the end of time.
-
-        await client.PutAsync(KeyOf(key), stored.Encode(), new PutOptions { Ttl = ttl }, token).ConfigureAwait(false);
+        // The lease stands still during an outage, so readers go by the stored end.
+        var stored = new CacheValue(sliding, end, value).Encode();
+        await client.PutAsync(at, stored, new PutOptions { Ttl = ttl }, token).ConfigureAwait(false);
     }
 
     public void Refresh(string key) => Task.Run(() => RefreshAsync(key)).GetAwaiter().GetResult();
 
-    public Task RefreshAsync(string key, CancellationToken token = default) => FindAsync(key, token);
+    public Task RefreshAsync(string key, CancellationToken token = default) =>
+        FindAsync(key, mustRenew: true, token);
 
     public void Remove(string key) => Task.Run(() => RemoveAsync(key)).GetAwaiter().GetResult();
 
@@ -71,7 +79,7 @@ internal sealed class KvorumCache(
         var before = Step.List(KeyRange.Of(at), new ListOptions { IsKeysOnly = true });
         var remove = new Transaction().Then(before, Step.Delete(at));
         var done = await client.CommitAsync(remove, options: null, token).ConfigureAwait(false);
-        if (done.Steps[0].Item is not { LeaseId: not 0 } removed)
+        if (done.Steps[0].Item is not { } removed || !KeyLease.NeedsRevoke(at, removed.LeaseId))
         {
             return;
         }
@@ -87,7 +95,23 @@ internal sealed class KvorumCache(
         }
     }
 
-    private async Task<CacheValue?> FindAsync(string key, CancellationToken cancel)
+    /// <summary>The earlier of the two absolute expirations.</summary>
+    private static DateTimeOffset? EndOf(DistributedCacheEntryOptions options, DateTimeOffset now)
+    {
+        var end = options.AbsoluteExpiration;
+        if (end <= now)
+        {
+            throw new ArgumentOutOfRangeException(
+                nameof(options), end, $"Expiration: expected a time after {now:O}, found an earlier one.");
+        }
+
+        return options.AbsoluteExpirationRelativeToNow is not { } life ? end
+            : life < (end ?? DateTimeOffset.MaxValue) - now ? now + life
+            : end ?? DateTimeOffset.MaxValue;
+    }
+
+    /// <param name="mustRenew">A failed renewal throws. A read has its value, and only logs that.</param>
+    private async Task<CacheValue?> FindAsync(string key, bool mustRenew, CancellationToken cancel)
     {
         var at = KeyOf(key);
         if (await client.GetAsync(at, options: null, cancel).ConfigureAwait(false) is not { } found)
@@ -103,12 +127,12 @@ internal sealed class KvorumCache(
 
         if (stored.End <= time.GetUtcNow())
         {
-            return null; // Renewed shortly before its end: the lease takes the key away a little later.
+            return null; // The lease takes the key away a little later.
         }
 
         if (stored.Sliding > TimeSpan.Zero && IsRenewalDue(found.LeaseId, stored.Sliding / RenewalsPerLife))
         {
-            await RenewAsync(at, found.LeaseId, cancel).ConfigureAwait(false);
+            await RenewAsync(at, found.LeaseId, mustRenew, cancel).ConfigureAwait(false);
         }
 
         return stored;
@@ -117,7 +141,7 @@ internal sealed class KvorumCache(
     private bool IsRenewalDue(long lease, TimeSpan interval) =>
         !_renewedAt.TryGetValue(lease, out var at) || time.GetElapsedTime(at) >= interval;
 
-    private async Task RenewAsync(Bytes key, long lease, CancellationToken cancel)
+    private async Task RenewAsync(Bytes key, long lease, bool mustRenew, CancellationToken cancel)
     {
         if (_renewedAt.Count >= RenewalsMax)
         {
@@ -130,15 +154,20 @@ internal sealed class KvorumCache(
             await client.RenewLeaseAsync(lease, options: null, cancel).ConfigureAwait(false);
             _renewedAt[lease] = asked;
         }
-        catch (KvorumClientException e)
+        catch (KvorumClientException e) when (!mustRenew)
         {
             _logger.CacheNotRenewed($"{key}", e.Message);
         }
     }
 
+    /// <summary>A key that is too long, or not valid Unicode, is hashed. No UTF-8 text has the byte 0xFF.</summary>
     private Bytes KeyOf(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
-        return $"{name}/{key}";
+        var prefix = Encoding.UTF8.GetBytes($"{name}/");
+        var text = new byte[Math.Clamp(KeyBytesMax - prefix.Length, 0, Encoding.UTF8.GetByteCount(key))];
+        return Utf8.FromUtf16(key, text, out _, out _, replaceInvalidSequences: false) is OperationStatus.Done
+            ? (byte[])[.. prefix, .. text]
+            : [.. prefix, 0xFF, .. SHA256.HashData(MemoryMarshal.AsBytes(key.AsSpan()))];
     }
 }

@@ -57,6 +57,12 @@ public static class KvorumClientHosting
         RemoveEmbeddedClient(services);
         services.TryAddSingleton(provider =>
         {
+            if (provider.GetService<IConfiguration>() is IConfigurationRoot root
+                && provider.GetService<ILoggerFactory>() is { } loggers)
+            {
+                root.Providers.OfType<ClusterSettings>().ToList().ForEach(settings => settings.Offer(loggers));
+            }
+
             var chosen = options(provider);
             return new KvorumClient(chosen.Loggers is NullLoggerFactory
                 ? chosen with { Loggers = provider.GetService<ILoggerFactory>() ?? chosen.Loggers }
@@ -113,7 +119,7 @@ public static class KvorumClientHosting
     /// <param name="prefix">Settings are stored under <c>prefix/</c>, as plain text.</param>
     /// <param name="optional">
     /// If true and no node responds in time, the application starts without these settings and loads them later. If
-    /// false, startup fails.
+    /// false, startup fails, and a prefix without keys is logged as a warning.
     /// </param>
     public static IConfigurationBuilder AddKvorum(
         this IConfigurationBuilder builder, string endpoints, string prefix, bool optional = false) =>

@@ -23,6 +23,10 @@ internal static partial class Log
     [LoggerMessage(4184, LogLevel.Error, "Stopped watching the settings {Prefix}/; keeping the current values.")]
     public static partial void SettingsLost(this ILogger logger, Exception failure, string prefix);
 
+    [LoggerMessage(4189, LogLevel.Warning,
+        "The required settings {Prefix}/ have no keys at {Endpoints}. Check the prefix, or pass optional: true.")]
+    public static partial void SettingsMissing(this ILogger logger, string prefix, string endpoints);
+
     [LoggerMessage(4185, LogLevel.Information, "This instance now runs the service {Name}, with token {Token}.")]
     public static partial void TermStarted(this ILogger logger, string name, long token);
 

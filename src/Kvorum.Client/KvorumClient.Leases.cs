@@ -7,6 +7,11 @@ namespace Kvorum.Client;
 /// <content>Leases, and watching.</content>
 public sealed partial class KvorumClient
 {
+    /// <summary>How long a cluster that lacks puts with a time to live is not asked for one again.</summary>
+    private static readonly TimeSpan TtlProbeInterval = TimeSpan.FromMinutes(1);
+
+    private long _lackedTtlAt;
+
     /// <summary>Grants a lease and renews it until it is disposed.</summary>
     /// <param name="ttl">
     /// How long the lease lasts without a renewal, rounded up to whole seconds. The cluster's minimum is about 1.5
@@ -97,11 +102,14 @@ public sealed partial class KvorumClient
     /// </summary>
     internal async Task EndLeftLeaseAsync(Bytes key, long leaseId, CancellationToken cancel)
     {
-        if (!KeyLease.IsOf(key, leaseId))
+        if (KeyLease.NeedsRevoke(key, leaseId))
         {
-            return;
+            await TryRevokeAsync(leaseId, cancel).ConfigureAwait(false);
         }
+    }
 
+    private async Task TryRevokeAsync(long leaseId, CancellationToken cancel)
+    {
         try
         {
             await RevokeLeaseAsync(leaseId, options: null, cancel).ConfigureAwait(false);
@@ -115,12 +123,44 @@ public sealed partial class KvorumClient
     private async Task<long> PutForAsync(
         Bytes key, Bytes value, TimeSpan ttl, CallOptions options, CancellationToken cancel)
     {
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl, TimeSpan.Zero);
+        if (Volatile.Read(ref _lackedTtlAt) is var at && (at == 0 || Time.GetElapsedTime(at) >= TtlProbeInterval))
+        {
+            // A server that ignores the metadata refuses these two lease fields together.
+            var request = new V3.PutRequest { Key = Messages.ToPb(key), Value = Messages.ToPb(value), Lease = 1 };
+            request.IgnoreLease = true;
+            try
+            {
+                var method = EtcdMethods.PutFor((long)Math.Ceiling(ttl.TotalSeconds));
+                var answer = await _caller.WriteAsync(method, request, options.Timeout, cancel).ConfigureAwait(false);
+                return answer.Header.Revision;
+            }
+            catch (KvorumRefusedException e) when (EtcdMethods.LacksTtl(e))
+            {
+                Volatile.Write(ref _lackedTtlAt, Math.Max(1, Time.GetTimestamp()));
+            }
+        }
+
+        return await GrantAndPutAsync(key, value, ttl, options, cancel).ConfigureAwait(false);
+    }
+
+    private async Task<long> GrantAndPutAsync(
+        Bytes key, Bytes value, TimeSpan ttl, CallOptions options, CancellationToken cancel)
+    {
         var (lease, _) = await GrantAsync(ttl, KeyLease.Draw(key), options, cancel).ConfigureAwait(false);
         var before = Step.List(KeyRange.Of(key), new ListOptions { IsKeysOnly = true });
         var put = new Transaction().Then(before, Step.Put(key, value, lease));
-        var done = await CommitAsync(put, options, cancel).ConfigureAwait(false);
-        await EndLeftLeaseAsync(key, done.Steps[0].Item?.LeaseId ?? 0, cancel).ConfigureAwait(false);
-        return done.Revision;
+        try
+        {
+            var done = await CommitAsync(put, options, cancel).ConfigureAwait(false);
+            await EndLeftLeaseAsync(key, done.Steps[0].Item?.LeaseId ?? 0, cancel).ConfigureAwait(false);
+            return done.Revision;
+        }
+        catch (KvorumRefusedException)
+        {
+            await TryRevokeAsync(lease, cancel).ConfigureAwait(false);
+            throw;
+        }
     }
 
     /// <summary>

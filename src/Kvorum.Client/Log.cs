@@ -18,6 +18,14 @@ internal static partial class Log
     [LoggerMessage(4003, LogLevel.Error, "Lease {Lease} was lost: {Reason}.")]
     public static partial void LeaseLost(this ILogger logger, string lease, string reason);
 
+    [LoggerMessage(4004, LogLevel.Warning,
+        "Lease renewals are late while the thread pool is busy, and {Endpoint} did not take one sent outside the "
+        + "pool: {Problem}.")]
+    public static partial void BusyRenewalFailed(this ILogger logger, string endpoint, string problem);
+
+    [LoggerMessage(4005, LogLevel.Error, "{Endpoint} refused the login of user {User}: {Problem}.")]
+    public static partial void LoginRefused(this ILogger logger, string endpoint, string? user, string problem);
+
     [LoggerMessage(4050, LogLevel.Warning,
         "The cluster was restored or replaced: {Evidence}. Watches, leases and locks end; dictionaries reload.")]
     public static partial void ClusterReplaced(this ILogger logger, string evidence);

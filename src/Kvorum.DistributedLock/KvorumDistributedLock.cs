@@ -24,12 +24,12 @@ public sealed class KvorumDistributedLock : IDistributedLock
     /// <inheritdoc cref="IDistributedLock.TryAcquire"/>
     public KvorumDistributedLockHandle? TryAcquire(
         TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _admission.TryAcquireAsync(timeout, cancellationToken).GetAwaiter().GetResult();
+        _admission.TryAcquire(timeout, cancellationToken);
 
     /// <inheritdoc cref="IDistributedLock.Acquire"/>
     public KvorumDistributedLockHandle Acquire(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _admission.AcquireAsync(timeout, cancellationToken).GetAwaiter().GetResult();
+        _admission.Acquire(timeout, cancellationToken);
 
     /// <inheritdoc cref="IDistributedLock.TryAcquireAsync"/>
     public ValueTask<KvorumDistributedLockHandle?> TryAcquireAsync(
@@ -47,11 +47,11 @@ public sealed class KvorumDistributedLock : IDistributedLock
     IDistributedSynchronizationHandle IDistributedLock.Acquire(
         TimeSpan? timeout, CancellationToken cancellationToken) => Acquire(timeout, cancellationToken);
 
-    async ValueTask<IDistributedSynchronizationHandle?> IDistributedLock.TryAcquireAsync(
+    ValueTask<IDistributedSynchronizationHandle?> IDistributedLock.TryAcquireAsync(
         TimeSpan timeout, CancellationToken cancellationToken) =>
-        await TryAcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
+        Admission.AsOptionalAsync(TryAcquireAsync(timeout, cancellationToken));
 
-    async ValueTask<IDistributedSynchronizationHandle> IDistributedLock.AcquireAsync(
+    ValueTask<IDistributedSynchronizationHandle> IDistributedLock.AcquireAsync(
         TimeSpan? timeout, CancellationToken cancellationToken) =>
-        await AcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
+        Admission.AsRequiredAsync(AcquireAsync(timeout, cancellationToken));
 }

@@ -33,8 +33,9 @@ public sealed class KvorumDistributedLockHandle : IDistributedSynchronizationHan
 
     /// <summary>
     /// Fires when the lease was not renewed in time, which is before the cluster admits another holder unless this
-    /// process is paused. If someone deletes the key or revokes the lease, it fires when a watch reports that, and
-    /// another holder may already have entered. The first access starts that watch. Releasing does not fire it.
+    /// process is paused; a busy thread pool does not delay it. If someone deletes the key or revokes the lease, it
+    /// fires when a watch reports that, and another holder may already have entered. The first access starts that
+    /// watch. Releasing does not fire it.
     /// </summary>
     /// <exception cref="ObjectDisposedException">The handle was released.</exception>
     public CancellationToken HandleLostToken

@@ -28,12 +28,12 @@ public sealed class KvorumDistributedReaderWriterLock : IDistributedReaderWriter
     /// <inheritdoc cref="IDistributedReaderWriterLock.TryAcquireReadLock"/>
     public KvorumDistributedLockHandle? TryAcquireReadLock(
         TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _reading.TryAcquireAsync(timeout, cancellationToken).GetAwaiter().GetResult();
+        _reading.TryAcquire(timeout, cancellationToken);
 
     /// <inheritdoc cref="IDistributedReaderWriterLock.AcquireReadLock"/>
     public KvorumDistributedLockHandle AcquireReadLock(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _reading.AcquireAsync(timeout, cancellationToken).GetAwaiter().GetResult();
+        _reading.Acquire(timeout, cancellationToken);
 
     /// <inheritdoc cref="IDistributedReaderWriterLock.TryAcquireReadLockAsync"/>
     public ValueTask<KvorumDistributedLockHandle?> TryAcquireReadLockAsync(
@@ -48,12 +48,12 @@ public sealed class KvorumDistributedReaderWriterLock : IDistributedReaderWriter
     /// <inheritdoc cref="IDistributedReaderWriterLock.TryAcquireWriteLock"/>
     public KvorumDistributedLockHandle? TryAcquireWriteLock(
         TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _writing.TryAcquireAsync(timeout, cancellationToken).GetAwaiter().GetResult();
+        _writing.TryAcquire(timeout, cancellationToken);
 
     /// <inheritdoc cref="IDistributedReaderWriterLock.AcquireWriteLock"/>
     public KvorumDistributedLockHandle AcquireWriteLock(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _writing.AcquireAsync(timeout, cancellationToken).GetAwaiter().GetResult();
+        _writing.Acquire(timeout, cancellationToken);
 
     /// <inheritdoc cref="IDistributedReaderWriterLock.TryAcquireWriteLockAsync"/>
     public ValueTask<KvorumDistributedLockHandle?> TryAcquireWriteLockAsync(
@@ -71,13 +71,13 @@ public sealed class KvorumDistributedReaderWriterLock : IDistributedReaderWriter
     IDistributedSynchronizationHandle IDistributedReaderWriterLock.AcquireReadLock(
         TimeSpan? timeout, CancellationToken cancellationToken) => AcquireReadLock(timeout, cancellationToken);
 
-    async ValueTask<IDistributedSynchronizationHandle?> IDistributedReaderWriterLock.TryAcquireReadLockAsync(
+    ValueTask<IDistributedSynchronizationHandle?> IDistributedReaderWriterLock.TryAcquireReadLockAsync(
         TimeSpan timeout, CancellationToken cancellationToken) =>
-        await TryAcquireReadLockAsync(timeout, cancellationToken).ConfigureAwait(false);
+        Admission.AsOptionalAsync(TryAcquireReadLockAsync(timeout, cancellationToken));
 
-    async ValueTask<IDistributedSynchronizationHandle> IDistributedReaderWriterLock.AcquireReadLockAsync(
+    ValueTask<IDistributedSynchronizationHandle> IDistributedReaderWriterLock.AcquireReadLockAsync(
         TimeSpan? timeout, CancellationToken cancellationToken) =>
-        await AcquireReadLockAsync(timeout, cancellationToken).ConfigureAwait(false);
+        Admission.AsRequiredAsync(AcquireReadLockAsync(timeout, cancellationToken));
 
     IDistributedSynchronizationHandle? IDistributedReaderWriterLock.TryAcquireWriteLock(
         TimeSpan timeout, CancellationToken cancellationToken) => TryAcquireWriteLock(timeout, cancellationToken);
@@ -85,11 +85,11 @@ public sealed class KvorumDistributedReaderWriterLock : IDistributedReaderWriter
     IDistributedSynchronizationHandle IDistributedReaderWriterLock.AcquireWriteLock(
         TimeSpan? timeout, CancellationToken cancellationToken) => AcquireWriteLock(timeout, cancellationToken);
 
-    async ValueTask<IDistributedSynchronizationHandle?> IDistributedReaderWriterLock.TryAcquireWriteLockAsync(
+    ValueTask<IDistributedSynchronizationHandle?> IDistributedReaderWriterLock.TryAcquireWriteLockAsync(
         TimeSpan timeout, CancellationToken cancellationToken) =>
-        await TryAcquireWriteLockAsync(timeout, cancellationToken).ConfigureAwait(false);
+        Admission.AsOptionalAsync(TryAcquireWriteLockAsync(timeout, cancellationToken));
 
-    async ValueTask<IDistributedSynchronizationHandle> IDistributedReaderWriterLock.AcquireWriteLockAsync(
+    ValueTask<IDistributedSynchronizationHandle> IDistributedReaderWriterLock.AcquireWriteLockAsync(
         TimeSpan? timeout, CancellationToken cancellationToken) =>
-        await AcquireWriteLockAsync(timeout, cancellationToken).ConfigureAwait(false);
+        Admission.AsRequiredAsync(AcquireWriteLockAsync(timeout, cancellationToken));
 }

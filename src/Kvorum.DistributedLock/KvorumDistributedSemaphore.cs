@@ -31,12 +31,12 @@ public sealed class KvorumDistributedSemaphore : IDistributedSemaphore
     /// <inheritdoc cref="IDistributedSemaphore.TryAcquire"/>
     public KvorumDistributedLockHandle? TryAcquire(
         TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _admission.TryAcquireAsync(timeout, cancellationToken).GetAwaiter().GetResult();
+        _admission.TryAcquire(timeout, cancellationToken);
 
     /// <inheritdoc cref="IDistributedSemaphore.Acquire"/>
     public KvorumDistributedLockHandle Acquire(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _admission.AcquireAsync(timeout, cancellationToken).GetAwaiter().GetResult();
+        _admission.Acquire(timeout, cancellationToken);
 
     /// <inheritdoc cref="IDistributedSemaphore.TryAcquireAsync"/>
     public ValueTask<KvorumDistributedLockHandle?> TryAcquireAsync(
@@ -54,11 +54,11 @@ public sealed class KvorumDistributedSemaphore : IDistributedSemaphore
     IDistributedSynchronizationHandle IDistributedSemaphore.Acquire(
         TimeSpan? timeout, CancellationToken cancellationToken) => Acquire(timeout, cancellationToken);
 
-    async ValueTask<IDistributedSynchronizationHandle?> IDistributedSemaphore.TryAcquireAsync(
+    ValueTask<IDistributedSynchronizationHandle?> IDistributedSemaphore.TryAcquireAsync(
         TimeSpan timeout, CancellationToken cancellationToken) =>
-        await TryAcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
+        Admission.AsOptionalAsync(TryAcquireAsync(timeout, cancellationToken));
 
-    async ValueTask<IDistributedSynchronizationHandle> IDistributedSemaphore.AcquireAsync(
+    ValueTask<IDistributedSynchronizationHandle> IDistributedSemaphore.AcquireAsync(
         TimeSpan? timeout, CancellationToken cancellationToken) =>
-        await AcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
+        Admission.AsRequiredAsync(AcquireAsync(timeout, cancellationToken));
 }

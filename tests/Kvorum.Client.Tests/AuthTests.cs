@@ -111,6 +111,32 @@ public sealed class AuthTests : IAsyncLifetime
         }
     }
 
+    [Fact]
+    public async Task A_wrong_password_is_logged_once_where_no_call_throws()
+    {
+        await _root.Auth.EnableAsync();
+        using var log = new RecordedLog();
+        using var settings = new ConfigurationManager();
+
+        settings.AddKvorum(_alice.Options with { Password = "wrong", Loggers = log }, "shop", optional: true);
+
+        await Wait.UntilAsync("a retry", Wait.Usual, () => log.Lines.Count >= 3);
+        Assert.Single(log.Lines, line => line.StartsWith("Error: ", StringComparison.Ordinal)
+            && line.Contains("refused the login of user alice", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_put_with_a_time_to_live_needs_the_permission_for_its_key()
+    {
+        await _root.Auth.EnableAsync();
+        var hour = new PutOptions { Ttl = TimeSpan.FromHours(1) };
+
+        await _alice.PutAsync("shop/code", "1", hour);
+        await AssertDeniedAsync(() => _alice.PutAsync("other/code", "1", hour));
+
+        Assert.Equal((await _root.GetAsync("shop/code"))?.LeaseId, Assert.Single(await _root.ListLeasesAsync()));
+    }
+
     public async ValueTask InitializeAsync()
     {
         await _cluster.LeaderAsync();

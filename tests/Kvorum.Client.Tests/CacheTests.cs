@@ -77,10 +77,69 @@ public sealed class CacheTests(ClusterFixture nodes)
         Assert.Null(await Cache(program).GetAsync("foreign"));
     }
 
+    [Fact]
+    public async Task An_entry_is_missing_from_its_absolute_end_although_its_lease_lives_on()
+    {
+        var clock = new SetClock();
+        await using var program = new ServiceCollection().AddKvorumClient(nodes.Client.Options)
+            .AddKvorumCache("shared").AddSingleton<TimeProvider>(clock).BuildServiceProvider();
+        var (cache, hour, end) = (Cache(program), TimeSpan.FromHours(1), clock.Now.AddHours(1));
+        DistributedCacheEntryOptions[] all =
+        [
+            new() { AbsoluteExpiration = end },
+            new() { AbsoluteExpirationRelativeToNow = hour },
+            new() { AbsoluteExpiration = end, AbsoluteExpirationRelativeToNow = 2 * hour },
+            new() { AbsoluteExpiration = end + hour, AbsoluteExpirationRelativeToNow = hour },
+        ];
+        foreach (var options in all)
+        {
+            clock.Now = end - hour;
+            await cache.SetAsync("absolute", [1], options);
+            clock.Now = end.AddSeconds(-1);
+            Assert.NotNull(await cache.GetAsync("absolute"));
+            clock.Now = end;
+            Assert.Null(await cache.GetAsync("absolute"));
+        }
+    }
+
+    [Fact]
+    public async Task Extreme_keys_values_and_expirations_are_kept_apart_and_read_back()
+    {
+        await using var program = Program();
+        var cache = Cache(program);
+        string[] keys = ["", "\uD800", "\uDC00", "\uFFFD", new('k', 65_528), new('k', 65_529), new('k', 100_000)];
+        DistributedCacheEntryOptions[] all =
+        [
+            new() { SlidingExpiration = TimeSpan.MaxValue },
+            new() { SlidingExpiration = TimeSpan.FromDays(36_500) },
+            new() { AbsoluteExpirationRelativeToNow = TimeSpan.MaxValue },
+            new() { AbsoluteExpiration = DateTimeOffset.MaxValue, SlidingExpiration = TimeSpan.MaxValue },
+        ];
+
+        foreach (var (i, key) in keys.Index())
+        {
+            await cache.SetAsync(key, new byte[i], all[i % all.Length]);
+        }
+
+        foreach (var (i, key) in keys.Index())
+        {
+            Assert.Equal(i, (await cache.GetAsync(key))?.Length);
+            await cache.RemoveAsync(key);
+            Assert.Null(await cache.GetAsync(key));
+        }
+    }
+
     private static IDistributedCache Cache(ServiceProvider program) => program.GetRequiredService<IDistributedCache>();
 
     private ServiceProvider Program() => new ServiceCollection().AddLogging()
         .AddKvorumClient(nodes.Client.Options)
         .AddKvorumCache("shared")
         .BuildServiceProvider();
+
+    private sealed class SetClock : TimeProvider
+    {
+        public DateTimeOffset Now { get; set; } = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+        public override DateTimeOffset GetUtcNow() => Now;
+    }
 }

@@ -1,5 +1,7 @@
 using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Client.Tests;
 
@@ -39,6 +41,21 @@ public sealed class ConfigurationTests(ClusterFixture nodes)
         await Wait.UntilAsync("the first change", Wait.Usual, () => settings["A"] == "2");
         await _client.PutAsync("touchy/A", "3");
         await Wait.UntilAsync("the second change", Wait.Usual, () => settings["A"] == "3");
+    }
+
+    [Fact]
+    public void A_required_prefix_without_keys_is_a_warning_in_the_applications_log()
+    {
+        using var log = new RecordedLog();
+        using var settings = new ConfigurationManager();
+        settings.AddKvorum(_client.Options, "misspelt").AddKvorum(_client.Options, "unused", optional: true);
+        using var services = new ServiceCollection().AddSingleton<IConfiguration>(settings)
+            .AddSingleton<ILoggerFactory>(log).AddKvorumClient(_client.Options).BuildServiceProvider();
+
+        services.GetRequiredService<KvorumClient>();
+
+        Assert.StartsWith(
+            "Warning: The required settings misspelt/", Assert.Single(log.Lines), StringComparison.Ordinal);
     }
 
     [Fact]

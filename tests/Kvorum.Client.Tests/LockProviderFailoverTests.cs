@@ -145,6 +145,51 @@ public sealed class LockProviderFailoverTests
         await Assert.ThrowsAsync<KvorumRefusedException>(() => waiting.WaitAsync(Wait.Usual));
     });
 
+    [Fact]
+    public Task In_an_outage_a_wait_ends_long_before_the_clients_timeout() => Cluster.RunAsync(1, async cluster =>
+    {
+        await cluster.LeaderAsync();
+        using var link = new FrozenLink(cluster.Nodes[0].ClientUrl);
+        using var far = new KvorumClient(new KvorumClientOptions { Endpoints = [link.Url], Timeout = 4 * Wait.Usual });
+        using var near = ClusterFixture.Connect(cluster);
+        var (provider, brief) = (Provider(far, TimeSpan.FromHours(1)), TimeSpan.FromMilliseconds(200));
+        await using var kept = await provider.CreateLock("kept").AcquireAsync();
+        using var cancel = new CancellationTokenSource(brief);
+
+        link.Freeze();
+        await Task.WhenAll(
+            Assert.ThrowsAnyAsync<OperationCanceledException>(
+                () => provider.CreateLock("a").AcquireAsync(null, cancel.Token).AsTask()),
+            Assert.ThrowsAsync<KvorumUnavailableException>(() => provider.CreateLock("b").AcquireAsync(brief).AsTask()),
+            Assert.ThrowsAsync<KvorumUnavailableException>(
+                () => Task.Run(() => provider.CreateLock("c").Acquire(brief))),
+            Assert.ThrowsAsync<TimeoutException>(() => provider.CreateLock("kept").AcquireAsync(brief).AsTask()))
+            .WaitAsync(TimeSpan.FromSeconds(10));
+        link.Thaw();
+
+        await (await provider.CreateLock("a").AcquireAsync(Wait.Usual)).DisposeAsync();
+        await Wait.UntilAsync("one key", Wait.Usual, async () => await near.CountAsync(LockKeys) == 1);
+    });
+
+    [Fact]
+    public Task A_release_happens_when_even_the_sessions_fence_is_refused() => Cluster.RunAsync(1, async cluster =>
+    {
+        var node = await cluster.LeaderAsync();
+        using var client = ClusterFixture.Connect(cluster);
+        var provider = Provider(client, TimeSpan.FromHours(1));
+        var held = await provider.CreateLock("a").AcquireAsync();
+        var kept = await provider.CreateLock("b").AcquireAsync();
+        await client.DeleteAsync(KeyRange.Prefix("distributed-lock/session/"));
+        const string Alarm = """{"action":"ACTIVATE","alarm":"NOSPACE"}""";
+        Assert.Equal(200, (await node.SendAsync(HttpMethod.Post, "/v3/maintenance/alarm", Alarm)).Status);
+
+        await held.DisposeAsync();
+
+        Assert.Equal(1, await client.CountAsync(LockKeys));
+        Assert.True((await client.CommitAsync(new Transaction().If(kept.IsHeld))).Succeeded);
+        GC.KeepAlive(kept);
+    });
+
     private static KvorumDistributedSynchronizationProvider Provider(KvorumClient client, TimeSpan expiry) =>
         new(client, options => options.Expiry(expiry));
 }

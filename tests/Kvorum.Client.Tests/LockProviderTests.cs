@@ -165,7 +165,8 @@ public sealed class LockProviderTests : IDisposable
         string[] names =
         [
             "", "/", "a", "A", "a/", "a/b", "a%2Fb", "a\0", "замок", "锁", "🔒", "\u00E9", "e\u0301", "\uD800", "\uDC00",
-            "\uFFFD", "%uD800", new('/', 1024), .. Enumerable.Range(0, 40).Select(i => $"{i}"), // Several batches.
+            "\uFFFD", "%uD800", new('/', 1024), new('я', 100_000), new string('я', 99_999) + "Я",
+            .. Enumerable.Range(0, 40).Select(i => $"{i}"), // Several batches.
         ];
 
         var held = await TryAllAsync(_mine);
@@ -233,9 +234,19 @@ public sealed class LockProviderTests : IDisposable
         Refused("Expiry", () => new KvorumDistributedLock("a", _client, options => options.Expiry(TimeSpan.Zero)));
         Refused("KeyPrefix", () => new KvorumDistributedSynchronizationProvider(_client, all => all.KeyPrefix("")));
         Refused("maxCount", () => new KvorumDistributedSemaphore("a", 0, _client));
-        Refused("1024 bytes, found 1026", () => new KvorumDistributedReaderWriterLock(new('я', 513), _client));
         Refused("timeout", () => _mine.TryAcquireLock("a", TimeSpan.FromSeconds(-2)));
         Refused("timeout", () => _mine.AcquireLock("a", TimeSpan.MaxValue));
+        foreach (var timeout in (TimeSpan[])[TimeSpan.FromSeconds(-2), TimeSpan.FromSeconds(int.MaxValue)])
+        {
+            // At the call, not in the task.
+            Refused("timeout", () => _mine.CreateLock("a").AcquireAsync(timeout).AsTask());
+            Refused("timeout", () => _mine.AcquireLockAsync("a", timeout).AsTask());
+            Refused("timeout", () => _mine.TryAcquireLockAsync("a", timeout).AsTask());
+            Refused("timeout", () => _mine.AcquireSemaphoreAsync("a", 1, timeout).AsTask());
+            Refused("timeout", () => _mine.TryAcquireSemaphoreAsync("a", 1, timeout).AsTask());
+            Refused("timeout", () => _mine.AcquireReadLockAsync("a", timeout).AsTask());
+            Refused("timeout", () => _mine.TryAcquireWriteLockAsync("a", timeout).AsTask());
+        }
 
         static void Refused(string naming, Func<object?> call) =>
             Assert.Contains(naming, Assert.ThrowsAny<ArgumentException>(call).Message, StringComparison.Ordinal);

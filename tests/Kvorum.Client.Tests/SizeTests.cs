@@ -38,7 +38,8 @@ public sealed class SizeTests(ClusterFixture nodes)
             var keyBytes = SizeScale.DrawKey(random, size);
             var (key, value) = ($"size/{written.Count:d3}".PadRight(keyBytes, 'k'), new byte[size]);
             random.NextBytes(value);
-            written.Add((key, value, await _client.PutAsync(key, value)));
+            var options = new PutOptions { Ttl = written.Count % 2 == 0 ? TimeSpan.FromHours(1) : null };
+            written.Add((key, value, await _client.PutAsync(key, value, options)));
 
             AssertRow(written.Count - 1, await _client.GetAsync(key));
             var result = await _client.CommitAsync(new Transaction().Then(Step.Get(key)));

@@ -28,11 +28,14 @@ internal static class CallSpans
     public static void CountFailedAttempt(this Activity span) =>
         span.SetTag("kvorum.failed_attempts", (span.GetTagItem("kvorum.failed_attempts") as int? ?? 0) + 1);
 
+    /// <summary>The status code with which the cluster refused a call; null for other failures.</summary>
+    public static string? CodeOf(Exception error) => error is KvorumCompactedException
+        ? nameof(GrpcStatusCode.OutOfRange)
+        : (error as KvorumRefusedException)?.Reason;
+
     public static void Fail(this Activity span, Exception error)
     {
-        var code = error is KvorumCompactedException
-            ? nameof(GrpcStatusCode.OutOfRange)
-            : (error as KvorumRefusedException)?.Reason;
+        var code = CodeOf(error);
         span.SetStatus(ActivityStatusCode.Error, error.Message)
             .SetTag("db.response.status_code", code).SetTag("error.type", code ?? error.GetType().FullName);
     }

@@ -20,9 +20,13 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
     private readonly CancellationTokenSource _closing = new();
 
+    private LeaseGuard? _leases;
+
     public EndpointPool Pool { get; } = new(options);
 
     public Login Login { get; } = new(options);
+
+    public LeaseGuard Leases => LazyInitializer.EnsureInitialized(ref _leases, () => new LeaseGuard(this, options));
 
     /// <summary>Fires when the client is closed.</summary>
     public CancellationToken Closing => _closing.Token;
@@ -116,6 +120,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             IsLinearizable = isStamped || request is Protocol.Etcd.RangeRequest { Serializable: false },
             Span = span,
         };
+        Exception? error = null;
         try
         {
             if (!isStamped)
@@ -130,16 +135,22 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         }
         catch (OperationCanceledException) when (Closing.IsCancellationRequested && !cancel.IsCancellationRequested)
         {
-            var disposed = new ObjectDisposedException(
+            throw error = new ObjectDisposedException(
                 nameof(KvorumClient),
                 $"{method.Name}: the client was disposed; a pending write may have been applied.");
-            span?.Fail(disposed);
-            throw disposed;
         }
         catch (Exception e)
         {
-            span?.Fail(e);
+            error = e;
             throw;
+        }
+        finally
+        {
+            CallMetrics.Record(method.Name, call.Server, Time.GetElapsedTime(call.BeganAt), error);
+            if (error is not null)
+            {
+                span?.Fail(error);
+            }
         }
     }
 
@@ -153,6 +164,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         {
             Stamp = SessionStamp.New(),
             Span = call.Span,
+            Parent = call,
         };
         await RunAsync(opening, EtcdMethods.Txn, OpeningBody).ConfigureAwait(false);
         return opening.Stamp.Value.Next();
@@ -175,6 +187,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             }
 
             string? leader = null;
+            (call.Parent ?? call).Server = endpoint.Url;
             call.Span?.SetServer(endpoint.Url);
             var attempt = await Login.AttemptAsync(endpoint, LimitOf(call, step), call.IsLocal, (token, left) =>
                 endpoint.AskAsync(method, body, call.Stamp, token, left, url => leader = url, call.Cancel), call.Cancel)
@@ -217,7 +230,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
                 var isInconclusive = attempt.Code is GrpcStatusCode.ResourceExhausted
                     || refusal is KvorumRefusedException { IsAccessError: true }
                     || attempt.Problem.StartsWith("kvorum: sequence", StringComparison.Ordinal)
-                    || method.Service == EtcdMethods.Auth;
+                    || method.Service == EtcdMethods.Auth
+                    || (method.Metadata is not null && EtcdMethods.LacksTtl(refusal));
                 throw call.Failover.MayBeApplied && isInconclusive ? call.Unknown(refusal) : refusal;
             }
         }
@@ -314,6 +328,12 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         public bool IsLinearizable { get; init; }
 
         public Activity? Span { get; init; }
+
+        /// <summary>The write for which this call opens a session.</summary>
+        public Call? Parent { get; init; }
+
+        /// <summary>Of the last attempt.</summary>
+        public Uri? Server { get; set; }
 
         /// <summary>For all attempts together.</summary>
         public TimeSpan Limit => limit;

@@ -56,6 +56,9 @@ internal sealed class Endpoint : IDisposable
 
     public Uri Url { get; }
 
+    /// <summary>Where to connect; null for whatever the host resolves to.</summary>
+    public IPAddress? Address => _address;
+
     /// <summary>
     /// Its last gRPC response had no Date header, which every Kvorum node sends and Go's gRPC server omits. A proxy in
     /// front of etcd may add one, so false is no proof that a retry is safe.
@@ -90,9 +93,9 @@ internal sealed class Endpoint : IDisposable
             using var request = Request(method.Path, body);
             request.Headers.TryAddWithoutValidation(GrpcText.TimeoutHeader, GrpcText.FormatTimeout(limit));
             request.Headers.TryAddWithoutValidation(KvorumMetadata.Hints, "1");
-            if (method.Flag is { } flag)
+            if (method.Metadata is var (key, value))
             {
-                request.Headers.TryAddWithoutValidation(flag, "true");
+                request.Headers.TryAddWithoutValidation(key, value);
             }
 
             if (stamp is { } once)

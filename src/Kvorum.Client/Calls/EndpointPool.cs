@@ -26,6 +26,9 @@ internal sealed class EndpointPool : IDisposable
     /// <summary>Which one to ask first: the leader when somebody has told, else the last that answered.</summary>
     public int Preferred => _preferred;
 
+    /// <summary>The endpoints as of the last lookup; at least one after the first call.</summary>
+    public Endpoint[] Known => _endpoints;
+
     /// <summary>The endpoints as they are now, at least one. A call keeps the list it began with.</summary>
     /// <exception cref="KvorumUnavailableException">No name resolves, and none did before.</exception>
     public ValueTask<Endpoint[]> EndpointsAsync(CancellationToken cancel) =>

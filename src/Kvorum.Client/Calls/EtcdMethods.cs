@@ -1,3 +1,4 @@
+using System.Globalization;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
 
@@ -20,7 +21,8 @@ internal static class EtcdMethods
 
     public static readonly GrpcMethod<RangeResponse> Range = new(Kv, "Range", RangeResponse.Parser);
 
-    public static readonly GrpcMethod<RangeResponse> UncountedRange = Range with { Flag = KvorumMetadata.SkipCount };
+    public static readonly GrpcMethod<RangeResponse> UncountedRange =
+        Range with { Metadata = (KvorumMetadata.SkipCount, "true") };
 
     public static readonly GrpcMethod<PutResponse> Put = new(Kv, "Put", PutResponse.Parser);
 
@@ -62,4 +64,12 @@ internal static class EtcdMethods
 
     public static readonly GrpcMethod<SnapshotResponse> Snapshot =
         new(Maintenance, "Snapshot", SnapshotResponse.Parser);
+
+    public static GrpcMethod<PutResponse> PutFor(long ttlSeconds) =>
+        Put with { Metadata = (KvorumMetadata.Ttl, ttlSeconds.ToString(CultureInfo.InvariantCulture)) };
+
+    /// <summary>How etcd, older nodes and a cluster below version 5 refuse <see cref="PutFor"/>.</summary>
+    public static bool LacksTtl(Exception refusal) => refusal is KvorumRefusedException
+        && (refusal.Message.Contains("etcdserver: lease is provided", StringComparison.Ordinal)
+            || refusal.Message.Contains("time to live needs cluster version", StringComparison.Ordinal));
 }

@@ -8,6 +8,6 @@ internal sealed record GrpcMethod<TResponse>(string Service, string Name, Messag
 {
     public string Path { get; } = $"/{Service}/{Name}";
 
-    /// <summary>A metadata key that is sent as "true".</summary>
-    public string? Flag { get; init; }
+    /// <summary>Metadata that is sent with the request.</summary>
+    public (string Key, string Value)? Metadata { get; init; }
 }

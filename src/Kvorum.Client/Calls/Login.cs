@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text;
 using Kvorum.Protocol.Grpc;
+using Microsoft.Extensions.Logging;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Client;
@@ -23,11 +24,20 @@ internal sealed class Login(KvorumClientOptions options)
     /// <summary>Keeps a busy application with a wrong password from flooding the nodes with logins.</summary>
     private static readonly TimeSpan RefusalLifetime = TimeSpan.FromSeconds(1);
 
+    /// <summary>How often a password that stays wrong is logged.</summary>
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromMinutes(1);
+
+    private readonly ILogger _logger = options.Loggers.CreateLogger("Kvorum.Client");
+
     /// <summary>One login at a time per endpoint, so that a stalled node delays no login at another.</summary>
     private readonly ConditionalWeakTable<Endpoint, SemaphoreSlim> _turns = [];
 
     private string? _token = options.Token;
     private volatile Refusal? _refusal;
+    private volatile Refusal? _reported;
+
+    /// <summary>When a blocking login last failed. Its cause is unknown, so other calls do not fail with it.</summary>
+    private long? _blockedAt;
 
     /// <summary>Basic credentials, which a node verifies without a quorum; null without a user.</summary>
     public string? Basic { get; } = options.User is null ? null : BasicOf(options.User, options.Password);
@@ -54,6 +64,31 @@ internal sealed class Login(KvorumClientOptions options)
             { Outcome: AttemptOutcome.Answered } refused => throw Caller.Refusal(refused.Code, refused.Problem),
             var failed => throw new IOException(failed.Problem),
         };
+
+    /// <summary>The token for a call that cannot wait for a login.</summary>
+    public string? CurrentFor(Endpoint endpoint) => options.User is null ? options.Token
+        : Volatile.Read(ref _token) is { } token and not Placeholder ? token
+        : endpoint.IsEtcd ? null : Placeholder;
+
+    /// <summary>Logs in without the thread pool. Throws as <see cref="BlockingCall.Run"/> does.</summary>
+    /// <returns>Whether another attempt may succeed: with a new token, or because authentication is off now.</returns>
+    public bool TryLogInBlocking(Endpoint endpoint, TimeSpan limit)
+    {
+        if (options.User is null || (_blockedAt is { } at && options.Time.GetElapsedTime(at) < RefusalLifetime))
+        {
+            return false;
+        }
+
+        var request = new V3.AuthenticateRequest { Name = options.User, Password = options.Password };
+        if (BlockingCall.Run(endpoint, options.Tls, EtcdMethods.Authenticate, [request], null, limit) is [var response])
+        {
+            Volatile.Write(ref _token, response.Token);
+            return true;
+        }
+
+        _blockedAt = options.Time.GetTimestamp();
+        return Interlocked.Exchange(ref _token, null) is not null;
+    }
 
     /// <summary>Discards a token that this error rejects, unless another call has replaced it already.</summary>
     /// <returns>Whether a new login may help.</returns>
@@ -123,10 +158,16 @@ internal sealed class Login(KvorumClientOptions options)
             if (login.Answer is not null)
             {
                 Volatile.Write(ref _token, login.Answer);
+                _reported = null;
             }
             else if (login.Outcome is AttemptOutcome.Answered)
             {
                 _refusal = new Refusal(login, options.Time.GetTimestamp());
+                if (_reported is not { } reported || options.Time.GetElapsedTime(reported.At) >= ReportInterval)
+                {
+                    _reported = _refusal;
+                    _logger.LoginRefused(endpoint.Name, options.User, login.Problem.TrimEnd('.'));
+                }
             }
 
             return login;

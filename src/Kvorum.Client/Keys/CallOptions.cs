@@ -72,7 +72,8 @@ public sealed record PutOptions : CallOptions
     /// <summary>
     /// The key's time to live, rounded up to whole seconds and at least about 1.5 election timeouts. The key gets its
     /// own lease, which is not renewed. A later write of the key removes or replaces the expiry. Null for no expiry.
-    /// Cannot be combined with <see cref="LeaseId"/>.
+    /// Cannot be combined with <see cref="LeaseId"/>. It takes one request from cluster version 5, and up to three on
+    /// older clusters and etcd.
     /// </summary>
     public TimeSpan? Ttl { get; init; }
 }

@@ -42,6 +42,7 @@ public sealed class Lease : IAsyncDisposable
         _deadline = caller.Time.CreateTimer(
             static lease => ((Lease)lease!).OnDeadline(), this, Shorter(Left), Timeout.InfiniteTimeSpan);
         _renewing = RenewAsync(_stop.Token);
+        caller.Leases.Add(this);
     }
 
     /// <summary>The lease's id, for <see cref="PutOptions.LeaseId"/>.</summary>
@@ -52,8 +53,9 @@ public sealed class Lease : IAsyncDisposable
 
     /// <summary>
     /// Fires when the lease has ended or may have. Expiry is timed on this machine's clock from when the last
-    /// successful renewal was sent, so it fires before the cluster deletes the expired keys. It also fires with
-    /// <see cref="KvorumClient.ClusterReplaced"/>, because a restore can bring back deleted keys and drop others.
+    /// successful renewal was sent, so it fires before the cluster deletes the expired keys, even if the thread pool is
+    /// busy. It also fires with <see cref="KvorumClient.ClusterReplaced"/>, because a restore can bring back deleted
+    /// keys and drop others.
     /// </summary>
     public CancellationToken Lost { get; }
 
@@ -80,6 +82,7 @@ public sealed class Lease : IAsyncDisposable
             return;
         }
 
+        _caller.Leases.Remove(this);
         await _stop.CancelAsync().ConfigureAwait(false);
         await _renewing.ConfigureAwait(false);
         await _deadline.DisposeAsync().ConfigureAwait(false);
@@ -114,6 +117,7 @@ public sealed class Lease : IAsyncDisposable
             return;
         }
 
+        _caller.Leases.Remove(this);
         _caller.Logger.LeaseLost(ToString(), reason);
         try
         {
@@ -126,6 +130,15 @@ public sealed class Lease : IAsyncDisposable
         catch (AggregateException e)
         {
             Trace.TraceError($"A callback of Lease.Lost failed: {e}"); // The caller's own code, on our timer's thread.
+        }
+    }
+
+    /// <param name="askedAt">When the renewal was sent. One that was sent later may have been confirmed first.</param>
+    internal void OnRenewed(long askedAt)
+    {
+        for (long known; (known = Volatile.Read(ref _renewedAt)) < askedAt;)
+        {
+            Interlocked.CompareExchange(ref _renewedAt, askedAt, known);
         }
     }
 
@@ -175,7 +188,7 @@ public sealed class Lease : IAsyncDisposable
                 return false;
             }
 
-            Volatile.Write(ref _renewedAt, asked);
+            OnRenewed(asked);
             _deadline.Change(Shorter(Left), Timeout.InfiniteTimeSpan);
             return true;
         }

@@ -31,7 +31,7 @@ public sealed class DistributedSemaphore
         var lasts = ttl ?? DistributedLock.DefaultTtl;
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(lasts, TimeSpan.Zero, nameof(ttl));
         _client = client;
-        _queue = new LockQueue(client, name, lasts, holdersMax);
+        _queue = new LockQueue(client, name, lasts, holdersMax) { Kind = "semaphore" };
     }
 
     /// <summary>

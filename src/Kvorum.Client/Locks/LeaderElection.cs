@@ -37,7 +37,7 @@ public sealed class LeaderElection
         var lasts = ttl ?? DistributedLock.DefaultTtl;
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(lasts, TimeSpan.Zero, nameof(ttl));
         _client = client;
-        _queue = new LockQueue(client, name, lasts, holdersMax: 1);
+        _queue = new LockQueue(client, name, lasts, holdersMax: 1) { Kind = "leadership" };
     }
 
     internal Action<KeyValue> OnWaiting

@@ -13,6 +13,9 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     /// <summary>Every key of the queue, and whatever else stands below the name.</summary>
     public KeyRange Range { get; } = KeyRange.Prefix($"{name}/");
 
+    /// <summary>What is acquired, as spans name it.</summary>
+    public string Kind { get; init; } = "lock";
+
     /// <summary>Called with the place ahead when a wait begins.</summary>
     public Action<KeyValue>? OnWaiting { get; set; }
 
@@ -23,9 +26,20 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     public async Task<LockPlace?> AcquireAsync(Bytes value, TimeSpan wait, CancellationToken cancel)
     {
         using var patience = new CancellationTokenSource(wait, client.Time);
-        return await LeasedWork.RunAsync(
-            client, ttl, (lease, either) => AcquireAsync(lease, value, patience.Token, either), cancel)
-            .ConfigureAwait(false);
+        using var span = LockSpans.Start(Kind);
+        try
+        {
+            var place = await LeasedWork.RunAsync(
+                client, ttl, (lease, either) => AcquireAsync(lease, value, patience.Token, either), cancel)
+                .ConfigureAwait(false);
+            span?.SetOutcome(isAcquired: place is not null);
+            return place;
+        }
+        catch (Exception e)
+        {
+            span?.SetError(e);
+            throw;
+        }
     }
 
     /// <summary>

@@ -1,14 +1,20 @@
 using System.Buffers;
 using System.Globalization;
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
 using System.Text;
+using Medallion.Threading;
 
 namespace Kvorum.Client;
 
 /// <summary>One way to acquire one name, with DistributedLock's contract for timeouts and cancellation.</summary>
 internal sealed record Admission
 {
-    /// <summary>Even when every byte is escaped, a full batch stays below the default request limit.</summary>
+    /// <summary>Longer names are hashed, so that a full batch stays below the default request limit.</summary>
     private const int NameBytesMax = 1024;
+
+    /// <summary>How long a wait that has ended still waits for the cluster's last word.</summary>
+    private const int GraceMs = 1000;
 
     private readonly LockSession _session;
     private readonly string _kind;
@@ -16,15 +22,13 @@ internal sealed record Admission
     public Admission(LockSession session, string kind, string name)
     {
         ArgumentNullException.ThrowIfNull(name);
-        if (Encoding.UTF8.GetByteCount(name) is > NameBytesMax and var size)
-        {
-            throw new ArgumentException($"Name: expected at most {NameBytesMax} bytes, found {size}.", nameof(name));
-        }
-
         _session = session;
         _kind = kind;
         Name = name;
-        Prefix = $"{session.KeyPrefix}{kind}/{Escape(name)}/";
+        var segment = Encoding.UTF8.GetByteCount(name) <= NameBytesMax
+            ? Escape(name)
+            : $"%h{Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())))}";
+        Prefix = $"{session.KeyPrefix}{kind}/{segment}/";
     }
 
     public string Name { get; }
@@ -38,34 +42,93 @@ internal sealed record Admission
     /// <summary>Readers do not conflict with each other.</summary>
     public bool IsReader { get; init; }
 
-    public async Task<KvorumDistributedLockHandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancel) =>
-        await TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false)
-        ?? throw new TimeoutException($"The {_kind} '{Name}' was not acquired within {timeout}.");
+    public KvorumDistributedLockHandle? TryAcquire(TimeSpan timeout, CancellationToken cancel) =>
+        RunAsync(MillisecondsOf(timeout), isBlocking: true, cancel).GetAwaiter().GetResult();
 
-    public async Task<KvorumDistributedLockHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancel)
+    public KvorumDistributedLockHandle Acquire(TimeSpan? timeout, CancellationToken cancel) =>
+        TryAcquire(timeout ?? Timeout.InfiniteTimeSpan, cancel) ?? throw TimedOut(timeout);
+
+    /// <summary>An invalid timeout throws at the call; everything else ends the task.</summary>
+    public Task<KvorumDistributedLockHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancel) =>
+        RunAsync(MillisecondsOf(timeout), isBlocking: false, cancel);
+
+    /// <inheritdoc cref="TryAcquireAsync"/>
+    public Task<KvorumDistributedLockHandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancel)
     {
-        if ((long)timeout.TotalMilliseconds is < Timeout.Infinite or > int.MaxValue)
-        {
-            throw new ArgumentOutOfRangeException(
+        return RequireAsync(TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancel));
+
+        async Task<KvorumDistributedLockHandle> RequireAsync(Task<KvorumDistributedLockHandle?> attempt) =>
+            await attempt.ConfigureAwait(false) ?? throw TimedOut(timeout);
+    }
+
+    public static async ValueTask<IDistributedSynchronizationHandle?> AsOptionalAsync(
+        ValueTask<KvorumDistributedLockHandle?> acquisition) => await acquisition.ConfigureAwait(false);
+
+    public static async ValueTask<IDistributedSynchronizationHandle> AsRequiredAsync(
+        ValueTask<KvorumDistributedLockHandle> acquisition) => await acquisition.ConfigureAwait(false);
+
+    private static int MillisecondsOf(TimeSpan timeout) =>
+        (long)timeout.TotalMilliseconds is >= Timeout.Infinite and <= int.MaxValue and var milliseconds
+            ? (int)milliseconds
+            : throw new ArgumentOutOfRangeException(
                 nameof(timeout), $"Timeout: expected 0 to {int.MaxValue} ms or infinite, found {timeout}.");
+
+    /// <param name="isBlocking">Waits on the calling thread, whose timeouts need no thread pool.</param>
+    /// <returns>Whether the task has ended.</returns>
+    private static async ValueTask<bool> WaitAsync(
+        Task task, int milliseconds, bool isBlocking, CancellationToken cancel)
+    {
+        if (isBlocking)
+        {
+            return Task.WaitAny([task], milliseconds, cancel) == 0;
         }
 
+        await task.WaitAsync(TimeSpan.FromMilliseconds(milliseconds), cancel)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancel.ThrowIfCancellationRequested();
-        var ticket = _session.Enqueue(this, isTimedOut: timeout == TimeSpan.Zero);
-        using var timer = timeout == TimeSpan.Zero || timeout == Timeout.InfiniteTimeSpan
-            ? null
-            : new Timer(_ => _session.TimeOut(ticket), state: null, timeout, Timeout.InfiniteTimeSpan);
-        var isAdmitted = false;
+        return task.IsCompleted;
+    }
+
+    private TimeoutException TimedOut(TimeSpan? timeout) =>
+        new($"The {_kind} '{Name}' was not acquired within {timeout}.");
+
+    private async Task<KvorumDistributedLockHandle?> RunAsync(int timeoutMs, bool isBlocking, CancellationToken cancel)
+    {
+        cancel.ThrowIfCancellationRequested();
+        using var span = LockSpans.Start(_kind);
+        var ticket = _session.Enqueue(this, isTimedOut: timeoutMs == 0);
+        var (admitted, isAdmitted, graceMs) = (ticket.Admitted.Task, false, GraceMs);
         try
         {
-            isAdmitted = await ticket.Admitted.Task.WaitAsync(cancel).ConfigureAwait(false);
+            // A timeout of zero asks for one attempt, which only the client's timeout limits.
+            if (!await WaitAsync(admitted, timeoutMs == 0 ? Timeout.Infinite : timeoutMs, isBlocking, cancel)
+                .ConfigureAwait(false))
+            {
+                _session.TimeOut(ticket);
+                if (!await WaitAsync(admitted, GraceMs, isBlocking, cancel).ConfigureAwait(false))
+                {
+                    graceMs = 0;
+                    _session.GiveUp(ticket);
+                }
+            }
+
+            isAdmitted = await admitted.ConfigureAwait(false);
+            span?.SetOutcome(isAdmitted);
             return isAdmitted ? new KvorumDistributedLockHandle(_session, ticket) : null;
+        }
+        catch (Exception e)
+        {
+            span?.SetError(e);
+            graceMs = e is KvorumUnavailableException ? 0 : graceMs;
+            throw;
         }
         finally
         {
             if (!isAdmitted)
             {
-                await _session.LeaveAsync(ticket).ConfigureAwait(false);
+                // If this takes longer, the session deletes the key later.
+                await WaitAsync(_session.LeaveAsync(ticket), graceMs, isBlocking, CancellationToken.None)
+                    .ConfigureAwait(false);
             }
         }
     }

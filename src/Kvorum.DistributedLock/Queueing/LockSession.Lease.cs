@@ -51,6 +51,34 @@ internal sealed partial class LockSession
             {
                 Lose(lease);
             }
+            catch (KvorumRefusedException)
+            {
+                await ReleaseWithoutFenceAsync().ConfigureAwait(false);
+                throw;
+            }
+        }
+    }
+
+    /// <summary>
+    /// While puts are refused, as under the NOSPACE alarm, there is no fence, but releases must still happen. A delete
+    /// that names its key's revision does no harm when it is late.
+    /// </summary>
+    private async Task ReleaseWithoutFenceAsync()
+    {
+        List<Ticket> released;
+        lock (_gate)
+        {
+            released = [.. _queues.Values.SelectMany(queue => queue.Unreleased)];
+        }
+
+        foreach (var ticket in released)
+        {
+            var isOwn = Condition.CreateRevision(ticket.Key, ticket.Token);
+            await _client.CommitAsync(new Transaction().If(isOwn).Then(Step.Delete(ticket.Key))).ConfigureAwait(false);
+            lock (_gate)
+            {
+                ticket.IsReleased = true;
+            }
         }
     }
 

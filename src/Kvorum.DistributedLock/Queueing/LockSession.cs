@@ -61,6 +61,17 @@ internal sealed partial class LockSession
         }
     }
 
+    /// <summary>Decides a wait that has timed out without the cluster, which does not respond.</summary>
+    public void GiveUp(Ticket ticket)
+    {
+        lock (_gate)
+        {
+            _ = ticket.Queue.IsKnownHeld ? ticket.Admitted.TrySetResult(false) : ticket.Admitted.TrySetException(
+                new KvorumUnavailableException(
+                    "The cluster did not respond until the timeout; nothing is held, and it is safe to retry."));
+        }
+    }
+
     /// <summary>Releases a holder or withdraws a waiter. Never fails, and may be repeated.</summary>
     public Task LeaveAsync(Ticket ticket)
     {

@@ -43,14 +43,31 @@ internal sealed class Ticket
 
     public bool IsHolder { get; set; }
 
+    /// <summary>Its key was deleted outside the session's transactions.</summary>
+    public bool IsReleased { get; set; }
+
     /// <summary>The holder has asked for <see cref="Lost"/>.</summary>
     public bool IsMonitored { get; set; }
 
     /// <summary>Ends its running watch, if any.</summary>
     public CancellationTokenSource? Watch { get; set; }
 
-    /// <summary>Cancels the token now. Callbacks run on the thread pool, so none delays another loss.</summary>
-    public void SignalLoss() => _ = _lost.CancelAsync();
+    /// <summary>
+    /// Cancels the token now. Callbacks, such as those of linked tokens, run on a thread of their own: they neither
+    /// wait for a busy thread pool nor delay another loss.
+    /// </summary>
+    public void SignalLoss()
+    {
+        if (!IsMonitored || _lost.IsCancellationRequested)
+        {
+            _ = _lost.CancelAsync();
+            return;
+        }
+
+        _ = Task.Factory.StartNew(
+            _lost.Cancel, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        SpinWait.SpinUntil(() => _lost.IsCancellationRequested); // Cancel sets this before it runs any callback.
+    }
 
     public void StopWatching()
     {

@@ -36,6 +36,12 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     public bool IsDue => !IsEmpty
         && (_isStale || _leaving.Count > 0 || _timedOut.Count > 0 || _first is { Token: 0 } || CanAdvance);
 
+    /// <summary>As far as this session has heard, somebody holds the name.</summary>
+    public bool IsKnownHeld => _exclusiveHolders > 0 || _first is { Token: > 0 };
+
+    /// <summary>Released holders whose keys still block others.</summary>
+    public IEnumerable<Ticket> Unreleased => _leaving.Where(ticket => ticket is { Token: > 0, IsReleased: false });
+
     /// <summary>It waits for a transaction, is in one, or pauses after a failed one.</summary>
     public bool IsScheduled { get; set; }
 

@@ -1,0 +1,63 @@
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Client;
+
+/// <summary>
+/// The log of a configuration source, which is read before the application has loggers. Until it gets them, it prints
+/// errors and the source's own warnings to stderr, and keeps the first ones to repeat them there. Thread-safe.
+/// </summary>
+internal sealed class StartupLog : ILoggerFactory, ILogger
+{
+    /// <summary>Lower ids are the client's, which warns of every failed attempt.</summary>
+    private const int OwnEventIdMin = 4180;
+
+    private const int KeptMax = 16;
+
+    private readonly List<Action<ILogger>> _kept = [];
+    private volatile ILogger? _target;
+
+    public void ForwardTo(ILoggerFactory loggers)
+    {
+        lock (_kept)
+        {
+            var target = _target = loggers.CreateLogger("Kvorum.Client");
+            _kept.ForEach(repeat => repeat(target));
+            _kept.Clear();
+        }
+    }
+
+    public bool IsEnabled(LogLevel logLevel) => _target?.IsEnabled(logLevel) ?? logLevel >= LogLevel.Warning;
+
+    public void Log<TState>(
+        LogLevel logLevel, EventId eventId, TState state, Exception? exception,
+        Func<TState, Exception?, string> formatter)
+    {
+        lock (_kept)
+        {
+            if (_target is { } target)
+            {
+                target.Log(logLevel, eventId, state, exception, formatter);
+            }
+            else if (logLevel >= LogLevel.Error || eventId.Id >= OwnEventIdMin)
+            {
+                var text = $"{formatter(state, exception)} {exception?.Message}".TrimEnd();
+                Console.Error.WriteLine($"{logLevel}: Kvorum.Client[{eventId.Id}] {text}");
+                if (_kept.Count < KeptMax)
+                {
+                    _kept.Add(logger => logger.Log(logLevel, eventId, state, exception, formatter));
+                }
+            }
+        }
+    }
+
+    public IDisposable? BeginScope<TState>(TState state)
+        where TState : notnull => null;
+
+    public ILogger CreateLogger(string categoryName) => this;
+
+    public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
+
+    public void Dispose()
+    {
+    }
+}

@@ -1,0 +1,194 @@
+using System.Buffers.Binary;
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Text;
+using Google.Protobuf;
+using Kvorum.Protocol.Grpc;
+
+namespace Kvorum.Client;
+
+/// <summary>
+/// One small gRPC call on a connection of its own, made entirely on the calling thread. <see cref="HttpClient"/> needs
+/// the thread pool even for its synchronous calls, so this speaks the least HTTP/2 that will do (RFC 9113). It reads
+/// no headers: a call that fails just has no responses.
+/// </summary>
+internal static class BlockingCall
+{
+    /// <summary>The requests must fit one frame, and four times as much fits the initial flow-control window.</summary>
+    public const int FrameBytesMax = 16_384;
+
+    private const int FrameHeaderBytes = 9;
+    private const byte EndStream = 1;
+    private const byte Ack = 1;
+    private const byte EndHeaders = 4;
+
+    private enum FrameType : byte
+    {
+        Data = 0,
+        Headers = 1,
+        Reset = 3,
+        Settings = 4,
+        GoAway = 7,
+    }
+
+    /// <param name="limit">For connecting, and for each read and write.</param>
+    /// <returns>The responses that came before the server ended the call.</returns>
+    /// <exception cref="IOException">The connection failed, or a response is malformed.</exception>
+    /// <exception cref="SocketException">There is no connection.</exception>
+    /// <exception cref="System.Security.Authentication.AuthenticationException">TLS failed.</exception>
+    public static List<TResponse> Run<TResponse>(
+        Endpoint endpoint, SslClientAuthenticationOptions? tls, GrpcMethod<TResponse> method,
+        IEnumerable<IMessage> requests, string? authorization, TimeSpan limit)
+        where TResponse : class, IMessage<TResponse>
+    {
+        var url = endpoint.Url;
+        using var plain = new NetworkStream(Connect(endpoint, limit), ownsSocket: true);
+        using var secure = url.Scheme == Uri.UriSchemeHttps ? new SslStream(plain) : null;
+        secure?.AuthenticateAsClient(OptionsFor(url, tls));
+        var stream = secure ?? (Stream)plain;
+        var authority = url.HostNameType is UriHostNameType.Dns ? $"{url.IdnHost}:{url.Port}" : url.Authority;
+        byte[] headers =
+        [
+            .. Field(":method", "POST"), .. Field(":scheme", url.Scheme), .. Field(":path", method.Path),
+            .. Field(":authority", authority), .. Field("content-type", GrpcText.ContentType), .. Field("te", "trailers"),
+            .. authorization is null ? [] : Field("authorization", authorization),
+        ];
+        stream.Write(
+        [
+            .. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(FrameType.Settings, 0, []),
+            .. Frame(FrameType.Headers, EndHeaders, headers),
+            .. Frame(FrameType.Data, EndStream, [.. requests.SelectMany(MessageBody.Frame)]),
+        ]);
+        return Parse(ReadBody(stream), method.Parser);
+    }
+
+    private static Socket Connect(Endpoint endpoint, TimeSpan limit)
+    {
+        var addresses = endpoint.Address is { } one ? [one] : Dns.GetHostAddresses(endpoint.Url.IdnHost);
+        foreach (var address in addresses)
+        {
+            var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true, Blocking = false };
+            if (TryConnect(socket, new IPEndPoint(address, endpoint.Url.Port), limit / addresses.Length))
+            {
+                socket.Blocking = true;
+                socket.SendTimeout = socket.ReceiveTimeout = (int)limit.TotalMilliseconds;
+                return socket;
+            }
+
+            socket.Dispose();
+        }
+
+        throw new IOException("no connection");
+    }
+
+    private static bool TryConnect(Socket socket, IPEndPoint target, TimeSpan limit)
+    {
+        try
+        {
+            socket.Connect(target);
+            return true;
+        }
+        catch (SocketException e)
+        {
+            if (e.SocketErrorCode is not (SocketError.WouldBlock or SocketError.InProgress))
+            {
+                return false;
+            }
+        }
+
+        List<Socket> writable = [socket];
+        Socket.Select(null, writable, new List<Socket> { socket }, limit);
+        return writable.Count > 0 && socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.Error) is 0
+            && socket.Connected;
+    }
+
+    private static SslClientAuthenticationOptions OptionsFor(Uri url, SslClientAuthenticationOptions? tls)
+    {
+        tls ??= new SslClientAuthenticationOptions();
+        return new SslClientAuthenticationOptions
+        {
+            TargetHost = url.IdnHost,
+            ApplicationProtocols = [SslApplicationProtocol.Http2],
+            AllowRenegotiation = false,
+            AllowTlsResume = tls.AllowTlsResume,
+            CertificateChainPolicy = tls.CertificateChainPolicy,
+            CertificateRevocationCheckMode = tls.CertificateRevocationCheckMode,
+            CipherSuitesPolicy = tls.CipherSuitesPolicy,
+            ClientCertificateContext = tls.ClientCertificateContext,
+            ClientCertificates = tls.ClientCertificates,
+            EnabledSslProtocols = tls.EnabledSslProtocols,
+            LocalCertificateSelectionCallback = tls.LocalCertificateSelectionCallback,
+            RemoteCertificateValidationCallback = tls.RemoteCertificateValidationCallback,
+        };
+    }
+
+    private static byte[] ReadBody(Stream stream)
+    {
+        using var body = new MemoryStream();
+        var (header, payload) = (new byte[FrameHeaderBytes], new byte[FrameBytesMax]);
+        for (var bytesLeft = 8 * FrameBytesMax; bytesLeft > 0;)
+        {
+            stream.ReadExactly(header);
+            var length = (int)(BinaryPrimitives.ReadUInt32BigEndian(header) >> 8);
+            var (type, flags) = ((FrameType)header[3], header[4]);
+            if (length > FrameBytesMax || type is FrameType.GoAway)
+            {
+                break;
+            }
+
+            stream.ReadExactly(payload, 0, length);
+            bytesLeft -= FrameHeaderBytes + length;
+            body.Write(payload, 0, type is FrameType.Data ? length : 0);
+            if (type is FrameType.Settings && (flags & Ack) == 0)
+            {
+                stream.Write(Frame(FrameType.Settings, Ack, []));
+            }
+            else if (type is FrameType.Reset
+                || (type is FrameType.Data or FrameType.Headers && (flags & EndStream) != 0))
+            {
+                return body.ToArray();
+            }
+        }
+
+        throw new IOException("the server closed the connection, or does not speak HTTP/2");
+    }
+
+    private static List<TResponse> Parse<TResponse>(ReadOnlySpan<byte> body, MessageParser<TResponse> parser)
+        where TResponse : class, IMessage<TResponse>
+    {
+        List<TResponse> responses = [];
+        while (body.Length >= GrpcFraming.HeaderBytes && body[0] == 0
+            && BinaryPrimitives.ReadUInt32BigEndian(body[1..]) is var length
+            && length <= body.Length - GrpcFraming.HeaderBytes)
+        {
+            responses.Add(parser.ParseFrom(body.Slice(GrpcFraming.HeaderBytes, (int)length)));
+            body = body[(GrpcFraming.HeaderBytes + (int)length)..];
+        }
+
+        return responses;
+    }
+
+    /// <summary>Settings belong to the connection, and everything else to stream 1.</summary>
+    private static byte[] Frame(FrameType type, byte flags, ReadOnlySpan<byte> payload) =>
+    [
+        (byte)(payload.Length >> 16), (byte)(payload.Length >> 8), (byte)payload.Length, (byte)type, flags,
+        0, 0, 0, (byte)(type is FrameType.Settings ? 0 : 1), .. payload,
+    ];
+
+    /// <summary>A literal field that is never indexed (RFC 7541 §6.2.3).</summary>
+    private static byte[] Field(string name, string value) => [0x10, .. Text(name), .. Text(value)];
+
+    /// <summary>A length with a 7-bit prefix, and the bytes (RFC 7541 §5).</summary>
+    private static List<byte> Text(string text)
+    {
+        List<byte> encoded = [(byte)Math.Min(text.Length, 127)];
+        for (var rest = text.Length - 127; rest >= 0; rest = rest < 128 ? -1 : rest >> 7)
+        {
+            encoded.Add((byte)(rest < 128 ? rest : (rest & 127) | 128));
+        }
+
+        encoded.AddRange(Encoding.Latin1.GetBytes(text));
+        return encoded;
+    }
+}

@@ -1,0 +1,162 @@
+using System.Collections.Concurrent;
+using V3 = Kvorum.Protocol.Etcd;
+
+namespace Kvorum.Client;
+
+/// <summary>
+/// Looks after a client's leases without the thread pool, on which their timers and renewals otherwise depend. While
+/// there are leases, one thread reports those whose time is over. If renewals are late and the pool has a backlog, a
+/// second thread renews them. Thread-safe.
+/// </summary>
+internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
+{
+    /// <summary>A request has at most 16 bytes, and its response less than 100.</summary>
+    private const int BatchMax = BlockingCall.FrameBytesMax / 32;
+
+    /// <summary>A renewal is due when two thirds of the time to live are left, and late below this share.</summary>
+    private const double LateShare = 0.6;
+
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan AttemptMax = TimeSpan.FromSeconds(5);
+
+    private readonly ConcurrentDictionary<Lease, bool> _leases = new();
+    private readonly object _lock = new();
+    private bool _isWatching;
+
+    /// <summary>Counts failed attempts, so that each goes to the next endpoint.</summary>
+    private int _failures;
+
+    public void Add(Lease lease)
+    {
+        lock (_lock)
+        {
+            _leases[lease] = true;
+            if (!_isWatching)
+            {
+                Start("Kvorum lease guard", Watch);
+                _isWatching = true;
+            }
+        }
+    }
+
+    public void Remove(Lease lease) => _leases.TryRemove(lease, out _);
+
+    /// <summary>Outside the caller's trace, and without keeping the process alive.</summary>
+    private static Thread Start(string name, Action work)
+    {
+        var thread = new Thread(() => work()) { Name = name, IsBackground = true };
+        thread.UnsafeStart();
+        return thread;
+    }
+
+    private void Watch()
+    {
+        for (Thread? renewing = null; ;)
+        {
+            var pause = CheckInterval;
+            List<Lease> late = [];
+            foreach (var (lease, _) in _leases)
+            {
+                var left = lease.Left;
+                pause = left < pause ? left : pause;
+                if (left == TimeSpan.Zero)
+                {
+                    Lose(lease, "it was not renewed in time");
+                }
+                else if (left < lease.Ttl * LateShare)
+                {
+                    late.Add(lease);
+                }
+            }
+
+            // Without a backlog the cluster is the cause, and the ordinary renewals are already trying.
+            if (late.Count > 0 && ThreadPool.PendingWorkItemCount > 0 && renewing is not { IsAlive: true }
+                && !caller.Closing.IsCancellationRequested)
+            {
+                renewing = Start("Kvorum lease renewal", () => Renew(late));
+            }
+
+            Thread.Sleep(pause + TimeSpan.FromMilliseconds(1));
+            lock (_lock)
+            {
+                if (_leases.IsEmpty)
+                {
+                    _isWatching = false;
+                    return;
+                }
+            }
+        }
+    }
+
+    /// <summary>On a thread of its own, so that the holder's callbacks delay no other lease.</summary>
+    private void Lose(Lease lease, string reason)
+    {
+        if (_leases.TryRemove(lease, out _))
+        {
+            Start("Kvorum lease loss", () => lease.Lose(reason));
+        }
+    }
+
+    private void Renew(List<Lease> late)
+    {
+        var endpoints = caller.Pool.Known;
+        var endpoint = endpoints[(int)((uint)(caller.Pool.Preferred + _failures) % endpoints.Length)];
+        if (endpoint.Url == KvorumClientOptions.InProcessUrl)
+        {
+            _failures++;
+            return; // An embedded node needs the same pool.
+        }
+
+        foreach (var batch in late.OrderBy(lease => lease.Left).Chunk(BatchMax))
+        {
+            var limit = TimeSpan.FromTicks(
+                Math.Clamp(batch[0].Left.Ticks / 2, Failover.AttemptMin.Ticks, AttemptMax.Ticks));
+            string? problem;
+            try
+            {
+                problem = Renew(endpoint, batch, limit)
+                    || (caller.Login.TryLogInBlocking(endpoint, limit) && Renew(endpoint, batch, limit))
+                    ? null
+                    : "the request was refused";
+            }
+            catch (Exception e)
+            {
+                problem = e.Message; // Also of the application's TLS callbacks: nothing may escape this thread.
+            }
+
+            if (problem is not null)
+            {
+                _failures++;
+                caller.Logger.BusyRenewalFailed(endpoint.Name, problem.TrimEnd('.'));
+                return;
+            }
+        }
+    }
+
+    /// <returns>Whether every lease got a response.</returns>
+    private bool Renew(Endpoint endpoint, Lease[] batch, TimeSpan limit)
+    {
+        var (asked, sent) = (caller.Time.GetTimestamp(), caller.History.Now);
+        var requests = batch.Select(lease => new V3.LeaseKeepAliveRequest { ID = lease.Id });
+        var responses = BlockingCall.Run(
+            endpoint, options.Tls, EtcdMethods.LeaseKeepAlive, requests, caller.Login.CurrentFor(endpoint), limit);
+        foreach (var (lease, response) in batch.Zip(responses).Where(pair => pair.First.Id == pair.Second.ID))
+        {
+            if (response.Header is { } header)
+            {
+                caller.History.Observe(sent, header.ClusterId, header.Revision, hints: default, isLinearizable: false);
+            }
+
+            if (response.TTL > 0)
+            {
+                lease.OnRenewed(asked);
+            }
+            else
+            {
+                Lose(lease, "it expired or was revoked");
+            }
+        }
+
+        return responses.Count == batch.Length;
+    }
+}
