@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Kvorum.Node;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -35,6 +36,37 @@ public sealed class UpgradeTests
         await cluster.GetUntilAsync(2, "/metrics", body =>
             body.Contains("\nkvorum_cluster_version 5\n", StringComparison.Ordinal)
             && MemberNote.Load(options.DataPath)?.Format == 5);
+    }
+
+    [Fact]
+    public async Task Before_finalization_a_rest_put_with_a_ttl_is_a_grant_and_a_put_and_is_applied_once()
+    {
+        await using var cluster = new TestCluster(1);
+        await CreateAtVersion1Async(cluster.Options(1));
+        await cluster.StartAsync(cluster.Options(1));
+        await cluster.GetUntilAsync(1, "/v1/kv/k", 200);
+
+        Assert.Equal((201, "\"3\""), await CreateAsync("first"));
+        Assert.Equal((201, "\"3\""), await CreateAsync("first"));
+        Assert.Equal((412, "\"3\""), await CreateAsync("second"));
+
+        var leases = await PostAsync(cluster, "/v3/lease/leases", 200, "{}");
+        var lease = Assert.Single(JsonNode.Parse(leases)?["leases"]?.AsArray() ?? [])?["ID"];
+        var state = await PostAsync(cluster, "/v3/lease/timetolive", 200, $$"""{"ID":"{{lease}}","keys":true}""");
+        Assert.Contains("""
+            "grantedTTL":"600","keys":["dA=="]
+            """, state);
+        await PostAsync(cluster, "/v1/upgrade/finalize", 200);
+        Assert.Equal((412, "\"3\""), await CreateAsync("third"));
+
+        async Task<(int, string?)> CreateAsync(string idempotencyKey)
+        {
+            using var request = new HttpRequestMessage(HttpMethod.Put, cluster.Url(1, "/v1/kv/t?ttl=600"));
+            request.Headers.Add("Idempotency-Key", idempotencyKey);
+            request.Headers.Add("If-None-Match", "*");
+            using var response = await cluster.Http.SendAsync(request, Cancel);
+            return ((int)response.StatusCode, response.Headers.ETag?.Tag);
+        }
     }
 
     [Fact]
