@@ -51,8 +51,8 @@ internal static class BlockingCall
         byte[] headers =
         [
             .. Field(":method", "POST"), .. Field(":scheme", url.Scheme), .. Field(":path", method.Path),
-            .. Field(":authority", authority), .. Field("content-type", GrpcText.ContentType), .. Field("te", "trailers"),
-            .. authorization is null ? [] : Field("authorization", authorization),
+            .. Field(":authority", authority), .. Field("content-type", GrpcText.ContentType),
+            .. Field("te", "trailers"), .. authorization is null ? [] : Field("authorization", authorization),
         ];
         stream.Write(
         [
