@@ -186,6 +186,7 @@ public sealed class DataDirectoryTests : IDisposable
     {
         if (OperatingSystem.IsWindows())
         {
+            Assert.Skip("Windows has no file modes.");
             return;
         }
 

@@ -43,19 +43,20 @@ public sealed class FileDiskTests : IDisposable
         var missing = _directory.Combine("missing");
         var failures = new[]
         {
-            Assert.Throws<IOException>(() => _disk.Open(missing, create: false)),
-            Assert.Throws<IOException>(() => _disk.Open(missing + "/file", create: true)),
+            Assert.ThrowsAny<IOException>(() => _disk.Open(missing, create: false)),
+            Assert.ThrowsAny<IOException>(() => _disk.Open(missing + "/file", create: true)),
             Assert.ThrowsAny<IOException>(() => _disk.Rename(missing, missing + "2")),
             Assert.Throws<SyncFailedException>(() => _disk.SyncDirectory(missing)),
         };
         Assert.All(failures, failure => Assert.Contains(missing, failure.Message, StringComparison.Ordinal));
-        Assert.Contains("open", failures[0].Message, StringComparison.Ordinal);
-        Assert.Contains("No such file or directory", failures[0].Message, StringComparison.Ordinal);
+        Assert.Matches(
+            OperatingSystem.IsWindows() ? "Could not find" : "open.*No such file or directory", failures[0].Message);
     }
 
     [Fact]
     public void A_failed_lookup_is_not_taken_for_a_missing_file()
     {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Needs the symbolic links of Unix.");
         var loop = _directory.Combine("loop");
         File.CreateSymbolicLink(loop, loop);
         Assert.Throws<IOException>(() => _disk.Exists($"{loop}/identity"));
@@ -65,6 +66,7 @@ public sealed class FileDiskTests : IDisposable
     [Fact]
     public void A_link_to_a_directory_is_a_directory()
     {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Needs the symbolic links of Unix.");
         _disk.CreateDirectory(_directory.Combine("a/b/c/"));
         Directory.CreateSymbolicLink(_directory.Combine("wal"), _directory.Combine("a/b/c"));
         _disk.CreateDirectory(_directory.Combine("wal"));

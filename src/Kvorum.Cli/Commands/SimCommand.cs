@@ -36,6 +36,11 @@ internal static class SimCommand
         Hidden = true,
     };
 
+    private static readonly Option<bool> WindowsDisk = new("--windows-disk")
+    {
+        Description = "Give the disks the rules of Windows for open files.",
+    };
+
     private static readonly Option<bool> List = new("--list") { Description = "List the built-in scenarios." };
 
     private static readonly Option<string?> FailuresMax = SimOptions.Optional(
@@ -53,7 +58,8 @@ internal static class SimCommand
             "sim",
             "Run the production code under simulated faults and check client histories. Exits with 1 on a violation.");
         options.AddTo(command);
-        foreach (var option in (Option[])[Scenario, Nodes, Rate, Trace, List, FailuresMax, KeepLarge, Hashes, Script])
+        Option[] own = [Scenario, Nodes, Rate, WindowsDisk, Trace, List, FailuresMax, KeepLarge, Hashes, Script];
+        foreach (var option in own)
         {
             command.Add(option);
         }
@@ -83,7 +89,7 @@ internal static class SimCommand
         var count = SeedsOf(options, parsed);
         if (parsed.GetValue(Scenario) is { } scenario)
         {
-            var read = SimScenarios.Read(scenario);
+            var read = OnChosenDisk(parsed, SimScenarios.Read(scenario));
             (seed, plan, count) = (read.Seed, _ => read, 1);
         }
 
@@ -119,13 +125,17 @@ internal static class SimCommand
     {
         var nodes = (int?)SimOptions.Number(parsed, Nodes, SimSettings.VotersMax);
         var rate = (int?)SimOptions.Number(parsed, Rate, RateMax);
-        return seed => Simulation.Plan(seed, nodes, rate);
+        return seed => OnChosenDisk(parsed, Simulation.Plan(seed, nodes, rate));
     }
+
+    private static SimPlan OnChosenDisk(ParseResult parsed, SimPlan plan) =>
+        parsed.GetValue(WindowsDisk) ? plan with { Settings = plan.Settings with { HasWindowsDisk = true } } : plan;
 
     /// <summary>What must be said again to see a seed again.</summary>
     private static string Wishes(ParseResult parsed) => string.Concat(
         new[] { Nodes, Rate }.Where(option => parsed.GetValue(option) is not null)
-            .Select(option => $" {option.Name} {parsed.GetValue(option)}"));
+            .Select(option => $" {option.Name} {parsed.GetValue(option)}"))
+        + (parsed.GetValue(WindowsDisk) ? $" {WindowsDisk.Name}" : "");
 
     private static void PrintHash(ulong seed, SimResult result) => Console.WriteLine($"{seed} {result.TraceHash:x16}");
 }

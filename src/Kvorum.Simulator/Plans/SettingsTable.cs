@@ -133,6 +133,7 @@ internal static class SettingsTable
         new("leader-priorities", s => s.LeaderPriorities, (s, v) => s with { LeaderPriorities = (int)v }),
         new("slow-member", s => s.SlowMember, (s, v) => s with { SlowMember = (int)v }, Max: SimSettings.PlacesMax),
         new("slow-part", s => s.SlowPart, (s, v) => s with { SlowPart = (int)v }, Max: 2),
+        new("windows-disk", s => s.HasWindowsDisk ? 1 : 0, (s, v) => s with { HasWindowsDisk = v != 0 }, Max: 1),
         new("watchers", s => s.Watchers, (s, v) => s with { Watchers = (int)v }, Max: 16),
         new(
             "beyond-tolerance", s => s.IsBeyondTolerance ? 1 : 0,

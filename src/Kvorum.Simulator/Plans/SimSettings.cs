@@ -135,6 +135,9 @@ public sealed record SimSettings
     /// <summary>What is slow on that node: 0 its disk, 1 its links, 2 its process.</summary>
     public int SlowPart { get; init; }
 
+    /// <summary>The disks follow the rules of Windows for open files. No seed draws this.</summary>
+    public bool HasWindowsDisk { get; init; }
+
     // The planned faults: at most so many per simulated minute, 0 for off. See FaultKind.
     public IReadOnlyList<FaultRate> Faults { get; init; } = [];
 

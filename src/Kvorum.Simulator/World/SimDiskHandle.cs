@@ -16,7 +16,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public IDiskFile Open(string path, bool create)
     {
-        ThrowIfGone(path);
+        ThrowIfGone(path = Plain(path));
         if (!_disk.Names.TryGetValue(path, out var file))
         {
             if (!create)
@@ -36,12 +36,12 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
     public bool Exists(string path)
     {
         ThrowIfGone(path);
-        return _disk.Names.ContainsKey(path);
+        return _disk.Names.ContainsKey(Plain(path));
     }
 
     public IReadOnlyList<string> List(string directory)
     {
-        ThrowIfGone(directory);
+        ThrowIfGone(directory = Plain(directory));
         var found = new List<string>();
         for (var i = 0; i < _disk.Names.Count; i++)
         {
@@ -59,7 +59,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public void Rename(string from, string to)
     {
-        ThrowIfGone(from);
+        ThrowIfGone(from = Plain(from));
         if (!_disk.Names.TryGetValue(from, out var file))
         {
             throw new IOException($"rename {from}: No such file or directory (error 2).", 2);
@@ -67,13 +67,13 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
         ThrowIfNoSpace(from);
         Operate(TraceKind.DiskName, from, 1);
-        _disk.Change(from, to, file);
+        _disk.Change(from, Plain(to), file);
         EndOperation(from);
     }
 
     public void Delete(string path)
     {
-        ThrowIfGone(path);
+        ThrowIfGone(path = Plain(path));
         if (_disk.Names.ContainsKey(path))
         {
             ThrowIfNoSpace(path);
@@ -85,7 +85,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public void SyncDirectory(string path)
     {
-        ThrowIfGone(path);
+        ThrowIfGone(path = Plain(path));
         process.Node.BeforeSync(path);
         Operate(TraceKind.DiskName, path, 3);
         EndOperation(path);
@@ -98,6 +98,9 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         Open(path, create: true).Dispose();
         return _disk.TryLock(path) ? new HeldLock(this, path) : null;
     }
+
+    /// <summary>Paths are joined with the host's separator, on which no run may depend.</summary>
+    private static string Plain(string path) => path.Replace('\\', '/');
 
     private void ThrowIfGone(string path)
     {

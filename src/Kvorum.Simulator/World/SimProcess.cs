@@ -1,6 +1,7 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Raft;
+using Kvorum.Storage;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Simulator;
@@ -50,8 +51,9 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
     {
         DiskHandle = new SimDiskHandle(this) { OperationsUntilCrash = node.TakePowerLoss() };
         var transport = new SimTransport(this, around.Network);
+        IDisk disk = around.Settings.HasWindowsDisk ? new WindowsNames(new WindowsRules(DiskHandle)) : DiskHandle;
         _kvorum = KvorumNode.Open(
-            options, transport, DiskHandle, new SimExecutor(this), node.Clock, seed, newIncarnation,
+            options, transport, disk, new SimExecutor(this), node.Clock, seed, newIncarnation,
             NullLoggerFactory.Instance);
     }
 

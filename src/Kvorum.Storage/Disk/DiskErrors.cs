@@ -1,6 +1,6 @@
 namespace Kvorum.Storage;
 
-/// <summary>What a disk's failure means, by the operating system's number (errno) in its HResult.</summary>
+/// <summary>What a disk's failure means, by the errno, or the HRESULT of Windows, in its HResult.</summary>
 public static class DiskErrors
 {
     /// <summary>EIO: the device could not do it.</summary>
@@ -9,14 +9,30 @@ public static class DiskErrors
     /// <summary>ENOSPC: no space on the device.</summary>
     public const int NoSpace = 28;
 
-    /// <summary>EDQUOT: the owner's quota is used up.</summary>
+    /// <summary>EDQUOT: the owner's quota is used up. macOS has another number.</summary>
     public const int QuotaExceeded = 122;
 
+    private const int QuotaExceededOnMacOS = 69;
+
+    /// <summary>ERROR_HANDLE_DISK_FULL, ERROR_DISK_FULL and ERROR_DISK_QUOTA_EXCEEDED.</summary>
+    private static ReadOnlySpan<int> FullOnWindows => [39, 112, 1295];
+
+    /// <summary>
+    /// ERROR_CRC, ERROR_SECTOR_NOT_FOUND, ERROR_READ_FAULT, ERROR_DATA_CHECKSUM_ERROR, ERROR_DEVICE_HARDWARE_ERROR,
+    /// ERROR_IO_DEVICE and ERROR_FILE_CORRUPT.
+    /// </summary>
+    private static ReadOnlySpan<int> UnreadableOnWindows => [23, 27, 30, 323, 483, 1117, 1392];
+
     /// <summary>Whether there was no room: freeing some helps, and nothing that was stored is lost.</summary>
-    public static bool IsFull(IOException error) =>
-        error is not SyncFailedException && error.HResult is NoSpace or QuotaExceeded;
+    public static bool IsFull(IOException error) => error is not SyncFailedException
+        && (error.HResult == NoSpace || FullOnWindows.Contains(error.HResult ^ Kernel32.Facility)
+            || error.HResult == (OperatingSystem.IsMacOS() ? QuotaExceededOnMacOS : QuotaExceeded));
 
     /// <summary>Whether the medium could not give back what was written: the same as damage.</summary>
-    public static bool IsUnreadable(IOException error) =>
-        error is not SyncFailedException && error.HResult == InputOutput;
+    public static bool IsUnreadable(IOException error) => error is not SyncFailedException
+        && (error.HResult == InputOutput || UnreadableOnWindows.Contains(error.HResult ^ Kernel32.Facility));
+
+    /// <summary>Whether a file could not be opened because another process has locked it.</summary>
+    public static bool IsLocked(IOException error) =>
+        error.HResult == Libc.WouldBlock || error.HResult == Kernel32.SharingViolation;
 }

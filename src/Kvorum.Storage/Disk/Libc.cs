@@ -21,7 +21,7 @@ internal static partial class Libc
     private const int Unlocked = 8; // LOCK_UN
     private const int FullSync = 51; // F_FULLFSYNC, macOS: fsync alone stops at the drive's cache there.
 
-    public static bool IsUsable => OperatingSystem.IsLinux() || OperatingSystem.IsMacOS();
+    public static int WouldBlock => OperatingSystem.IsMacOS() ? 35 : 11;
 
     private static int CreateFlag => OperatingSystem.IsMacOS() ? 0x200 : 0x40;
 
@@ -32,8 +32,6 @@ internal static partial class Libc
         OperatingSystem.IsMacOS() ? 0x10_0000
         : RuntimeInformation.ProcessArchitecture is Architecture.Arm or Architecture.Arm64 ? 0x4000
         : 0x1_0000;
-
-    private static int WouldBlock => OperatingSystem.IsMacOS() ? 35 : 11;
 
     /// <summary>Opens for reading and writing; interrupted calls are repeated.</summary>
     public static SafeFileHandle OpenFile(string path, bool create, int mode)
@@ -46,19 +44,21 @@ internal static partial class Libc
 
     /// <summary>Asks once, whatever comes back: an interrupted sync has failed too.</summary>
     /// <returns>0, or the error number.</returns>
-    public static int SyncData(SafeFileHandle file)
-    {
-        var result = OperatingSystem.IsMacOS() ? Control(file, FullSync) : DataSync(file);
-        return result == 0 ? 0 : NonZero(Marshal.GetLastPInvokeError());
-    }
+    public static int SyncData(SafeFileHandle file) =>
+        OperatingSystem.IsMacOS() ? SyncAll(file) : ErrorOf(DataSync(file));
 
     /// <returns>0, or the error number.</returns>
-    public static int SyncAll(SafeFileHandle file) => Sync(file) == 0 ? 0 : NonZero(Marshal.GetLastPInvokeError());
+    public static int SyncAll(SafeFileHandle file)
+    {
+        // ENOTTY and ENOTSUP: the file system, such as a network share, has no F_FULLFSYNC, and nothing was tried.
+        return OperatingSystem.IsMacOS() && ErrorOf(Control(file, FullSync)) is not (25 or 45) and var error
+            ? error
+            : ErrorOf(Sync(file));
+    }
 
     /// <summary>Unlike File.Move, never falls back to an unsynced copy.</summary>
     /// <returns>0, or the error number.</returns>
-    public static int Rename(string from, string to) =>
-        RenameRaw(from, to) == 0 ? 0 : NonZero(Marshal.GetLastPInvokeError());
+    public static int Rename(string from, string to) => ErrorOf(RenameRaw(from, to));
 
     [LibraryImport("libc", EntryPoint = "geteuid")]
     public static partial uint UserId();
@@ -87,7 +87,9 @@ internal static partial class Libc
     {
         while (true)
         {
-            var descriptor = OpenRaw(path, flags, mode);
+            var descriptor = OperatingSystem.IsMacOS() && RuntimeInformation.ProcessArchitecture is Architecture.Arm64
+                ? OpenOnAppleSilicon(path, flags, 0, 0, 0, 0, 0, 0, mode)
+                : OpenRaw(path, flags, mode);
             if (descriptor >= 0 || Marshal.GetLastPInvokeError() != Interrupted)
             {
                 return new SafeFileHandle(descriptor, ownsHandle: true);
@@ -95,10 +97,20 @@ internal static partial class Libc
         }
     }
 
+    private static int ErrorOf(int result) => result == 0 ? 0 : NonZero(Marshal.GetLastPInvokeError());
+
     private static int NonZero(int error) => error == 0 ? 5 : error; // 5: EIO.
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int OpenRaw(string path, int flags, int mode);
+
+    /// <summary>
+    /// The mode is variadic, and Apple's arm64 convention passes such arguments on the stack. Filling the eight
+    /// argument registers puts it there.
+    /// </summary>
+    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int OpenOnAppleSilicon(
+        string path, int flags, nint x2, nint x3, nint x4, nint x5, nint x6, nint x7, nint mode);
 
     [LibraryImport("libc", EntryPoint = "rename", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int RenameRaw(string from, string to);
@@ -109,6 +121,7 @@ internal static partial class Libc
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
     private static partial int Sync(SafeFileHandle file);
 
+    /// <summary>Only for commands without a third argument, which would be variadic.</summary>
     [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
     private static partial int Control(SafeFileHandle file, int command);
 

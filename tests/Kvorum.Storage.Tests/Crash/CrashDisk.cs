@@ -18,7 +18,7 @@ internal sealed class PowerFailureException() : IOException("power failure");
 /// A disk in memory that knows what is durable: each file is a durable image plus pending writes, each name a durable
 /// entry plus pending operations. It can lose power at any operation, run full, and fail a sync.
 /// </summary>
-internal sealed class CrashDisk : IDisk
+internal sealed partial class CrashDisk : IDisk
 {
     public const string InjectedError = "injected error";
 
@@ -69,8 +69,8 @@ internal sealed class CrashDisk : IDisk
     /// <summary>The bytes of a file, to look at or to damage.</summary>
     public byte[] this[string path]
     {
-        get => _names[path].Current;
-        set => _names[path] = _durableNames[path] = new Content(value);
+        get => _names[Plain(path)].Current;
+        set => _names[Plain(path)] = _durableNames[Plain(path)] = new Content(value);
     }
 
     public IEnumerable<string> Paths => _names.Keys;
@@ -92,6 +92,7 @@ internal sealed class CrashDisk : IDisk
     {
         _isDead = false;
         _locks.Clear();
+        CloseFiles();
     }
 
     /// <summary>The disk as the next start finds it.</summary>
@@ -121,7 +122,7 @@ internal sealed class CrashDisk : IDisk
 
     public IDiskFile Open(string path, bool create)
     {
-        Call(path);
+        Call(path = Plain(path));
         if (!_names.TryGetValue(path, out var content))
         {
             if (!create)
@@ -138,13 +139,13 @@ internal sealed class CrashDisk : IDisk
     public bool Exists(string path)
     {
         Call(path);
-        return _names.ContainsKey(path);
+        return _names.ContainsKey(Plain(path));
     }
 
     public IReadOnlyList<string> List(string directory)
     {
         Call(directory);
-        var paths = _names.Keys.Where(path => Path.GetDirectoryName(path) == directory);
+        var paths = _names.Keys.Where(path => DirectoryOf(path) == Plain(directory));
         return [.. paths.Select(path => Path.GetFileName(path))];
     }
 
@@ -158,18 +159,18 @@ internal sealed class CrashDisk : IDisk
             return;
         }
 
-        Call(from);
+        Call(from = Plain(from));
         if (!_names.TryGetValue(from, out var content))
         {
             throw new IOException($"rename {from}: no such file.");
         }
 
-        Step(() => Change(new NameChange(from, to, content)));
+        Step(() => Change(new NameChange(from, Plain(to), content)));
     }
 
     public void Delete(string path)
     {
-        Call(path);
+        Call(path = Plain(path));
         if (_names.ContainsKey(path))
         {
             Step(() => Change(new NameChange(path, null, null)));
@@ -198,6 +199,13 @@ internal sealed class CrashDisk : IDisk
         Open(path, create: true).Dispose();
         return _locks.Add(path) ? new HeldLock(this, path) : null;
     }
+
+    /// <summary>On Windows, paths are joined with the other separator.</summary>
+    private static string Plain(string path) => path.Replace('\\', '/');
+
+    private static string DirectoryOf(string? path) => Plain(Path.GetDirectoryName(path) ?? "");
+
+    partial void CloseFiles();
 
     private static IEnumerable<T> Surviving<T>(IReadOnlyList<T> pending, Survival survival, Random random) =>
         survival switch
@@ -277,7 +285,7 @@ internal sealed class CrashDisk : IDisk
 
     private sealed record NameChange(string? From, string? To, Content? Content)
     {
-        public bool IsIn(string directory) => Path.GetDirectoryName(To ?? From) == directory;
+        public bool IsIn(string directory) => DirectoryOf(To ?? From) == Plain(directory);
 
         public void Apply(SortedDictionary<string, Content> names)
         {

@@ -1,0 +1,104 @@
+using Kvorum.Storage;
+
+namespace Kvorum.Simulator;
+
+/// <summary>
+/// A disk with the strictest rules that Windows has, those of network shares and of NTFS before 2019. A file that is
+/// open cannot be replaced. When it is deleted, its name stays until it is closed, and cannot be used.
+/// </summary>
+/// <remarks>One process's view: its end closes its files.</remarks>
+internal sealed class WindowsRules(IDisk disk) : IDisk
+{
+    private readonly List<OpenFile> _open = [];
+    private readonly List<string> _deleted = [];
+
+    public IDiskFile Open(string path, bool create)
+    {
+        Refuse(IsDeleted(path), "open", path);
+        _open.Add(new OpenFile(this, disk.Open(path, create)));
+        return _open[^1];
+    }
+
+    public bool Exists(string path) => disk.Exists(path);
+
+    public IReadOnlyList<string> List(string directory) => disk.List(directory);
+
+    public void CreateDirectory(string path) => disk.CreateDirectory(path);
+
+    public void Rename(string from, string to)
+    {
+        Refuse(IsDeleted(from) || IsOpen(to), "rename", from);
+        disk.Rename(from, to);
+        _open.FindAll(file => file.Name == Plain(from)).ForEach(file => file.Name = Plain(to));
+    }
+
+    public void Delete(string path)
+    {
+        Refuse(IsDeleted(path), "delete", path);
+        if (IsOpen(path))
+        {
+            _deleted.Add(Plain(path));
+        }
+        else
+        {
+            disk.Delete(path);
+        }
+    }
+
+    public void SyncDirectory(string path) => disk.SyncDirectory(path);
+
+    public IDisposable? TryLock(string path) => disk.TryLock(path);
+
+    private static string Plain(string path) => path.Replace('\\', '/');
+
+    private static void Refuse(bool isRefused, string call, string path)
+    {
+        if (isRefused)
+        {
+            throw new IOException($"{call} {path}: Access is denied (error 5).", Kernel32.AccessDenied);
+        }
+    }
+
+    private bool IsOpen(string path) => _open.Exists(file => file.Name == Plain(path));
+
+    private bool IsDeleted(string path) => _deleted.Contains(Plain(path));
+
+    private void Close(OpenFile file)
+    {
+        try
+        {
+            if (_open.Remove(file) && !IsOpen(file.Name) && _deleted.Remove(file.Name))
+            {
+                disk.Delete(file.Name);
+            }
+        }
+        catch (IOException)
+        {
+            // Closing reports nothing; the file stays.
+        }
+    }
+
+    private sealed class OpenFile(WindowsRules rules, IDiskFile file) : IDiskFile
+    {
+        /// <summary>Follows renames.</summary>
+        public string Name { get; set; } = Plain(file.Path);
+
+        public string Path => file.Path;
+
+        public long Length => file.Length;
+
+        public int Read(Span<byte> buffer, long offset) => file.Read(buffer, offset);
+
+        public void Write(ReadOnlySpan<byte> bytes, long offset) => file.Write(bytes, offset);
+
+        public void SetLength(long length) => file.SetLength(length);
+
+        public void Sync() => file.Sync();
+
+        public void Dispose()
+        {
+            file.Dispose();
+            rules.Close(this);
+        }
+    }
+}

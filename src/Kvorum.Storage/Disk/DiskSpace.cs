@@ -1,0 +1,19 @@
+namespace Kvorum.Storage;
+
+/// <summary>The size of a file system, and what this process may still write there.</summary>
+public readonly record struct DiskSpace(long FreeBytes, long TotalBytes)
+{
+    /// <exception cref="IOException">The directory is missing, or the system does not say.</exception>
+    public static DiskSpace Of(string directory)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            return Kernel32.Space(directory, out var free, out var total) is not 0 and var error
+                ? throw SystemDisk.Failed("free space of", directory, error)
+                : new(free, total);
+        }
+
+        var drive = new DriveInfo(Path.GetFullPath(directory));
+        return new(drive.AvailableFreeSpace, drive.TotalSize);
+    }
+}

@@ -1,0 +1,65 @@
+using System.Runtime.Versioning;
+using System.Security.AccessControl;
+using System.Security.Principal;
+
+namespace Kvorum.Storage;
+
+/// <summary>Keeps files from other users: by mode on Unix, by access control list on Windows.</summary>
+public static class OwnerOnly
+{
+    /// <summary>Opens a file for writing. If that creates it, only its owner and administrators have access.</summary>
+    public static FileStream Open(string path, FileMode mode, FileAccess access, FileShare share)
+    {
+        if (!OperatingSystem.IsWindows())
+        {
+            return new FileStream(path, new FileStreamOptions
+            {
+                Mode = mode,
+                Access = access,
+                Share = share,
+                BufferSize = 0,
+                UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
+            });
+        }
+
+        var security = new FileSecurity();
+        Protect(security, InheritanceFlags.None);
+        var rights = FileSystemRights.Write | (access is FileAccess.ReadWrite ? FileSystemRights.Read : 0);
+        return new FileInfo(path).Create(mode, rights, share, bufferSize: 1, FileOptions.None, security);
+    }
+
+    /// <summary>
+    /// Stops a directory from inheriting access for all users, as it does under C:\ or C:\ProgramData. What an
+    /// operator granted on the directory itself stays.
+    /// </summary>
+    [SupportedOSPlatform("windows")]
+    internal static void Restrict(DirectoryInfo directory)
+    {
+        WellKnownSidType[] everybody =
+            [WellKnownSidType.WorldSid, WellKnownSidType.AuthenticatedUserSid, WellKnownSidType.BuiltinUsersSid];
+        var security = directory.GetAccessControl(AccessControlSections.Access);
+        foreach (FileSystemAccessRule rule in security.GetAccessRules(false, true, typeof(SecurityIdentifier)))
+        {
+            if (everybody.Any(((SecurityIdentifier)rule.IdentityReference).IsWellKnown))
+            {
+                Protect(security, InheritanceFlags.ContainerInherit | InheritanceFlags.ObjectInherit);
+                directory.SetAccessControl(security);
+                return;
+            }
+        }
+    }
+
+    [SupportedOSPlatform("windows")]
+    private static void Protect(FileSystemSecurity security, InheritanceFlags inheritance)
+    {
+        using var identity = WindowsIdentity.GetCurrent();
+        var system = new SecurityIdentifier(WellKnownSidType.LocalSystemSid, null);
+        var administrators = new SecurityIdentifier(WellKnownSidType.BuiltinAdministratorsSid, null);
+        security.SetAccessRuleProtection(isProtected: true, preserveInheritance: false);
+        foreach (var owner in (SecurityIdentifier[])[identity.User ?? system, system, administrators])
+        {
+            security.AddAccessRule(
+                new(owner, FileSystemRights.FullControl, inheritance, PropagationFlags.None, AccessControlType.Allow));
+        }
+    }
+}

@@ -1,0 +1,318 @@
+using System.Runtime.InteropServices;
+
+using Microsoft.Win32.SafeHandles;
+
+namespace Kvorum.Storage;
+
+/// <summary>The file system as the operating system offers it.</summary>
+internal sealed class SystemDisk : IDisk
+{
+    private const UnixFileMode FileMode600 = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    private const UnixFileMode DirectoryMode700 = FileMode600 | UnixFileMode.UserExecute;
+    private const UnixFileMode ParentMode777 = (UnixFileMode)0b111_111_111; // Less the umask, as with mkdir -p.
+
+    /// <summary>The last of the doubling waits for a busy file: 4 s in all.</summary>
+    private const int BusyWaitMillisecondsMax = 2048;
+
+    public IDiskFile Open(string path, bool create) =>
+        AttemptPatiently("open", path, () => new DiskFile(path, OpenHandle(path, create)));
+
+    public bool Exists(string path) => AttributesOf(path)?.HasFlag(FileAttributes.Directory) == false;
+
+    public IReadOnlyList<string> List(string directory) => Attempt("list", directory, () =>
+    {
+        if (!IsDirectory(directory))
+        {
+            return [];
+        }
+
+        var names = Directory.GetFiles(directory).Select(path => Path.GetFileName(path)).ToArray();
+        Array.Sort(names, StringComparer.Ordinal);
+        return names;
+    });
+
+    public void CreateDirectory(string path) => Attempt("create directory", path, () =>
+    {
+        // One level at a time, so that a killed process leaves only the deepest name unsynced.
+        var missing = new Stack<string>();
+        var existing = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
+        while (!IsDirectory(existing) && Path.GetDirectoryName(existing) is { } parent)
+        {
+            missing.Push(existing);
+            existing = parent;
+        }
+
+        SyncName(existing);
+        while (missing.TryPop(out var directory))
+        {
+            _ = OperatingSystem.IsWindows()
+                ? Directory.CreateDirectory(directory)
+                : Directory.CreateDirectory(directory, missing.Count == 0 ? DirectoryMode700 : ParentMode777);
+            SyncName(directory);
+        }
+
+        Restrict(path, DirectoryMode700);
+        return true;
+    });
+
+    public void Rename(string from, string to) => AttemptPatiently("rename", from, () =>
+    {
+        var error = OperatingSystem.IsWindows() ? Kernel32.Rename(from, to) : Libc.Rename(from, to);
+        if (error is Libc.CrossDevice or Kernel32.NotSameDevice
+            && Path.GetDirectoryName(from) != Path.GetDirectoryName(to))
+        {
+            FileMoves.ByCopy(this, from, to);
+            return true;
+        }
+
+        return error == 0 ? true : throw Failed("rename", $"{from} to {to}", error);
+    });
+
+    public void Delete(string path) => AttemptPatiently("delete", path, () =>
+    {
+        File.Delete(path);
+        return true;
+    });
+
+    public void SyncDirectory(string path)
+    {
+        if (TrySyncDirectory(path) is not 0 and var error)
+        {
+            throw SyncFailed("fsync of directory", path, error);
+        }
+    }
+
+    public IDisposable? TryLock(string path)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            var error = Kernel32.Lock(path, out var held);
+            return error == 0 ? held : error == Kernel32.SharingViolation ? null : throw Failed("lock", path, error);
+        }
+
+        var handle = OpenHandle(path, create: true);
+        var result = Libc.TryLock(handle);
+        if (result == 0)
+        {
+            return new HeldLock(handle);
+        }
+
+        handle.Dispose();
+        return result < 0 ? null : throw Failed("flock", path, result);
+    }
+
+    internal static IOException Failed(string call, string path, int error) => error == Kernel32.FileNotFound
+        ? new FileNotFoundException(Describe(call, path, error))
+        : new IOException(Describe(call, path, error), error);
+
+    /// <summary>Null when nothing is there. File.Exists would take every error for that.</summary>
+    private static FileAttributes? AttributesOf(string path) => Attempt<FileAttributes?>("stat", path, () =>
+        new FileInfo(path).Attributes is var attributes && (int)attributes == -1 ? null : attributes);
+
+    private static bool IsDirectory(string path) => AttributesOf(path)?.HasFlag(FileAttributes.Directory) == true;
+
+    /// <returns>0, or the error number.</returns>
+    private static int TrySyncDirectory(string path)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            return Kernel32.FlushDirectory(path);
+        }
+
+        using var handle = Libc.OpenDirectory(path);
+        return handle.IsInvalid ? Marshal.GetLastPInvokeError() : Libc.SyncAll(handle);
+    }
+
+    /// <summary>The parent of a volume may be unreadable, or part of a read-only image without fsync.</summary>
+    private static void SyncName(string directory)
+    {
+        if (Path.GetDirectoryName(directory) is { } parent
+            && TrySyncDirectory(parent) is not (0 or Libc.AccessDenied or Libc.Invalid or Libc.ReadOnly
+                or Kernel32.AccessDenied or Kernel32.WriteProtected or Kernel32.SharingViolation) and var error)
+        {
+            throw SyncFailed("fsync of directory", parent, error);
+        }
+    }
+
+    private static void Restrict(string path, UnixFileMode mode)
+    {
+        try
+        {
+            if (OperatingSystem.IsWindows())
+            {
+                OwnerOnly.Restrict(new DirectoryInfo(path)); // Files inherit from their directory.
+            }
+            else if (File.GetUnixFileMode(path) != mode)
+            {
+                File.SetUnixFileMode(path, mode);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or NotSupportedException
+            or InvalidOperationException)
+        {
+            // Another user owns it, or the file system has no modes. What this process creates is private anyway.
+        }
+    }
+
+    private static SafeFileHandle OpenHandle(string path, bool create)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            return File.OpenHandle(
+                path,
+                create ? FileMode.OpenOrCreate : FileMode.Open,
+                FileAccess.ReadWrite,
+                FileShare.ReadWrite | FileShare.Delete);
+        }
+
+        var handle = Libc.OpenFile(path, create, (int)FileMode600);
+        if (handle.IsInvalid)
+        {
+            var error = Marshal.GetLastPInvokeError();
+            handle.Dispose();
+            throw Failed("open", path, error);
+        }
+
+        Restrict(path, FileMode600);
+        return handle;
+    }
+
+    private static SyncFailedException SyncFailed(string call, string path, int error) =>
+        new(Describe(call, path, error));
+
+    private static string Describe(string call, string path, int error) =>
+        $"{call} {path}: {Marshal.GetPInvokeErrorMessage(error & 0xFFFF).TrimEnd('.')} (error {error & 0xFFFF})."
+        + (error is Libc.AccessDenied or Kernel32.AccessDenied ? AccessAdvice() : "");
+
+    private static string AccessAdvice() => OperatingSystem.IsWindows()
+        ? " Give the process's account write access (icacls), and close other programs that use the file."
+        : $" The process runs as uid {Libc.UserId()}: give it write access (chown, or fsGroup in Kubernetes).";
+
+    /// <summary>
+    /// Virus scanners and indexers hold new files for a moment, without sharing them. A rename onto such a file is
+    /// reported as denied. Only Windows has these error codes.
+    /// </summary>
+    private static T AttemptPatiently<T>(string call, string path, Func<T> action)
+    {
+        for (var waitMilliseconds = 1; ; waitMilliseconds *= 2)
+        {
+            try
+            {
+                return Attempt(call, path, action);
+            }
+            catch (IOException e) when (waitMilliseconds <= BusyWaitMillisecondsMax
+                && (e.HResult == Kernel32.SharingViolation || (e.HResult == Kernel32.AccessDenied && call == "rename")))
+            {
+#pragma warning disable RS0030 // Real files only: the simulator has a disk of its own.
+                Thread.Sleep(waitMilliseconds);
+#pragma warning restore RS0030
+            }
+        }
+    }
+
+    /// <summary>Every failure leaves as an IOException that names call and path.</summary>
+    private static T Attempt<T>(string call, string path, Func<T> action)
+    {
+        try
+        {
+            return action();
+        }
+        catch (IOException e) when (e is not SyncFailedException && !e.Message.Contains(path, StringComparison.Ordinal))
+        {
+            throw new IOException($"{call} {path}: {e.Message}", e) { HResult = e.HResult };
+        }
+        catch (UnauthorizedAccessException e)
+        {
+            throw new IOException($"{call} {path}: {e.Message}{AccessAdvice()}", e)
+            {
+                HResult = OperatingSystem.IsWindows() ? Kernel32.AccessDenied : Libc.AccessDenied,
+            };
+        }
+    }
+
+    /// <summary>Closing alone is not enough: a child process shares the descriptor from its fork to its exec.</summary>
+    private sealed class HeldLock(SafeFileHandle handle) : IDisposable
+    {
+        public void Dispose()
+        {
+            if (!handle.IsClosed)
+            {
+                Libc.Unlock(handle);
+                handle.Dispose();
+            }
+        }
+    }
+
+    private sealed class DiskFile(string path, SafeFileHandle handle) : IDiskFile
+    {
+        public string Path => path;
+
+        public long Length => Attempt("fstat", path, () => RandomAccess.GetLength(handle));
+
+        public int Read(Span<byte> buffer, long offset)
+        {
+            try
+            {
+                var done = 0;
+                while (done < buffer.Length)
+                {
+                    var count = RandomAccess.Read(handle, buffer[done..], offset + done);
+                    if (count == 0)
+                    {
+                        break;
+                    }
+
+                    done += count;
+                }
+
+                return done;
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                throw Named("pread", e);
+            }
+        }
+
+        public void Write(ReadOnlySpan<byte> bytes, long offset)
+        {
+            try
+            {
+                RandomAccess.Write(handle, bytes, offset);
+            }
+            catch (Exception e) when (IsWriteError(e))
+            {
+                throw Named("pwrite", e);
+            }
+        }
+
+        public void SetLength(long length)
+        {
+            try
+            {
+                RandomAccess.SetLength(handle, length);
+            }
+            catch (Exception e) when (IsWriteError(e))
+            {
+                throw Named("ftruncate", e);
+            }
+        }
+
+        public void Sync()
+        {
+            var error = OperatingSystem.IsWindows() ? Kernel32.Flush(handle) : Libc.SyncData(handle);
+            if (error != 0)
+            {
+                throw SyncFailed("fdatasync", path, error);
+            }
+        }
+
+        public void Dispose() => handle.Dispose();
+
+        /// <summary>The BCL reports EFBIG as an argument out of range.</summary>
+        private static bool IsWriteError(Exception e) =>
+            e is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException;
+
+        private IOException Named(string call, Exception e) =>
+            new($"{call} {path}: {e.Message}", e) { HResult = e.HResult };
+    }
+}
