@@ -106,7 +106,7 @@ internal static class ThreeShops
               curl -X PUT {settings.Url(3)}/switches/sale/on
               curl {settings.Url(1)}/prices/tea
             Take a shop away, and go on in the others:
-              kill -9 {shops[0].Id}
+              {(OperatingSystem.IsWindows() ? "Stop-Process" : "kill -9")} {shops[0].Id}
               curl -X PUT {settings.Url(2)}/prices/tea/3.00
             Ctrl-C ends them all; what they know stays in {settings.DataPath}.
             """);

@@ -32,7 +32,7 @@ internal static partial class LockedCommand
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, signal =>
         {
             signal.Cancel = true;
-            stopping = StopAsync(process.Id);
+            stopping = StopAsync(process);
         });
         var ended = process.WaitForExitAsync(CancellationToken.None);
         try
@@ -44,7 +44,7 @@ internal static partial class LockedCommand
         catch (OperationCanceledException)
         {
             await Console.Error.WriteLineAsync($"Lost {held}: stopping '{command[0]}'.").ConfigureAwait(false);
-            await StopAsync(process.Id).ConfigureAwait(false);
+            await StopAsync(process).ConfigureAwait(false);
             await ended.ConfigureAwait(false);
             throw LockOptions.Lost(held);
         }
@@ -66,9 +66,15 @@ internal static partial class LockedCommand
     }
 
     /// <summary>Asks the command and all it has started to end, and kills who has not after a while.</summary>
-    private static async Task StopAsync(int pid)
+    private static async Task StopAsync(Process process)
     {
-        var family = ProcessFamily.Of(pid);
+        if (OperatingSystem.IsWindows())
+        {
+            process.Kill(entireProcessTree: true); // Windows cannot ask a single console program to end.
+            return;
+        }
+
+        var family = ProcessFamily.Of(process.Id);
         Send(family, SigTerm);
         var clock = Stopwatch.StartNew();
         while (family.Any(ProcessFamily.IsRunning))

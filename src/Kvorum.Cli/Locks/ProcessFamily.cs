@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Globalization;
 
 namespace Kvorum.Cli.Locks;
@@ -14,16 +15,7 @@ internal static class ProcessFamily
     /// <summary>Who runs now, the process itself first. Empty when it has ended.</summary>
     public static IReadOnlyList<ProcessId> Of(int pid)
     {
-        var all = new List<(ProcessId Process, int Parent)>();
-        foreach (var folder in Directory.EnumerateDirectories("/proc"))
-        {
-            if (int.TryParse(Path.GetFileName(folder), CultureInfo.InvariantCulture, out var id)
-                && Read(id) is { } found)
-            {
-                all.Add(found);
-            }
-        }
-
+        var all = All().ToList();
         var family = all.Where(one => one.Process.Id == pid).Select(one => one.Process).ToList();
         for (var i = 0; i < family.Count; i++)
         {
@@ -34,7 +26,35 @@ internal static class ProcessFamily
     }
 
     /// <summary>It still runs, and is not another one that got its id.</summary>
-    public static bool IsRunning(ProcessId process) => Read(process.Id) is { } found && found.Process == process;
+    public static bool IsRunning(ProcessId process) => OperatingSystem.IsLinux()
+        ? Read(process.Id) is { } found && found.Process == process
+        : All().Any(one => one.Process == process);
+
+    private static IEnumerable<(ProcessId Process, int Parent)> All() => OperatingSystem.IsLinux()
+        ? Directory.EnumerateDirectories("/proc")
+            .Select(folder =>
+                int.TryParse(Path.GetFileName(folder), CultureInfo.InvariantCulture, out var id) ? Read(id) : null)
+            .OfType<(ProcessId, int)>()
+        : AskPs();
+
+    /// <summary>macOS has no /proc.</summary>
+    internal static IEnumerable<(ProcessId Process, int Parent)> AskPs()
+    {
+        var start = new ProcessStartInfo("/bin/ps", "-A -o pid= -o ppid= -o state= -o lstart=")
+        {
+            RedirectStandardOutput = true,
+        };
+        using var ps = Process.Start(start) ?? throw new InvalidOperationException("/bin/ps did not start.");
+        while (ps.StandardOutput.ReadLine()?.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries)
+            is [var id, var parent, var state, var startedAt])
+        {
+            if (state[0] != 'Z')
+            {
+                yield return (new(int.Parse(id, CultureInfo.InvariantCulture), startedAt),
+                    int.Parse(parent, CultureInfo.InvariantCulture));
+            }
+        }
+    }
 
     private static (ProcessId Process, int Parent)? Read(int id)
     {

@@ -1,3 +1,5 @@
+using Kvorum.Storage;
+
 namespace Kvorum.Cli;
 
 /// <summary>Creates files whose permissions matter.</summary>
@@ -10,14 +12,10 @@ internal static class NewFile
     public static void Write(string path, string text, UnixFileMode mode)
     {
         var temporary = $"{path}.new";
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = mode;
-        }
-
         File.Delete(temporary);
-        using (var file = new FileStream(temporary, options))
+        using (var file = mode == Private || !OperatingSystem.IsWindows()
+            ? OwnerOnly.Open(temporary, FileMode.CreateNew, FileAccess.Write, FileShare.Read)
+            : new FileStream(temporary, FileMode.CreateNew, FileAccess.Write))
         {
             if (!OperatingSystem.IsWindows())
             {
@@ -28,6 +26,6 @@ internal static class NewFile
             file.Flush(flushToDisk: true);
         }
 
-        File.Move(temporary, path, overwrite: true);
+        new FileDisk().Rename(temporary, path);
     }
 }

@@ -15,18 +15,23 @@ internal static partial class StandardStreams
     /// <summary>POLLOUT.</summary>
     private const short Writable = 0x04;
 
-    /// <summary>POLLERR, POLLHUP and POLLNVAL.</summary>
-    private const short Broken = 0x08 | 0x10 | 0x20;
-
     /// <summary>Whether stdout is a pipe that its reader has closed.</summary>
-    public static bool IsOutputClosed => (Poll(Output, 0) & Broken) != 0;
+    public static bool IsOutputClosed =>
+        OperatingSystem.IsWindows() ? WindowsConsole.IsOutputClosed : (Poll(Output, Wanted) & Broken) != 0;
 
     /// <summary>Whether stdin is a terminal that this job may read. A background job that tries is stopped.</summary>
-    public static bool OwnsTerminal => !OperatingSystem.IsWindows() && ForegroundGroup(Input) == OwnGroup();
+    public static bool OwnsTerminal =>
+        OperatingSystem.IsWindows() ? !Console.IsInputRedirected : ForegroundGroup(Input) == OwnGroup();
 
     /// <summary>Whether stderr is a terminal whose foreground job is another, such as the shell.</summary>
     public static bool IsInBackground =>
         !OperatingSystem.IsWindows() && ForegroundGroup(Error) is > 0 and var group && group != OwnGroup();
+
+    /// <summary>POLLERR, POLLHUP and POLLNVAL. macOS reports the last for every device, such as /dev/null.</summary>
+    private static int Broken => 0x08 | 0x10 | (OperatingSystem.IsMacOS() ? 0 : 0x20);
+
+    /// <summary>macOS reports nothing about a file for which no event is wanted.</summary>
+    private static short Wanted => OperatingSystem.IsMacOS() ? Writable : default;
 
     /// <summary>Consumes the lines typed at the terminal since the last call.</summary>
     /// <remarks>Console.ReadKey needs a terminal mode that is lost when a job moves to the background.</remarks>
@@ -35,6 +40,11 @@ internal static partial class StandardStreams
         const int LinesMax = 100;
         Span<byte> line = stackalloc byte[4096];
         var wasPressed = false;
+        while (OperatingSystem.IsWindows() && OwnsTerminal && Console.KeyAvailable)
+        {
+            wasPressed |= Console.ReadKey(intercept: true).Key is ConsoleKey.Enter;
+        }
+
         for (var count = 0; count < LinesMax && OwnsTerminal && Poll(Input, Readable) == Readable; count++)
         {
             wasPressed |= Read(Input, line, (nuint)line.Length) > 0;

@@ -42,7 +42,8 @@ internal static class LogOutputs
     /// <summary>Opens the file for each line, so that it may be renamed or truncated at any time.</summary>
     private static void Append(string path, byte[] bytes)
     {
-        using var file = new FileStream(path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
+        using var file = new FileStream(
+            path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
         file.Write(bytes);
     }
 }

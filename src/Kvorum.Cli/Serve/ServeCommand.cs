@@ -21,7 +21,12 @@ internal static class ServeCommand
         {
             var warnings = new List<string>();
             var isChild = parsed.GetValue(exitWhenStdinCloses);
-            return ServeRun.RunAsync(options.Read(parsed, warnings, readsEtcdVariables: !isChild), warnings, isChild);
+            return OperatingSystem.IsWindows() && WindowsService.IsStartedAsOne
+                ? Task.FromResult(WindowsService.Run(ServeAsync))
+                : ServeAsync(null);
+
+            Task<int> ServeAsync(Task<string>? serviceStop) => ServeRun.RunAsync(
+                options.Read(parsed, warnings, readsEtcdVariables: !isChild), warnings, isChild, serviceStop);
         });
         return command;
     }

@@ -12,14 +12,16 @@ internal static class ServeRun
     /// <summary>
     /// A graceful stop hands leadership over and closes files; after this long the process ends anyway.
     /// </summary>
-    private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(15);
+    public static readonly TimeSpan StopMax = TimeSpan.FromSeconds(15);
 
+    /// <param name="serviceStop">Completes when a service manager asks for the stop, without a signal.</param>
     public static async Task<int> RunAsync(
-        ServeSettings settings, IReadOnlyCollection<string> warnings, bool exitWhenStdinCloses)
+        ServeSettings settings, IReadOnlyCollection<string> warnings, bool exitWhenStdinCloses,
+        Task<string>? serviceStop = null)
     {
         try
         {
-            return await ServeAsync(settings, warnings, exitWhenStdinCloses).ConfigureAwait(false);
+            return await ServeAsync(settings, warnings, exitWhenStdinCloses, serviceStop).ConfigureAwait(false);
         }
         catch (Exception e) when (e is UsageException or CommandFailedException && settings.LogFormat is LogFormat.Json)
         {
@@ -29,14 +31,16 @@ internal static class ServeRun
     }
 
     private static async Task<int> ServeAsync(
-        ServeSettings settings, IReadOnlyCollection<string> warnings, bool exitWhenStdinCloses)
+        ServeSettings settings, IReadOnlyCollection<string> warnings, bool exitWhenStdinCloses,
+        Task<string>? serviceStop)
     {
         var stop = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var terminate = OnSignal(PosixSignal.SIGTERM, "SIGTERM", stop);
         using var interrupt = OnSignal(PosixSignal.SIGINT, "SIGINT", stop);
+        _ = serviceStop?.ContinueWith(reason => stop.TrySetResult(reason.Result), TaskScheduler.Default);
         if (exitWhenStdinCloses)
         {
-            ParentWatch.Start(() => stop.TrySetResult("the parent process exited"), StopMax);
+            ParentWatch.Start(() => stop.TrySetResult("the parent process closed stdin or exited"), StopMax);
         }
 
         using var loggers = new ConsoleLoggerFactory(

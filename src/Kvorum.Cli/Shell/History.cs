@@ -1,3 +1,5 @@
+using Kvorum.Storage;
+
 namespace Kvorum.Cli.Shell;
 
 /// <summary>The lines typed before, in a file of the user's own.</summary>
@@ -5,8 +7,6 @@ internal sealed class History
 {
     /// <summary>More lines are not kept; the oldest go first.</summary>
     public const int LinesMax = 1_000;
-
-    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     private readonly string? _path;
     private readonly List<string> _lines = [];
@@ -75,13 +75,7 @@ internal sealed class History
 
     private static void Write(string path, FileMode mode, string[] lines)
     {
-        var options = new FileStreamOptions { Mode = mode, Access = FileAccess.Write, Share = FileShare.ReadWrite };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = OwnerOnly; // Values may be secrets.
-        }
-
-        using var writer = new StreamWriter(path, options);
+        using var writer = new StreamWriter(OwnerOnly.Open(path, mode, FileAccess.Write, FileShare.ReadWrite));
         foreach (var line in lines)
         {
             writer.WriteLine(line);

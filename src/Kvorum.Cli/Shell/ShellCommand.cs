@@ -26,7 +26,8 @@ internal static class ShellCommand
             var run = new ShellRun(cluster, locks);
             if (!ShellRun.HasTerminal)
             {
-                using var script = new ScriptReader(Console.OpenStandardInput(), Console.InputEncoding);
+                var encoding = OperatingSystem.IsWindows() ? WindowsConsole.Utf8 : Console.InputEncoding;
+                using var script = new ScriptReader(Console.OpenStandardInput(), encoding);
                 return await run.RunAllAsync(script, cancel).ConfigureAwait(false);
             }
 

@@ -48,7 +48,7 @@ internal sealed class CappedLog : IDisposable
             {
                 Write(line);
             }
-            catch (IOException)
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
                 // The next one is tried again.
             }

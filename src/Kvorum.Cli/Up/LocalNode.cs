@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Net.NetworkInformation;
-using System.Runtime.InteropServices;
+using System.Text;
 using Kvorum.Cli.Commands;
 using Kvorum.Cli.Serve;
 using Kvorum.Server;
@@ -9,11 +9,8 @@ using Kvorum.Server;
 namespace Kvorum.Cli.Up;
 
 /// <summary>One node of a local cluster: its addresses, its command line, its process.</summary>
-internal sealed partial class LocalNode : IDisposable
+internal sealed class LocalNode : IDisposable
 {
-    private const int SigTerm = 15;
-    private const int SigCont = 18;
-    private const int SigStop = 19;
     private const int SignalExitBase = 128;
     private const int NodesMax = 16;
 
@@ -43,6 +40,8 @@ internal sealed partial class LocalNode : IDisposable
     public string LogPath => _log.FilePath;
 
     public IReadOnlyList<string> LogTail => _log.Tail;
+
+    private static string PlainSymbols => OperatingSystem.IsWindows() ? @"-_./:=\" : "-_./:=,+@%";
 
     private bool HasData => File.Exists(Path.Combine(DataDir, MemberFile));
 
@@ -148,7 +147,9 @@ internal sealed partial class LocalNode : IDisposable
     /// <summary>The command as a line for a shell.</summary>
     public string CommandLine => LineOf(Command);
 
-    public static string LineOf(IEnumerable<string> command) => string.Join(' ', command.Select(Quoted));
+    /// <summary>For a POSIX shell, or for PowerShell, where a quoted program needs the call operator.</summary>
+    public static string LineOf(IEnumerable<string> command) =>
+        (OperatingSystem.IsWindows() ? "& " : "") + string.Join(' ', command.Select(Quoted));
 
     /// <summary>The line that starts a node on the ports after this one's and lets it join.</summary>
     public string JoinLine(string memberUrl, LocalAccess access, bool isLab)
@@ -177,6 +178,8 @@ internal sealed partial class LocalNode : IDisposable
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
+            StandardOutputEncoding = Encoding.UTF8,
+            StandardErrorEncoding = Encoding.UTF8,
             UseShellExecute = false,
         };
         editEnvironment?.Invoke(start.Environment);
@@ -195,7 +198,7 @@ internal sealed partial class LocalNode : IDisposable
     /// <summary>"exit code 70" or "killed by signal 9"; call after <see cref="Exited"/>.</summary>
     public string HowItEnded => EndOf(_process?.ExitCode ?? 0);
 
-    public static string EndOf(int exitCode) => exitCode > SignalExitBase
+    public static string EndOf(int exitCode) => exitCode > SignalExitBase && !OperatingSystem.IsWindows()
         ? string.Create(CultureInfo.InvariantCulture, $"killed by signal {exitCode - SignalExitBase}")
         : string.Create(CultureInfo.InvariantCulture, $"exit code {exitCode}");
 
@@ -203,12 +206,16 @@ internal sealed partial class LocalNode : IDisposable
     public void Terminate()
     {
         Resume();
-        Send(SigTerm);
+        Send(ProcessSignals.Terminate);
     }
 
     public void Pause()
     {
-        Send(SigStop);
+        if (!IsPaused) // Windows counts them.
+        {
+            Send(ProcessSignals.Pause);
+        }
+
         IsPaused = IsRunning;
     }
 
@@ -216,7 +223,7 @@ internal sealed partial class LocalNode : IDisposable
     {
         if (IsPaused)
         {
-            Send(SigCont);
+            Send(ProcessSignals.Resume);
             IsPaused = false;
         }
     }
@@ -296,19 +303,15 @@ internal sealed partial class LocalNode : IDisposable
 
     private static string Quoted(string word) =>
         word.Length > 0 && word.All(letter =>
-            char.IsAsciiLetterOrDigit(letter) || "-_./:=,+@%".Contains(letter, StringComparison.Ordinal))
+            char.IsAsciiLetterOrDigit(letter) || PlainSymbols.Contains(letter, StringComparison.Ordinal))
             ? word
-            : $"'{word.Replace("'", "'\\''", StringComparison.Ordinal)}'";
+            : $"'{word.Replace("'", OperatingSystem.IsWindows() ? "''" : "'\\''", StringComparison.Ordinal)}'";
 
-    [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int SendSignal(int pid, int signal);
-
-    private void Send(int signal)
+    private void Send(Action<Process> signal)
     {
-        if (_process is { HasExited: false })
+        if (_process is { HasExited: false } process)
         {
-            _ = SendSignal(Pid, signal); // It may end at this moment; then there is nobody to tell.
+            signal(process);
         }
     }
 

@@ -149,8 +149,12 @@ internal sealed class LocalRedis : IDisposable
         Directory.Exists(dataDir) && Directory.EnumerateDirectories(dataDir, $"*{DirectorySuffix}").Any();
 
     /// <exception cref="CommandFailedException">It is not installed.</exception>
-    public static string Find() =>
-        (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
+    public static string Find() => !OperatingSystem.IsLinux()
+        ? throw new CommandFailedException(
+            ExitCode.Failed,
+            "kvorum up: --mirror-each starts Redis servers only on Linux. Pass '--mirror-each false', or start Redis "
+            + "yourself and run each node with 'kvorum serve --mirror URL'.")
+        : (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
             .Select(folder => Path.Combine(folder, Program))
             .FirstOrDefault(File.Exists)
         ?? throw new CommandFailedException(

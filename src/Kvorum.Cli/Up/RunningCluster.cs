@@ -5,6 +5,7 @@ using System.Runtime.InteropServices;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kvorum.Server;
+using Kvorum.Storage;
 
 namespace Kvorum.Cli.Up;
 
@@ -76,7 +77,7 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
         }
         catch (IOException e)
         {
-            return IsLockConflict(e);
+            return DiskErrors.IsLocked(e);
         }
     }
 
@@ -93,7 +94,7 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
                 File.Delete(Path.Combine(dataDir, FileName));
                 return held;
             }
-            catch (IOException e) when (IsLockConflict(e))
+            catch (IOException e) when (DiskErrors.IsLocked(e))
             {
                 await Task.Delay(TimeSpan.FromMilliseconds(20)).ConfigureAwait(false);
             }
@@ -166,7 +167,4 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
 
     [LibraryImport("libc", EntryPoint = "geteuid")]
     private static partial uint UserId();
-
-    /// <summary>.NET passes on the errno of flock: EWOULDBLOCK is 11 on Linux and 35 on macOS.</summary>
-    private static bool IsLockConflict(IOException error) => error.HResult == (OperatingSystem.IsLinux() ? 11 : 35);
 }

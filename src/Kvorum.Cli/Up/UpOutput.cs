@@ -42,7 +42,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
             var pid = PidOf(leader, report);
             Console.WriteLine(
                 $"Leader:     {leader.Name}" + (pid is null ? "" : $", pid {pid}")
-                + (pid is null || nodes.Count < 3 ? "" : $". To see a failover: kill -9 {pid}"));
+                + (pid is null || nodes.Count < 3 ? "" : $". To see a failover: {ProcessSignals.KillCommand} {pid}"));
         }
 
         if (settings.IsVerbose)

@@ -119,7 +119,7 @@ internal static class UpRun
         ExitCode.Failed,
         $"kvorum up: the cluster in '{dataDir}' is already running" + (RunningCluster.In(dataDir) is { } other
             ? $" at {other.Endpoints.Split(',')[0]}.{Environment.NewLine}To stop it, press Ctrl-C in its terminal, or "
-                + $"run: kill {other.Pid}"
+                + $"run: {(OperatingSystem.IsWindows() ? "Stop-Process" : "kill")} {other.Pid}"
             : "."));
 
     private static PosixSignalRegistration OnSignal(PosixSignal signal, TaskCompletionSource stop) =>

@@ -84,12 +84,10 @@ internal sealed class FaultInjector(
     private async Task PauseAsync()
     {
         // A stopped node cannot notice that this process was killed. The shell does, and resumes it.
-        using var guard = new Process();
-        guard.StartInfo = new("/bin/sh", ["-c", $"trap '' INT TERM HUP; read -r line || kill -CONT {target.Pid}"])
-        {
-            RedirectStandardInput = true,
-        };
-        guard.Start();
+        var script = $"trap '' INT TERM HUP; read -r line || kill -CONT {target.Pid}";
+        using var guard = OperatingSystem.IsWindows()
+            ? null // Windows kills the node with this process.
+            : Process.Start(new ProcessStartInfo("/bin/sh", ["-c", script]) { RedirectStandardInput = true });
         target.Pause();
         try
         {
@@ -98,7 +96,7 @@ internal sealed class FaultInjector(
         finally
         {
             target.Resume();
-            guard.Kill();
+            guard?.Kill();
         }
     }
 

@@ -175,9 +175,10 @@ internal sealed class ProcessCluster : IAsyncDisposable
                     return (socket, port);
                 }
             }
-            catch (SocketException e) when (e.SocketErrorCode is SocketError.AddressAlreadyInUse)
+            catch (SocketException e) when (e.SocketErrorCode is SocketError.AddressAlreadyInUse
+                or SocketError.AccessDenied)
             {
-                // Try the next block.
+                // Try the next block. Windows denies the ranges that it has reserved, as for Hyper-V.
             }
 
             socket.Dispose();

@@ -28,7 +28,7 @@ public static class KeyPair
         chain.RemoveAt(0);
         try
         {
-            var context = SslStreamCertificateContext.Create(leaf, chain, offline: true);
+            var context = SslStreamCertificateContext.Create(ForSystemTls(leaf), chain, offline: true);
             BeginHandshake(context);
             return context;
         }
@@ -44,6 +44,11 @@ public static class KeyPair
                 $"one that it refuses ({error.GetBaseException().Message.TrimEnd('.')})");
         }
     }
+
+    /// <summary>Windows runs TLS in another process, which cannot use an ephemeral key.</summary>
+    private static X509Certificate2 ForSystemTls(X509Certificate2 certificate) => OperatingSystem.IsWindows()
+        ? new X509Certificate2(certificate.Export(X509ContentType.Pkcs12))
+        : certificate;
 
     /// <summary>OpenSSL applies the system's security level only when a handshake begins.</summary>
     private static void BeginHandshake(SslStreamCertificateContext context)

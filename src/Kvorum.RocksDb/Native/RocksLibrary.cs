@@ -17,6 +17,10 @@ public static class RocksLibrary
     /// <summary>Why the engine cannot be used on this machine, and what to install; null when it can.</summary>
     public static string? Missing => Handle.Value != 0
         ? null
+        : OperatingSystem.IsWindows()
+            ? "The RocksDB library is missing. Put rocksdb.dll, which is published with kvorum for x64, beside it."
+        : OperatingSystem.IsMacOS()
+            ? "The RocksDB library is missing. Put librocksdb.dylib, which is published with kvorum, beside it."
         : "The RocksDB library is missing. Put librocksdb.so, which is published with kvorum, beside the program, or "
             + "install the system's, version 7 or later (Debian 12: apt-get install librocksdb7.8).";
 
@@ -52,7 +56,7 @@ public static class RocksLibrary
     private static unsafe void PinMmapThreshold()
     {
         const int MmapThreshold = -3;
-        if (NativeLibrary.TryLoad("libc.so.6", out var libc)
+        if (OperatingSystem.IsLinux() && NativeLibrary.TryLoad("libc.so.6", out var libc)
             && NativeLibrary.TryGetExport(libc, "mallopt", out var set))
         {
             _ = ((delegate* unmanaged<int, int, int>)set)(MmapThreshold, 128 << 10);
@@ -65,7 +69,7 @@ public static class RocksLibrary
         yield return RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal)
             ? "rocksdb-musl"
             : Name;
-        for (var major = MajorMin; major <= MajorMax; major++)
+        for (var major = MajorMin; OperatingSystem.IsLinux() && major <= MajorMax; major++)
         {
             yield return $"librocksdb.so.{major}";
             for (var minor = 0; minor <= MinorMax; minor++)

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -205,15 +206,9 @@ internal sealed class AuditLog(string path, ILogger logger, TimeProvider time)
     /// <returns>Null, or the reason for the failure.</returns>
     private string? TryAppend(ReadOnlySpan<byte> lines)
     {
-        var options = new FileStreamOptions { Mode = FileMode.Append, Access = FileAccess.Write, BufferSize = 0 };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
         try
         {
-            using var file = new FileStream(path, options);
+            using var file = OwnerOnly.Open(path, FileMode.Append, FileAccess.Write, FileShare.Read | FileShare.Delete);
             var length = file.CanSeek ? file.Length : 0;
             try
             {

@@ -70,11 +70,11 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
     private void ProtectDataDisk(long remainingBytes)
     {
         var options = context.Options;
-        var (data, backups) = (new DriveInfo(options.DataPath), new DriveInfo(settings.Directory));
-        var free = backups.AvailableFreeSpace;
+        var (data, backups) = (DiskSpace.Of(options.DataPath), DiskSpace.Of(settings.Directory));
+        var free = backups.FreeBytes;
 
         // Volumes of one pool have different device ids, but report the same size or the same free space.
-        var isShared = free == data.AvailableFreeSpace || backups.TotalSize == data.TotalSize;
+        var isShared = free == data.FreeBytes || backups.TotalBytes == data.TotalBytes;
         var reserved = (Int128)options.SnapshotLogBytes + (2 * (options.WalSegmentBytes + context.Status.EngineBytes));
         if (isShared && free - remainingBytes < reserved)
         {

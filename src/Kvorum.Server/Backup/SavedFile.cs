@@ -33,6 +33,12 @@ internal sealed class SavedFile : IDisposable
 
         RemoveAbandoned(_directory);
         _temporaryPath = Path.Combine(_directory, $"{TemporaryPrefix}{Guid.NewGuid():N}.tmp");
+        if (OperatingSystem.IsWindows())
+        {
+            // It would inherit the folder's permissions.
+            OwnerOnly.Open(_temporaryPath, FileMode.CreateNew, FileAccess.Write, FileShare.None).Dispose();
+        }
+
         _file = _disk.Open(_temporaryPath, create: true);
         try
         {

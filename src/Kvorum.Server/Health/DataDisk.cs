@@ -1,3 +1,5 @@
+using Kvorum.Storage;
+
 namespace Kvorum.Server;
 
 /// <summary>The file system that holds the node's data.</summary>
@@ -8,7 +10,7 @@ internal static class DataDisk
     {
         try
         {
-            return new DriveInfo(Path.GetFullPath(path)).AvailableFreeSpace;
+            return DiskSpace.Of(path).FreeBytes;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {

@@ -77,10 +77,11 @@ public static class PortOwner
 
     private static bool IsStale(Socket socket, EndPoint address, string path)
     {
-        const int NoSuchDevice = 6; // ENXIO, with which open(2) refuses a socket.
+        // How opening a socket is refused: ERROR_CANT_ACCESS_FILE, EOPNOTSUPP or ENXIO.
+        var isSocket = OperatingSystem.IsWindows() ? unchecked((int)0x8007_0780) : OperatingSystem.IsMacOS() ? 102 : 6;
         try
         {
-            socket.Blocking = false;
+            socket.Blocking = OperatingSystem.IsWindows(); // There, no outcome is immediate.
             socket.Connect(address);
             return false;
         }
@@ -93,7 +94,7 @@ public static class PortOwner
             }
             catch (Exception refusal) when (refusal is IOException or UnauthorizedAccessException)
             {
-                return refusal.HResult == NoSuchDevice;
+                return refusal.HResult == isSocket;
             }
         }
     }
@@ -104,8 +105,13 @@ public static class PortOwner
         {
             using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
 
-            // As a node binds: connections of a former process that linger do not count.
-            socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
+            // Connections of a former process that linger do not count. On Windows and macOS they do not anyway, and
+            // the option would let this socket share the port with a listener.
+            if (OperatingSystem.IsLinux())
+            {
+                socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
+            }
+
             socket.Bind(endpoint); // No Listen: a child process that starts now would hold the port until its exec.
             return null;
         }

@@ -96,7 +96,7 @@ internal static class WalDirectory
                     Directory.Delete(own); // A restore leaves an empty one.
                 }
 
-                Directory.CreateSymbolicLink(own, log);
+                Link(own, log);
                 disk.SyncDirectory(options.DataPath);
             }
 
@@ -114,6 +114,21 @@ internal static class WalDirectory
         {
             held.Dispose();
             throw;
+        }
+    }
+
+    private static void Link(string own, string log)
+    {
+        const int PrivilegeNotHeld = unchecked((int)0x8007_0522);
+        try
+        {
+            Directory.CreateSymbolicLink(own, log);
+        }
+        catch (IOException e) when (e.HResult == PrivilegeNotHeld)
+        {
+            throw Refusal(
+                "this account may not create symbolic links. Create a junction in PowerShell, and start again: "
+                + $"New-Item -ItemType Junction -Path {TypedText.ShellWord(own)} -Target {TypedText.ShellWord(log)}");
         }
     }
 

@@ -64,7 +64,8 @@ internal static class SavedText
     {
         using var file = Directory.Exists(path)
             ? throw new FormatException("expected a file, found a directory")
-            : File.OpenRead(path);
+            : path == "/dev/stdin" && OperatingSystem.IsWindows() ? Console.OpenStandardInput()
+            : new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
         var bytes = LargeArray.Allocate(bytesMax + 1);
         var count = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
         return count <= bytesMax

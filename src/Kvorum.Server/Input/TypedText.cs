@@ -52,11 +52,11 @@ internal static class TypedText
     public static string Excerpt(string text, int lengthMax = 128) =>
         Escape(text.Length > lengthMax ? $"{text[..lengthMax]}..." : text);
 
-    /// <summary>A value as one word of a shell command that a message suggests.</summary>
+    /// <summary>A value as one word of a suggested command, for a POSIX shell or, on Windows, PowerShell.</summary>
     public static string ShellWord(string text) =>
         text.All(letter => char.IsAsciiLetterOrDigit(letter) || "/._-:=,".Contains(letter, StringComparison.Ordinal))
             ? text
-            : $"'{text.Replace("'", @"'\''", StringComparison.Ordinal)}'";
+            : $"'{text.Replace("'", OperatingSystem.IsWindows() ? "''" : @"'\''", StringComparison.Ordinal)}'";
 
     /// <summary>Completes HOST:PORT and :PORT, which etcd's clients accept, to a URL.</summary>
     public static string WithScheme(string endpoint, bool usesTls) =>

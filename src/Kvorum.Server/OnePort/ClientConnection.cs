@@ -81,22 +81,9 @@ internal sealed class ClientConnection : ConnectionContext
         await next(http).ConfigureAwait(false);
     }
 
-    private void EnableKeepAlive()
-    {
-        const SocketOptionLevel Tcp = SocketOptionLevel.Tcp;
-        try
-        {
-            _socket.SetSocketOption(Tcp, SocketOptionName.TcpKeepAliveTime, ConnectionLimits.KeepAliveIdleSeconds);
-            _socket.SetSocketOption(
-                Tcp, SocketOptionName.TcpKeepAliveInterval, ConnectionLimits.KeepAliveIntervalSeconds);
-            _socket.SetSocketOption(Tcp, SocketOptionName.TcpKeepAliveRetryCount, ConnectionLimits.KeepAliveProbesMax);
-            _socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
-        }
-        catch (Exception error) when (error is SocketException or ObjectDisposedException)
-        {
-            // The connection is gone already; the first read reports that.
-        }
-    }
+    private void EnableKeepAlive() => SocketTuning.EnableKeepAlive(
+        _socket, ConnectionLimits.KeepAliveIdleSeconds, ConnectionLimits.KeepAliveIntervalSeconds,
+        ConnectionLimits.KeepAliveProbesMax);
 
     /// <summary>Asks the socket, since a reader can see the end of input before the token is canceled.</summary>
     private bool HasClientClosed()

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
@@ -26,18 +25,13 @@ internal static class PeerSocketOptions
             return;
         }
 
-        socket.NoDelay = true;
-        socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
-        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, PeerLimits.KeepAliveSeconds);
-        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 1);
-        socket.SetSocketOption(
-            SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, PeerLimits.KeepAliveProbesMax);
+        SocketTuning.Try(() => socket.NoDelay = true);
+        SocketTuning.EnableKeepAlive(socket, PeerLimits.KeepAliveSeconds, 1, PeerLimits.KeepAliveProbesMax);
         if (OperatingSystem.IsLinux())
         {
             // Keep-alive probes stop while data is unacknowledged; this timer covers that case.
-            Span<byte> milliseconds = stackalloc byte[sizeof(int)];
-            BinaryPrimitives.WriteInt32LittleEndian(milliseconds, PeerLimits.UnacknowledgedMillisecondsMax);
-            socket.SetRawSocketOption(TcpLevel, LinuxTcpUserTimeout, milliseconds);
+            var milliseconds = BitConverter.GetBytes(PeerLimits.UnacknowledgedMillisecondsMax);
+            SocketTuning.Try(() => socket.SetRawSocketOption(TcpLevel, LinuxTcpUserTimeout, milliseconds));
         }
     }
 }

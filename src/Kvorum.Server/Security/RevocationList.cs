@@ -28,7 +28,8 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
     {
         try
         {
-            using var file = File.OpenRead(path);
+            using var file = new FileStream(
+                path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
             var bytes = new byte[file.Length <= BytesMax ? file.Length : throw new IOException("It exceeds 4 MiB.")];
             file.ReadExactly(bytes);
             return new(flag, path, Encoding.Latin1.GetString(SavedText.ToUtf8(bytes).Span));

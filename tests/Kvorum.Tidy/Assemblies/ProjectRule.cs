@@ -54,7 +54,10 @@ internal sealed record ProjectRule(
                 "Kvorum.Server", "Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Client", "Kvorum.Retries",
                 "Kvorum.Protocol", "Kvorum.Simulator", "Kvorum.RocksDb",
             ],
-            ["System.CommandLine", "Spectre.Console", "YamlDotNet", "OpenTelemetry.Exporter.OpenTelemetryProtocol"]),
+            [
+                "System.CommandLine", "Spectre.Console", "YamlDotNet", "OpenTelemetry.Exporter.OpenTelemetryProtocol",
+                "Microsoft.Extensions.Hosting.WindowsServices",
+            ]),
     ];
 
     /// <summary>

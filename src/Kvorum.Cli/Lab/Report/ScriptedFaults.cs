@@ -76,12 +76,11 @@ internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) 
     private static async Task RunAsync(string script, IEnumerable<string> arguments, CancellationToken cancel)
     {
         // By a shell, so that "podman exec lab ./partition.sh" is a script, too.
-        var start = new ProcessStartInfo("/bin/sh", ["-c", $"{script} \"$@\"", "sh", .. arguments])
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        using var process = Process.Start(start) ?? throw new InvalidOperationException("/bin/sh did not start.");
+        var start = OperatingSystem.IsWindows()
+            ? new ProcessStartInfo("cmd.exe", $"/d /s /c \"{script} \"{string.Join("\" \"", arguments)}\"\"")
+            : new ProcessStartInfo("/bin/sh", ["-c", $"{script} \"$@\"", "sh", .. arguments]);
+        (start.RedirectStandardOutput, start.RedirectStandardError) = (true, true);
+        using var process = Process.Start(start) ?? throw new InvalidOperationException("The shell did not start.");
         using var limited = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         limited.CancelAfter(ScriptMax);
         try

@@ -1,4 +1,5 @@
 using Kvorum.Protocol.Grpc;
+using Kvorum.Storage;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.Server.Etcd.Snapshots;
@@ -26,8 +27,8 @@ internal sealed class ScratchFile : IDisposable
         var path = Path.Combine(directory, Name);
         lock (Naming)
         {
-            _file = File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite);
-            File.Delete(path);
+            _file = File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite, FileShare.Read | FileShare.Delete);
+            new FileDisk().Delete(path); // Frees the name at once, also on Windows.
         }
     }
 
@@ -36,7 +37,7 @@ internal sealed class ScratchFile : IDisposable
     /// <exception cref="GrpcException">ResourceExhausted: the disk has no room to spare.</exception>
     public void Append(ReadOnlySpan<byte> bytes)
     {
-        var free = new DriveInfo(_directory).AvailableFreeSpace;
+        var free = DiskSpace.Of(_directory).FreeBytes;
         if (free - bytes.Length < _reservedBytes)
         {
             throw new GrpcException(

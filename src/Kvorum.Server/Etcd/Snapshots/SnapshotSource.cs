@@ -1,5 +1,6 @@
 using System.Formats.Tar;
 using System.IO.Compression;
+using Kvorum.Storage;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
@@ -16,9 +17,6 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
 
     /// <summary>Archives within each other; a .tar.gz has two.</summary>
     private const int LayersMax = 3;
-
-    /// <summary>EWOULDBLOCK on Linux: the file is locked.</summary>
-    private const int Locked = 11;
 
     /// <exception cref="IOException">The source cannot be read, or there is no room to unpack it.</exception>
     /// <exception cref="InvalidDataException">It is damaged, or does not hold exactly one snapshot.</exception>
@@ -92,7 +90,7 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         {
             return new FileStream(database, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 0);
         }
-        catch (IOException e) when (e.HResult == Locked)
+        catch (IOException e) when (DiskErrors.IsLocked(e))
         {
             throw new IOException(
                 $"{database} is locked, probably by a running etcd. Stop it, or use 'etcdctl snapshot save'.", e);
@@ -154,22 +152,11 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
 
     private FileStream Spool(ReadOnlySpan<byte> head, Stream rest)
     {
-        var options = new FileStreamOptions
-        {
-            Mode = FileMode.CreateNew,
-            Access = FileAccess.ReadWrite,
-            Share = FileShare.Delete,
-            BufferSize = 0,
-        };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        var file = new FileStream(Path.Combine(scratchPath, $".kvorum-unpack-{Guid.NewGuid():N}"), options);
+        var scratch = Path.Combine(scratchPath, $".kvorum-unpack-{Guid.NewGuid():N}");
+        var file = OwnerOnly.Open(scratch, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.Delete);
         try
         {
-            File.Delete(file.Name);
+            File.Delete(scratch);
             file.Write(head);
             var buffer = new byte[1 << 20];
             while (Wait(rest.ReadAsync(buffer, 0, buffer.Length, cancel)) is > 0 and var count)

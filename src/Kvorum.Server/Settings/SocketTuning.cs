@@ -1,0 +1,28 @@
+using System.Net.Sockets;
+
+namespace Kvorum.Server;
+
+/// <summary>Options that a connection works without. Systems lack different ones, so each is tried.</summary>
+internal static class SocketTuning
+{
+    public static void EnableKeepAlive(Socket socket, int idleSeconds, int intervalSeconds, int probesMax)
+    {
+        const SocketOptionLevel Tcp = SocketOptionLevel.Tcp;
+        Try(() => socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true));
+        Try(() => socket.SetSocketOption(Tcp, SocketOptionName.TcpKeepAliveTime, idleSeconds));
+        Try(() => socket.SetSocketOption(Tcp, SocketOptionName.TcpKeepAliveInterval, intervalSeconds));
+        Try(() => socket.SetSocketOption(Tcp, SocketOptionName.TcpKeepAliveRetryCount, probesMax));
+    }
+
+    public static void Try(Action setOption)
+    {
+        try
+        {
+            setOption();
+        }
+        catch (Exception error) when (error is SocketException or NotSupportedException or ObjectDisposedException)
+        {
+            // The option is unsupported, or the connection is gone, which the first read reports.
+        }
+    }
+}
