@@ -12,7 +12,8 @@ public sealed class VersionTests
         var output = await Tool.RunAsync("bash", folder.Path, "-ec", """
             export GIT_CONFIG_GLOBAL=/dev/null GIT_COMMITTER_DATE=2026-01-02T04:04:05+01:00 TZ=Asia/Tokyo
             git init -q 'a b' && cd 'a b' && mkdir eng src proto docs && touch README.md docs/a.md
-            cp "$0"/{.gitattributes,Directory.*} . && cp "$0"/eng/version.sh eng && touch src/a.cs proto/a.proto
+            cp "$0"/{.gitattributes,Directory.*} . && cp "$0"/eng/{version.*,SourceVersion.cs} eng
+            touch src/a.cs proto/a.proto
             sed -i 's|<VersionPrefix>.*<|<VersionPrefix>7.8.9<|' Directory.Build.props
             git add . && git -c user.name=test -c user.email= commit -qm first
             git rev-parse --short=7 HEAD
