@@ -15,11 +15,12 @@ const string DebugBuild = "src/Kvorum.Cli/bin/Debug/net10.0/kvorum";
 const string Kvorum = $"\"${{KVORUM_PROGRAM:-$PWD/{DebugBuild}}}\"";
 const string Mutated = "dotnet src/Kvorum.Cli/bin/mutants/Release/net10.0/kvorum.dll";
 const string Build = "dotnet build --no-restore -v quiet";
+const string Publish = "dotnet publish -c Release -v quiet --self-contained -p:PublishAot=false";
 const string Test = "dotnet test --no-build --logger trx --results-directory \"$RESULTS\"";
 const string Vitest = "npx vitest run --reporter=default --reporter=junit";
 const string HasNode =
     "node -e 'const [a, b] = process.versions.node.split(`.`); process.exit(+(a * 100 + +b < 2019))'";
-const string HasToolchain = "(type gcc || type clang) && type git objdump dpkg-deb";
+const string HasToolchain = "(type gcc || type clang) && type git objdump dpkg-deb zip";
 const string HasContainers = "((EUID == 0)) && type podman runc nft";
 
 // The only reason for which --no-skips lets a test go unrun: no installation can bring back a clone's history.
@@ -27,6 +28,7 @@ const string ExpectedSkip = "This clone lacks commit";
 
 var isLong = args.Contains("--long");
 var maySkip = !args.Contains("--no-skips");
+var campaigns = isLong ? "Campaign=sample|Campaign=long" : "Campaign=sample";
 string[] onRocksDb = isLong
     ? ["Kill", "Snapshot", "LostDisk", "Member", "FailedSync", "Pause", "Up", "LabCommand"]
     : ["Snapshot", "LostDisk", "FailedSync"];
@@ -37,12 +39,13 @@ Step[] steps =
     new("test", Test), // The README's command.
     new(
         "release",
-        """
+        $"""
         chmod 711 "$RESULTS" && # Some tests run the program as another user.
-        cd "$RESULTS" && "$OLDPWD"/tests/Kvorum.Package.Tests/clone.sh clone && clone/eng/release.sh release &&
-        mkdir native && tar -xzf release/*.tar.gz --strip-components 1 -C native
+        cd "$RESULTS" && "$OLDPWD"/tests/Kvorum.Package.Tests/clone.sh clone &&
+        clone/eng/release.sh release {(isLong ? "" : "win-x64")} && mkdir native &&
+        tar -xzf release/*-linux-"$(dpkg --print-architecture)".tar.gz --strip-components 1 -C native
         """,
-        (HasToolchain, "gcc or clang, binutils, dpkg and git"), Before: "image"),
+        (HasToolchain, "gcc or clang, binutils, dpkg, zip and git"), Before: "image"),
     new(
         "web",
         $"""
@@ -87,8 +90,39 @@ Step[] steps =
         "campaigns", // One project at a time: they measure how soon a cluster recovers.
         $"""
         [[ -f $RESULTS/images/kvorum ]] && export KVORUM_TEST_IMAGES="$RESULTS/images"
-        {Test} -maxcpucount:1 --filter '{(isLong ? "Campaign=sample|Campaign=long" : "Campaign=sample")}'
+        {Test} -maxcpucount:1 --filter '{campaigns}'
         """),
+    new(
+        "windows-disk",
+        $"""
+        KVORUM_TEST_DISK=windows {Test} tests/Kvorum.Storage.Tests &&
+        {Kvorum} sim --windows-disk --seed $SEED --seeds {(isLong ? 1000 : 50)} --out "$RESULTS"
+        """),
+    new(
+        "wine", // The release's archive if there is one.
+        $"""
+        if [[ -d $RESULTS/release ]]; then
+          unzip -q "$RESULTS"/release/*-win-x64.zip -d "$RESULTS" && mv "$RESULTS"/kvorum-*-win-x64 "$RESULTS/windows"
+        else
+          {Publish} src/Kvorum.Cli -r win-x64 -o "$RESULTS/windows"
+        fi &&
+        {(isLong ? $"{Publish} samples/ShopConfig -r win-x64 -o \"$RESULTS/shop\"" : "true")} &&
+        KVORUM_TEST_EMULATOR=wine KVORUM_TEST_TARGET="$RESULTS/windows/kvorum.exe" \
+          KVORUM_TEST_SAMPLE="$RESULTS/shop/ShopConfig.exe" \
+          eng/wine.sh {Test} tests/Kvorum.Platform.Tests --filter '{campaigns}'
+        """,
+        ("type wine wineserver unzip", "wine, wine64 and unzip")),
+    new(
+        "arm",
+        $"""
+        {Publish} src/Kvorum.Cli -r linux-arm64 -o "$RESULTS/arm" &&
+        QEMU_LD_PREFIX=/usr/aarch64-linux-gnu QEMU_SET_ENV="LD_LIBRARY_PATH=$KVORUM_TEST_ARM64_LIBRARIES" \
+          KVORUM_TEST_EMULATOR=qemu-aarch64 KVORUM_TEST_TARGET="$RESULTS/arm/kvorum" \
+          {Test} tests/Kvorum.Platform.Tests --filter FullyQualifiedName~DataTests
+        """,
+        ("type qemu-aarch64 && [[ -d $KVORUM_TEST_ARM64_LIBRARIES ]]", "qemu-user and Arm libraries (eng/tools.sh)"),
+        IsLong: true),
+    new("workflows", "actionlint .github/workflows/*.yml", ("type actionlint", "actionlint"), IsLong: true),
     new(
         "rocksdb",
         $"KVORUM_ENGINE=rocksdb KVORUM_ENGINE_BUFFER_BYTES=1MiB {Test} tests/Kvorum.System.Tests --filter "

@@ -1,12 +1,15 @@
 #!/usr/bin/env bash
-# Makes a release for this machine's architecture: an archive, a Debian package, all NuGet packages and SHA256SUMS.
-# Usage: eng/release.sh [DIRECTORY]    default: out/release/VERSION
-# Needs the .NET SDK, gcc or clang, binutils and dpkg-deb.
+# Makes a release: a native archive and a Debian package for this machine's architecture, archives for other platforms,
+# all NuGet packages and SHA256SUMS.
+# Usage: eng/release.sh [DIRECTORY [PLATFORM...]]    default: out/release/VERSION win-x64 linux-arm64 osx-arm64
+# Needs the .NET SDK, gcc or clang, binutils, dpkg-deb and zip.
 set -euo pipefail
 umask 022
 root=$(cd "$(dirname "$0")/.." && pwd)
 version=$("$root/eng/version.sh")
 target=$(realpath -m "${1:-$root/out/release/$version}")
+platforms=("${@:2}")
+((${#platforms[@]} > 0)) || platforms=(win-x64 linux-arm64 osx-arm64)
 cd "$root"
 
 fail() {
@@ -14,18 +17,24 @@ fail() {
   exit 1
 }
 
-for tool in dotnet objdump dpkg dpkg-deb; do command -v $tool > /dev/null || fail "$tool is not installed."; done
+for tool in dotnet objdump dpkg dpkg-deb zip; do command -v $tool > /dev/null || fail "$tool is not installed."; done
 [[ -z $(ls -A "$target" 2> /dev/null) ]] || fail "'$target' is not empty. Delete it, or name another directory."
 architecture=$(dpkg --print-architecture)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/release"
 
+# make_archive PLATFORM FOLDER
 make_archive() {
-  local name=kvorum-$version-linux-$architecture
-  cp -r "$work/program" "$work/$name"
-  cp LICENSE README.md CHANGELOG.md deploy/systemd/kvorum.service "$work/$name"
-  tar --directory "$work" --sort=name --owner=0 --group=0 --numeric-owner -czf "$work/release/$name.tar.gz" "$name"
+  local name=kvorum-$version-$1
+  cp -r "$2" "$work/$name"
+  cp LICENSE README.md CHANGELOG.md "$work/$name"
+  if [[ $1 == linux-* ]]; then cp deploy/systemd/kvorum.service "$work/$name"; fi
+  if [[ $1 == win-* ]]; then
+    (cd "$work" && zip -qr "release/$name.zip" "$name")
+  else
+    tar --directory "$work" --sort=name --owner=0 --group=0 --numeric-owner -czf "$work/release/$name.tar.gz" "$name"
+  fi
 }
 
 make_deb() {
@@ -50,8 +59,16 @@ dotnet publish src/Kvorum.Cli -c Release -v quiet -o "$work/program"
 [[ ! -e $work/program/kvorum.dll ]] || fail "the program is not native: install gcc and libc6-dev."
 [[ $("$work/program/kvorum" version) == "$version" ]] || fail "the sources changed during the build."
 chmod 644 "$work/program/librocksdb.so"
-make_archive
+make_archive "linux-$architecture" "$work/program"
 make_deb
+
+# The native compiler needs the target's linker, so these archives bring the .NET runtime instead.
+for platform in "${platforms[@]}"; do
+  [[ $platform != "linux-$architecture" ]] || continue
+  dotnet publish src/Kvorum.Cli -c Release -v quiet -r "$platform" --self-contained -p:PublishAot=false -o "$work/$platform"
+  make_archive "$platform" "$work/$platform"
+done
+[[ $(eng/version.sh) == "$version" ]] || fail "the sources changed during the build."
 (cd "$work/release" && sha256sum -- * > ../SHA256SUMS)
 mkdir -p "$target"
 mv "$work"/release/* "$work/SHA256SUMS" "$target"

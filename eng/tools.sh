@@ -36,13 +36,13 @@ apt_install() {
 }
 
 # strace injects disk faults into real processes, zsh and fish complete commands, etcdctl and python3-etcd3 are etcd's
-# clients, gcc links the native program, and podman and nftables run and partition clusters.
+# clients, gcc links the native program, podman and nftables run and partition clusters, and Wine runs the Windows build.
 install_packages() {
   # Release 0.1 loads the system's RocksDB. The libraries of redis-server come with redis-tools.
-  local packages=(debian-archive-keyring libc6-dev '?name(^librocksdb[0-9])' netavark aardvark-dns python3-etcd3) pair
+  local packages=(debian-archive-keyring libc6-dev '?name(^librocksdb[0-9])' netavark aardvark-dns python3-etcd3 wine64) pair
   for pair in strace curl zsh fish chromium git gcc openssl podman runc podman-compose iptables objdump:binutils \
     etcdctl:etcd-client redis-cli:redis-tools ip:iproute2 nft:nftables systemd-analyze:systemd \
-    kubectl:kubernetes-client; do
+    kubectl:kubernetes-client zip unzip wine; do
     has "${pair%:*}" || packages+=("${pair#*:}")
   done
   fetch "${packages[*]}" apt_install "${packages[@]}"
@@ -75,6 +75,18 @@ END
   timeout -k 10 300 apt-get -c "$apt/apt.conf" update -q && unpack etcd35 -c "$apt/apt.conf" etcd-server etcd-client
 }
 
+# .NET on Arm loads OpenSSL, of which Debian has no cross package.
+unpack_arm_openssl() {
+  local apt="$tools/apt-arm64"
+  mkdir -p "$apt/lists/partial" && touch "$apt/status"
+  cat > "$apt/apt.conf" << END
+APT::Architecture "arm64"; APT::Architectures { "arm64"; }; Dir::Cache "$apt";
+Dir::State::lists "$apt/lists"; Dir::State::status "$apt/status";
+END
+  timeout -k 10 300 apt-get -c "$apt/apt.conf" update -q || true
+  unpack arm64 -c "$apt/apt.conf" '?architecture(arm64)?name(^libssl3(t64)?$)'
+}
+
 # from_conda FOLDER PACKAGE...
 from_conda() {
   fetch "${*:2}" timeout -k 10 600 micromamba create -y -p "$tools/$1" -c conda-forge "${@:2}"
@@ -85,6 +97,12 @@ install_packages
 has_node || from_conda node nodejs=22 # Debian 12's is too old for the dashboard's tools.
 if [[ " $* " == *" --long "* ]] && ! has kube-apiserver; then
   from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34
+fi
+if [[ " $* " == *" --long "* ]]; then
+  fetch qemu apt_install qemu-user libc6-arm64-cross libstdc++6-arm64-cross
+  fetch "OpenSSL for arm64" unpack_arm_openssl
+  export KVORUM_TEST_ARM64_LIBRARIES="$tools/arm64/usr/lib/aarch64-linux-gnu"
+  has actionlint || from_conda actionlint actionlint
 fi
 # Before Debian 13, promtool is part of the package prometheus.
 unpack_program promtool "$(apt-cache show promtool > /dev/null 2>&1 && echo promtool || echo prometheus)"

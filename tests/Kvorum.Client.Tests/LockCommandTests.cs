@@ -30,6 +30,7 @@ public sealed class LockCommandTests(ClusterFixture nodes)
     [Fact]
     public async Task A_command_runs_while_the_lock_is_held_and_its_exit_code_is_passed_on()
     {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Needs a POSIX shell.");
         const string Script = "echo \"$KVORUM_LOCK_KEY $KVORUM_LOCK_TOKEN $1\"; exit 7";
         using var run = Start("lock", "cli/run", "--", "sh", "-c", Script, "sh", "--x");
 
@@ -44,6 +45,7 @@ public sealed class LockCommandTests(ClusterFixture nodes)
     [Fact]
     public async Task A_holder_that_was_paused_for_too_long_stops_its_command()
     {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Needs a POSIX shell.");
         using var paused = Start(
             "lock", "cli/paused", "--ttl", "5s", "--", "sh", "-c", "trap 'echo stopped; exit' TERM; echo runs; "
                 + "while :; do sleep 0.1; done");

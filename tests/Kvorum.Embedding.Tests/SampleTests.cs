@@ -13,6 +13,7 @@ public sealed class SampleTests
     [Fact]
     public async Task One_command_starts_three_shops_that_know_each_others_prices()
     {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Needs SIGTERM.");
         var directory = Directory.CreateTempSubdirectory("kvorum-shops-");
         var port = FreePorts.Block(13); // Three in a row, and three more ten above.
         var output = new StringBuilder();

@@ -29,6 +29,11 @@ public sealed class PackageFeed : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
+        if (!OperatingSystem.IsLinux())
+        {
+            return; // Every test is skipped.
+        }
+
         if (!Directory.Exists(Clone))
         {
             await Tool.RunAsync($"{Repository.Root}/tests/Kvorum.Package.Tests/clone.sh", Repository.Root, Clone);

@@ -28,7 +28,8 @@ public sealed class ProgramTests(PackageFeed feed)
 
         var verified = await Tool.RunAsync("sha256sum", release, "--check", "SHA256SUMS");
         await Tool.RunAsync("bash", folder, "-ec", """
-            mkdir archive && tar -xzf "$0"/*.tar.gz --strip-components 1 -C archive && dpkg-deb -x "$0"/*.deb deb
+            mkdir archive && tar -xzf "$0"/*-linux-"$(dpkg --print-architecture)".tar.gz --strip-components 1 -C archive
+            dpkg-deb -x "$0"/*.deb deb
             cmp archive/kvorum deb/usr/bin/kvorum
             grep -q '^ExecStart=/usr/bin/kvorum ' deb/lib/systemd/system/kvorum.service
             """, release);

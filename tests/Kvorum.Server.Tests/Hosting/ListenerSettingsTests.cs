@@ -114,6 +114,7 @@ public sealed class ListenerSettingsTests
     [Fact]
     public async Task Clients_and_peers_use_unix_sockets_and_only_a_stale_socket_file_is_replaced()
     {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Needs Linux's short paths for socket files.");
         await using var cluster = new TestCluster(2);
         var directory = Path.GetDirectoryName(cluster.Options(1).DataPath);
         Uri UrlOf(string name) => SocketUrl.ParseUnix($"unix://{directory}/{name}");

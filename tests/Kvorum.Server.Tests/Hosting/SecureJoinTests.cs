@@ -19,6 +19,7 @@ public sealed class SecureJoinTests
     [InlineData("another CA")]
     public async Task Members_need_nothing_of_each_others_client_port(string clientPort)
     {
+        Assert.SkipWhen(clientPort == "unix socket" && !OperatingSystem.IsLinux(), "Needs Linux's short paths.");
         using var ours = clientPort == "another CA" ? new TestCertificates() : null;
         using var theirs = new TestCertificates("Other CA");
         await using var second = new TestCluster(2, ours is null ? null : theirs);

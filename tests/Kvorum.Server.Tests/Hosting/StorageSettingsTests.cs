@@ -36,6 +36,7 @@ public sealed class StorageSettingsTests
     [Fact]
     public async Task An_existing_log_is_used_in_a_wal_directory_only_after_it_was_moved_there()
     {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Needs the symbolic links of Unix.");
         await using var cluster = new TestCluster(1);
         var plain = Small(cluster, 1);
         var (own, path) = ($"{plain.DataPath}/wal", $"{plain.DataPath}-wal");

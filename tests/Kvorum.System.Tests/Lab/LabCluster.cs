@@ -21,6 +21,11 @@ public sealed class LabCluster : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
+        if (!OperatingSystem.IsLinux())
+        {
+            return; // Every test is skipped.
+        }
+
         _up = KvorumProcess.Start(
             KvorumProcess.Binary,
             ["up", "--lab", "--nodes", "5", "--data-dir", _directory.At("cluster"), "--port", $"{Port}"],

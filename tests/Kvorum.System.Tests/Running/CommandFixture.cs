@@ -12,6 +12,11 @@ public sealed class CommandFixture : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
+        if (!OperatingSystem.IsLinux())
+        {
+            return; // Every test is skipped.
+        }
+
         _cluster = Cluster.Start(1);
         await _cluster.LeaderAsync();
     }

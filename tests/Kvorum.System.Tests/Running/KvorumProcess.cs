@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
+using System.Text;
 
 namespace Kvorum.SystemTests.Running;
 
@@ -35,7 +36,7 @@ public sealed partial class KvorumProcess : IDisposable
     /// <summary>The file named by KVORUM_PROGRAM, such as the native one, or the build beside this assembly.</summary>
     public static string Binary { get; } = Environment.GetEnvironmentVariable("KVORUM_PROGRAM") is [_, ..] named
         ? Path.GetFullPath(named)
-        : Path.Combine(AppContext.BaseDirectory, "kvorum");
+        : Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsWindows() ? "kvorum.exe" : "kvorum");
 
     public static string Folder { get; } = Path.GetDirectoryName(Binary) ?? "/";
 
@@ -66,6 +67,8 @@ public sealed partial class KvorumProcess : IDisposable
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
+            StandardOutputEncoding = Encoding.UTF8,
+            StandardErrorEncoding = Encoding.UTF8,
         };
         foreach (var argument in arguments)
         {
@@ -129,6 +132,8 @@ public sealed partial class KvorumProcess : IDisposable
 
     public void Signal(int signal)
     {
+        Assert.SkipUnless(
+            OperatingSystem.IsLinux() || (OperatingSystem.IsMacOS() && signal <= SigTerm), "Needs Linux's signals.");
         if (SendSignal(Pid, signal) != 0 && !HasExited)
         {
             throw new InvalidOperationException($"Signal {signal} to pid {Pid}: errno {Marshal.GetLastPInvokeError()}.");

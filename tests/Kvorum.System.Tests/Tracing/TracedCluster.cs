@@ -36,6 +36,11 @@ public sealed class TracedCluster : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
+        if (!OperatingSystem.IsLinux())
+        {
+            return; // Every test is skipped.
+        }
+
         await Receiver.StartAsync();
         foreach (var node in Cluster.Nodes)
         {
