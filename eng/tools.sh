@@ -84,7 +84,7 @@ APT::Architecture "arm64"; APT::Architectures { "arm64"; }; Dir::Cache "$apt";
 Dir::State::lists "$apt/lists"; Dir::State::status "$apt/status";
 END
   timeout -k 10 300 apt-get -c "$apt/apt.conf" update -q || true
-  unpack arm64 -c "$apt/apt.conf" '?architecture(arm64)?name(^libssl3(t64)?$)'
+  unpack arm64 -c "$apt/apt.conf" libssl3 || unpack arm64 -c "$apt/apt.conf" libssl3t64
 }
 
 # from_conda FOLDER PACKAGE...

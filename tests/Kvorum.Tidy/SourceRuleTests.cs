@@ -44,7 +44,7 @@ public sealed partial class SourceRuleTests
         var findings = Repository.SourceFiles()
             .Where(path => path.StartsWith("src/Kvorum.Storage/", StringComparison.Ordinal)
                 || path.StartsWith("src/Kvorum.Node/", StringComparison.Ordinal))
-            .Where(path => path != "src/Kvorum.Storage/Disk/FileDisk.cs")
+            .Where(path => path != "src/Kvorum.Storage/Disk/SystemDisk.cs")
             .SelectMany(path => Matches(path, CodeText.Strip(Repository.Read(path)), FileAccess))
             .ToList();
 

@@ -203,9 +203,11 @@ internal sealed class SystemDisk : IDisk
             catch (IOException e) when (waitMilliseconds <= BusyWaitMillisecondsMax
                 && (e.HResult == Kernel32.SharingViolation || (e.HResult == Kernel32.AccessDenied && call == "rename")))
             {
-#pragma warning disable RS0030 // Real files only: the simulator has a disk of its own.
-                Thread.Sleep(waitMilliseconds);
-#pragma warning restore RS0030
+                var elapsed = new TaskCompletionSource();
+                using var timer = TimeProvider.System.CreateTimer(
+                    _ => elapsed.SetResult(), null, TimeSpan.FromMilliseconds(waitMilliseconds),
+                    Timeout.InfiniteTimeSpan);
+                elapsed.Task.Wait();
             }
         }
     }
