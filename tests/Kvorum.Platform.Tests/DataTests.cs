@@ -24,7 +24,6 @@ public sealed class DataTests
             [
                 "serve", .. nodes.IdentityFlags(build, 0), "--listen-client-urls", $"http://127.0.0.1:{port}",
                 "--listen-peer-urls", $"http://127.0.0.1:{port + 1}",
-                "--initial-advertise-peer-urls", nodes.PeerUrlOf(0),
             ],
             expectedCode: 1);
         Assert.Contains("ž ж n0 is in use by another process (pid", refusal, StringComparison.Ordinal);

@@ -40,8 +40,6 @@ internal sealed class Nodes : IDisposable
 
     public string UrlOf(int node) => $"http://127.0.0.1:{_port + (2 * node)}";
 
-    public string PeerUrlOf(int node) => $"http://127.0.0.1:{_port + (2 * node) + 1}";
-
     /// <summary>With a space and letters outside every single code page.</summary>
     public string At(string name) => _directory.At($"ž ж {name}");
 
@@ -50,6 +48,7 @@ internal sealed class Nodes : IDisposable
     public string[] IdentityFlags(Build build, int node) =>
     [
         "--name", $"n{node}", "--data-dir", build.PathOf(DataOf(node)),
+        "--initial-advertise-peer-urls", PeerUrlOf(node),
         "--initial-cluster", string.Join(',', All.Select(member => $"n{member}={PeerUrlOf(member)}")),
     ];
 
@@ -159,4 +158,6 @@ internal sealed class Nodes : IDisposable
         Array.ForEach(_processes, process => process?.Dispose());
         _directory.Dispose();
     }
+
+    private string PeerUrlOf(int node) => $"http://127.0.0.1:{_port + (2 * node) + 1}";
 }

@@ -5,7 +5,7 @@ internal sealed class TemporaryDirectory : IDisposable
 {
     public string Path { get; } = Directory.CreateTempSubdirectory("kvorum-storage-").FullName;
 
-    public string Combine(string name) => System.IO.Path.Combine(Path, name);
+    public string Combine(string name) => System.IO.Path.Combine([Path, .. name.Split('/')]);
 
     public void Dispose() => Directory.Delete(Path, recursive: true);
 }
