@@ -4,7 +4,7 @@
 set -euo pipefail
 WINEPREFIX=$(mktemp -d)
 export WINEPREFIX WINEDEBUG=-all WINEDLLOVERRIDES='mshtml,winedbg.exe,winemenubuilder.exe=' LC_ALL=C.UTF-8
-unset DISPLAY WAYLAND_DISPLAY DOTNET_ROOT
+unset DISPLAY WAYLAND_DISPLAY
 trap 'wineserver -k || true; wineserver -w; rm -rf "$WINEPREFIX"' EXIT
 
 start_wine() {

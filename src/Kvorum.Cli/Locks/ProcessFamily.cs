@@ -38,7 +38,7 @@ internal static class ProcessFamily
         : AskPs();
 
     /// <summary>macOS has no /proc.</summary>
-    internal static IEnumerable<(ProcessId Process, int Parent)> AskPs()
+    private static IEnumerable<(ProcessId Process, int Parent)> AskPs()
     {
         var start = new ProcessStartInfo("/bin/ps", "-A -o pid= -o ppid= -o state= -o lstart=")
         {
