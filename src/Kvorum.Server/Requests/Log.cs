@@ -1,4 +1,3 @@
-using System.Net;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -10,6 +9,6 @@ internal static partial class Log
         + "{ReceiveMs} ms, quorum and store {NodeMs} ms, send {SendMs} ms). On this node meanwhile: log syncs "
         + "{SyncMs} ms, applying {ApplyMs} ms, leader changes {LeaderChanges}. Earlier lines omitted: {Omitted}.")]
     public static partial void SlowRequest(
-        this ILogger logger, string action, string key, IPAddress? address, string outcome, long totalMs,
+        this ILogger logger, string action, string key, string address, string outcome, long totalMs,
         long receiveMs, long nodeMs, long sendMs, long syncMs, long applyMs, long leaderChanges, long omitted);
 }

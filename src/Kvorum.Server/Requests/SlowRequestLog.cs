@@ -46,7 +46,7 @@ internal sealed class SlowRequestLog(ServerContext context, ILogger logger)
         var (now, before) = (Work, request.WorkBefore);
         var key = Encoding.UTF8.GetString(request.Key.Span[..Math.Min(request.Key.Length, KeyBytesMax)]);
         logger.SlowRequest(
-            request.Action, JsonEncodedText.Encode(key).Value, request.Address,
+            request.Action, JsonEncodedText.Encode(key).Value, request.Address?.ToString() ?? "a local caller",
             request.Succeeded ? "succeeded" : "failed",
             (long)(request.Before + request.InNode + request.After).TotalMilliseconds,
             (long)request.Before.TotalMilliseconds, (long)request.InNode.TotalMilliseconds,
