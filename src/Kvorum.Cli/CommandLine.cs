@@ -15,12 +15,14 @@ internal static class CommandLine
     {
         UpCommand.Create(),
         ServeCommand.Create(),
+        ConfigCommand.Create(),
         RestoreRun.Import(),
         Migrate.MigrateCommand.Create(),
-        PutCommand.Create(),
+        Also(PutCommand.Create(), "set", "insert"),
         GetCommand.Create(),
+        LsCommand.Create(),
         AppendCommand.Create(),
-        DelCommand.Create(),
+        Also(DelCommand.Create(), "delete"),
         WatchCommand.Create(),
         TxnCommand.Create(),
         LeaseCommand.Create(),
@@ -64,8 +66,9 @@ internal static class CommandLine
         Action<string> report = isJson ? message => Serve.JsonFailure.Write(message, []) : Report;
         var root = Root();
         ShowExamplesInHelp(root);
-        // Values may start with '@': no response files. Nothing asked for is a question what there is.
-        var parsed = root.Parse(args.Length == 0 ? ["--help"] : args, new ParserConfiguration { ResponseFileTokenReplacer = null });
+        // Values may start with '@' or '-o': no response files, and no value joined to a short option.
+        var parsing = new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false };
+        var parsed = root.Parse(args.Length == 0 ? ["--help"] : args, parsing);
         if (parsed.Errors.Count > 0 && parsed.Action is not HelpAction and not HelpWithExamples)
         {
             return ReportUsage(parsed, report);
@@ -107,6 +110,13 @@ internal static class CommandLine
         }
     }
 
+    /// <summary>Adds the names that the shell has for a command.</summary>
+    private static Command Also(Command command, params string[] aliases)
+    {
+        Array.ForEach(aliases, command.Aliases.Add);
+        return command;
+    }
+
     private static Command HelpCommand()
     {
         var names = new Argument<string[]>("COMMAND") { Description = "A command, such as 'put' or 'lease grant'." };
@@ -114,7 +124,8 @@ internal static class CommandLine
         command.SetAction(parsed =>
         {
             var (root, words) = (parsed.RootCommandResult.Command, parsed.GetValue(names) ?? []);
-            _ = words.Aggregate(root, (parent, word) => parent.Subcommands.FirstOrDefault(child => child.Name == word)
+            _ = words.Aggregate(root, (parent, word) =>
+                parent.Subcommands.FirstOrDefault(child => child.Name == word || child.Aliases.Contains(word))
                 ?? throw new UsageException(UsageErrors.UnknownCommand(parent, word)));
             return root.Parse([.. words, "--help"]).Invoke();
         });

@@ -31,10 +31,15 @@ internal static partial class Help
         kvorum get greeting --local  # without a quorum; may be stale
         kvorum get settings/ --prefix --limit 10 --output json
         kvorum get picture > picture.png
+        kvorum ls
+        kvorum ls settings/ -o json
+        kvorum config --config-file cluster.yaml --name n1
+        kvorum config --config-file cluster.yaml --name n1 --output json
         kvorum serve  # a single-node cluster in ./default.kvorum
         kvorum serve --name n1 --data-dir n1 \
           --listen-client-urls http://127.0.0.1:2379 --listen-peer-urls http://127.0.0.1:2380 \
           --initial-cluster n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2390,n3=http://127.0.0.1:2400
+        kvorum serve --config-file cluster.yaml --name n1  # one file for all nodes
         KVORUM_NAME=n1 kvorum serve --config-file n1.json
         kvorum serve --name n4 --listen-client-urls http://127.0.0.1:2409 \
           --listen-peer-urls http://127.0.0.1:2410 --join http://127.0.0.1:2379  # join a running cluster

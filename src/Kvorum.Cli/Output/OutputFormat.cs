@@ -15,7 +15,7 @@ internal static class OutputFormat
 
     public static Option<string> Option()
     {
-        var output = new Option<string>("--output")
+        var output = new Option<string>("--output", "-o")
         {
             Description = "table, json (one document) or simple (comma-separated lines).",
             HelpName = "FORMAT",

@@ -6,18 +6,23 @@ internal static class Suggestion
     private const int TypedLengthMax = 64;
 
     /// <returns>" Did you mean 'get'?", or nothing if no name is close.</returns>
-    public static string For(string typed, IEnumerable<string> names)
+    public static string For(string typed, IEnumerable<string> names) =>
+        Nearest(typed, names) is { } nearest ? $" Did you mean '{nearest}'?" : "";
+
+    /// <returns>Null if no name is close. data_dir and DataDir are both data-dir.</returns>
+    public static string? Nearest(string typed, IEnumerable<string> names)
     {
         var word = typed.TrimStart('-').ToLowerInvariant();
-        var nearest = names
+        return names
             .Where(_ => word.Length is > 0 and <= TypedLengthMax)
-            .Select(name => (Name: name, Distance: Distance(word, name.TrimStart('-'))))
+            .Select(name => (Name: name, Distance: Distance(Letters(word), Letters(name))))
             .Where(match => match.Distance <= Math.Min(2, word.Length / 3) || SharePrefix(word, match.Name))
             .OrderBy(match => match.Distance)
             .Select(match => match.Name)
             .FirstOrDefault();
-        return nearest is null ? "" : $" Did you mean '{nearest}'?";
     }
+
+    private static string Letters(string name) => string.Concat(name.Where(letter => letter is not ('-' or '_')));
 
     private static bool SharePrefix(string word, string name) =>
         name.TrimStart('-') is { Length: >= 3 } bare && word.Length >= 3

@@ -32,6 +32,12 @@ internal static class EtcdCommandLine
             return ["serve", .. Normalize(rest).SelectMany(flag => flag.Words)];
         }
 
+        if (args is ["config", .. var settings])
+        {
+            string[] start = isNamedEtcd ? ["config", $"--{AsEtcd}"] : ["config"];
+            return [.. start, .. Normalize(settings).SelectMany(flag => flag.Words)];
+        }
+
         // etcd's systemd units pass no arguments.
         var isEtcd = isNamedEtcd || (args is [var first, ..]
             ? NameOf(first) is { } name && !IsObsolete(name)

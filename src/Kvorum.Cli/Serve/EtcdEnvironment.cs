@@ -24,14 +24,14 @@ internal static class EtcdEnvironment
         {
             if (environment.TryGetValue(flag.Variable, out var text) && TypedText.Clean(text).Length > 0)
             {
-                given[flag.Key] = new GivenSetting(text, $"from environment {flag.Variable}");
+                given[flag.Key] = new GivenSetting(text, SettingOrigin.Variable, flag.Variable);
             }
         }
 
         if (given.Remove(ServeSettingsTable.ConfigFile, out var file) && !hasOwnFile)
         {
             var path = PathArgument.Read("ETCD_CONFIG_FILE", file.Text);
-            new SettingsFile(path, isOfEtcd: true, warnings, errors).ReadInto(given);
+            new SettingsFile(path, isOfEtcd: true, warnings, errors).ReadInto(given, above: own);
         }
 
         // One line for all: Kubernetes defines many such variables for a service named etcd.

@@ -2,15 +2,6 @@ using Kvorum.Server;
 
 namespace Kvorum.Cli.Serve;
 
-/// <summary>Where the text of a setting came from; a later one wins.</summary>
-/// <param name="Text">As given.</param>
-/// <param name="Source">For messages, such as "from environment KVORUM_NAME".</param>
-internal sealed record GivenSetting(string Text, string Source)
-{
-    /// <summary>From a file that was written for etcd, which starts with numbers that Kvorum would refuse.</summary>
-    public bool IsFromEtcdFile { get; init; }
-}
-
 /// <summary>
 /// Merges defaults &lt; ETCD_* &lt; file &lt; environment &lt; flags, and names every wrong value with its source.
 /// </summary>
@@ -31,26 +22,33 @@ internal static class ServeSettingsReader
     public static ServeSettings Read(
         IReadOnlyDictionary<string, string> flags,
         IReadOnlyDictionary<string, string> environment,
+        ICollection<string> warnings) => ReadWithSources(flags, environment, warnings).Settings;
+
+    /// <summary>As <see cref="Read"/>, and also the text that won for each setting.</summary>
+    public static (ServeSettings Settings, IReadOnlyDictionary<string, GivenSetting> Given) ReadWithSources(
+        IReadOnlyDictionary<string, string> flags,
+        IReadOnlyDictionary<string, string> environment,
         ICollection<string> warnings)
     {
         var errors = new List<string>();
         var given = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
 
         var isEtcd = flags.ContainsKey(EtcdCommandLine.AsEtcd);
-        var file = flags.GetValueOrDefault(ServeSettingsTable.ConfigFile) ?? Variable("KVORUM_CONFIG_FILE")
-            ?? (isEtcd ? Variable("ETCD_CONFIG_FILE") : null);
-        var inFile = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
-        if (file is not null && !(isEtcd && file.Length == 0))
-        {
-            new SettingsFile(PathArgument.Read("--config-file", file), isEtcd, warnings, errors).ReadInto(inFile);
-        }
-
         ReadEnvironment(environment, given, warnings);
 
         // For etcd, an empty value is the default.
         foreach (var (name, text) in flags.Where(flag => !(isEtcd && flag.Value.Length == 0)))
         {
-            given[EtcdFlagTable.KeyOf(name) ?? name] = new GivenSetting(text, "from the command line");
+            given[EtcdFlagTable.KeyOf(name) ?? name] = new GivenSetting(text, SettingOrigin.Flag);
+        }
+
+        var file = flags.GetValueOrDefault(ServeSettingsTable.ConfigFile) ?? Variable("KVORUM_CONFIG_FILE")
+            ?? (isEtcd ? Variable("ETCD_CONFIG_FILE") : null);
+        var inFile = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
+        if (file is not null && !(isEtcd && file.Length == 0))
+        {
+            new SettingsFile(PathArgument.Read("--config-file", file), isEtcd, warnings, errors)
+                .ReadInto(inFile, above: given);
         }
 
         // etcd obeys its file rather than its flags, so the file says where its data is.
@@ -76,8 +74,8 @@ internal static class ServeSettingsReader
         if (settings.InitialClusterToken != TypedText.Clean(settings.InitialClusterToken))
         {
             warnings.Add(
-                $"--initial-cluster-token {TypedText.Quote(settings.InitialClusterToken)} includes quotes or white "
-                + "space; nodes that have the token without them belong to another cluster");
+                "--initial-cluster-token includes quotes or white space; nodes that have the token without them "
+                + "belong to another cluster");
         }
 
         if (errors.Count == 0)
@@ -85,7 +83,9 @@ internal static class ServeSettingsReader
             settings = settings.Complete(errors);
         }
 
-        return errors.Count == 0 ? settings : throw new UsageException(string.Join(Environment.NewLine, errors));
+        return errors.Count == 0
+            ? (settings, given)
+            : throw new UsageException(string.Join(Environment.NewLine, errors));
 
         string? Variable(string name) =>
             environment.TryGetValue(name, out var text) && TypedText.Clean(text).Length > 0 ? text : null;
@@ -138,7 +138,7 @@ internal static class ServeSettingsReader
             // An empty variable is how shells and compose files say "not set".
             if (environment.TryGetValue(setting.Variable, out var text) && setting.Clean(text).Length > 0)
             {
-                given[setting.Name] = new GivenSetting(text, $"from environment {setting.Variable}");
+                given[setting.Name] = new GivenSetting(text, SettingOrigin.Variable, setting.Variable);
             }
         }
 

@@ -13,7 +13,7 @@ internal sealed class SettingOptions
     {
         var configFile = new Option<string?>($"--{ServeSettingsTable.ConfigFile}")
         {
-            Description = "A file of settings, in JSON or YAML.",
+            Description = "A file of settings in JSON or YAML, for one node or a whole cluster.",
             HelpName = "FILE",
         };
         var ofEtcd = EtcdFlagTable.All.Select(flag => flag.Name)
@@ -32,7 +32,12 @@ internal sealed class SettingOptions
     }
 
     /// <exception cref="UsageException">One line per wrong setting.</exception>
-    public ServeSettings Read(ParseResult parsed, ICollection<string> warnings, bool readsEtcdVariables = true)
+    public ServeSettings Read(ParseResult parsed, ICollection<string> warnings, bool readsEtcdVariables = true) =>
+        ReadWithSources(parsed, warnings, readsEtcdVariables).Settings;
+
+    /// <exception cref="UsageException">One line per wrong setting.</exception>
+    public (ServeSettings Settings, IReadOnlyDictionary<string, GivenSetting> Given) ReadWithSources(
+        ParseResult parsed, ICollection<string> warnings, bool readsEtcdVariables = true)
     {
         var flags = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (var option in _options)
@@ -44,7 +49,7 @@ internal sealed class SettingOptions
             }
         }
 
-        return ServeSettingsReader.Read(flags, EnvironmentVariables(readsEtcdVariables), warnings);
+        return ServeSettingsReader.ReadWithSources(flags, EnvironmentVariables(readsEtcdVariables), warnings);
     }
 
     private static Option<string?> Hidden(string name, ArgumentArity arity) =>

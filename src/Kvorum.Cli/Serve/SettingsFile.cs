@@ -9,19 +9,17 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
 {
     private const string ExpectedValue = "a string, number, boolean or list of strings";
 
-    public void ReadInto(Dictionary<string, GivenSetting> given)
+    /// <param name="above">The flags and variables, which may name one of the file's nodes.</param>
+    public void ReadInto(Dictionary<string, GivenSetting> given, IReadOnlyDictionary<string, GivenSetting> above)
     {
         try
         {
-            var seen = new HashSet<string>(StringComparer.Ordinal);
-            foreach (var (key, value) in ReadRoot().Entries.SelectMany(Flatten))
+            // To etcd, 'nodes' is an unknown key like any other.
+            var entries = ReadRoot().Entries.ToLookup(entry => !isOfEtcd && entry.Key == ClusterNodes.Key);
+            ReadSettings(entries[false], $"'{path}'", given);
+            if (entries[true].Any())
             {
-                if (!seen.Add(NameOf(key)))
-                {
-                    Report($"expected each key once, found '{key}' twice in '{path}'", "the last one counts");
-                }
-
-                Add(key, value, given);
+                ReadNodes([.. entries[true].Select(entry => entry.Value)], given, above);
             }
         }
         catch (Exception e) when (e is FormatException or InvalidOperationException) // Half a surrogate pair.
@@ -95,6 +93,45 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         return root ?? new SettingsNode();
     }
 
+    private void ReadNodes(
+        SettingsNode[] sections, Dictionary<string, GivenSetting> shared,
+        IReadOnlyDictionary<string, GivenSetting> above)
+    {
+        if (sections is not [{ Entries: [_, ..] entries }]
+            || entries.Any(node => !node.Value.IsMapping && !node.Value.IsEmpty))
+        {
+            throw new FormatException($"expected '{ClusterNodes.Key}' once, with the settings of each node by name");
+        }
+
+        var (nodes, errorsBefore) = (new ClusterNodes(path, errors), errors.Count);
+        foreach (var (name, section) in entries)
+        {
+            var own = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
+            ReadSettings(section.Entries, $"'{path}', node {name}", own);
+            nodes.Add(name, own);
+        }
+
+        if (errors.Count == errorsBefore)
+        {
+            nodes.Select(shared, above);
+        }
+    }
+
+    private void ReadSettings(
+        IEnumerable<(string Key, SettingsNode Value)> entries, string place, Dictionary<string, GivenSetting> given)
+    {
+        var seen = new HashSet<string>(StringComparer.Ordinal);
+        foreach (var (key, value) in entries.SelectMany(Flatten))
+        {
+            if (!seen.Add(NameOf(key)))
+            {
+                Report($"expected each key once, found '{key}' twice in {place}", "the last one counts");
+            }
+
+            Add(key, value, place, given);
+        }
+    }
+
     /// <summary>Puts a section's name before each of its keys. etcd ignores the case of keys.</summary>
     private IEnumerable<(string Key, SettingsNode Value)> Flatten((string Key, SettingsNode Value) entry)
     {
@@ -106,25 +143,29 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         string Folded(string text) => isOfEtcd ? text.ToLowerInvariant() : text;
     }
 
-    private void Add(string key, SettingsNode value, Dictionary<string, GivenSetting> given)
+    private void Add(string key, SettingsNode value, string place, Dictionary<string, GivenSetting> given)
     {
         var name = NameOf(key);
         if (IsSection(name))
         {
             // etcd restricts access by these, so they are never ignored.
-            errors.AddRange(value.IsEmpty ? [] : [$"--config-file: '{key}' in '{path}' has an unsupported value"]);
+            errors.AddRange(value.IsEmpty ? [] : [$"--config-file: '{key}' in {place} has an unsupported value"]);
         }
         else if (EtcdFlagTable.KeyOf(name) is not { } setting || setting == ServeSettingsTable.ConfigFile
             || (isOfEtcd && EtcdFlagTable.Find(name)?.Row == EtcdFlagTable.Obsolete))
         {
             var expected = key.StartsWith('-') ? "setting names without leading dashes" : "the name of a setting";
+            var hint = Suggestion.Nearest(key, ServeSettingsTable.All.Select(one => one.Name)) is { } meant
+                ? $"did you mean '{meant}'? "
+                : "";
             Report(
-                $"expected {expected}, found '{key}' in '{path}'; 'kvorum serve --help' lists them", "it is ignored");
+                $"expected {expected}, found '{key}' in {place}; {hint}'kvorum serve --help' lists them",
+                "it is ignored");
         }
         else if (!value.IsEmpty)
         {
             var text = value.Joined ?? throw new FormatException($"expected {ExpectedValue} for '{key}'");
-            given[setting] = new(EtcdFlagTable.IsSwitch(name) ? SwitchOf(text) : text, $"from file '{path}'")
+            given[setting] = new(EtcdFlagTable.IsSwitch(name) ? SwitchOf(text) : text, SettingOrigin.File, place)
             {
                 IsFromEtcdFile = isOfEtcd,
             };

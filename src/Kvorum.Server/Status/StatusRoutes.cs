@@ -56,12 +56,8 @@ internal sealed class StatusRoutes(ServerContext context)
         json.WriteNumber("last_log_index"u8, status.LastLogIndex);
         json.WriteNumber("last_log_term"u8, status.LastLogTerm);
         json.WriteNumber("term"u8, status.Term);
-        if (isLeader)
-        {
-            WriteProgress(json, "next_index", status, member => member.Next);
-            WriteProgress(json, "match_index", status, member => member.Match);
-        }
-
+        WriteProgress(json, "next_index", status, member => member.Next);
+        WriteProgress(json, "match_index", status, member => member.Match);
         WriteMembers(json, status);
         WriteOwn(json, status, isForRoot);
         WriteHistory(json, status);
@@ -207,7 +203,7 @@ internal sealed class StatusRoutes(ServerContext context)
         json.WriteStartObject(name);
         foreach (var member in InOrderOfNames(status))
         {
-            if (member.Node != status.Node)
+            if (status.Role is NodeRole.Leader && member.Node != status.Node)
             {
                 json.WriteNumber(context.NameOf(member.Node), indexOf(member));
             }

@@ -67,8 +67,8 @@ public sealed partial class RestStatusTests
         var status = (await answer.JsonAsync()).GetProperty("status");
         Assert.Equal(JsonValueKind.Null, status.GetProperty("leader").ValueKind);
         Assert.False(status.GetProperty("is_leader").GetBoolean());
-        Assert.False(status.TryGetProperty("next_index", out _));
-        Assert.False(status.TryGetProperty("match_index", out _));
+        Assert.Equal("{}", status.GetProperty("next_index").GetRawText());
+        Assert.Equal("{}", status.GetProperty("match_index").GetRawText());
         Assert.Equal("""["127.0.0.1",2390,null,null]""", status.GetProperty("members").GetProperty("n2").GetRawText());
     }
 
