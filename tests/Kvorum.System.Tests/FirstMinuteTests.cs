@@ -25,6 +25,7 @@ public sealed class FirstMinuteTests : IDisposable
         var lines = $"{up.Errors}\n{up.Output}".Split('\n');
         Assert.InRange(lines.Length, 8, 16);
         Assert.All(lines, line => Assert.InRange(line.Replace(KvorumProcess.Binary, "kvorum").Length, 0, 100));
+        Assert.Equal(flags.Contains("--secure"), Regex.IsMatch(up.Output, @"Browsers warn unless .*ca\.crt"));
         var hint = Regex.Match(up.Output, @"Try: +((?:.*\\\n)*.*)").Groups[1];
         Assert.Equal((0, "OK"), await RunAsync($"cd / && {hint}"));
         var login = flags.Contains("--secure") ? "--user root --password-file kvorum-data/root-password" : "";

@@ -228,6 +228,9 @@ public sealed class UpTests : IDisposable
             using var refused = Up(port);
             Assert.Equal(1, await refused.WaitForExitAsync(Wait.Usual));
             Assert.Contains($"port {port + 11} is in use", refused.Errors, StringComparison.Ordinal);
+            using var nested = KvorumProcess.Start("up", "--data-dir", _directory.At("new/up"), "--port", $"{port}");
+            Assert.Equal(1, await nested.WaitForExitAsync(Wait.Usual));
+            Assert.False(Directory.Exists(_directory.At("new")));
         }
 
         using var up = Up(port + 30);

@@ -36,6 +36,11 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
 
         PrintTable(nodes, reports);
         Console.WriteLine($"Dashboard:  {DashboardOf(nodes)}");
+        if (access.Certificates is { } certificates)
+        {
+            Console.WriteLine($"            Browsers warn unless they trust {certificates.CaPath}");
+        }
+
         Console.WriteLine(_hints.Line("Try:       ", nodes[0], "put", "greeting", "hello"));
         if (nodes.Zip(reports).FirstOrDefault(pair => pair.Second.IsLeader) is ({ } leader, var report))
         {

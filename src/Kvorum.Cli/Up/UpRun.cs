@@ -35,8 +35,8 @@ internal static class UpRun
         var redis = hasMirrors ? LocalRedis.Find() : null; // Before anything is made.
         try
         {
-            CreateDirectory(settings.DataDir);
             var cluster = ClusterFile.OpenOrDraw(settings);
+            CreateDirectory(settings, cluster);
             using var held = await RunningCluster.TryLockAsync(settings.DataDir).ConfigureAwait(false)
                 ?? throw AlreadyRunning(settings.DataDir);
             return await RunAsync(settings, cluster, redis, stop).ConfigureAwait(false);
@@ -106,10 +106,13 @@ internal static class UpRun
     }
 
     /// <summary>A new directory is hidden from git: it holds data, and perhaps a password and a private key.</summary>
-    private static void CreateDirectory(string dataDir)
+    private static void CreateDirectory(UpSettings settings, ClusterFile cluster)
     {
+        var dataDir = settings.DataDir;
         if (!Directory.Exists(dataDir))
         {
+            // A start that is refused leaves nothing behind.
+            RequireFreePorts(LocalNode.Plan(settings, cluster, new LocalAccess(dataDir, cluster.IsSecure)), dataDir);
             Directory.CreateDirectory(dataDir);
             File.WriteAllText(Path.Combine(dataDir, ".gitignore"), "*\n");
         }
@@ -140,19 +143,7 @@ internal static class UpRun
                 + $"{LocalNode.UrlText(nodes[0].ClientUrl)}; its nodes were started by hand.");
         }
 
-        var busy = nodes.Where(node => !node.IsForeign).SelectMany(node => new[] { node.ClientUrl, node.PeerUrl })
-            .Select(PortOwner.DescribeIfBusy)
-            .OfType<string>()
-            .ToArray();
-        if (busy.Length > 0)
-        {
-            var isOld = File.Exists(Path.Combine(settings.DataDir, ClusterFile.Name));
-            throw new CommandFailedException(
-                ExitCode.Failed,
-                $"kvorum up: {string.Join(Environment.NewLine + "kvorum up: ", busy)}{Environment.NewLine}Stop "
-                + $"that process, or use another --port{(isOld ? " with another --data-dir" : "")}.");
-        }
-
+        RequireFreePorts(nodes, settings.DataDir);
         cluster.SaveIfNew(settings.DataDir);
         if (access.Certificates is { } certificates && certificates.Ensure(DateTimeOffset.UtcNow))
         {
@@ -160,6 +151,22 @@ internal static class UpRun
         }
 
         return nodes;
+    }
+
+    private static void RequireFreePorts(IEnumerable<LocalNode> nodes, string dataDir)
+    {
+        var busy = nodes.Where(node => !node.IsForeign).SelectMany(node => new[] { node.ClientUrl, node.PeerUrl })
+            .Select(PortOwner.DescribeIfBusy)
+            .OfType<string>()
+            .ToArray();
+        if (busy.Length > 0)
+        {
+            var isOld = File.Exists(Path.Combine(dataDir, ClusterFile.Name));
+            throw new CommandFailedException(
+                ExitCode.Failed,
+                $"kvorum up: {string.Join(Environment.NewLine + "kvorum up: ", busy)}{Environment.NewLine}Stop "
+                + $"that process, or use another --port{(isOld ? " with another --data-dir" : "")}.");
+        }
     }
 
     /// <summary>The nodes' pictures once all know the same leader; null when asked to stop before.</summary>

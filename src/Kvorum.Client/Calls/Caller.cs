@@ -107,7 +107,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         {
             throw new KvorumRefusedException(
                 nameof(GrpcStatusCode.InvalidArgument),
-                $"{method.Name}: the request is too large: expected at most {RequestBytesMax} bytes, found {size}.");
+                $"The request is too large: expected at most {RequestBytesMax} bytes, found {size}.");
         }
 
         var limit = timeout ?? options.Timeout;
@@ -137,7 +137,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         {
             throw error = new ObjectDisposedException(
                 nameof(KvorumClient),
-                $"{method.Name}: the client was disposed; a pending write may have been applied.");
+                "The client was disposed; a pending write may have been applied.");
         }
         catch (Exception e)
         {
@@ -363,10 +363,10 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         public KvorumClientException GaveUp() => Failover.MayBeApplied
             ? Unknown()
             : new KvorumUnavailableException(
-                $"{name}: no endpoint could serve the request in time; nothing was changed.{Problems()}");
+                $"No endpoint could serve the request in time; nothing was changed.{Problems()}");
 
         public KvorumOutcomeUnknownException Unknown(Exception? refusal = null) => new(
-            $"{name}: the outcome is unknown: the write may have been applied. Read before retrying.{Problems()}"
+            $"The outcome is unknown: the write may have been applied. Read before retrying.{Problems()}"
                 + (refusal is KvorumRefusedException retry ? $" A retry was refused: {retry.Reason}." : ""),
             refusal);
 

@@ -5,6 +5,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Protocol.Sockets;
 
 namespace Kvorum.Client;
 
@@ -164,7 +165,7 @@ internal sealed class Endpoint : IDisposable
     public static string ReasonOf(HttpRequestException e) =>
         e.GetBaseException() is AuthenticationException tls && tls.Message.Contains("frame", StringComparison.Ordinal)
             ? "the response is not TLS. If the node has no certificate, connect with http://"
-            : e.GetBaseException().Message;
+            : SocketText.Of(e.GetBaseException());
 
     private HttpMessageInvoker NewInvoker(KvorumClientOptions options, TimeSpan pingDelay) =>
         new(new SocketsHttpHandler

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net.Sockets;
+using Kvorum.Protocol.Sockets;
 
 namespace Kvorum.Client;
 
@@ -135,7 +136,8 @@ internal sealed class EndpointPool : IDisposable
         if (found.Count == 0 && before.Length == 0)
         {
             throw new KvorumUnavailableException(
-                $"Endpoints: cannot resolve {string.Join(", ", _options.Endpoints)}: {problem?.Message}",
+                $"Endpoints: cannot resolve {string.Join(", ", _options.Endpoints)}: "
+                    + (problem is null ? "" : SocketText.Of(problem)),
                 problem);
         }
 

@@ -29,6 +29,9 @@ namespace Kvorum.Client;
 public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<string, TValue>, IAsyncDisposable
     where TValue : notnull
 {
+    private const int PrintedEntriesMax = 100;
+    private const int PrintedLengthMax = 200;
+
     private readonly KvorumClient _client;
     private readonly DictionaryCodec<TValue> _codec;
     private readonly DictionaryCopy<TValue> _copy;
@@ -159,6 +162,20 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
         {
             _copy.Unsubscribe(reader);
         }
+    }
+
+    /// <summary>
+    /// Shows the local copy in key order, such as <c>{coffee: 3, tea: 2}</c>, without contacting the cluster. It shows
+    /// at most 100 entries, and 200 characters of each.
+    /// </summary>
+    public override string ToString()
+    {
+        var values = _copy.Picture.Values;
+        var shown = values.OrderBy(pair => pair.Key, StringComparer.Ordinal).Take(PrintedEntriesMax)
+            .Select(pair => FormattableString.Invariant($"{pair.Key}: {pair.Value.Value}"))
+            .Select(entry => entry.Length > PrintedLengthMax ? $"{entry[..PrintedLengthMax]}…" : entry);
+        var rest = values.Count > PrintedEntriesMax ? $", … {values.Count - PrintedEntriesMax} more" : "";
+        return $"{{{string.Join(", ", shown)}{rest}}}";
     }
 
     /// <summary>Stops updating the local copy, which stays readable. The data in the cluster is unaffected.</summary>

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Text.Json;
+using Kvorum.Protocol.Sockets;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -139,7 +140,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
         { InnerException: PeerHttpException cause } => cause.Message,
         HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } =>
             error.GetBaseException().Message,
-        _ => error.Message,
+        _ => SocketText.Of(error),
     };
 
     /// <summary>The words of a refusal, or its status.</summary>

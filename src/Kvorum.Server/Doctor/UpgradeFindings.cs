@@ -38,11 +38,17 @@ internal static class UpgradeFindings
     /// <param name="nodes">At least one node that responded.</param>
     public static string Summary(IReadOnlyList<NodeReport> nodes)
     {
+        var version = nodes.Max(node => node.ClusterVersion);
+        if (nodes.All(node => node.SupportedVersion == version))
+        {
+            return $"Cluster version {version}.";
+        }
+
         var supported = nodes.GroupBy(node => node.SupportedVersion).OrderBy(group => group.Key)
             .Select(group => $"{group.Key} on {string.Join(", ", group.Select(node => node.Title))}");
         var canRollBack = nodes.Max(node => node.RequiredVersion) < nodes.Max(node => node.SupportedVersion);
-        return $"Cluster version {nodes.Max(node => node.ClusterVersion)} (supported: {string.Join("; ", supported)}). "
-            + RollbackText(canRollBack);
+        return $"Cluster version {version} (supported: {string.Join("; ", supported)})."
+            + (canRollBack ? $" {RollbackText(isPossible: true)}" : "");
     }
 
     public static string RollbackText(bool isPossible) =>

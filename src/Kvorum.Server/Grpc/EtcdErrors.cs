@@ -90,7 +90,9 @@ internal static class EtcdErrors
         ReadTimeoutException => (GrpcStatusCode.Unavailable, "etcdserver: request timed out"),
         NodeImpairedException => (GrpcStatusCode.Unavailable, $"kvorum: {failure.Message}"),
         NodeStoppedException => (GrpcStatusCode.Unavailable, "etcdserver: server stopped"),
-        ArgumentException argument => (GrpcStatusCode.InvalidArgument, argument.Message),
+        ArgumentException argument => (
+            GrpcStatusCode.InvalidArgument,
+            argument.Message.Replace($" (Parameter '{argument.ParamName}')", "", StringComparison.Ordinal)),
         OperationCanceledException => (GrpcStatusCode.Canceled, "etcdserver: request canceled"),
         Microsoft.AspNetCore.Http.BadHttpRequestException { StatusCode: 413 } => StatusOf(RequestTooLarge()),
         Microsoft.AspNetCore.Http.BadHttpRequestException => (GrpcStatusCode.Internal, "The request ended early."),

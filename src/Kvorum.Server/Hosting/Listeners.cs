@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Kvorum.Protocol.Sockets;
 using Kvorum.Server.OnePort;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
@@ -204,7 +205,7 @@ internal static class Listeners
         }
         catch (SocketException error)
         {
-            throw new IOException($"Cannot listen on {url}: the name does not resolve ({error.Message}).", error);
+            throw new IOException($"Cannot find the address to listen on for {url}: {SocketText.Of(error)}.", error);
         }
     }
 

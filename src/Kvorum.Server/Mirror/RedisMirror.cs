@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using Kvorum.Node;
 using Kvorum.Protocol.Resp;
+using Kvorum.Protocol.Sockets;
 using Microsoft.Extensions.Logging;
 using StackExchange.Redis;
 
@@ -115,6 +116,8 @@ internal sealed class RedisMirror(
     private static MirrorException? Known(Exception error) => error switch
     {
         RespException => new MirrorException(MirrorState.Refused, $"not a Redis server. {error.Message}"),
+        SocketException { SocketErrorCode: SocketError.TryAgain } =>
+            new MirrorException(MirrorState.Unreachable, $"Redis cannot be reached: {SocketText.Of(error)}"),
         SocketException socket => new MirrorException(
             MirrorState.Unreachable, $"Redis cannot be reached: {socket.SocketErrorCode}"),
         RedisConnectionException or TimeoutException or IOException =>

@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using System.Net.Sockets;
 using Kvorum.Node;
+using Kvorum.Protocol.Sockets;
 
 namespace Kvorum.Server;
 
@@ -44,7 +45,7 @@ internal static class PeerHttp
         catch (Exception error) when (error is SocketException or IOException
             || (error is OperationCanceledException && !cancel.IsCancellationRequested))
         {
-            var reason = error is OperationCanceledException ? "no response in time" : error.Message;
+            var reason = error is OperationCanceledException ? "no response in time" : SocketText.Of(error);
             throw new PeerHttpException($"{reason} ({MemberUrl.WithPort(url)})", error);
         }
         finally

@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using System.Net.Sockets;
 using Kvorum.Node;
+using Kvorum.Protocol.Sockets;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -316,7 +317,7 @@ internal sealed partial class PeerLink
         {
             var reason = error is OperationCanceledException
                 ? $"no response within {_transport.Options.HandshakeTimeout.TotalSeconds} s"
-                : error.Message;
+                : SocketText.Of(error);
             if (!stop.IsCancellationRequested && failures?.IsWorthLogging(reason) is true)
             {
                 _logger.DialFailed(peer.Name, url, reason);
