@@ -16,17 +16,15 @@ public sealed partial class CommandPageTests
     {
         var common = _commands.SelectMany(command => command.Options).CountBy(Row)
             .Where(row => row.Value > _commands.Length / 2).Select(row => row.Key).ToList();
-        var commands =
-            from top in CommandLine.Root().Subcommands.Where(command => !command.Hidden)
-            let options = Leaves(top).SelectMany(command => command.Options)
-                .Where(option => IsListed(option) && !common.Contains(Row(option))).Select(Usage)
-            select $"| {List(Leaves(top).Select(Usage))} | {Cell(top.Description)} | {List(options)} |";
         string[] lines =
         [
-            "", "| Command | Purpose | Options |", "|---|---|---|", .. commands,
-            "", "| Option of most commands | Meaning |", "|---|---|", .. common, "", "",
+            "", "### Options of most commands", "", "| Option | Meaning |", "|---|---|", .. common,
+            .. CommandLine.Root().Subcommands.Where(top => !top.Hidden).SelectMany(top => Section(top, common)), "", "",
         ];
 
+        Assert.All(
+            _commands.SelectMany(command => command.Options).Where(IsListed),
+            option => Assert.False(string.IsNullOrEmpty(option.Description), $"{option.Name} has no description."));
         GeneratedPage.AssertCurrent(
             "docs/cli.md",
             "<!-- commands: written by CommandPageTests -->\n",
@@ -46,6 +44,32 @@ public sealed partial class CommandPageTests
         Assert.All(lines, line => Assert.Empty(CommandLine.Root().Parse(line).Errors));
     }
 
+    /// <summary>A command or group, with a row for each of its arguments and options.</summary>
+    private static IEnumerable<string> Section(Command top, List<string> common)
+    {
+        Command[] leaves = [.. Leaves(top)];
+        var isGroup = top.Subcommands.Count > 0;
+        var aliases = top.Aliases.Count > 0 ? $" Also called {List(top.Aliases)}." : "";
+        string[] purpose = isGroup
+            ? [
+                $"{top.Description}", "", "| Command | Purpose |", "|---|---|",
+                .. leaves.Select(leaf => $"| `{Usage(leaf)}` | {Cell(leaf.Description)} |"),
+            ]
+            : [$"`kvorum {Usage(top)}`", "", $"{top.Description}{aliases}"];
+        string[] rows =
+        [
+            .. from leaf in leaves
+               from row in leaf.Arguments.Select(argument => $"| `{argument.Name}` | {Cell(argument.Description)} |")
+                   .Concat(leaf.Options.Where(IsListed).Select(Row).Except(common))
+               group leaf.Name by row into names
+               select isGroup ? $"{names.Key} {List(names)} |" : names.Key,
+        ];
+        string[] table = rows.Length == 0 ? []
+            : isGroup ? ["", "| Argument or option | Meaning | Commands |", "|---|---|---|", .. rows]
+            : ["", "| Argument or option | Meaning |", "|---|---|", .. rows];
+        return ["", $"### {top.Name}", "", .. purpose, .. table];
+    }
+
     private static IEnumerable<Command> Leaves(Command command) =>
         (Help.IsRunnable(command) ? [command] : Enumerable.Empty<Command>())
         .Concat(command.Subcommands.Where(one => !one.Hidden).SelectMany(Leaves));
@@ -59,7 +83,8 @@ public sealed partial class CommandPageTests
     private static string Usage(Command command) => Name(command) + string.Concat(command.Arguments.Select(
         argument => argument.Arity.MinimumNumberOfValues == 0 ? $" [{argument.Name}]" : $" {argument.Name}"));
 
-    private static string Usage(Option option) => Cell($"{option.Name} {option.HelpName}".TrimEnd());
+    private static string Usage(Option option) =>
+        Cell($"{string.Join(", ", option.Aliases.Append(option.Name))} {option.HelpName}".TrimEnd());
 
     /// <summary>A default that is an absolute path depends on the machine.</summary>
     private static string? Meaning(Option option) =>
