@@ -2,7 +2,7 @@ using System.Xml.Linq;
 
 namespace Kvorum.Package.Tests;
 
-/// <summary>All packages, made with the README's command in a fresh clone.</summary>
+/// <summary>All packages, made with 'dotnet pack' in a fresh clone.</summary>
 public sealed class PackageFeed : IAsyncLifetime
 {
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("kvorum-packages-");

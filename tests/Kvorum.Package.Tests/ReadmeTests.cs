@@ -11,6 +11,19 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
     private readonly TemporaryDirectory _home = new();
 
     [Fact]
+    public async Task The_first_command_runs_a_cluster()
+    {
+        var command = Commands("dotnet run -c").Split('#')[0];
+
+        using var up = Start(feed.Clone, $"exec {command} --port {FreePorts.Block(30)} --data-dir ~/kvorum-data");
+        await Wait.UntilAsync("the table", Tool.Limit, () => up.HasExited || up.Output.Contains("Ctrl-C stops"));
+
+        Assert.Matches("n[123] +[0-9]+ +leader", up.Output + up.Errors);
+        up.Signal(KvorumProcess.SigTerm);
+        await up.WaitForExitAsync(Wait.Usual);
+    }
+
+    [Fact]
     public async Task The_tool_is_installed_and_runs_a_cluster()
     {
         await RunAsync(feed.Clone, Commands("dotnet tool install"));
@@ -71,13 +84,12 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
 
     public void Dispose() => _home.Dispose();
 
-    /// <summary>The block with this command, without what the fixture has run and what runs until Ctrl-C.</summary>
+    /// <summary>The block with this command.</summary>
     private static string Commands(string command)
     {
         var readme = File.ReadAllText(Path.Combine(Repository.Root, "README.md"));
-        var block = Regex.Matches(readme, "(?ms)^```sh\n(.*?)^```").Select(match => match.Groups[1].Value)
+        return Regex.Matches(readme, "(?ms)^```sh\n(.*?)^```").Select(match => match.Groups[1].Value)
             .Single(lines => lines.Contains(command));
-        return Regex.Replace(block, "(?m)^(dotnet pack && |kvorum up.*)", "");
     }
 
     /// <summary>The README's program, with its three groups of ports moved to a free block.</summary>
