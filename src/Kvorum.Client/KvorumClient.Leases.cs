@@ -186,7 +186,7 @@ public sealed partial class KvorumClient
             // Of 2^63 ids nobody else has drawn this one: our own grant was sent again and had been applied before.
             var found = await FindLeaseAsync(request.ID, options, cancel).ConfigureAwait(false);
             return found is null
-                ? throw new KvorumUnavailableException("LeaseGrant: the lease expired before its grant was confirmed.")
+                ? throw new KvorumUnavailableException("The lease expired before its grant was confirmed.")
                 : (request.ID, found.Ttl);
         }
     }
