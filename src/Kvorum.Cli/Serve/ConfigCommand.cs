@@ -28,7 +28,10 @@ internal static class ConfigCommand
             }
             finally
             {
-                warnings.ForEach(warning => Console.Error.WriteLine($"Warning: {TypedText.Escape(warning)}"));
+                foreach (var warning in warnings.Select(EffectiveSettings.WithoutToken))
+                {
+                    Console.Error.WriteLine($"Warning: {TypedText.Escape(warning)}");
+                }
             }
         });
         return command;
@@ -42,8 +45,8 @@ internal static class ConfigCommand
                 setting => setting.Name,
                 setting => new JsonObject { ["value"] = setting.Value, ["source"] = setting.Source }
                     .WithOptional("from", setting.Place));
-            Console.WriteLine(
-                OutputFormat.Document(new JsonObject { ["settings"] = values, ["warnings"] = warnings.ToJson() }));
+            var shown = warnings.Select(EffectiveSettings.WithoutToken).ToJson();
+            Console.WriteLine(OutputFormat.Document(new JsonObject { ["settings"] = values, ["warnings"] = shown }));
             return;
         }
 

@@ -74,8 +74,8 @@ internal static class ServeSettingsReader
         if (settings.InitialClusterToken != TypedText.Clean(settings.InitialClusterToken))
         {
             warnings.Add(
-                "--initial-cluster-token includes quotes or white space; nodes that have the token without them "
-                + "belong to another cluster");
+                $"--initial-cluster-token {TypedText.Quote(settings.InitialClusterToken)} includes quotes or white "
+                + "space; nodes that have the token without them belong to another cluster");
         }
 
         if (errors.Count == 0)

@@ -112,7 +112,7 @@ internal static class UpRun
         if (!Directory.Exists(dataDir))
         {
             // A start that is refused leaves nothing behind.
-            RequireFreePorts(LocalNode.Plan(settings, cluster, new LocalAccess(dataDir, cluster.IsSecure)), dataDir);
+            RequireFreePorts(Enumerable.Range(0, cluster.Nodes).Select(i => cluster.Port + (10 * i)), dataDir);
             Directory.CreateDirectory(dataDir);
             File.WriteAllText(Path.Combine(dataDir, ".gitignore"), "*\n");
         }
@@ -143,7 +143,7 @@ internal static class UpRun
                 + $"{LocalNode.UrlText(nodes[0].ClientUrl)}; its nodes were started by hand.");
         }
 
-        RequireFreePorts(nodes, settings.DataDir);
+        RequireFreePorts(nodes.Where(node => !node.IsForeign).Select(node => node.ClientUrl.Port), settings.DataDir);
         cluster.SaveIfNew(settings.DataDir);
         if (access.Certificates is { } certificates && certificates.Ensure(DateTimeOffset.UtcNow))
         {
@@ -153,9 +153,11 @@ internal static class UpRun
         return nodes;
     }
 
-    private static void RequireFreePorts(IEnumerable<LocalNode> nodes, string dataDir)
+    /// <summary>Checks each client port, and the peer port above it.</summary>
+    private static void RequireFreePorts(IEnumerable<int> clientPorts, string dataDir)
     {
-        var busy = nodes.Where(node => !node.IsForeign).SelectMany(node => new[] { node.ClientUrl, node.PeerUrl })
+        var busy = clientPorts.SelectMany(port => new[] { port, port + 1 })
+            .Select(port => new Uri($"http://127.0.0.1:{port}"))
             .Select(PortOwner.DescribeIfBusy)
             .OfType<string>()
             .ToArray();

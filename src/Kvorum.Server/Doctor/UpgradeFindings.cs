@@ -47,8 +47,7 @@ internal static class UpgradeFindings
         var supported = nodes.GroupBy(node => node.SupportedVersion).OrderBy(group => group.Key)
             .Select(group => $"{group.Key} on {string.Join(", ", group.Select(node => node.Title))}");
         var canRollBack = nodes.Max(node => node.RequiredVersion) < nodes.Max(node => node.SupportedVersion);
-        return $"Cluster version {version} (supported: {string.Join("; ", supported)})."
-            + (canRollBack ? $" {RollbackText(isPossible: true)}" : "");
+        return $"Cluster version {version} (supported: {string.Join("; ", supported)}). " + RollbackText(canRollBack);
     }
 
     public static string RollbackText(bool isPossible) =>

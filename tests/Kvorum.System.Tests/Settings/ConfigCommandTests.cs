@@ -19,6 +19,7 @@ public sealed class ConfigCommandTests : IDisposable
             log-outputs: {_directory.At("log")}
             backup-dir: {_directory.At("backups")}
             auto-tls: true
+            initial-cluster-token: "s3cret "
             nodes:
               n1:
                 listen-peer-urls: http://127.0.0.1:1
