@@ -10,6 +10,9 @@ public sealed partial class RocksEngine
     /// <summary>Rows that one call reads to learn their sizes.</summary>
     private const int CountedRowsMax = 4_096;
 
+    /// <summary>So many work list entries that hold their sizes cost about as much as reading one row.</summary>
+    private const int EntriesPerRead = 8;
+
     private bool _mayStoreSizes;
 
     /// <summary>Until then, <see cref="_sizes"/> lacks the rows that the count has not reached.</summary>
@@ -46,13 +49,14 @@ public sealed partial class RocksEngine
         bytes = (long)(bytes / Volatile.Read(ref _compression));
         using var cursor = _database.OpenCursor(_database.NewestReads);
         var isAtKey = cursor.Seek(Keys.Superseded(_generation, new Revision(_supersededFrom, 0), Obsolete.Row));
-        for (var rows = 0; rows < CountedRowsMax && bytes > 0; rows++, isAtKey = cursor.MoveNext())
+        for (var entries = 0; entries < CountedRowsMax * EntriesPerRead && bytes > 0; isAtKey = cursor.MoveNext())
         {
             if (!isAtKey || !Keys.IsIn(cursor.Key, _generation, Table.Superseded))
             {
                 break;
             }
 
+            entries += ((Obsolete)cursor.Key[^1] & Obsolete.Sized) != 0 ? 1 : EntriesPerRead;
             bytes -= ObsoleteBytes(cursor, _database.NewestReads);
             revision = Keys.SupersededMain(cursor.Key);
         }

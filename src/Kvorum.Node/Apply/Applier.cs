@@ -10,8 +10,11 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class Applier
 {
-    /// <summary>The engine gets one slice of maintenance for so many applied entries.</summary>
-    private const int EntriesPerMaintenance = 256;
+    /// <summary>The engine gets one slice of maintenance for so many applied entries or changed keys.</summary>
+    private const int ChangesPerMaintenance = 256;
+
+    /// <summary>Maintenance for more changed keys, as after a large delete, is spread over several turns.</summary>
+    private const int ChangesPerTurnMax = 32 * ChangesPerMaintenance;
 
     /// <summary>A state that is short of memory takes entries in batches of this size.</summary>
     private const int ShortBatchBytes = 256 * 1024;
@@ -38,6 +41,7 @@ internal sealed class Applier
     private EntryId _lastApplied;
     private volatile bool _hasMaintenance;
     private long _maintainedRevision;
+    private long _maintainedKeys;
     private Membership _membership;
 
     public Applier(
@@ -220,7 +224,10 @@ internal sealed class Applier
     {
         _hasMaintenance |= _machine.Engine.CompactedRevision != _maintainedRevision || IsShortOfMemory;
         _maintainedRevision = _machine.Engine.CompactedRevision;
-        for (; _hasMaintenance && (entries > 0 || IsShortOfMemory); entries -= EntriesPerMaintenance)
+        var keys = _machine.KeysChanged.Put + _machine.KeysChanged.Deleted;
+        var changes = Math.Max(entries, Math.Min(keys - _maintainedKeys, ChangesPerTurnMax));
+        _maintainedKeys = Math.Min(keys, _maintainedKeys + changes);
+        for (; _hasMaintenance && (changes > 0 || IsShortOfMemory); changes -= ChangesPerMaintenance)
         {
             _hasMaintenance = _machine.Engine.DoMaintenance();
         }
