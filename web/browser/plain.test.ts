@@ -107,5 +107,8 @@ test.each([['desktop', 1280], ['phone', 390]])('the first visit leads to the man
   expect(await accessibilityViolations(page)).toEqual([]);
   await page.getByRole('link', { name: 'Contents' }).click();
   await manual.getByRole('heading', { name: 'Documentation' }).waitFor();
+  await page.getByRole('searchbox', { name: 'Search the manual' }).fill('leader placement');
+  await page.getByRole('navigation', { name: 'Manual' }).getByRole('link', { name: 'Leader placement' }).first().click();
+  await manual.getByRole('heading', { name: 'Leader placement' }).waitFor();
   expect(errors).toEqual([]);
 });

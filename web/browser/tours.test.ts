@@ -186,6 +186,18 @@ test.each(isLong ? tours : tours.slice(0, 1))('each step of $id says what the no
   expect(errors.filter((error) => !losesWrites || !error.includes('status of 503'))).toEqual([]);
 });
 
+test('the partition tour tries again when its write arrives after the leader has stepped down', async () => {
+  const tour = tours.find((one) => one.id === 'minority-partition') as typeof tours[number];
+  const { page } = await openPage(browser, url(`/#/lab/tour/${tour.id}/1`));
+  let writes = 0;
+  await page.route(() => true, async (route) => {
+    if (route.request().postData()?.includes('plum') && ++writes === 1) await page.getByText('lost a race').waitFor();
+    await route.continue();
+  });
+  expect(await runStep(page, tour, 0)).toContain('stepped down');
+  expect(writes).toBeGreaterThan(1);
+});
+
 /** A step, from 0, before which the tour has an active fault. The membership tour injects none. */
 const faulty: Record<string, number> = { election: 3, replication: 2, 'leader-crash': 3, 'minority-partition': 3, 'split-vote': 2, snapshot: 2 };
 

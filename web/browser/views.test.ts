@@ -155,6 +155,17 @@ test('a recording that is cut off, newer or none at all is told in words, and th
   expect(errors).toEqual([]);
 });
 
+test('folders behind pages of plain keys are offered on the first page', async () => {
+  const put = (key: string) => ({ request_put: { key: Buffer.from(`wide/${key}`).toString('base64') } });
+  await post(url('/v3/kv/txn'), { success: [...Array.from({ length: 120 }, (_, index) => put(`a${index}`)), put('z/1'), put('z/2')] });
+  const { page, errors } = await openPage(browser, url('/#/data/wide%2F'));
+  const keys = page.getByRole('region', { name: 'Keys' });
+  await keys.getByText('122 keys at revision').waitFor();
+  await keys.getByRole('navigation', { name: 'Folders on later pages' }).getByRole('link', { name: 'z/' }).click();
+  await keys.getByText(/^2 keys at revision/).waitFor();
+  expect(errors).toEqual([]);
+});
+
 test('a hundred thousand keys under one prefix are counted and turned over like few', async () => {
   const base64 = (text: string) => Buffer.from(text).toString('base64');
   const putsOf = (first: number) => Array.from({ length: 100 }, (_, index) => ({
@@ -165,7 +176,6 @@ test('a hundred thousand keys under one prefix are counted and turned over like 
   }
   const { page, errors } = await openPage(browser, url('/#/data/many%2F'));
   const keys = page.getByRole('region', { name: 'Keys' });
-  await keys.getByRole('button', { name: 'Count' }).click();
   await keys.getByText('100,000 keys at revision').waitFor();
   await keys.getByRole('button', { name: /^Group keys/ }).click();
   for (const [number, first] of [[1, '00000'], [2, '00050'], [3, '00100']] as const) {

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { firstPage, isPage, renderPage } from '../src/views/manual/render';
+import { contentsOf, find, firstPage, isPage, renderPage } from '../src/views/manual/render';
 
 test('every link between pages of the manual leads to a page and a section', () => {
   const root = `${import.meta.dirname}/../..`;
@@ -10,6 +10,18 @@ test('every link between pages of the manual leads to a page and a section', () 
   expect(links.length).toBeGreaterThan(100);
   const broken = links.filter(([, path = '', section]) => !pages.get(path)?.includes(`id="manual-${section && `${section}"`}`));
   expect(broken.map(([link]) => link)).toEqual([]);
+});
+
+test('the sidebar lists each page of the table of contents once', () => {
+  const paths = contentsOf(readFileSync(`${import.meta.dirname}/../../${firstPage}`, 'utf8')).map((page) => page.path);
+  expect(paths).toEqual(expect.arrayContaining(['docs/guide/quickstart.md', 'docs/cli.md']));
+  expect(new Set(paths).size).toBe(paths.length);
+});
+
+test('a search finds the sections with all its words, headings first', () => {
+  const pages = new Map([['a.md', '# Backups\n\nA disk quota.\n\n```sh\n# quota disk\n```\n\n## The disk `quota`\n\n## Disk\n']]);
+  expect(find(pages, ' QUOTA  disk').map((hit) => hit.section)).toEqual(['the-disk-quota', 'backups']);
+  expect(find(pages, ' ')).toEqual([]);
 });
 
 test('HTML is left out, and only web addresses and pages are links', () => {

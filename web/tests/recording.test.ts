@@ -182,5 +182,5 @@ test('the end of a fault says which one it was, where that is known', () => {
   const healed: RecordedEvent = { t: 2, n: 'n1', i: 2, k: 'healed', id: 'n1-7' };
   const fault: FaultEvent = { t: 1, n: 'n1', i: 1, k: 'fault', id: 'n1-7', kind: 'stop', text: 'stops n5' };
   expect(sentence(healed, fault)).toMatchObject({ who: 'ended:', text: 'stops n5' });
-  expect(sentence(healed)).toMatchObject({ who: 'n1-7', text: 'the fault has ended' });
+  expect(sentence(healed)).toMatchObject({ who: 'ended:', text: 'an injected fault that began before these events' });
 });

@@ -53,7 +53,7 @@ export function sentence(event: RecordedEvent, fault?: FaultEvent): Sentence | n
     case 'note': return say(event.text, event.level === 'warning' ? 'warning' : 'info');
     case 'message': return say(`→ ${event.n}: ${purpose(event)}`, 'info', event.from);
     case 'fault': return say(event.text, 'warning', event.owner ?? 'fault');
-    case 'healed': return fault ? say(fault.text, 'info', 'ended:') : say('the fault has ended', 'info', event.id);
+    case 'healed': return fault ? say(fault.text, 'info', 'ended:') : say('an injected fault that began before these events', 'info', 'ended:');
     case 'lost': return say(`→ ${event.to}: ${event.count === 1 ? 'a message is' : `${event.count} messages are`} lost`, 'warning', event.from);
     case 'reach': return event.up ? say('is reachable again') : say(event.why ? `is unreachable: ${event.why}` : 'is unreachable', 'warning');
     case 'state': return event.role ? say(`${roleWords[event.role] ?? event.role}, term ${event.term ?? '?'}`) : null;

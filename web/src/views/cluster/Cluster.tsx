@@ -46,7 +46,7 @@ export function Cluster(_: { rest: string[] }) {
           : (
             <>
               <header><h2>Recent events</h2></header>
-              {story.length > 0 ? <EventList events={story} clock={timeOfDay} onPick={look} label="Recent events" /> : <p class="faint">Only heartbeats and writes so far.</p>}
+              {story.length > 0 ? <EventList events={story} clock={timeOfDay} onPick={look} label="Recent events" /> : <p class="faint">Elections, faults and membership changes appear here.</p>}
               <MessageLegend />
             </>
           )}

@@ -133,7 +133,7 @@ function useFrames(canvas: { current: HTMLCanvasElement | null }, player: Player
       const now = source.now();
       const span = flightSpan * source.pace;
       const flights = isStill.matches && source.pace === 1 ? []
-        : planned.at(source.recording, now, span, source.pace >= 1);
+        : planned.at(source.recording, now, span, source.pace >= 1).filter(({ message }) => !source.isExact || message.t > now);
       drawn.current = drawFrame(context, colors, places, shown, flights, now);
     };
     frame = requestAnimationFrame(draw);

@@ -9,6 +9,8 @@ export interface Player {
   now(): number;
   /** Recorded milliseconds for each real one; a message's way takes the same real time at any pace. */
   pace: number;
+  /** The picture shows one moment exactly, so messages that have arrived by then are not drawn. */
+  readonly isExact?: boolean;
 }
 
 /** The picture is this much behind the cluster, so that a message can be seen on its way before it arrives. */
@@ -37,6 +39,10 @@ export class LivePlayer implements Player {
   slowsPreVotes = false;
   private frame = 0;
   private rested = 0;
+
+  get isExact(): boolean {
+    return this.shown >= this.limit;
+  }
 
   now(): number {
     const frame = performance.now();

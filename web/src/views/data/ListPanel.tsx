@@ -1,5 +1,5 @@
 import type { TargetedKeyboardEvent } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { isAdmin } from '../../auth/session';
 import { count } from '../../recording/words';
 import { href } from '../../route';
@@ -10,7 +10,7 @@ import { nameOf, toRoute, type Key } from './bytes';
 import { Filter, type Search } from './Filter';
 import { folderKeysMax, stepsOf, type Row } from './folders';
 import { KeyName } from './KeyName';
-import { countKeys, type Listing } from './store';
+import { countKeys, survey, type Listing, type Survey } from './store';
 import { TroubleNote } from './TroubleNote';
 import type { Trouble } from './trouble';
 
@@ -37,6 +37,7 @@ export interface ListPanelProps {
 export function ListPanel(props: ListPanelProps) {
   const { prefix, listing, trouble, isLoading, page } = props;
   const folder = stepsOf(prefix).steps.at(-1) ?? '';
+  const surveyed = useSurvey(props);
   return (
     <section class="panel list-panel" aria-label="Keys" aria-busy={isLoading}>
       <div class="filter">
@@ -45,11 +46,17 @@ export function ListPanel(props: ListPanelProps) {
         <Button look="quiet" icon="refresh" label="Refresh" onClick={props.onLook} />
       </div>
       {trouble && <TroubleNote trouble={trouble}><Button onClick={props.onLook}>Refresh</Button></TroubleNote>}
+      {surveyed && surveyed.folders.length > 0 && (
+        <nav class="later-folders small" aria-label="Folders on later pages">
+          <span class="soft">Folders on later pages:</span>
+          {surveyed.folders.map((key) => <a key={key} class="cut" href={href('data', toRoute(key))}><KeyName name={key.slice(folder.length)} /></a>)}
+        </nav>
+      )}
       {listing && (listing.rows.length > 0 ? <Rows {...props} listing={listing} folder={folder} /> : <Nothing prefix={prefix} search={props.search} listing={listing} />)}
       {!listing && !trouble && <p class="faint">Reading…</p>}
       {listing && (
         <footer>
-          <Total key={`${listing.told ?? listing.revision} ${prefix}`} listing={listing} prefix={prefix} />
+          <Total key={`${listing.told ?? listing.revision} ${prefix}`} listing={listing} prefix={prefix} surveyed={surveyed} />
           <span class="push" />
           {(page > 1 || listing.next !== null) && (
             <>
@@ -64,8 +71,24 @@ export function ListPanel(props: ListPanelProps) {
   );
 }
 
-function Total({ listing, prefix }: { listing: Listing; prefix: Key }) {
-  const [total, setTotal] = useState<number | null>(null);
+/** Counts the keys of a listing that is incomplete, and looks for folders behind a page that has none. */
+function useSurvey({ listing, prefix, hasFolders, isLoading }: ListPanelProps): Survey | null {
+  const [found, setFound] = useState<{ of: string; survey: Survey | null } | null>(null);
+  const of = listing?.isMore && !isLoading ? JSON.stringify([prefix, listing.revision, listing.next]) : '';
+  useEffect(() => {
+    if (!listing || !of) return;
+    const stop = new AbortController();
+    const wantsFolders = hasFolders && listing.rows.every((row) => row.kind === 'key');
+    // After a failure the footer offers to count, which reports its own errors.
+    survey(prefix, listing, wantsFolders, stop.signal).then((result) => setFound({ of, survey: result }), () => {});
+    return () => stop.abort();
+  }, [of]);
+  return found?.of === of ? found.survey : null;
+}
+
+function Total({ listing, prefix, surveyed }: { listing: Listing; prefix: Key; surveyed: Survey | null }) {
+  const [counted, setTotal] = useState<number | null>(null);
+  const total = counted ?? (listing.told === undefined ? surveyed?.total ?? null : null);
   const revision = listing.told ?? listing.revision;
   if (listing.searched !== undefined) {
     return <span class="small soft">{count(listing.rows.length)} found in {keys(listing.searched)} at revision {count(revision)}</span>;

@@ -128,8 +128,36 @@ function listPage(query: string, signal?: AbortSignal): Promise<{ revision: numb
 }
 
 /** Reads every key under the prefix, which listing a folder avoids. */
-export async function countKeys(prefix: Key, at: number): Promise<number> {
-  return (await askJson<{ count: number }>(`v1/kv?countOnly&prefix=${percent(prefix)}&at=${at}`, { timeout: readTimeout })).count;
+export async function countKeys(prefix: Key, at: number, signal?: AbortSignal): Promise<number> {
+  return (await askJson<{ count: number }>(`v1/kv?countOnly&prefix=${percent(prefix)}&at=${at}`, { signal, timeout: readTimeout })).count;
+}
+
+/** A larger store is counted only on request. */
+const countedKeysMax = 1_000_000;
+/** More keys under a prefix are not read to find its folders. */
+const surveyedKeysMax = 50_000;
+const surveyedFoldersMax = 20;
+
+/** What one page does not show. */
+export interface Survey {
+  total: number;
+  /** The first folders after the page. */
+  folders: Key[];
+}
+
+/** Null where it would take too long. */
+export async function survey(prefix: Key, { revision, next }: Listing, wantsFolders: boolean, signal: AbortSignal): Promise<Survey | null> {
+  const { status } = await askJson<{ status?: { keys?: number } }>('', { signal });
+  if ((status?.keys ?? Infinity) > countedKeysMax) return null;
+  const total = await countKeys(prefix, revision, signal);
+  const folders: Key[] = [];
+  let position = wantsFolders && next !== null && total <= surveyedKeysMax ? `from=${percent(next)}&at=${revision}` : null;
+  while (position !== null && folders.length < surveyedFoldersMax) {
+    const page = await listPage(`delimiter=/&keysOnly&limit=${searchBatch}&prefix=${percent(prefix)}&${position}`, signal);
+    folders.push(...page.items.map(levelRow).filter((row) => row.kind === 'folder').map((row) => row.key));
+    position = page.next === null ? null : `cursor=${encodeURIComponent(page.next)}`;
+  }
+  return { total, folders: folders.slice(0, surveyedFoldersMax) };
 }
 
 function percent(key: Key): string {

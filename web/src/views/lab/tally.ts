@@ -52,6 +52,11 @@ export class Tally {
     return isWriting && this.last !== null ? Math.max(this.longest, now - this.last) : this.longest;
   }
 
+  /** Whether the longest gap is the one that still lasts. */
+  isGapOpen(now: number): boolean {
+    return this.gap(now) > this.longest;
+  }
+
   /** Successful writes a second, over the last few seconds. */
   rate(now: number, span = 3000): number {
     let count = 0;

@@ -40,9 +40,9 @@ function Contents() {
         </p>
         <TourList tours={tours} linkTo={linkTo} />
       </section>
-      <section class="panel stack" aria-label="Known bugs">
-        <h2>Known bugs</h2>
-        <p class="soft">Each is recorded twice under the same faults: with its safeguard, and in a test build without it.</p>
+      <section class="panel stack" aria-label="Classic Raft mistakes">
+        <h2>Classic Raft mistakes</h2>
+        <p class="soft">Kvorum guards against each of these. Each is recorded twice under the same faults: with its safeguard, and in a test build without it.</p>
         <TourList tours={bugTours} linkTo={linkTo} />
       </section>
     </div>

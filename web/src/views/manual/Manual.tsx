@@ -1,14 +1,19 @@
 import { useEffect, useState } from 'preact/hooks';
-import { ask, rootUrl } from '../../node';
+import { rootUrl } from '../../node';
 import { href } from '../../route';
 import { Empty } from '../../ui/parts';
 import './manual.css';
 import { firstPage, isPage, renderPage } from './render';
+import { readPage, Sidebar } from './Sidebar';
 
 /** The manual of the node's own version. The route is a page's path and a section; without one, the table of contents. */
 export function Manual({ rest }: { rest: string[] }) {
   const route = rest.join('/') || `${firstPage}/documentation`;
   const [, path = route, section] = /^(.*?\.md)\/?(.*)$/.exec(route) ?? [];
+  return <div class="manual-view"><Sidebar current={path} /><Article path={path} section={section} /></div>;
+}
+
+function Article({ path, section }: { path: string; section: string | undefined }) {
   const [loaded, setLoaded] = useState({ path: '', html: '', problem: '' });
   useEffect(() => {
     const stop = new AbortController();
@@ -33,5 +38,5 @@ export function Manual({ rest }: { rest: string[] }) {
 
 async function load(path: string, signal: AbortSignal): Promise<string> {
   if (!isPage(path)) throw new Error('The manual has no such page.');
-  return renderPage(path, await (await ask(`dashboard/manual/${path}`, { signal })).text());
+  return renderPage(path, await readPage(path, signal));
 }

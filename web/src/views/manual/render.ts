@@ -7,6 +7,45 @@ export function isPage(path: string): boolean {
   return path === firstPage || /^docs\/(guide\/)?[\w-]+\.md$/.test(path);
 }
 
+export interface Page {
+  path: string;
+  title: string;
+}
+
+/** The pages that the first page lists under "Documentation", in its order. */
+export function contentsOf(readme: string): Page[] {
+  const links = [...readme.slice(readme.indexOf('## Documentation')).matchAll(/\[([^\]]+)\]\(([^)#]+)\)/g)];
+  const pages = links.map(([, text = '', path = '']) => ({ path, title: text.charAt(0).toUpperCase() + text.slice(1) }));
+  return pages.filter(({ path }, at) => isPage(path) && pages.findIndex((other) => other.path === path) === at);
+}
+
+export interface Hit {
+  path: string;
+  /** The heading's anchor and text. */
+  section: string;
+  heading: string;
+  /** Sections with the words in their heading come first. */
+  isInHeading: boolean;
+}
+
+const anchorOf = (heading: string) => heading.toLowerCase().replace(/[^\w -]/g, '').replaceAll(' ', '-');
+
+/** The sections that contain all the words, in any case. */
+export function find(pages: ReadonlyMap<string, string>, query: string): Hit[] {
+  const words = query.toLowerCase().split(/\s+/).filter(Boolean);
+  const has = (text: string) => words.length > 0 && words.every((word) => text.toLowerCase().includes(word));
+  return [...pages].flatMap(([path, markdown]) => {
+    const sections: { heading: string; text: string }[] = [];
+    for (const token of new Marked().lexer(markdown)) {
+      if (token.type === 'heading') sections.push({ heading: String(token.text), text: '' });
+      const last = sections.at(-1);
+      if (last) last.text += token.raw;
+    }
+    return sections.filter(({ text }) => has(text))
+      .map(({ heading }) => ({ path, section: anchorOf(heading), heading: heading.replaceAll('`', ''), isInHeading: has(heading) }));
+  }).sort((one, other) => Number(other.isInHeading) - Number(one.isInHeading));
+}
+
 const picture = (alt = '') => alt && `<i class="soft">(Picture in docs/images: ${alt.replace(/[<&]/g, ' ')})</i>`;
 
 /** A page of the manual as HTML. Its own HTML is left out, and pictures and links to other source files become text. */
@@ -17,8 +56,7 @@ export function renderPage(path: string, markdown: string): string {
       html: ({ text }) => picture(/^<img .*alt="([^"]*)"/.exec(text)?.[1]),
       image: ({ text }) => picture(text),
       heading({ tokens, depth, text }) {
-        const anchor = text.toLowerCase().replace(/[^\w -]/g, '').replaceAll(' ', '-');
-        return `<h${depth + 1} id="manual-${anchor}">${this.parser.parseInline(tokens)}</h${depth + 1}>`;
+        return `<h${depth + 1} id="manual-${anchorOf(text)}">${this.parser.parseInline(tokens)}</h${depth + 1}>`;
       },
       link({ href, tokens }) {
         if (/^https?:/.test(href)) return false;

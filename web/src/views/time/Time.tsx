@@ -216,7 +216,7 @@ export function Time({ rest }: { rest: string[] }) {
               <label class="small row"><input type="checkbox" checked={withMessages} onChange={(event) => setWithMessages(event.currentTarget.checked)} />Messages</label>
             </header>
             {listed.length > 0 ? <EventList events={listed} clock={clock} current={player.isNow ? undefined : current ?? past} onPick={show} label="Events" />
-              : <p class="faint">Only heartbeats and writes so far.</p>}
+              : <p class="faint">Elections, faults and membership changes appear here.</p>}
           </>
         )}
       </section>

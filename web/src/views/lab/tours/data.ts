@@ -125,7 +125,7 @@ export const crash: Tour = {
       look: () => 'The gap in the strip. A write in flight may turn amber: the leader died before reporting its outcome.',
       button: ({ cast }) => cast.hasOwner ? `Kill ${cast.leader}` : `Stop ${cast.leader}`,
       act: (hands, { cast }) => hands.node(cast.leader, cast.hasOwner ? 'kill' : 'stop'),
-      until: (situation) => hasResumed(situation) && situation.written >= 5,
+      until: (situation) => hasResumed(situation) && situation.written >= 5 && !situation.isGapOpen,
       done: (situation) => `${successor(situation)} is the new leader, and writes have resumed. The longest gap was ${duration(situation.gap)}.`,
       help: 'An election usually takes under two seconds. If more nodes are down, there may be no majority: use “Heal all”.',
     },
@@ -267,8 +267,9 @@ export const partition: Tour = {
         return next !== null && situation.cast.majority.includes(next) && plumOf(situation.state, situation.cast.leader) !== undefined
           && situation.cast.minority.every((name) => situation.state.nodes.get(name)?.leader === null);
       },
+      isMissed: ({ state, cast }) => state.nodes.get(cast.leader)?.role !== 'leader' && plumOf(state, cast.leader) === undefined,
       done: (situation) => `${successor(situation)} was elected by the ${situation.cast.majority.length} on its side. ${situation.cast.leader} lost contact with the majority and stepped down.`,
-      help: 'It takes up to three seconds. If a node of the majority is down, no candidate can win. Then, or if plum came too late, use “Heal all” and restart the tour.',
+      help: 'It takes up to three seconds. If a node of the majority is down, no candidate can win. Then use “Heal all” and restart the tour.',
     },
     {
       title: 'The majority continues',

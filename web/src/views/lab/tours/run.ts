@@ -13,7 +13,7 @@ import type { Fate } from '../tally';
 import { startWriter, stopWriter, writer, writerKey, writerRests } from '../writer';
 import { tours } from './all';
 import { abandonJoiner, addJoiner, noteMembers, removeJoiner } from './joiner';
-import { castOf, isConsistent, isTelling, isWhole, reachedState, resultOf, troubleOf, type Hands, type Result, type Situation, type Tour } from './tour';
+import { castOf, isConsistent, isTelling, isWhole, reachedState, resultOf, troubleOf, type Hands, type Result, type Situation, type Step, type Tour } from './tour';
 
 /** What the tour's card shows. */
 export interface Shown {
@@ -66,6 +66,7 @@ const eventsMax = 3000;
 const wholeMax = 25_000;
 const checkInterval = 100;
 const stepMax = 60_000;
+const repeatsMax = 3;
 /** The picture is shown a little behind; longer than this nobody waits for it. */
 const pictureMax = 6000;
 const fillBytes = 1024;
@@ -165,6 +166,12 @@ class Run {
     const late = window.setTimeout(() => { if (!isOld()) this.show({ isLate: true }); }, (step.patience ?? 10) * 1000);
     try {
       await step.act?.(this.hands, this.situation);
+      for (let repeats = 0; repeats < repeatsMax && await this.isMissed(step, isOld); repeats++) {
+        this.show({ text: 'The step lost a race with the cluster. Healing it and trying again…' });
+        await this.rewind();
+        this.show({ text });
+        await step.act?.(this.hands, this.situation);
+      }
       let reached: ClusterState | null = null;
       const hasHappened = await this.until(() => {
         if (isOld()) return true;
@@ -213,6 +220,24 @@ class Run {
     for (const { faultId } of this.ends) if (faultId) endFault(faultId).catch(() => {});
     abandonJoiner();
   };
+
+  private async isMissed({ isMissed, until }: Step, isOld: () => boolean): Promise<boolean> {
+    if (!isMissed) return false;
+    const holds = (test: (situation: Situation) => boolean) => test(this.refresh(cluster.peek()));
+    return await this.until(() => isOld() || holds(until) || holds(isMissed), stepMax) && !isOld() && holds(isMissed);
+  }
+
+  /** Ends the tour's faults, once its requests have failed, and gives the leadership back. */
+  private async rewind(): Promise<void> {
+    const to = this.situation?.cast.leader;
+    await Promise.allSettled(this.inFlight);
+    await this.hands.heal();
+    await this.hands.whole();
+    if (cluster.peek().leader?.name !== to) await this.track(() => ask('v1/leader', { method: 'POST', body: { to } }));
+    await this.hands.until((state) => isWhole(state) && state.leader?.name === to);
+    [this.events, this.answers] = [[], []];
+    this.refresh(cluster.peek(), cluster.peek());
+  }
 
   private hold(at: number): void {
     const moment = this.moments[at];
@@ -267,6 +292,7 @@ class Run {
     this.situation = {
       ...old, state, before: before ?? old.before, events: this.events, answers: this.answers,
       written: this.fates('written') - this.fatesBefore, gap: Math.max(0, ...writer.peek().lanes.map((lane) => lane.tally.gap(now))),
+      isGapOpen: writer.peek().lanes.some((lane) => lane.tally.isGapOpen(now)),
     };
     return this.situation;
   }

@@ -35,6 +35,8 @@ export interface Situation {
   /** What the test writer wrote since then, and its longest gap in milliseconds. */
   written: number;
   gap: number;
+  /** That gap still lasts. */
+  isGapOpen?: boolean;
   /** The highest number of the test writer that was acknowledged before the step began. */
   acknowledged: number;
   /** Recorded with the tour's bug switched on. */
@@ -77,6 +79,8 @@ export interface Step {
   act?: (hands: Hands, situation: Situation) => Promise<void>;
   /** The real event has been seen. */
   until: (situation: Situation) => boolean;
+  /** On a real cluster, the step lost a race. The tour then restores the cluster and acts again. */
+  isMissed?: (situation: Situation) => boolean;
   /** What has happened, with its names and numbers. */
   done: (situation: Situation) => string;
   /** A yes-or-no question before the button, and its answer from what was seen. */
