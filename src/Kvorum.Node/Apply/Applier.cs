@@ -13,7 +13,7 @@ internal sealed class Applier
     /// <summary>The engine gets one slice of maintenance for so many applied entries or changed keys.</summary>
     private const int ChangesPerMaintenance = 256;
 
-    /// <summary>Maintenance for more changed keys, as after a large delete, is spread over several turns.</summary>
+    /// <summary>Maintenance for a large delete is spread over several turns, unless the batches are large too.</summary>
     private const int ChangesPerTurnMax = 32 * ChangesPerMaintenance;
 
     /// <summary>A state that is short of memory takes entries in batches of this size.</summary>
@@ -205,7 +205,7 @@ internal sealed class Applier
 
             if (_current.Entries.Count > 0)
             {
-                Maintain(_current.Entries.Count);
+                Maintain(_current.Entries);
                 Apply(_current.Entries);
             }
 
@@ -220,12 +220,13 @@ internal sealed class Applier
     }
 
     /// <summary>A backlog, such as the log at a start, leaves no idle turn in which to drop compacted rows.</summary>
-    private void Maintain(int entries)
+    private void Maintain(List<LogEntry> entries)
     {
         _hasMaintenance |= _machine.Engine.CompactedRevision != _maintainedRevision || IsShortOfMemory;
         _maintainedRevision = _machine.Engine.CompactedRevision;
         var keys = _machine.KeysChanged.Put + _machine.KeysChanged.Deleted;
-        var changes = Math.Max(entries, Math.Min(keys - _maintainedKeys, ChangesPerTurnMax));
+        var most = Math.Max(ChangesPerTurnMax, entries.Sum(static entry => (long)entry.Payload.Length) / 8);
+        var changes = Math.Max(entries.Count, Math.Min(keys - _maintainedKeys, most));
         _maintainedKeys = Math.Min(keys, _maintainedKeys + changes);
         for (; _hasMaintenance && (changes > 0 || IsShortOfMemory); changes -= ChangesPerMaintenance)
         {
