@@ -18,6 +18,7 @@ public sealed partial class RocksEngine
     /// <summary>Until then, <see cref="_sizes"/> lacks the rows that the count has not reached.</summary>
     private volatile bool _isCounted;
 
+    private volatile bool _isShortOfRoom;
     private DataSizes _sizes;
     private DataSizes _stagedSizes;
 
@@ -38,6 +39,8 @@ public sealed partial class RocksEngine
     public long DataBytes => BytesUsed is var used && _isCounted ? Compressed(_sizes.Total) : used;
 
     public long HistoryBytes => _isCounted ? Compressed(Math.Max(0, _sizes.History)) : 0;
+
+    private long RoomBytes => _buffersBytesMax + Math.Min(BytesUsed, MergedBytesMax);
 
     public void UseClusterVersion(int version) => _mayStoreSizes = version >= ClusterVersion.Unattended;
 
@@ -68,6 +71,7 @@ public sealed partial class RocksEngine
     {
         const int noSpace = 28; // ENOSPC
         var free = new DriveInfo(_path).AvailableFreeSpace;
+        _isShortOfRoom = free < RoomBytes;
         if (free < needed)
         {
             throw new IOException(
@@ -178,7 +182,7 @@ public sealed partial class RocksEngine
 
     /// <summary>
     /// A merge rewrites all data, so it waits until an eighth as much was dropped and the files are half as large again
-    /// as the limit on data. A store whose live data exceeds the quota takes no writes, and cannot wait for that.
+    /// as the limit on data. A store that is short of disk space or above its quota takes no writes, and cannot wait.
     /// </summary>
     private bool IsReclaimDue()
     {
@@ -189,6 +193,6 @@ public sealed partial class RocksEngine
 
         return ((!_isCounted || Compressed(_sizes.Live) > _reclaimAboveBytes) && BytesUsed > _reclaimAboveBytes)
             || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy
-                && BytesUsed / 3 * 2 > Volatile.Read(ref _bytesGoal));
+                && (_isShortOfRoom ? BytesUsed : BytesUsed / 3 * 2) > Volatile.Read(ref _bytesGoal));
     }
 }

@@ -158,7 +158,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     public void TellOfDamage(Action<EngineCorruptException> tell) => _database.Damaged = tell;
 
     /// <summary>For what is in memory, and for merging: RocksDB does not go on after it found a full disk.</summary>
-    public void DemandRoom() => Demand(_buffersBytesMax + Math.Min(BytesUsed, MergedBytesMax));
+    public void DemandRoom() => Demand(RoomBytes);
 
     public void DemandRoomToFlush() => Demand(Volatile.Read(ref _bufferedBytes));
 

@@ -76,6 +76,29 @@ public sealed class SpaceTests
         Assert.InRange(engine.DataBytes, before * 7 / 10, before * 8 / 10);
     }
 
+    [Fact]
+    public void A_store_that_is_short_of_disk_space_frees_compacted_rows_as_soon_as_it_exceeds_its_share()
+    {
+        using var directory = new TestDirectory();
+        var options = new RocksOptions { WriteBufferBytes = 1L << 50, IsCompressed = false };
+        using var script = new EngineScript(RocksEngine.Open(directory.Path, options));
+        var engine = script.Engine;
+        engine.UseClusterVersion(ClusterVersion.Unattended);
+        script.Maintain();
+        Enumerable.Range(0, 16).ToList().ForEach(key => script.Put($"{key}", new string('v', Quota / 16)));
+        script.Publish();
+        Enumerable.Range(0, 8).ToList().ForEach(key => script.Delete($"{key}"));
+        script.Publish();
+        engine.Flush();
+        Assert.True(SpinWait.SpinUntil(() => engine.BytesUsed is > Quota and < Quota / 8 * 9, 60_000));
+        engine.LimitWaste(Quota);
+
+        Assert.Throws<IOException>(engine.DemandRoom);
+        script.Compact(script.Revision);
+
+        Assert.True(SpinWait.SpinUntil(() => engine.BytesUsed < Quota / 4 * 3, 60_000));
+    }
+
     [Theory]
     [InlineData(1 << 20)]
     [InlineData(64 << 20)] // Everything is still in the write buffer.
