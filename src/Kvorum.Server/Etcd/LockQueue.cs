@@ -68,7 +68,7 @@ internal static class LockQueue
         }
         catch (Exception e) when (e is OperationCanceledException or CallerRefusedException)
         {
-            await LeaveAsync(place, call).ConfigureAwait(false);
+            await LeaveAsync(name, place, call).ConfigureAwait(false);
             throw;
         }
     }
@@ -102,19 +102,24 @@ internal static class LockQueue
             : throw EtcdErrors.Unknown("mutex: session is expired");
     }
 
-    private static async Task LeaveAsync(KeyValue place, GrpcCall call)
+    /// <summary>A key that this call did not create stays if it is the first: another call may hold the lock.</summary>
+    private static async Task LeaveAsync(ReadOnlyMemory<byte> name, KeyValue place, GrpcCall call)
     {
+        var queue = Prefix(name);
+        var isUnchanged = new Compare(place.Key, CompareTarget.ModRevision, CompareOperator.Equal)
+        {
+            Number = place.ModRevision,
+        };
+        var isFirst = new Compare(queue.Key, CompareTarget.CreateRevision, CompareOperator.Greater)
+        {
+            RangeEnd = queue.RangeEnd,
+            Number = place.CreateRevision - 1,
+        };
+        var delete = new TxnOperation { DeleteRange = new DeleteRange(place.Key, default) };
+        var leave = place.Version == 1 ? delete : new TxnOperation { Txn = new Txn([isFirst], [], [delete]) };
         try
         {
-            var leave = new Txn(
-                [
-                    new Compare(place.Key, CompareTarget.ModRevision, CompareOperator.Equal)
-                    {
-                        Number = place.ModRevision,
-                    },
-                ],
-                [new TxnOperation { DeleteRange = new DeleteRange(place.Key, default) }], []);
-            await call.CleanUpAsync(leave).ConfigureAwait(false);
+            await call.CleanUpAsync(new Txn([isUnchanged], [leave], [])).ConfigureAwait(false);
         }
         catch (KvorumException)
         {

@@ -72,6 +72,27 @@ public class EtcdLockTests(EtcdNodeFixture node)
     }
 
     [Fact]
+    public async Task A_retry_that_gives_up_too_leaves_the_queue()
+    {
+        await LockAsync("twice", (await _etcd.GrantAsync(600)).ID);
+        var lease = (await _etcd.GrantAsync(600)).ID;
+        for (var version = 1; version <= 2; version++)
+        {
+            var call = await _etcd.Grpc.OpenAsync("/v3lockpb.Lock/Lock", LockResponse.Parser);
+            await call.WriteAsync(new LockRequest { Name = Bytes("twice"), Lease = lease });
+            call.EndRequests();
+            await UntilAsync(async () => (await _etcd.GetAsync($"twice/{lease:x}")).Kvs is [var row]
+                && row.Version == version);
+            if (version == 2)
+            {
+                call.Abort();
+            }
+        }
+
+        await UntilAsync("twice/", 1);
+    }
+
+    [Fact]
     public async Task Etcd_12_4_unlocking_what_is_not_locked_is_well()
     {
         await UnlockAsync(Bytes("12.4/none"));
