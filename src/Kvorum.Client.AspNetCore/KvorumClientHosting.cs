@@ -36,7 +36,6 @@ public static class KvorumClientHosting
     /// </summary>
     public static IServiceCollection AddKvorumClient(this IServiceCollection services, KvorumClientOptions options)
     {
-        RemoveEmbeddedClient(services);
         var earlier = ClientOf(services);
         var own = ClientOf(services.AddKvorumClient(_ => options));
         services.AddOptions<StartCheck>().ValidateOnStart().Configure<IServiceProvider>((_, provider) =>
@@ -54,7 +53,6 @@ public static class KvorumClientHosting
         this IServiceCollection services, Func<IServiceProvider, KvorumClientOptions> options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        RemoveEmbeddedClient(services);
         services.TryAddSingleton(provider =>
         {
             if (provider.GetService<IConfiguration>() is IConfigurationRoot root
@@ -134,16 +132,6 @@ public static class KvorumClientHosting
         ArgumentNullException.ThrowIfNull(client);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         return builder.Add(new ClusterSettingsSource(client, prefix, optional));
-    }
-
-    /// <summary><c>AddKvorum</c> marks its default client by registering the descriptor under this key.</summary>
-    private static void RemoveEmbeddedClient(IServiceCollection services)
-    {
-        if (services.FirstOrDefault(service => typeof(KvorumClient).Equals(service.ServiceKey))
-            is { KeyedImplementationInstance: ServiceDescriptor embedded })
-        {
-            services.Remove(embedded);
-        }
     }
 
     private static ServiceDescriptor? ClientOf(IServiceCollection services) =>

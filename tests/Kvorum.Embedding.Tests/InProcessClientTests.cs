@@ -167,6 +167,7 @@ public sealed class InProcessClientTests
     [InlineData(true, "none")]
     [InlineData(false, "before")]
     [InlineData(false, "after")]
+    [InlineData(false, "TryAdd after")]
     [InlineData(false, "none")]
     public async Task The_applications_own_client_wins(bool isWeb, string own)
     {

@@ -41,7 +41,7 @@ public static class KvorumHosting
         Add(builder, Options.DefaultName, "kvorum", configure);
         builder.Services.AddSingleton<IKvorum>(services =>
             services.GetRequiredKeyedService<EmbeddedNode>(Options.DefaultName).Kvorum);
-        AddClient(
+        DefaultService.Add(
             builder, ServiceDescriptor.Singleton(services => new KvorumClient(services.GetKvorumClientOptions())));
         return builder;
     }
@@ -57,7 +57,7 @@ public static class KvorumHosting
         Add(builder, name, $"kvorum-{name}", configure);
         builder.Services.AddKeyedSingleton<IKvorum>(
             name, (services, _) => services.GetRequiredKeyedService<EmbeddedNode>(name).Kvorum);
-        AddClient(builder, ServiceDescriptor.KeyedSingleton(
+        DefaultService.Add(builder, ServiceDescriptor.KeyedSingleton(
             name, (services, _) => new KvorumClient(services.GetKvorumClientOptions(name))));
         return builder;
     }
@@ -128,23 +128,6 @@ public static class KvorumHosting
         services.GetKeyedService<EmbeddedNode>(name ?? Options.DefaultName) ?? throw new InvalidOperationException(
             $"{caller}: expected a node {(name is null ? "without a name" : $"called \"{name}\"")} in this "
             + "program, found none. Call builder.AddKvorum(…) first.");
-
-    /// <summary>The application's own client wins, also one that it registers later with <c>TryAdd</c>.</summary>
-    private static void AddClient(IHostApplicationBuilder builder, ServiceDescriptor client)
-    {
-        if (builder is WebApplicationBuilder web)
-        {
-            web.Host.ConfigureContainer<object>((_, _) => web.Services.TryAdd(client)); // Runs in Build().
-            return;
-        }
-
-        // Other builders have no such hook. AddKvorumClient looks for this key, and removes what it names.
-        builder.Services.TryAdd(client);
-        if (!client.IsKeyedService)
-        {
-            builder.Services.AddKeyedSingleton(serviceKey: typeof(KvorumClient), implementationInstance: client);
-        }
-    }
 
     private static void Add(
         IHostApplicationBuilder builder, string key, string check, Action<KvorumOptions>? configure)

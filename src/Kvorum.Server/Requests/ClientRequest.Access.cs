@@ -154,7 +154,9 @@ internal partial class ClientRequest
     /// <summary>For log views and events. Members see all of them, and filter them for their own callers.</summary>
     public bool MayRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
         _principal == Principal.Member
-        || (IsAuthKnown && (Auth.IsEnabled ? User?.Permits(KeyAccess.Read, key, end) == true : !AwaitsAuth));
+        || (IsAuthKnown && (Auth.IsEnabled
+            ? User?.Permits(KeyAccess.Read, key, end) == true
+            : !AwaitsAuth || _credentials.IsApplication));
 
     /// <inheritdoc cref="AuthMonitor.Subscribe"/>
     public IDisposable OnAuthChanged(Action changed) => _gate.Monitor.Subscribe(changed);

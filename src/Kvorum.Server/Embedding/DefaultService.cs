@@ -1,0 +1,65 @@
+using System.Diagnostics;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// Registers a service while the host is built, unless the application has its own by then. Registering it earlier
+/// would silently disable the application's <c>TryAdd</c>, and so send its writes to another cluster.
+/// </summary>
+/// <remarks>
+/// The hook is the one that <c>WebApplicationFactory</c> uses. <c>ConfigureContainer</c> would replace the application's
+/// choice of container.
+/// </remarks>
+internal sealed class DefaultService : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>
+{
+    private readonly WeakReference<IServiceCollection> _services;
+    private readonly ServiceDescriptor _service;
+    private IDisposable? _subscription;
+
+    private DefaultService(IServiceCollection services, ServiceDescriptor service) =>
+        (_services, _service) = (new(services), service);
+
+    public static void Add(IHostApplicationBuilder builder, ServiceDescriptor service)
+    {
+        var observer = new DefaultService(builder.Services, service);
+        observer._subscription = DiagnosticListener.AllListeners.Subscribe(observer);
+    }
+
+    public void OnNext(DiagnosticListener value)
+    {
+        if (value.Name == "Microsoft.Extensions.Hosting")
+        {
+            _ = value.Subscribe(this); // It ends with the listener, when that host is built.
+        }
+    }
+
+    public void OnNext(KeyValuePair<string, object?> value)
+    {
+        if (!_services.TryGetTarget(out var own))
+        {
+            _subscription?.Dispose(); // The builder was abandoned.
+        }
+        else if (value is { Key: "HostBuilding", Value: IHostBuilder host })
+        {
+            host.ConfigureServices((_, services) =>
+            {
+                if (ReferenceEquals(services, own))
+                {
+                    services.TryAdd(_service);
+                    _subscription?.Dispose();
+                }
+            });
+        }
+    }
+
+    public void OnCompleted()
+    {
+    }
+
+    public void OnError(Exception error)
+    {
+    }
+}
