@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Globalization;
 using Kvorum.Kv;
+using Kvorum.Storage;
 
 namespace Kvorum.RocksDb;
 
@@ -70,7 +71,7 @@ public sealed partial class RocksEngine
     private void Demand(long needed)
     {
         const int noSpace = 28; // ENOSPC
-        var free = new DriveInfo(_path).AvailableFreeSpace;
+        var free = DiskSpace.Of(_path).FreeBytes;
         _isShortOfRoom = free < RoomBytes;
         if (free < needed)
         {
