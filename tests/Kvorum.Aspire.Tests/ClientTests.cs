@@ -117,6 +117,19 @@ public sealed class ClientTests
         Assert.Equal(!isDisabled, source.HasListeners());
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Metrics_are_on_unless_they_are_disabled(bool isDisabled)
+    {
+        var builder = Builder(("ConnectionStrings:kv", "a:1"), ($"{Section}:DisableMetrics", $"{isDisabled}"));
+        builder.AddKvorumClient("kv");
+        using var host = builder.Build();
+        await host.StartAsync();
+
+        Assert.Equal(!isDisabled, host.Services.GetService<OpenTelemetry.Metrics.MeterProvider>() is not null);
+    }
+
     private static HostApplicationBuilder Builder(params (string Key, string? Value)[] settings)
     {
         var builder = Host.CreateEmptyApplicationBuilder(null);

@@ -85,6 +85,7 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
                 var isKept = stored.TryGetValue(KeyOf(number), out var item);
                 Assert.True(isKept || isExpendable, $"The acknowledged write {number} of {_sent} is lost.");
                 Assert.True(item?.Value.Span.SequenceEqual(ValueOf(number)) ?? true, $"Write {number} has changed.");
+                Assert.True(item is null || item.LeaseId != 0 == HasTtl(number), $"Write {number} has a wrong expiry.");
             }
 
             var expected = stored.Select(item => KeyValuePair.Create(item.Key, item.Value.ModRevision)).ToHashSet();
@@ -116,6 +117,8 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
 
     private static string KeyOf(int number) => $"app/written/{number:D6}";
 
+    private static bool HasTtl(int number) => number % 4 == 3;
+
     /// <summary>Sizes are uniform on a logarithmic scale, and the second write has the largest.</summary>
     private byte[] ValueOf(int number)
     {
@@ -128,7 +131,8 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
     private async Task WriteAsync()
     {
         var number = ++_sent;
-        await client.PutAsync(KeyOf(number), ValueOf(number), cancel: _stop.Token);
+        var options = new PutOptions { Ttl = HasTtl(number) ? TimeSpan.FromDays(1) : null };
+        await client.PutAsync(KeyOf(number), ValueOf(number), options, _stop.Token);
         _acknowledged[number] = true;
     }
 
