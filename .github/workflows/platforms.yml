@@ -25,7 +25,7 @@ jobs:
       - uses: actions/setup-dotnet@v4
         with:
           global-json-file: global.json
-      - run: dotnet restore --locked-mode
+      - run: dotnet restore # Not locked: the lock files name packages of one SDK version.
       - run: dotnet build --no-restore
       - name: Run clusters of real processes
         run: dotnet test tests/Kvorum.Platform.Tests --no-build --filter Campaign=sample

@@ -4,7 +4,6 @@ using Kvorum.Embedding.Tests.Running;
 using Kvorum.Server;
 using Kvorum.Testing;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Caching.Distributed;

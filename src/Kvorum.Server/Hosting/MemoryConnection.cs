@@ -28,9 +28,10 @@ internal sealed class MemoryConnection : DefaultConnectionContext
         base.Abort(abortReason);
     }
 
+#pragma warning disable CA2215 // The base class would dispose the token source that a queued Abort is about to cancel.
     public override async ValueTask DisposeAsync()
+#pragma warning restore CA2215
     {
-        // The base class would dispose the token source that a queued Abort is about to cancel.
         await _requests.Reader.CompleteAsync().ConfigureAwait(false);
         await _responses.Writer.CompleteAsync().ConfigureAwait(false);
     }

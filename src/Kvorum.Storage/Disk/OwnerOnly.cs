@@ -25,7 +25,13 @@ public static class OwnerOnly
         var security = new FileSecurity();
         Protect(security, InheritanceFlags.None);
         var rights = FileSystemRights.Write | (access is FileAccess.ReadWrite ? FileSystemRights.Read : 0);
-        return new FileInfo(path).Create(mode, rights, share, bufferSize: 1, FileOptions.None, security);
+        var file = new FileInfo(path).Create(mode, rights, share, bufferSize: 1, FileOptions.None, security);
+        if (mode is FileMode.Append && file.CanSeek)
+        {
+            file.Seek(0, SeekOrigin.End); // This overload opens an existing file at its start.
+        }
+
+        return file;
     }
 
     /// <summary>

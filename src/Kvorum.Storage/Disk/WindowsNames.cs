@@ -139,9 +139,10 @@ internal sealed class WindowsNames(IDisk disk) : IDisk
         {
             disk.Delete(path);
         }
-        catch (IOException e) when (e.HResult is Kernel32.AccessDenied or Kernel32.SharingViolation)
+        catch (IOException e) when (e.HResult is Kernel32.AccessDenied or Kernel32.SharingViolation
+            || DiskErrors.IsFull(e))
         {
-            // It is deleted already and still open, or another program holds it. The next listing tries again.
+            // It is still open, here or in another program, or the disk is full. The next listing tries again.
         }
     }
 }
