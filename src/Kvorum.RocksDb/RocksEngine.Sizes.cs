@@ -19,7 +19,7 @@ public sealed partial class RocksEngine
     /// <summary>Until then, <see cref="_sizes"/> lacks the rows that the count has not reached.</summary>
     private volatile bool _isCounted;
 
-    private volatile bool _isShortOfRoom;
+    private long _freeBytes = long.MaxValue;
     private DataSizes _sizes;
     private DataSizes _stagedSizes;
 
@@ -72,7 +72,7 @@ public sealed partial class RocksEngine
     {
         const int noSpace = 28; // ENOSPC
         var free = DiskSpace.Of(_path).FreeBytes;
-        _isShortOfRoom = free < RoomBytes;
+        Volatile.Write(ref _freeBytes, free);
         if (free < needed)
         {
             throw new IOException(
@@ -184,16 +184,19 @@ public sealed partial class RocksEngine
     /// <summary>
     /// A merge rewrites all data, so it waits until an eighth as much was dropped and the files are half as large again
     /// as the limit on data. A store that is short of disk space or above its quota takes no writes, and cannot wait.
+    /// No merge starts that may fill the disk, which would stop the node.
     /// </summary>
     private bool IsReclaimDue()
     {
-        if (_droppedBytes == 0 || (_reclaimAboveBytes == long.MaxValue && !_isCounted))
+        var free = Volatile.Read(ref _freeBytes);
+        if (_droppedBytes == 0 || (_reclaimAboveBytes == long.MaxValue && !_isCounted)
+            || free < Math.Min(DataBytes, MergedBytesMax) + Volatile.Read(ref _bufferedBytes))
         {
             return false;
         }
 
         return ((!_isCounted || Compressed(_sizes.Live) > _reclaimAboveBytes) && BytesUsed > _reclaimAboveBytes)
             || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy
-                && (_isShortOfRoom ? BytesUsed : BytesUsed / 3 * 2) > Volatile.Read(ref _bytesGoal));
+                && (free < RoomBytes ? BytesUsed : BytesUsed / 3 * 2) > Volatile.Read(ref _bytesGoal));
     }
 }

@@ -77,10 +77,12 @@ public sealed class SpaceTests
     }
 
     [Fact]
-    public void A_store_that_is_short_of_disk_space_frees_compacted_rows_as_soon_as_it_exceeds_its_share()
+    public void A_store_that_is_short_of_disk_space_frees_compacted_rows_as_soon_as_the_merge_fits()
     {
         using var directory = new TestDirectory();
-        var options = new RocksOptions { WriteBufferBytes = 1L << 50, IsCompressed = false };
+        using var disk = SystemTests.Running.SmallDisk.TryMount(directory.Path, 4 * Quota, out var reason);
+        Assert.SkipWhen(disk is null, reason);
+        var options = new RocksOptions { WriteBufferBytes = 4 * Quota, IsCompressed = false };
         using var script = new EngineScript(RocksEngine.Open(directory.Path, options));
         var engine = script.Engine;
         engine.UseClusterVersion(ClusterVersion.Unattended);
@@ -93,9 +95,14 @@ public sealed class SpaceTests
         Assert.True(SpinWait.SpinUntil(() => engine.BytesUsed is > Quota and < Quota / 8 * 9, 60_000));
         engine.LimitWaste(Quota);
 
+        disk.Fill();
         Assert.Throws<IOException>(engine.DemandRoom);
         script.Compact(script.Revision);
+        Assert.False(SpinWait.SpinUntil(() => engine.BytesUsed < Quota, 500)); // A failed merge would throw.
 
+        disk.Free();
+        Assert.Throws<IOException>(engine.DemandRoom);
+        script.Maintain();
         Assert.True(SpinWait.SpinUntil(() => engine.BytesUsed < Quota / 4 * 3, 60_000));
     }
 

@@ -24,7 +24,8 @@ internal sealed record ProjectRule(
         new("Kvorum.Raft", "Kvorum.Raft", [], [], PureFrameworks),
         new("Kvorum.Kv", "Kvorum.Kv", ["Kvorum.Raft"], [],
             [.. PureFrameworks, "System.Security.Cryptography"]), // SHA-256
-        new("Kvorum.RocksDb", "Kvorum.RocksDb", ["Kvorum.Kv", "Kvorum.Raft", "Kvorum.Server"], ["RocksDB"]),
+        new("Kvorum.RocksDb", "Kvorum.RocksDb",
+            ["Kvorum.Kv", "Kvorum.Raft", "Kvorum.Storage", "Kvorum.Server"], ["RocksDB"]),
         new("Kvorum.Storage", "Kvorum.Storage", ["Kvorum.Raft"], []),
         new("Kvorum.Node", "Kvorum.Node",
             ["Kvorum.Raft", "Kvorum.Kv", "Kvorum.Storage"], ["Microsoft.Extensions.Logging.Abstractions"]),
