@@ -13,7 +13,7 @@ internal sealed class Applier
     /// <summary>The engine gets one slice of maintenance for so many applied entries or changed keys.</summary>
     private const int ChangesPerMaintenance = 256;
 
-    /// <summary>Maintenance for a large delete is spread over several turns, unless the batches are large too.</summary>
+    /// <summary>Maintenance for a large delete is spread over several turns. That for puts keeps their pace.</summary>
     private const int ChangesPerTurnMax = 32 * ChangesPerMaintenance;
 
     /// <summary>A state that is short of memory takes entries in batches of this size.</summary>
@@ -42,6 +42,7 @@ internal sealed class Applier
     private volatile bool _hasMaintenance;
     private long _maintainedRevision;
     private long _maintainedKeys;
+    private long _maintainedPuts;
     private Membership _membership;
 
     public Applier(
@@ -225,9 +226,9 @@ internal sealed class Applier
         _hasMaintenance |= _machine.Engine.CompactedRevision != _maintainedRevision || IsShortOfMemory;
         _maintainedRevision = _machine.Engine.CompactedRevision;
         var keys = _machine.KeysChanged.Put + _machine.KeysChanged.Deleted;
-        var most = Math.Max(ChangesPerTurnMax, entries.Sum(static entry => (long)entry.Payload.Length) / 8);
+        var most = Math.Max(ChangesPerTurnMax, _machine.KeysChanged.Put - _maintainedPuts);
         var changes = Math.Max(entries.Count, Math.Min(keys - _maintainedKeys, most));
-        _maintainedKeys = Math.Min(keys, _maintainedKeys + changes);
+        (_maintainedKeys, _maintainedPuts) = (Math.Min(keys, _maintainedKeys + changes), _machine.KeysChanged.Put);
         for (; _hasMaintenance && (changes > 0 || IsShortOfMemory); changes -= ChangesPerMaintenance)
         {
             _hasMaintenance = _machine.Engine.DoMaintenance();
