@@ -16,7 +16,8 @@ public sealed class DataTests
     {
         var build = Build.Target;
         using var nodes = new Nodes(1, "memory");
-        nodes.Start(build, 0);
+        var audit = nodes.At("audit.log");
+        nodes.Start(build, 0, "--audit-log", build.PathOf(audit), "--audit-writes");
         await nodes.WriteAsync(20, 1_000);
 
         var port = FreePorts.Block(2);
@@ -33,6 +34,7 @@ public sealed class DataTests
         await build.RunAsync(["snapshot", "save", build.PathOf(backup), "--endpoints", nodes.UrlOf(0)]);
         await nodes.Client.PutAsync("k/after-the-backup", "lost");
         await nodes.StopAsync(0);
+        Assert.InRange(File.ReadLines(audit).Count(), 21, int.MaxValue); // Each write opens the log to append.
         Directory.Delete(nodes.DataOf(0), recursive: true);
         await build.RunAsync(["snapshot", "restore", build.PathOf(backup), .. nodes.IdentityFlags(build, 0)]);
         nodes.Start(build, 0);

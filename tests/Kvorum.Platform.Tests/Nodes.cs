@@ -60,10 +60,10 @@ internal sealed class Nodes : IDisposable
         .. _engine is "rocksdb" ? ["--engine-buffer-bytes", "1MiB"] : Array.Empty<string>(),
     ];
 
-    public void Start(Build build, int node)
+    public void Start(Build build, int node, params string[] flags)
     {
         _processes[node]?.Dispose();
-        _processes[node] = build.Start([.. Command(build, node), "--exit-when-stdin-closes"]);
+        _processes[node] = build.Start([.. Command(build, node), .. flags, "--exit-when-stdin-closes"]);
     }
 
     public void Kill(int node)

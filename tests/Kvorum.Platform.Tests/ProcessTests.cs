@@ -17,7 +17,8 @@ public sealed class ProcessTests
         using var client = new KvorumClient($"http://127.0.0.1:{port + 10}");
         Assert.Equal("žlutá", (await client.GetAsync("colour"))?.Value.ToString());
         Assert.Equal("žlutá", await build.RunAsync(["get", "colour", "--endpoints", $"127.0.0.1:{port + 20}"]));
-        Assert.Contains("already running", await build.RunAsync(command, expectedCode: 1), StringComparison.Ordinal);
+        await Wait.UntilAsync("up to publish its URLs", Build.Patience, () => File.Exists(directory.At("up/up.json")));
+        Assert.Matches($"already running.*:{port}", await build.RunAsync(command, expectedCode: 1));
 
         if (OperatingSystem.IsWindows())
         {

@@ -2,6 +2,8 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using System.Security.AccessControl;
+using System.Security.Principal;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kvorum.Server;
@@ -151,10 +153,19 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
     /// <summary>Commands send credentials to the file's URLs, so another user's file never counts.</summary>
     private static bool IsOwn(string path)
     {
+        if (OperatingSystem.IsWindows())
+        {
+            // The files of an elevated process belong to the administrators' group.
+            using var identity = WindowsIdentity.GetCurrent();
+            var security = new FileInfo(path).GetAccessControl(AccessControlSections.Owner);
+            return security.GetOwner(typeof(SecurityIdentifier)) is SecurityIdentifier owner
+                && (owner == identity.User || owner.IsWellKnown(WellKnownSidType.BuiltinAdministratorsSid));
+        }
+
         if (!OperatingSystem.IsLinux())
         {
-            return OperatingSystem.IsWindows() || (!Environment.IsPrivilegedProcess
-                && File.GetUnixFileMode(path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
+            return !Environment.IsPrivilegedProcess
+                && File.GetUnixFileMode(path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite);
         }
 
         const int CurrentDirectory = -100, NoFollow = 0x100, WantsOwner = 0x8, OwnerAt = 5;

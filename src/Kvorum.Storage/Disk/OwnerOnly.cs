@@ -36,7 +36,7 @@ public static class OwnerOnly
 
     /// <summary>
     /// Stops a directory from inheriting access for all users, as it does under C:\ or C:\ProgramData. What an
-    /// operator granted on the directory itself stays.
+    /// operator granted on the directory itself, or to other accounts on a parent, stays.
     /// </summary>
     [SupportedOSPlatform("windows")]
     internal static void Restrict(DirectoryInfo directory)
@@ -44,15 +44,23 @@ public static class OwnerOnly
         WellKnownSidType[] everybody =
             [WellKnownSidType.WorldSid, WellKnownSidType.AuthenticatedUserSid, WellKnownSidType.BuiltinUsersSid];
         var security = directory.GetAccessControl(AccessControlSections.Access);
-        foreach (FileSystemAccessRule rule in security.GetAccessRules(false, true, typeof(SecurityIdentifier)))
+        var inherited = security.GetAccessRules(false, true, typeof(SecurityIdentifier)).Cast<FileSystemAccessRule>()
+            .ToLookup(rule => everybody.Any(((SecurityIdentifier)rule.IdentityReference).IsWellKnown));
+        if (!inherited[true].Any())
         {
-            if (everybody.Any(((SecurityIdentifier)rule.IdentityReference).IsWellKnown))
-            {
-                Protect(security, InheritanceFlags.ContainerInherit | InheritanceFlags.ObjectInherit);
-                directory.SetAccessControl(security);
-                return;
-            }
+            return;
         }
+
+        Protect(security, InheritanceFlags.ContainerInherit | InheritanceFlags.ObjectInherit);
+        foreach (var rule in inherited[false])
+        {
+            // Unlike the constructor, the factory accepts the generic rights that inherited entries may have.
+            security.AddAccessRule((FileSystemAccessRule)security.AccessRuleFactory(
+                rule.IdentityReference, (int)rule.FileSystemRights, isInherited: false, rule.InheritanceFlags,
+                rule.PropagationFlags, rule.AccessControlType));
+        }
+
+        directory.SetAccessControl(security);
     }
 
     [SupportedOSPlatform("windows")]
