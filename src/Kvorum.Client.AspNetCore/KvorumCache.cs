@@ -79,7 +79,7 @@ internal sealed class KvorumCache(
         var before = Step.List(KeyRange.Of(at), new ListOptions { IsKeysOnly = true });
         var remove = new Transaction().Then(before, Step.Delete(at));
         var done = await client.CommitAsync(remove, options: null, token).ConfigureAwait(false);
-        if (done.Steps[0].Item is not { } removed || !KeyLease.NeedsRevoke(at, removed.LeaseId))
+        if (done.Steps is not [{ Item: { } removed }, ..] || !KeyLease.NeedsRevoke(at, removed.LeaseId))
         {
             return;
         }

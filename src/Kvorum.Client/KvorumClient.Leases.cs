@@ -153,7 +153,8 @@ public sealed partial class KvorumClient
         try
         {
             var done = await CommitAsync(put, options, cancel).ConfigureAwait(false);
-            await EndLeftLeaseAsync(key, done.Steps[0].Item?.LeaseId ?? 0, cancel).ConfigureAwait(false);
+            var left = done.Steps is [{ Item: { } old }, ..] ? old.LeaseId : 0; // A retry's result may lack steps.
+            await EndLeftLeaseAsync(key, left, cancel).ConfigureAwait(false);
             return done.Revision;
         }
         catch (KvorumRefusedException)

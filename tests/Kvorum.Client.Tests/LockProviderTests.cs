@@ -185,6 +185,21 @@ public sealed class LockProviderTests : IDisposable
             }));
     }
 
+    [Fact]
+    public async Task A_callback_that_blocks_or_throws_hides_no_other_loss()
+    {
+        var release = new TaskCompletionSource();
+        var held = await Task.WhenAll(Enumerable.Range(0, 200).Select(i => _mine.AcquireLockAsync($"{i}").AsTask()));
+        var tokens = held.Select(handle => handle.HandleLostToken).ToList();
+        tokens[..20].ForEach(token => token.Register(() => release.Task.Wait(2 * Wait.Usual)));
+        tokens[20..40].ForEach(token => token.Register(() => throw new InvalidOperationException()));
+
+        await _client.RevokeLeaseAsync((await KeysAsync("lock/")).First().LeaseId);
+
+        await Wait.UntilAsync("all losses", Wait.Usual, () => tokens.All(token => token.IsCancellationRequested));
+        release.SetResult();
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

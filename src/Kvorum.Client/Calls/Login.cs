@@ -37,7 +37,7 @@ internal sealed class Login(KvorumClientOptions options)
     private volatile Refusal? _reported;
 
     /// <summary>When a blocking login last failed. Its cause is unknown, so other calls do not fail with it.</summary>
-    private long? _blockedAt;
+    private readonly ConditionalWeakTable<Endpoint, StrongBox<long>> _failedAt = [];
 
     /// <summary>Basic credentials, which a node verifies without a quorum; null without a user.</summary>
     public string? Basic { get; } = options.User is null ? null : BasicOf(options.User, options.Password);
@@ -71,10 +71,13 @@ internal sealed class Login(KvorumClientOptions options)
         : endpoint.IsEtcd ? null : Placeholder;
 
     /// <summary>Logs in without the thread pool. Throws as <see cref="BlockingCall.Run"/> does.</summary>
-    /// <returns>Whether another attempt may succeed: with a new token, or because authentication is off now.</returns>
-    public bool TryLogInBlocking(Endpoint endpoint, TimeSpan limit)
+    /// <param name="token">A new token or, after a failure, what to send in case authentication is off now.</param>
+    /// <returns>Whether another attempt may succeed.</returns>
+    public bool TryLogInBlocking(Endpoint endpoint, TimeSpan limit, out string? token)
     {
-        if (options.User is null || (_blockedAt is { } at && options.Time.GetElapsedTime(at) < RefusalLifetime))
+        token = endpoint.IsEtcd ? null : Placeholder;
+        if (options.User is null
+            || (_failedAt.TryGetValue(endpoint, out var at) && options.Time.GetElapsedTime(at.Value) < RefusalLifetime))
         {
             return false;
         }
@@ -82,12 +85,15 @@ internal sealed class Login(KvorumClientOptions options)
         var request = new V3.AuthenticateRequest { Name = options.User, Password = options.Password };
         if (BlockingCall.Run(endpoint, options.Tls, EtcdMethods.Authenticate, [request], null, limit) is [var response])
         {
-            Volatile.Write(ref _token, response.Token);
-            return true;
+            Volatile.Write(ref _token, token = response.Token);
+        }
+        else
+        {
+            // The node may only be unavailable, so the current token stays for the others.
+            _failedAt.AddOrUpdate(endpoint, new(options.Time.GetTimestamp()));
         }
 
-        _blockedAt = options.Time.GetTimestamp();
-        return Interlocked.Exchange(ref _token, null) is not null;
+        return true;
     }
 
     /// <summary>Discards a token that this error rejects, unless another call has replaced it already.</summary>

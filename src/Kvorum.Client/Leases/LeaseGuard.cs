@@ -114,8 +114,9 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
             string? problem;
             try
             {
-                problem = Renew(endpoint, batch, limit)
-                    || (caller.Login.TryLogInBlocking(endpoint, limit) && Renew(endpoint, batch, limit))
+                problem = Renew(endpoint, batch, caller.Login.CurrentFor(endpoint), limit)
+                    || (caller.Login.TryLogInBlocking(endpoint, limit, out var token)
+                        && Renew(endpoint, batch, token, limit))
                     ? null
                     : "the request was refused";
             }
@@ -134,12 +135,11 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
     }
 
     /// <returns>Whether every lease got a response.</returns>
-    private bool Renew(Endpoint endpoint, Lease[] batch, TimeSpan limit)
+    private bool Renew(Endpoint endpoint, Lease[] batch, string? token, TimeSpan limit)
     {
         var (asked, sent) = (caller.Time.GetTimestamp(), caller.History.Now);
         var requests = batch.Select(lease => new V3.LeaseKeepAliveRequest { ID = lease.Id });
-        var responses = BlockingCall.Run(
-            endpoint, options.Tls, EtcdMethods.LeaseKeepAlive, requests, caller.Login.CurrentFor(endpoint), limit);
+        var responses = BlockingCall.Run(endpoint, options.Tls, EtcdMethods.LeaseKeepAlive, requests, token, limit);
         foreach (var (lease, response) in batch.Zip(responses).Where(pair => pair.First.Id == pair.Second.ID))
         {
             if (response.Header is { } header)

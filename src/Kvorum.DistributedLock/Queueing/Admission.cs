@@ -105,11 +105,13 @@ internal sealed record Admission
                 .ConfigureAwait(false))
             {
                 _session.TimeOut(ticket);
+                var since = TimeProvider.System.GetTimestamp();
                 if (!await WaitAsync(admitted, GraceMs, isBlocking, cancel).ConfigureAwait(false))
                 {
-                    graceMs = 0;
                     _session.GiveUp(ticket);
                 }
+
+                graceMs = (int)Math.Max(0, GraceMs - TimeProvider.System.GetElapsedTime(since).TotalMilliseconds);
             }
 
             isAdmitted = await admitted.ConfigureAwait(false);

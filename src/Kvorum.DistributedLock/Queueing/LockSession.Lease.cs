@@ -117,6 +117,7 @@ internal sealed partial class LockSession
             }
 
             _owner = NewOwner();
+            Ticket.SignalLoss(_queues.Values.SelectMany(queue => queue.Holders()));
             foreach (var queue in _queues.Values)
             {
                 queue.Reset();

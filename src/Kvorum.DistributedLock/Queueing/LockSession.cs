@@ -108,7 +108,7 @@ internal sealed partial class LockSession
 
                 if (isDeleted && ticket.IsHolder)
                 {
-                    ticket.SignalLoss();
+                    Ticket.SignalLoss([ticket]);
                 }
 
                 ticket.Watch = null;

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 
 namespace Kvorum.Client;
@@ -6,6 +7,8 @@ namespace Kvorum.Client;
 [SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and its token outlives the ticket.")]
 internal sealed class Ticket
 {
+    private const int CallbackMillisecondsMax = 5;
+
     private readonly CancellationTokenSource _lost = new();
 
     public Ticket(Admission admission, TicketQueue queue)
@@ -53,20 +56,42 @@ internal sealed class Ticket
     public CancellationTokenSource? Watch { get; set; }
 
     /// <summary>
-    /// Cancels the token now. Callbacks, such as those of linked tokens, run on a thread of their own: they neither
-    /// wait for a busy thread pool nor delay another loss.
+    /// Cancels the tokens now. Callbacks, such as those of linked tokens, run on a thread of their own, so they do not
+    /// wait for a busy thread pool. If one blocks, another thread takes over the remaining tokens.
     /// </summary>
-    public void SignalLoss()
+    public static void SignalLoss(IEnumerable<Ticket> holders)
     {
-        if (!IsMonitored || _lost.IsCancellationRequested)
+        List<CancellationTokenSource> monitored = [];
+        foreach (var holder in holders.Where(holder => !holder._lost.IsCancellationRequested))
         {
-            _ = _lost.CancelAsync();
-            return;
+            if (holder.IsMonitored)
+            {
+                monitored.Add(holder._lost);
+            }
+            else
+            {
+                _ = holder._lost.CancelAsync();
+            }
         }
 
-        _ = Task.Factory.StartNew(
-            _lost.Cancel, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-        SpinWait.SpinUntil(() => _lost.IsCancellationRequested); // Cancel sets this before it runs any callback.
+        var left = new ConcurrentQueue<CancellationTokenSource>(monitored);
+        while (!AreAllSet())
+        {
+            _ = Task.Factory.StartNew(
+                CancelAll, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            SpinWait.SpinUntil(AreAllSet, CallbackMillisecondsMax);
+        }
+
+        // Cancel sets this before it runs any callback.
+        bool AreAllSet() => monitored.TrueForAll(source => source.IsCancellationRequested);
+
+        void CancelAll()
+        {
+            while (left.TryDequeue(out var source))
+            {
+                source.Cancel();
+            }
+        }
     }
 
     public void StopWatching()

@@ -187,6 +187,8 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         _leaving.RemoveAll(ticket => !ticket.MayHaveKey && _byKey.Remove(ticket.Key));
     }
 
+    public IEnumerable<Ticket> Holders() => _byKey.Values.Where(ticket => ticket.IsHolder);
+
     /// <summary>The lease has ended and takes all keys with it.</summary>
     public void Reset()
     {
@@ -263,7 +265,7 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         _byKey.Remove(ticket.Key);
         if (ticket.IsHolder)
         {
-            ticket.SignalLoss();
+            Ticket.SignalLoss([ticket]);
         }
         else if (ticket == _first)
         {
