@@ -68,7 +68,7 @@ internal static class CommandLine
         ShowExamplesInHelp(root);
         // Values may start with '@' or '-o': no response files, and no value joined to a short option.
         var parsing = new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false };
-        var parsed = root.Parse(args.Length == 0 ? ["--help"] : args, parsing);
+        var parsed = OutputFormat.WithShortForm(root.Parse(args.Length == 0 ? ["--help"] : args, parsing), args);
         if (parsed.Errors.Count > 0 && parsed.Action is not HelpAction and not HelpWithExamples)
         {
             return ReportUsage(parsed, report);

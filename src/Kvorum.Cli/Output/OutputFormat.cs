@@ -15,14 +15,28 @@ internal static class OutputFormat
 
     public static Option<string> Option()
     {
-        var output = new Option<string>("--output", "-o")
+        var output = new Option<string>("--output")
         {
-            Description = "table, json (one document) or simple (comma-separated lines).",
+            Description = "table, json (one document) or simple (comma-separated lines). Short form: -o.",
             HelpName = "FORMAT",
             DefaultValueFactory = _ => Table,
         };
         output.AcceptOnlyFromAmong(Table, Json, Simple);
         return output;
+    }
+
+    /// <summary>
+    /// Reads -o as --output, but only in a command line that is otherwise invalid: "-o" is also a valid key, value or
+    /// argument of a locked command.
+    /// </summary>
+    public static ParseResult WithShortForm(ParseResult parsed, string[] args)
+    {
+        var place = Array.LastIndexOf([.. args.TakeWhile(argument => argument != "--")], "-o");
+        return place >= 0 && parsed.Errors.Count > 0
+            && parsed.CommandResult.Command.Options.Any(option => option.Name == "--output")
+                ? parsed.RootCommandResult.Command.Parse(
+                    [.. args[..place], "--output", .. args[(place + 1)..]], parsed.Configuration)
+                : parsed;
     }
 
     public static string Format(this ParseResult parsed) => parsed.GetRequiredValue<string>("--output");

@@ -7,6 +7,9 @@ internal sealed class ClusterNodes(string path, List<string> errors)
 {
     public const string Key = "nodes";
 
+    private const string Advertised = "initial-advertise-peer-urls";
+    private const string Listening = "listen-peer-urls";
+
     private readonly OrderedDictionary<string, Dictionary<string, GivenSetting>> _nodes = new(StringComparer.Ordinal);
 
     public void Add(string name, Dictionary<string, GivenSetting> own)
@@ -55,9 +58,20 @@ internal sealed class ClusterNodes(string path, List<string> errors)
             }
         }
 
+        if (own.ContainsKey("join"))
+        {
+            shared.Remove("initial-cluster"); // It lists the first members.
+        }
+
         foreach (var (key, value) in own)
         {
             shared[key] = value;
+        }
+
+        // The other nodes know this one by the file's URL, wherever it listens.
+        if (above.ContainsKey(Listening) && shared.TryGetValue(Listening, out var known))
+        {
+            shared.TryAdd(Advertised, known with { Origin = SettingOrigin.Derived });
         }
 
         bool IsGiven(string key) => above.ContainsKey(key) || own.ContainsKey(key) || shared.ContainsKey(key);
@@ -70,7 +84,6 @@ internal sealed class ClusterNodes(string path, List<string> errors)
     /// <returns>NAME=URL, or null after an error.</returns>
     private string? MemberOf(string name, Dictionary<string, GivenSetting> own, Dictionary<string, GivenSetting> shared)
     {
-        const string Advertised = "initial-advertise-peer-urls", Listening = "listen-peer-urls";
         var key = own.ContainsKey(Advertised) || shared.ContainsKey(Advertised) ? Advertised : Listening;
         if ((own.GetValueOrDefault(key) ?? shared.GetValueOrDefault(key)) is not { } urls)
         {

@@ -28,7 +28,8 @@ internal static partial class EffectiveSettings
         EffectiveSetting Row(Setting setting)
         {
             var (name, computed) = (setting.Name, Computed(setting.Name, settings, options));
-            if (given.TryGetValue(name, out var value))
+            var isReplaced = name is "join-password" && given.ContainsKey("join-password-file");
+            if (!isReplaced && given.TryGetValue(name, out var value))
             {
                 var text = name is "data-dir" or "initial-cluster" ? computed : Shown(name, setting.Clean(value.Text));
                 return new(name, text, value.Origin, value.Place);

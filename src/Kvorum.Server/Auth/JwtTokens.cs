@@ -118,6 +118,23 @@ internal sealed partial class JwtTokens(
     private static bool IsMeantForThisServer(JsonWebToken token) => !token.TryGetHeaderValue("crit", out object? _)
         && (!token.TryGetPayloadValue("aud", out object? _) || token.Audiences.Any(name => name is "kvorum" or "etcd"));
 
+    /// <summary>The error omits the path, which may be a secret that was given instead of its file.</summary>
+    private static byte[] ReadKeyFile(string path)
+    {
+        try
+        {
+            return SavedText.ReadBytes(TypedPath.Resolve(path), KeyBytesMax);
+        }
+        catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException or PathTooLongException)
+        {
+            throw new FormatException("priv-key= or pub-key= names a file that does not exist.");
+        }
+        catch (FormatException e)
+        {
+            throw new FormatException($"priv-key= or pub-key= is invalid ({e.Message}).");
+        }
+    }
+
     private static SecurityKey? ReadKey(string method, string? path)
     {
         if (path is null)
@@ -125,7 +142,7 @@ internal sealed partial class JwtTokens(
             return null;
         }
 
-        var bytes = SavedText.ReadBytes(TypedPath.ResolveOption("--auth-token", path), KeyBytesMax);
+        var bytes = ReadKeyFile(path);
         if (method[0] == 'H')
         {
             var bytesMin = int.Parse(method[2..], CultureInfo.InvariantCulture) / 8;

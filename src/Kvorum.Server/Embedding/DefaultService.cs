@@ -10,8 +10,8 @@ namespace Kvorum.Server;
 /// would silently disable the application's <c>TryAdd</c>, and so send its writes to another cluster.
 /// </summary>
 /// <remarks>
-/// The hook is the one that <c>WebApplicationFactory</c> uses. <c>ConfigureContainer</c> would replace the application's
-/// choice of container.
+/// The hook is the one that <c>WebApplicationFactory</c> uses. <c>ConfigureContainer</c> would replace the
+/// application's choice of container.
 /// </remarks>
 internal sealed class DefaultService : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>
 {

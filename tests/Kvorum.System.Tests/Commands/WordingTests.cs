@@ -20,6 +20,14 @@ public sealed class WordingTests(CommandFixture kvorum)
     }
 
     [Fact]
+    public async Task The_short_output_option_stays_an_argument_where_it_was_one()
+    {
+        Assert.Equal("OK", await kvorum.RunAsync(["put", "short", "-o"]));
+        Assert.Equal("-o", await kvorum.RunAsync(["get", "short"]));
+        Assert.EndsWith("a -o json", await kvorum.RunAsync(["lock", "short-lock", "echo", "a", "-o", "json"]));
+    }
+
+    [Fact]
     public async Task Status_mentions_rollback_only_during_an_upgrade()
     {
         await kvorum.RunAsync(["upgrade", "finalize"]);

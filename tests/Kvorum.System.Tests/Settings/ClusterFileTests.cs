@@ -54,6 +54,7 @@ public sealed class ClusterFileTests : IDisposable
         Assert.Equal("n1 n2 n4", Members(Read(Yaml, ("name", "n4"))));
         Assert.Equal("n1", Members(Read(Yaml, ("name", "n1"), ("join", "127.0.0.1:9"))));
         Assert.Equal("n1 x", Members(Read($"name: n1\ninitial-cluster: n1=http://127.0.0.1:1,x=http://x:1\n{Yaml}")));
+        Assert.Equal("n3", Members(Read($"initial-cluster: n1=http://a:1,n2=http://b:80\n{Yaml}", ("name", "n3"))));
 
         static string Members(ServeSettings settings) =>
             string.Join(' ', (settings.InitialCluster ?? []).Select(member => member.Name));
@@ -78,6 +79,15 @@ public sealed class ClusterFileTests : IDisposable
     {
         var error = Assert.Throws<UsageException>(() => name is null ? Read(file) : Read(file, ("name", name)));
         Assert.Contains(expected, error.Message.Replace(_directory.At("cluster"), "F"));
+    }
+
+    [Fact]
+    public void A_node_that_listens_elsewhere_keeps_its_URL_in_the_file()
+    {
+        var settings = Read(Yaml, ("name", "n1"), ("listen-peer-urls", "http://0.0.0.0:1"));
+
+        Assert.Equal([new("http://0.0.0.0:1")], settings.ListenPeerUrls);
+        Assert.Equal([new("http://127.0.0.1:1")], settings.InitialAdvertisePeerUrls!);
     }
 
     [Fact]

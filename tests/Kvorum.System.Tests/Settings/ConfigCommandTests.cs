@@ -66,6 +66,18 @@ public sealed class ConfigCommandTests : IDisposable
     }
 
     [Theory]
+    [InlineData("s3cret")]
+    [InlineData("s3cret/base64+")]
+    [InlineData("s3cret\"")]
+    public void A_secret_in_place_of_its_file_is_not_repeated(string secret)
+    {
+        var token = $"jwt,sign-method=HS256,priv-key={secret}";
+        var error = Assert.Throws<UsageException>(() => Read(("auth-token", token)));
+        Assert.Contains("priv-key=", error.Message);
+        Assert.DoesNotContain("s3cret", error.Message);
+    }
+
+    [Theory]
     [InlineData("listen-client-urls", "http://0.0.0.0:2379", "--allow-insecure")]
     [InlineData("peer-trusted-ca-file", "/nonexistent/ca.crt", "--peer-trusted-ca-file")]
     [InlineData("auth-token", "jwt,sign-method=HS256", "priv-key= is missing")]

@@ -35,7 +35,12 @@ public sealed class SettingsPageTests
         var page = new StringBuilder();
         foreach (var rows in EtcdFlagTable.Rows.GroupBy(row => row.Treatment))
         {
-            var title = rows.Key is Treatment.Ignored ? "Accepted with a warning" : $"{rows.Key}";
+            var title = rows.Key switch
+            {
+                Treatment.Honored => "Honoured",
+                Treatment.Ignored => "Accepted with a warning",
+                _ => $"{rows.Key}",
+            };
             page.Append($"\n## {title}\n\n| Flags | Note |\n| --- | --- |\n");
             foreach (var row in rows)
             {
