@@ -2,19 +2,20 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { contentsOf, find, firstPage, isPage, renderPage } from '../src/views/manual/render';
 
+const root = `${import.meta.dirname}/../..`;
+const served = readdirSync(`${root}/docs`, { recursive: true }).map((name) => `docs/${name}`).filter(isPage);
+
 test('every link between pages of the manual leads to a page and a section', () => {
-  const root = `${import.meta.dirname}/../..`;
-  const paths = [firstPage, ...readdirSync(`${root}/docs`, { recursive: true }).map((name) => `docs/${name}`).filter(isPage)];
-  const pages = new Map(paths.map((path) => [path, renderPage(path, readFileSync(`${root}/${path}`, 'utf8'))]));
+  const pages = new Map([firstPage, ...served].map((path) => [path, renderPage(path, readFileSync(`${root}/${path}`, 'utf8'))]));
   const links = [...[...pages.values()].join('').matchAll(/href="#\/manual\/([^"]*)\/([^"/]*)"/g)];
   expect(links.length).toBeGreaterThan(100);
   const broken = links.filter(([, path = '', section]) => !pages.get(path)?.includes(`id="manual-${section && `${section}"`}`));
   expect(broken.map(([link]) => link)).toEqual([]);
 });
 
-test('the sidebar lists each page of the table of contents once', () => {
-  const paths = contentsOf(readFileSync(`${import.meta.dirname}/../../${firstPage}`, 'utf8')).map((page) => page.path);
-  expect(paths).toEqual(expect.arrayContaining(['docs/guide/quickstart.md', 'docs/cli.md']));
+test('the sidebar lists each page of the manual once', () => {
+  const paths = contentsOf(readFileSync(`${root}/${firstPage}`, 'utf8')).map((page) => page.path);
+  expect(paths).toEqual(expect.arrayContaining(served));
   expect(new Set(paths).size).toBe(paths.length);
 });
 

@@ -12,3 +12,7 @@ test('a node that reports no version supports version 1', () => {
 test('rollback ends when finalization begins', () => {
   expect(describeVersions([node('n1', { cluster_version: 1, required_version: 2, supported_version: 2 })])).toContain('is not possible');
 });
+
+test('rollback is mentioned only during an upgrade', () => {
+  expect(describeVersions([node('n1', { cluster_version: 2, required_version: 2, supported_version: 2 })])).toBe('Cluster version 2.');
+});
