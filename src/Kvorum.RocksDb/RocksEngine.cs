@@ -24,6 +24,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     private readonly Database _database;
     private readonly Staging _staging;
     private readonly SpaceReclaimer _reclaimer;
+    private readonly IDisposable? _trimming;
     private readonly long _reclaimAboveBytes;
     private readonly bool _isCompressed;
 
@@ -69,6 +70,7 @@ public sealed partial class RocksEngine : IDeltaEngine
 
             DropOtherGenerations();
             _newest = new Moment(database, state);
+            _trimming = NativeHeap.StartTrimming();
         }
         catch
         {
@@ -292,6 +294,7 @@ public sealed partial class RocksEngine : IDeltaEngine
             return;
         }
 
+        _trimming?.Dispose();
         _reclaimer.Dispose();
         EndCount();
         _staging.Dispose();

@@ -41,26 +41,12 @@ public static class RocksLibrary
             {
                 NativeLibrary.SetDllImportResolver(
                     typeof(RocksLibrary).Assembly, (asked, _, _) => asked == Name ? handle : 0);
-                PinMmapThreshold();
+                NativeHeap.PinMmapThreshold();
                 return handle;
             }
         }
 
         return 0;
-    }
-
-    /// <summary>
-    /// Keeps glibc's default of 128 KiB, which it otherwise raises with each large block freed (mallopt(3)). Large
-    /// cached blocks would then fragment the per-thread heaps, and memory would keep growing beyond the cache's size.
-    /// </summary>
-    private static unsafe void PinMmapThreshold()
-    {
-        const int MmapThreshold = -3;
-        if (OperatingSystem.IsLinux() && NativeLibrary.TryLoad("libc.so.6", out var libc)
-            && NativeLibrary.TryGetExport(libc, "mallopt", out var set))
-        {
-            _ = ((delegate* unmanaged<int, int, int>)set)(MmapThreshold, 128 << 10);
-        }
     }
 
     /// <summary>The package's names first; distributions name the file by its version.</summary>

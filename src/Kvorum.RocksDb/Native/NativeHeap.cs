@@ -1,0 +1,37 @@
+using System.Runtime.InteropServices;
+
+namespace Kvorum.RocksDb;
+
+/// <summary>Keeps glibc's heaps near the size that RocksDB uses. Does nothing with other C libraries.</summary>
+internal static unsafe class NativeHeap
+{
+    private static readonly TimeSpan TrimInterval = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// Keeps glibc's default of 128 KiB, which it otherwise raises with each large block freed (mallopt(3)). Large
+    /// cached blocks would then fragment the per-thread heaps, and memory would keep growing beyond the cache's size.
+    /// </summary>
+    public static void PinMmapThreshold()
+    {
+        const int MmapThreshold = -3;
+        if (Find("mallopt") is var set and not 0)
+        {
+            _ = ((delegate* unmanaged<int, int, int>)set)(MmapThreshold, 128 << 10);
+        }
+    }
+
+    /// <summary>
+    /// Returns free pages to the system regularly (malloc_trim(3)). A node's work moves between threads, and glibc
+    /// has up to eight heaps per core for them. Each would grow to the size of the block cache, and stay there.
+    /// </summary>
+    public static IDisposable? StartTrimming() => Find("malloc_trim") is var trim and not 0
+        ? TimeProvider.System.CreateTimer(
+            _ => ((delegate* unmanaged<nuint, int>)trim)(0), null, TrimInterval, TrimInterval)
+        : null;
+
+    private static nint Find(string function) =>
+        OperatingSystem.IsLinux() && NativeLibrary.TryLoad("libc.so.6", out var libc)
+        && NativeLibrary.TryGetExport(libc, function, out var address)
+            ? address
+            : 0;
+}
