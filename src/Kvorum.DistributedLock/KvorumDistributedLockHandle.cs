@@ -18,7 +18,7 @@ public sealed class KvorumDistributedLockHandle : IDistributedSynchronizationHan
 
     ~KvorumDistributedLockHandle()
     {
-        _ticket.SignalLoss();
+        Ticket.SignalLoss([_ticket]);
         _ = _session.LeaveAsync(_ticket);
     }
 
