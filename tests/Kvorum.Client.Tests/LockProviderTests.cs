@@ -194,7 +194,7 @@ public sealed class LockProviderTests : IDisposable
         tokens[..20].ForEach(token => token.Register(() => release.Task.Wait(2 * Wait.Usual)));
         tokens[20..40].ForEach(token => token.Register(() => throw new InvalidOperationException()));
 
-        await _client.RevokeLeaseAsync((await KeysAsync("lock/")).First().LeaseId);
+        await _client.RevokeLeaseAsync((await KeysAsync("lock/"))[0].LeaseId);
 
         await Wait.UntilAsync("all losses", Wait.Usual, () => tokens.All(token => token.IsCancellationRequested));
         release.SetResult();
