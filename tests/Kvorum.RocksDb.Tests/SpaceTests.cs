@@ -97,10 +97,10 @@ public sealed class SpaceTests
 
         disk.Fill();
         Assert.Throws<IOException>(engine.DemandRoom);
+        disk.Free(); // For RocksDB's own compactions. The engine goes by what it last measured.
         script.Compact(script.Revision);
-        Assert.False(SpinWait.SpinUntil(() => engine.BytesUsed < Quota, 500)); // A failed merge would throw.
+        Assert.False(SpinWait.SpinUntil(() => engine.BytesUsed < Quota, 1_500));
 
-        disk.Free();
         Assert.Throws<IOException>(engine.DemandRoom);
         script.Maintain();
         Assert.True(SpinWait.SpinUntil(() => engine.BytesUsed < Quota / 4 * 3, 60_000));
