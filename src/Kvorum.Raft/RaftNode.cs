@@ -95,20 +95,6 @@ public sealed partial class RaftNode
             lead, _log.Last.Index.Value, static peer => (peer.Inflight.IsFull ? peer.Match : peer.Next.Previous).Value))
         : _log.Last.Index;
 
-    /// <summary>Whether a leader has yet to tell a peer that keeps up that an entry is committed.</summary>
-    public bool OwesCommit(LogIndex index)
-    {
-        foreach (var peer in _lead?.Peers ?? [])
-        {
-            if (peer is { State: ProgressState.Replicate, IsPaused: false } && peer.CommitSent < index)
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
-
     /// <summary>The last <see cref="CommitInterest"/>.</summary>
     public bool AwaitsCommits { get; private set; } = true;
 

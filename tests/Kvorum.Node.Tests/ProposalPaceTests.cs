@@ -34,46 +34,6 @@ public sealed class ProposalPaceTests
         Assert.Equal([true], Forward(proposals));
     }
 
-    [Theory]
-    [InlineData(20, true, true)]
-    [InlineData(20, false, true)]
-    [InlineData(5, true, false)]
-    public void Entries_behind_a_slow_large_write_are_committed_before_the_next_one(
-        int ticks, bool isAcknowledged, bool waits)
-    {
-        var (group, one, two, term) = (new GroupId(1), new NodeId(1), new NodeId(2), new Term(1));
-        var raft = new RaftNode(
-            new RaftOptions { Node = one, Group = group, Seed = 7 },
-            new RecoveredState(default, EntryId.Start, null, LogIndex.Zero, new([one, two], []), [], true, []));
-        var pace = new ProposalPace(8 * Large, heartbeatTicks: 10);
-        Step(new ElectionDue(SkipsPreVote: true));
-        Step(new Receive(new VoteReply(group, two, one, term, false, true)));
-        Acknowledge(1);
-        Step(new Propose(new ReadOnlyMemory<byte>[] { new byte[Large] }, 1));
-        pace.OnAppended(raft.LastEntry.Index, Large);
-        Step(new Propose(new ReadOnlyMemory<byte>[] { new byte[10] }, 2));
-
-        pace.OnTick(ticks);
-        Acknowledge(2);
-        Assert.Equal(waits, pace.IsFull(0));
-        pace.OnTick(isAcknowledged ? ticks : ticks + (ticks / 4));
-        Acknowledge(isAcknowledged ? 3UL : 2UL);
-        Assert.False(pace.IsFull(0));
-
-        void Acknowledge(ulong index) =>
-            Step(new Receive(new AppendReply(group, two, one, term, true, new(index), EntryId.Start)));
-
-        void Step(Input input)
-        {
-            if (raft.Step(input).Write is var write && write != WriteId.None)
-            {
-                raft.Step(new Persisted(write));
-            }
-
-            pace.OnStep(raft);
-        }
-    }
-
     private static Proposals Create()
     {
         var engine = new ReadableEngine(MemoryEngine.Create());

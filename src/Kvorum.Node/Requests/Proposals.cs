@@ -148,9 +148,9 @@ internal sealed class Proposals(
     /// <summary>A step is over; none of its effects is carried out yet.</summary>
     public void Stepped(RaftNode raft, Input input, Effects effects)
     {
-        if (!_pace.IsIdle || input is Propose)
+        if (_pace.AppendedBytes > 0 || input is Propose)
         {
-            _pace.OnStep(raft);
+            _pace.OnSent(raft.SentIndex);
         }
 
         if (_isTimed)
