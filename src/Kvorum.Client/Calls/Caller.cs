@@ -231,7 +231,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
                     || refusal is KvorumRefusedException { IsAccessError: true }
                     || attempt.Problem.StartsWith("kvorum: sequence", StringComparison.Ordinal)
                     || method.Service == EtcdMethods.Auth
-                    || EtcdMethods.AwaitsTtl(refusal);
+                    || (method.Metadata is not null && EtcdMethods.LacksTtl(refusal));
                 throw call.Failover.MayBeApplied && isInconclusive ? call.Unknown(refusal) : refusal;
             }
         }

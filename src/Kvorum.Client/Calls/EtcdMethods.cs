@@ -69,12 +69,7 @@ internal static class EtcdMethods
         Put with { Metadata = (KvorumMetadata.Ttl, ttlSeconds.ToString(CultureInfo.InvariantCulture)) };
 
     /// <summary>How etcd, older nodes and a cluster below version 5 refuse <see cref="PutFor"/>.</summary>
-    public static bool LacksTtl(Exception refusal) =>
-        AwaitsTtl(refusal) || refusal.Message.Contains("etcdserver: lease is provided", StringComparison.Ordinal);
-
-    /// <summary>
-    /// Such a node may only be behind others that accept the put. With an older node as a member, none does.
-    /// </summary>
-    public static bool AwaitsTtl(Exception refusal) =>
-        refusal.Message.Contains("time to live needs cluster version", StringComparison.Ordinal);
+    public static bool LacksTtl(Exception refusal) => refusal is KvorumRefusedException
+        && (refusal.Message.Contains("etcdserver: lease is provided", StringComparison.Ordinal)
+            || refusal.Message.Contains("time to live needs cluster version", StringComparison.Ordinal));
 }

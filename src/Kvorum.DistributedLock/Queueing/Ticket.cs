@@ -57,7 +57,7 @@ internal sealed class Ticket
 
     /// <summary>
     /// Cancels the tokens now. Callbacks, such as those of linked tokens, run on a thread of their own, so they do not
-    /// wait for a busy thread pool. If one blocks, another thread takes over the remaining tokens.
+    /// wait for a busy thread pool. If callbacks block, more and more threads take over the remaining tokens.
     /// </summary>
     public static void SignalLoss(IEnumerable<Ticket> holders)
     {
@@ -75,10 +75,14 @@ internal sealed class Ticket
         }
 
         var left = new ConcurrentQueue<CancellationTokenSource>(monitored);
-        while (!AreAllSet())
+        for (var threads = 1; !AreAllSet(); threads = Math.Min(2 * threads, monitored.Count))
         {
-            _ = Task.Factory.StartNew(
-                CancelAll, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            for (var started = 0; started < threads && !left.IsEmpty; started++)
+            {
+                _ = Task.Factory.StartNew(
+                    CancelAll, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            }
+
             SpinWait.SpinUntil(AreAllSet, CallbackMillisecondsMax);
         }
 
