@@ -184,19 +184,21 @@ public sealed partial class RocksEngine
     /// <summary>
     /// A merge rewrites all data, so it waits until an eighth as much was dropped and the files are half as large again
     /// as the limit on data. A store that is short of disk space or above its quota takes no writes, and cannot wait.
-    /// No merge starts that may fill the disk, which would stop the node.
     /// </summary>
     private bool IsReclaimDue()
     {
-        var free = Volatile.Read(ref _freeBytes);
-        if (_droppedBytes == 0 || (_reclaimAboveBytes == long.MaxValue && !_isCounted)
-            || free < Math.Min(DataBytes, MergedBytesMax) + Volatile.Read(ref _bufferedBytes))
+        if (_droppedBytes == 0 || (_reclaimAboveBytes == long.MaxValue && !_isCounted))
         {
             return false;
         }
 
-        return ((!_isCounted || Compressed(_sizes.Live) > _reclaimAboveBytes) && BytesUsed > _reclaimAboveBytes)
+        var free = Volatile.Read(ref _freeBytes);
+        var isDue = ((!_isCounted || Compressed(_sizes.Live) > _reclaimAboveBytes) && BytesUsed > _reclaimAboveBytes)
             || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy
                 && (free < RoomBytes ? BytesUsed : BytesUsed / 3 * 2) > Volatile.Read(ref _bytesGoal));
+
+        // A merge that fills the disk stops the node. Without a count, the size of its output is unknown.
+        return isDue && (!_isCounted || Math.Min(free, DiskSpace.Of(_path).FreeBytes)
+            >= Math.Min(DataBytes, MergedBytesMax) + Volatile.Read(ref _bufferedBytes));
     }
 }
