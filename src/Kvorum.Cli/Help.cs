@@ -32,7 +32,7 @@ internal static partial class Help
         kvorum get settings/ --prefix --limit 10 --output json
         kvorum get picture > picture.png
         kvorum ls
-        kvorum ls settings/ -o json
+        kvorum ls settings/ --output json
         kvorum config --config-file cluster.yaml --name n1
         kvorum config --config-file cluster.yaml --name n1 --output json
         kvorum serve  # a single-node cluster in ./default.kvorum

@@ -31,11 +31,12 @@ internal static class OutputFormat
     /// </summary>
     public static ParseResult WithShortForm(ParseResult parsed, string[] args)
     {
-        var place = Array.LastIndexOf([.. args.TakeWhile(argument => argument != "--")], "-o");
+        var place = Array.FindLastIndex(
+            [.. args.TakeWhile(word => word != "--")], static (string word) => word is "-o" or ['-', 'o', '=', ..]);
         return place >= 0 && parsed.Errors.Count > 0
             && parsed.CommandResult.Command.Options.Any(option => option.Name == "--output")
                 ? parsed.RootCommandResult.Command.Parse(
-                    [.. args[..place], "--output", .. args[(place + 1)..]], parsed.Configuration)
+                    [.. args[..place], $"--output{args[place][2..]}", .. args[(place + 1)..]], parsed.Configuration)
                 : parsed;
     }
 

@@ -44,7 +44,8 @@ internal sealed class ClusterNodes(string path, List<string> errors)
             return;
         }
 
-        if (!IsGiven("initial-cluster") && !IsGiven("join"))
+        var isDerived = !IsGiven("initial-cluster") && !IsGiven("join");
+        if (isDerived)
         {
             // The cluster's id depends on its first members, so a node that comes later must not change them.
             string?[] members =
@@ -69,7 +70,7 @@ internal sealed class ClusterNodes(string path, List<string> errors)
         }
 
         // The other nodes know this one by the file's URL, wherever it listens.
-        if (above.ContainsKey(Listening) && shared.TryGetValue(Listening, out var known))
+        if (isDerived && above.ContainsKey(Listening) && shared.TryGetValue(Listening, out var known))
         {
             shared.TryAdd(Advertised, known with { Origin = SettingOrigin.Derived });
         }

@@ -24,6 +24,7 @@ public sealed class WordingTests(CommandFixture kvorum)
     {
         Assert.Equal("OK", await kvorum.RunAsync(["put", "short", "-o"]));
         Assert.Equal("-o", await kvorum.RunAsync(["get", "short"]));
+        Assert.StartsWith("{", await kvorum.RunAsync(["get", "short", "-o=json"]));
         Assert.EndsWith("a -o json", await kvorum.RunAsync(["lock", "short-lock", "echo", "a", "-o", "json"]));
     }
 

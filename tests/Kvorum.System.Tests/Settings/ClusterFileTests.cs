@@ -88,6 +88,9 @@ public sealed class ClusterFileTests : IDisposable
 
         Assert.Equal([new("http://0.0.0.0:1")], settings.ListenPeerUrls);
         Assert.Equal([new("http://127.0.0.1:1")], settings.InitialAdvertisePeerUrls!);
+        var moved = Read(
+            Yaml, ("name", "n1"), ("listen-peer-urls", "http://a:7"), ("initial-cluster", "n1=http://a:7"));
+        Assert.Equal([new("http://a:7")], moved.InitialAdvertisePeerUrls!);
     }
 
     [Fact]
