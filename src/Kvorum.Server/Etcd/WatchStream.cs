@@ -198,6 +198,8 @@ internal sealed class WatchStream : IDisposable
                 Cancel(request.CancelRequest.WatchId);
                 break;
             case V3.WatchRequest.RequestUnionOneofCase.ProgressRequest:
+                // As in etcd, the response covers the writes that this node has already acknowledged.
+                _toldRevision = _isProgressAsked ? _toldRevision : Math.Max(_toldRevision, _node.Revision);
                 (_isProgressAsked, _progressDelay) = (true, WatchStreamLimits.ProgressDelayMin);
                 break;
             default:

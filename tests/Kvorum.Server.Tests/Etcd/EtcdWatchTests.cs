@@ -303,6 +303,19 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
+    public async Task Progress_covers_a_write_that_was_acknowledged_before_the_request()
+    {
+        using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("covered") });
+        await watch.NextAsync();
+        for (var round = 0; round < 200; round++)
+        {
+            var revision = (await _etcd.PutAsync("elsewhere", "x")).Header.Revision;
+            await watch.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
+            Assert.InRange((await watch.NextAsync()).Header.Revision, revision, long.MaxValue);
+        }
+    }
+
+    [Fact]
     public async Task Progress_is_withheld_until_resuming_after_it_would_not_precede_the_start()
     {
         var start = await _etcd.RevisionAsync() + 3;
