@@ -4,10 +4,8 @@ using Microsoft.Extensions.Hosting;
 
 namespace Kvorum.Orleans.Tests;
 
-public sealed class RestoreTests : IDisposable
+public sealed class RestoreTests
 {
-    private readonly List<IHost> _silos = [];
-
     [Theory]
     [InlineData(Recovery.Restore)]
     [InlineData(Recovery.Empty)]
@@ -15,11 +13,12 @@ public sealed class RestoreTests : IDisposable
     public Task Silos_from_before_and_after_a_restore_activate_each_grain_once(Recovery how) =>
         Cluster.RunAsync(1, async cluster =>
         {
+            using var silos = new Silos();
             var url = cluster.Nodes[0].ClientUrl;
-            var first = await StartAsync(url);
+            var first = await silos.StartAsync(url);
             var backup = await cluster.BackUpAsync();
-            await StartAsync(url);
-            await StartAsync(url);
+            await silos.StartAsync(url);
+            await silos.StartAsync(url);
             var before = await first.Get<IMembershipTable>().ReadAllAsync();
             await PortsAsync(first);
 
@@ -29,30 +28,36 @@ public sealed class RestoreTests : IDisposable
             var table = observer.Get<IMembershipTable>();
             await Wait.UntilAsync("the repair", Wait.Usual, async () => await table.ReadAllAsync() is var now
                 && now.Version.Version > before.Version.Version && now.Members.Count == 3);
-            await StartAsync(url);
-            await Wait.UntilAsync("four silos in every view", Wait.Usual, () => _silos.TrueForAll(silo =>
+            await silos.StartAsync(url);
+            await Wait.UntilAsync("four silos in every view", Wait.Usual, () => silos.All.TrueForAll(silo =>
                 silo.Get<IClusterMembershipService>().CurrentSnapshot.Members.Values
                     .Count(member => member.Status is SiloStatus.Active) == 4));
             var ports = await PortsAsync(first);
-            foreach (var silo in _silos)
+            foreach (var silo in silos.All)
             {
                 Assert.Equal(ports, await PortsAsync(silo));
             }
 
-            await Task.WhenAll(_silos.Select(silo => silo.StopAsync()));
+            await Task.WhenAll(silos.All.Select(silo => silo.StopAsync()));
         });
-
-    public void Dispose() => _silos.ForEach(silo => silo.Dispose());
 
     private static Task<int[]> PortsAsync(IHost silo) => Task.WhenAll(
         Enumerable.Range(0, 20).Select(n => silo.Get<IGrainFactory>().GetGrain<IJournalGrain>($"{n}").SiloPortAsync()));
 
-    private async Task<IHost> StartAsync(string url)
+    /// <summary>Disposed before the cluster: without its store, each silo would take minutes to stop.</summary>
+    private sealed class Silos : IDisposable
     {
-        var host = Hosts.Silo(silo => silo.UseKvorumClustering(url)
-            .AddKvorumGrainStorageAsDefault(options => options.ClientOptions = Hosts.OptionsFor(url)));
-        _silos.Add(host);
-        await host.StartAsync();
-        return host;
+        public List<IHost> All { get; } = [];
+
+        public async Task<IHost> StartAsync(string url)
+        {
+            var host = Hosts.Silo(silo => silo.UseKvorumClustering(url)
+                .AddKvorumGrainStorageAsDefault(options => options.ClientOptions = Hosts.OptionsFor(url)));
+            All.Add(host);
+            await host.StartAsync();
+            return host;
+        }
+
+        public void Dispose() => All.ForEach(silo => silo.Dispose());
     }
 }
