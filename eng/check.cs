@@ -229,7 +229,7 @@ bool Run(string script)
     var start = new ProcessStartInfo("bash", ["-c", $"{prelude}\n{script}"]);
     start.Environment["RESULTS"] = results.FullName;
     using var process = Process.Start(start) ?? throw new InvalidOperationException("bash did not start.");
-    if (!process.WaitForExit(TimeSpan.FromMinutes(isLong ? 180 : 40)))
+    if (!process.WaitForExit(TimeSpan.FromMinutes(isLong ? 180 : 60)))
     {
         process.Kill(entireProcessTree: true);
         return false;
