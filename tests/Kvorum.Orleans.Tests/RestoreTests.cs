@@ -32,12 +32,11 @@ public sealed class RestoreTests
             await Wait.UntilAsync("four silos in every view", Wait.Usual, () => silos.All.TrueForAll(silo =>
                 silo.Get<IClusterMembershipService>().CurrentSnapshot.Members.Values
                     .Count(member => member.Status is SiloStatus.Active) == 4));
-            var ports = await PortsAsync(first);
-            foreach (var silo in silos.All)
-            {
-                Assert.Equal(ports, await PortsAsync(silo));
-            }
 
+            // Orleans' directory allows duplicates while it hands entries to a new silo. Two clusters would keep them.
+            await Wait.UntilAsync("one activation of each grain", Wait.Usual, async () =>
+                await Task.WhenAll(silos.All.Select(PortsAsync)) is var seen
+                && seen.All(ports => ports.SequenceEqual(seen[0])));
             await Task.WhenAll(silos.All.Select(silo => silo.StopAsync()));
         });
 
