@@ -68,7 +68,7 @@ internal static class Amount
         var count = Quantity.Milliseconds(text, unit, max * unit) / unit;
         return (long)Within(
             count % 1 == 0 ? count : null, min, max,
-            $"a whole number of {name} from {min} to {max}, or a duration such as 5m");
+            $"a whole number of {name} from {min} to {max}, written as a number or like 5m");
     }
 
     private static TimeSpan Time(string text, decimal? bareUnit, decimal min, decimal max, string expected) => new(

@@ -100,7 +100,9 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         if (sections is not [{ Entries: [_, ..] entries }]
             || entries.Any(node => !node.Value.IsMapping && !node.Value.IsEmpty))
         {
-            throw new FormatException($"expected '{ClusterNodes.Key}' once, with the settings of each node by name");
+            throw new FormatException(
+                $"expected '{ClusterNodes.Key}' once, with the settings of each node by name; in YAML, indent them "
+                + "below that name");
         }
 
         var (nodes, errorsBefore) = (new ClusterNodes(path, errors), errors.Count);

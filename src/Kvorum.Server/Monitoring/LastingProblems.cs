@@ -51,7 +51,8 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
         {
             return new Finding(
                 Severity.Broken, Finding.NoLeader, $"{Name} has no leader, so writes and reads sent to it fail.",
-                "Check that a majority of the voters is running and that they reach each other's peer URLs.");
+                "Check that a majority of the voters is running and that they reach each other's peer URLs. "
+                + "A new cluster needs all its initial members.");
         }
 
         var isStalled = _now.CommitIndex < _then.LastLogIndex
