@@ -44,8 +44,7 @@ internal sealed class ClusterNodes(string path, List<string> errors)
             return;
         }
 
-        var isDerived = !IsGiven("initial-cluster") && !IsGiven("join");
-        if (isDerived)
+        if (!IsGiven("initial-cluster") && !IsGiven("join"))
         {
             // The cluster's id depends on its first members, so a node that comes later must not change them.
             string?[] members =
@@ -70,7 +69,8 @@ internal sealed class ClusterNodes(string path, List<string> errors)
         }
 
         // The other nodes know this one by the file's URL, wherever it listens.
-        if (isDerived && above.ContainsKey(Listening) && shared.TryGetValue(Listening, out var known))
+        if (above.ContainsKey(Listening) && !above.ContainsKey("initial-cluster") && !above.ContainsKey("join")
+            && shared.TryGetValue(Listening, out var known))
         {
             shared.TryAdd(Advertised, known with { Origin = SettingOrigin.Derived });
         }

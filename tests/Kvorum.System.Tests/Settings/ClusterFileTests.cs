@@ -88,6 +88,8 @@ public sealed class ClusterFileTests : IDisposable
 
         Assert.Equal([new("http://0.0.0.0:1")], settings.ListenPeerUrls);
         Assert.Equal([new("http://127.0.0.1:1")], settings.InitialAdvertisePeerUrls!);
+        var joining = Read(Yaml, ("name", "n3"), ("listen-peer-urls", "http://0.0.0.0:3"));
+        Assert.Equal([new("http://127.0.0.1:3")], joining.InitialAdvertisePeerUrls!);
         var moved = Read(
             Yaml, ("name", "n1"), ("listen-peer-urls", "http://a:7"), ("initial-cluster", "n1=http://a:7"));
         Assert.Equal([new("http://a:7")], moved.InitialAdvertisePeerUrls!);
