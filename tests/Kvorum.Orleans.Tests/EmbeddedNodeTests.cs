@@ -21,7 +21,8 @@ public sealed class EmbeddedNodeTests
             builder.Logging.ClearProviders();
             builder.WebHost.UseUrls("http://127.0.0.1:0");
             builder.UseOrleans(silo => Hosts.OnLoopback(silo, port)
-                .UseKvorumClustering().AddKvorumGrainStorageAsDefault().UseKvorumReminderService());
+                .UseKvorumClustering().AddKvorumGrainStorageAsDefault().UseKvorumReminderService()
+                .Configure<ReminderOptions>(options => options.MinimumReminderPeriod = JournalGrain.ReminderPeriod));
             builder.AddKvorum(options =>
             {
                 (options.Name, options.DataPath) = ("silo", directory.Path);
@@ -32,9 +33,10 @@ public sealed class EmbeddedNodeTests
 
             var journal = app.Get<IGrainFactory>().GetGrain<IJournalGrain>("j");
             await journal.AppendAsync(expected[^1..]);
+            await (expected is "a" ? journal.RemindAsync() : Task.CompletedTask); // It must outlive the restart.
 
             Assert.Equal(expected, string.Join(' ', await journal.ReadAsync()));
-            Assert.Empty((await app.Get<IReminderTable>().ReadRows(journal.GetGrainId())).Reminders);
+            Assert.Single((await app.Get<IReminderTable>().ReadRows(journal.GetGrainId())).Reminders);
             Assert.InRange(await app.Get<KvorumClient>().CountAsync(KeyRange.Prefix("orleans/")), 2, long.MaxValue);
             await app.StopAsync().WaitAsync(2 * Wait.Usual);
         }

@@ -13,7 +13,7 @@ internal sealed class Applier
     /// <summary>The engine gets one slice of maintenance for so many applied entries or changed keys.</summary>
     private const int ChangesPerMaintenance = 256;
 
-    /// <summary>Maintenance for a large delete is spread over several turns. That for puts keeps their pace.</summary>
+    /// <summary>Spreads the maintenance for a large delete over several turns. Puts raise this limit.</summary>
     private const int ChangesPerTurnMax = 32 * ChangesPerMaintenance;
 
     /// <summary>A state that is short of memory takes entries in batches of this size.</summary>
@@ -206,7 +206,7 @@ internal sealed class Applier
 
             if (_current.Entries.Count > 0)
             {
-                Maintain(_current.Entries);
+                Maintain(_current.Entries.Count);
                 Apply(_current.Entries);
             }
 
@@ -221,13 +221,13 @@ internal sealed class Applier
     }
 
     /// <summary>A backlog, such as the log at a start, leaves no idle turn in which to drop compacted rows.</summary>
-    private void Maintain(List<LogEntry> entries)
+    private void Maintain(int entries)
     {
         _hasMaintenance |= _machine.Engine.CompactedRevision != _maintainedRevision || IsShortOfMemory;
         _maintainedRevision = _machine.Engine.CompactedRevision;
         var keys = _machine.KeysChanged.Put + _machine.KeysChanged.Deleted;
         var most = Math.Max(ChangesPerTurnMax, _machine.KeysChanged.Put - _maintainedPuts);
-        var changes = Math.Max(entries.Count, Math.Min(keys - _maintainedKeys, most));
+        var changes = Math.Max(entries, Math.Min(keys - _maintainedKeys, most));
         (_maintainedKeys, _maintainedPuts) = (Math.Min(keys, _maintainedKeys + changes), _machine.KeysChanged.Put);
         for (; _hasMaintenance && (changes > 0 || IsShortOfMemory); changes -= ChangesPerMaintenance)
         {
