@@ -126,39 +126,35 @@ public class EtcdBadInputTests(EtcdNodeFixture node)
     [Fact]
     public async Task Watchers_of_a_caller_that_vanishes_are_gone()
     {
-        await UntilNobodyWatchesAsync(); // Those of other tests have just ended.
+        await using var own = new EtcdNodeFixture(); // The count must not depend on which tests ran before.
+        await own.InitializeAsync();
         var streams = new List<GrpcStream<WatchResponse>>();
         for (var i = 0; i < 20; i++)
         {
-            var stream = await _etcd.WatchAsync();
+            var stream = await own.Client.WatchAsync();
             streams.Add(stream);
             await stream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("bad") } });
             await stream.NextAsync();
         }
 
-        Assert.Equal(20, await WatchersAsync());
+        Assert.Equal(20, await WatchersAsync(own));
         foreach (var stream in streams)
         {
             stream.Abort();
             stream.Dispose();
         }
 
-        await UntilNobodyWatchesAsync();
-    }
-
-    private async Task UntilNobodyWatchesAsync()
-    {
         var asked = TimeProvider.System.GetTimestamp();
-        while (await WatchersAsync() > 0)
+        while (await WatchersAsync(own) > 0)
         {
             Assert.True(TimeProvider.System.GetElapsedTime(asked) < Peers.TestNode.Patience);
         }
     }
 
-    private async Task<long> WatchersAsync()
+    private static async Task<long> WatchersAsync(EtcdNodeFixture own)
     {
         const string Name = "\netcd_debugging_mvcc_watcher_total ";
-        var page = await node.Http.GetStringAsync(node.Url("/metrics"), GrpcClient.Cancel);
+        var page = await own.Http.GetStringAsync(own.Url("/metrics"), GrpcClient.Cancel);
         var value = page[(page.IndexOf(Name, StringComparison.Ordinal) + Name.Length)..].Split('\n')[0];
         return long.Parse(value, CultureInfo.InvariantCulture);
     }

@@ -76,20 +76,22 @@ public class EtcdLockTests(EtcdNodeFixture node)
     {
         await LockAsync("twice", (await _etcd.GrantAsync(600)).ID);
         var lease = (await _etcd.GrantAsync(600)).ID;
-        for (var version = 1; version <= 2; version++)
+        using var first = await QueueAsync(version: 1);
+        using var retry = await QueueAsync(version: 2);
+
+        retry.Abort();
+
+        await UntilAsync("twice/", 1);
+
+        async Task<GrpcStream<LockResponse>> QueueAsync(int version)
         {
             var call = await _etcd.Grpc.OpenAsync("/v3lockpb.Lock/Lock", LockResponse.Parser);
             await call.WriteAsync(new LockRequest { Name = Bytes("twice"), Lease = lease });
             call.EndRequests();
             await UntilAsync(async () => (await _etcd.GetAsync($"twice/{lease:x}")).Kvs is [var row]
                 && row.Version == version);
-            if (version == 2)
-            {
-                call.Abort();
-            }
+            return call;
         }
-
-        await UntilAsync("twice/", 1);
     }
 
     [Fact]

@@ -147,6 +147,8 @@ public sealed class Cluster : IDisposable
     public Task<string> ConvergeAsync() =>
         Wait.ForAsync("all running nodes at one applied index", Wait.Usual, async () =>
         {
+            // A status may be a tick old, so all could agree on the state before the last write. This read awaits it.
+            await Task.WhenAll(Running.Select(node => node.SendAsync(HttpMethod.Get, "/readyz/linearizable_read")));
             var states = await Task.WhenAll(Running.Select(node => node.StateAsync()));
             var isEven = states.All(state => state is not null)
                 && states.Select(state => state?.CommitIndex).Distinct().Count() == 1
