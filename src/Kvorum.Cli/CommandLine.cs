@@ -1,9 +1,25 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
-using Kvorum.Cli.Backup;
-using Kvorum.Cli.Commands;
+using Kvorum.Cli.Completion;
 using Kvorum.Client;
+using Kvorum.Commands;
+using Kvorum.Commands.Auth;
+using Kvorum.Commands.Backup;
+using Kvorum.Commands.Doctor;
+using Kvorum.Commands.Keys;
+using Kvorum.Commands.Lab;
+using Kvorum.Commands.Locks;
+using Kvorum.Commands.Members;
+using Kvorum.Commands.Migrate;
+using Kvorum.Commands.Serve;
+using Kvorum.Commands.Shell;
+using Kvorum.Commands.Transactions;
+using Kvorum.Commands.Up;
+using Kvorum.Harness.Bench;
+using Kvorum.Harness.Report;
+using Kvorum.Harness.Sim;
+using Kvorum.Harness.Verify;
 using Kvorum.Server;
 
 namespace Kvorum.Cli;
@@ -17,7 +33,7 @@ internal static class CommandLine
         ServeCommand.Create(),
         ConfigCommand.Create(),
         RestoreRun.Import(),
-        Migrate.MigrateCommand.Create(),
+        MigrateCommand.Create(),
         Also(PutCommand.Create(), "set", "insert"),
         GetCommand.Create(),
         LsCommand.Create(),
@@ -39,7 +55,7 @@ internal static class CommandLine
         UserCommand.Create(),
         RoleCommand.Create(),
         UpgradeCommand.Create(),
-        LabCommand.Create(),
+        LabCommand.Create(LabReportCommand.Create()),
         LockCommand.Create(),
         ElectCommand.Create(),
         SnapshotCommand.Create(),
@@ -54,16 +70,16 @@ internal static class CommandLine
 
     public static async Task<int> RunAsync(string[] args)
     {
-        var isNamedEtcd = Serve.EtcdCommandLine.IsProgramNamedEtcd();
+        var isNamedEtcd = EtcdCommandLine.IsProgramNamedEtcd();
         if (isNamedEtcd && args is ["--version" or "-version"])
         {
-            Console.WriteLine(Serve.EtcdCommandLine.Version);
+            Console.WriteLine(EtcdCommandLine.Version);
             return ExitCode.Done;
         }
 
-        args = Serve.EtcdCommandLine.Translate(args, isNamedEtcd, Environment.GetEnvironmentVariable);
-        var isJson = Serve.JsonFailure.IsWanted(args, Environment.GetEnvironmentVariable);
-        Action<string> report = isJson ? message => Serve.JsonFailure.Write(message, []) : Report;
+        args = EtcdCommandLine.Translate(args, isNamedEtcd, Environment.GetEnvironmentVariable);
+        var isJson = JsonFailure.IsWanted(args, Environment.GetEnvironmentVariable);
+        Action<string> report = isJson ? message => JsonFailure.Write(message, []) : Report;
         var root = Root();
         ShowExamplesInHelp(root);
         // Values may start with '@' or '-o': no response files, and no value joined to a short option.

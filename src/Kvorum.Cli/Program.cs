@@ -1,4 +1,4 @@
-Kvorum.Cli.InheritedSignals.Reset();
-Kvorum.Cli.WindowsConsole.Prepare();
+Kvorum.Commands.InheritedSignals.Reset();
+Kvorum.Commands.WindowsConsole.Prepare();
 Kvorum.Cli.RuntimeSettings.RestartIfIgnored(args);
 return await Kvorum.Cli.CommandLine.RunAsync(args);

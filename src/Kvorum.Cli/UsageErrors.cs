@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Completions;
 using System.CommandLine.Parsing;
+using Kvorum.Commands;
 using Kvorum.Server;
 
 namespace Kvorum.Cli;

@@ -1,4 +1,4 @@
-using Kvorum.Cli.Verify;
+using Kvorum.Harness.Verify;
 
 namespace Kvorum.Client.Tests;
 

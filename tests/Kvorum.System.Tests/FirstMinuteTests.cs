@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
+using Kvorum.Commands.Client;
 using Kvorum.Server.Tests.Security;
 using Kvorum.SystemTests.Running;
 
@@ -36,7 +37,7 @@ public sealed class FirstMinuteTests : IDisposable
         Assert.Matches($@"already running at https?://127.0.0.1:{_port}\.\n.*kill {up.Pid}$", second);
 
         up.Kill();
-        Assert.Null(Cli.Up.RunningCluster.In(_directory.At("kvorum-data")));
+        Assert.Null(RunningCluster.In(_directory.At("kvorum-data")));
     }
 
     [Fact]

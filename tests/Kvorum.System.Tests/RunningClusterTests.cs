@@ -1,4 +1,4 @@
-using Kvorum.Cli.Up;
+using Kvorum.Commands.Client;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;

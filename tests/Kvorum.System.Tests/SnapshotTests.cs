@@ -1,6 +1,6 @@
 using System.Text;
-using Kvorum.Cli.Commands;
 using Kvorum.Client;
+using Kvorum.Commands.Keys;
 using Kvorum.SystemTests.Checking;
 using Kvorum.SystemTests.Running;
 

@@ -1,4 +1,4 @@
-using Kvorum.Cli.Members;
+using Kvorum.Commands.Members;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.SystemTests;

@@ -1,5 +1,5 @@
-using Kvorum.Cli.Serve;
-using Kvorum.Cli.Verify;
+using Kvorum.Commands.Serve;
+using Kvorum.Harness.Verify;
 using Kvorum.Simulator;
 
 namespace Kvorum.SystemTests;

@@ -16,7 +16,8 @@ public sealed partial class FolderTests
     [Theory]
     [InlineData("Kvorum.Server")]
     [InlineData("Kvorum.Node")]
-    [InlineData("Kvorum.Cli")]
+    [InlineData("Kvorum.Commands")]
+    [InlineData("Kvorum.Harness")]
     public void No_two_folders_use_each_other(string project)
     {
         var uses = Uses(project);

@@ -1,5 +1,5 @@
 using Google.Protobuf;
-using Kvorum.Cli.Verify;
+using Kvorum.Harness.Verify;
 using Kvorum.Protocol.Etcd;
 using static Kvorum.Server.Tests.Etcd.EtcdClient;
 using SortOrder = Kvorum.Protocol.Etcd.RangeRequest.Types.SortOrder;

@@ -7,7 +7,7 @@ using System.Net.WebSockets;
 using System.Text;
 using System.Text.Json.Nodes;
 using Google.Protobuf;
-using Kvorum.Cli.Verify;
+using Kvorum.Harness.Verify;
 using Kvorum.Kv;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Etcd.Snapshots;

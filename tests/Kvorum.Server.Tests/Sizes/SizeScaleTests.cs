@@ -1,5 +1,5 @@
 using System.Reflection;
-using Kvorum.Cli.Verify;
+using Kvorum.Harness.Verify;
 using Kvorum.Kv;
 
 namespace Kvorum.Server.Tests.Sizes;

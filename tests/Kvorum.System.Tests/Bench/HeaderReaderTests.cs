@@ -1,4 +1,4 @@
-using Kvorum.Cli.Bench.Http2;
+using Kvorum.Harness.Bench.Http2;
 
 namespace Kvorum.SystemTests.Bench;
 

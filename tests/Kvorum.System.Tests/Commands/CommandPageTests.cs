@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.RegularExpressions;
 using Kvorum.Cli;
-using Kvorum.Cli.Serve;
+using Kvorum.Commands.Serve;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Commands;

@@ -3,8 +3,8 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
-using Kvorum.Cli.Client;
 using Kvorum.Client;
+using Kvorum.Commands.Client;
 using Kvorum.Server.Tests.Security;
 using Kvorum.SystemTests.Running;
 

@@ -1,6 +1,6 @@
 using System.Text;
-using Kvorum.Cli;
-using Kvorum.Cli.Transactions;
+using Kvorum.Commands;
+using Kvorum.Commands.Transactions;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Commands;

@@ -1,5 +1,6 @@
 using Kvorum.Cli;
-using Kvorum.Cli.Shell;
+using Kvorum.Commands;
+using Kvorum.Commands.Shell;
 using Spectre.Console;
 
 namespace Kvorum.SystemTests.Commands;

@@ -1,4 +1,4 @@
-using Kvorum.Cli.Doctor;
+using Kvorum.Commands.Doctor;
 
 namespace Kvorum.SystemTests.Doctor;
 

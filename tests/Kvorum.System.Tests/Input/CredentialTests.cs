@@ -1,8 +1,9 @@
 using System.CommandLine;
 using System.Text;
 using Kvorum.Cli;
-using Kvorum.Cli.Client;
-using Kvorum.Cli.Up;
+using Kvorum.Commands;
+using Kvorum.Commands.Client;
+using Kvorum.Commands.Up;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Input;

@@ -1,6 +1,6 @@
 using System.Formats.Tar;
 using System.IO.Compression;
-using Kvorum.Cli.Serve;
+using Kvorum.Commands.Serve;
 using Kvorum.Server;
 using Kvorum.SystemTests.Released;
 using Kvorum.SystemTests.Running;

@@ -1,8 +1,8 @@
 using System.Text;
-using Kvorum.Cli;
-using Kvorum.Cli.Serve;
-using Kvorum.Cli.Shell;
-using Kvorum.Cli.Up;
+using Kvorum.Commands;
+using Kvorum.Commands.Serve;
+using Kvorum.Commands.Shell;
+using Kvorum.Commands.Up;
 using Kvorum.Server;
 using Kvorum.SystemTests.Running;
 

@@ -1,6 +1,6 @@
-using Kvorum.Cli.Lab.Report;
-using Kvorum.Cli.Up;
 using Kvorum.Client;
+using Kvorum.Commands.Up;
+using Kvorum.Harness.Report;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Lab;

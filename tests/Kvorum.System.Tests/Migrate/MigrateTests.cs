@@ -1,5 +1,5 @@
-using Kvorum.Cli.Migrate;
 using Kvorum.Client;
+using Kvorum.Commands.Migrate;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Migrate;

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
-using Kvorum.Cli.Serve;
-using Kvorum.Cli.Up;
+using Kvorum.Commands.Serve;
+using Kvorum.Commands.Up;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.RocksDb;

@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using Kvorum.Cli.Serve;
+using Kvorum.Commands.Serve;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Released;

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using Kvorum.Cli.Shell;
+using Kvorum.Commands;
 
 namespace Kvorum.SystemTests.Running;
 

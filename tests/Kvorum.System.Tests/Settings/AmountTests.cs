@@ -1,6 +1,9 @@
 using Kvorum.Cli;
-using Kvorum.Cli.Serve;
 using Kvorum.Client;
+using Kvorum.Commands;
+using Kvorum.Commands.Client;
+using Kvorum.Commands.Lab;
+using Kvorum.Commands.Serve;
 
 namespace Kvorum.SystemTests.Settings;
 
@@ -58,8 +61,8 @@ public sealed class AmountTests
     {
         Assert.Equal(TimeSpan.FromMinutes(90), KvorumClientOptions.Parse("a:1;Timeout=1h30m").Timeout);
         Assert.Equal(TimeSpan.FromMinutes(5), KvorumClientOptions.Parse("a:1;Timeout=5M").Timeout);
-        Assert.Equal(TimeSpan.FromSeconds(1.5), Cli.Client.OptionText.Duration("--timeout", "1.5s", 1, 10_000));
-        Assert.Equal(1536, Cli.Lab.FaultAmount.BytesPerSecond.Of("1.5Ki/s"));
+        Assert.Equal(TimeSpan.FromSeconds(1.5), OptionText.Duration("--timeout", "1.5s", 1, 10_000));
+        Assert.Equal(1536, FaultAmount.BytesPerSecond.Of("1.5Ki/s"));
         Assert.Equal(90, CommandLine.Root().Parse("lease grant 1m30s").GetValue<long>("TTL"));
         Assert.Equal(120, CommandLine.Root().Parse("verify cluster --minutes 2h").GetValue<long?>("--minutes"));
         Assert.NotEmpty(CommandLine.Root().Parse("lease grant 1.5s").Errors);

@@ -1,5 +1,5 @@
-using Kvorum.Cli;
-using Kvorum.Cli.Serve;
+using Kvorum.Commands;
+using Kvorum.Commands.Serve;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Settings;

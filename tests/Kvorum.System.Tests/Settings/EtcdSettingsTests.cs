@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Net.Security;
 using System.Text.RegularExpressions;
-using Kvorum.Cli;
-using Kvorum.Cli.Serve;
+using Kvorum.Commands;
+using Kvorum.Commands.Serve;
 using Kvorum.Server;
 using Kvorum.SystemTests.Input;
 using Kvorum.SystemTests.Running;

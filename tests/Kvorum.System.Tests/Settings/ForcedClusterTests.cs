@@ -1,4 +1,4 @@
-using Kvorum.Cli.Serve;
+using Kvorum.Commands.Serve;
 using Kvorum.Server;
 using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Logging.Abstractions;

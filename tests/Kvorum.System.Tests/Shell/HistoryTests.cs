@@ -1,4 +1,4 @@
-using Kvorum.Cli.Shell;
+using Kvorum.Commands.Shell;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Shell;

@@ -1,4 +1,4 @@
-using Kvorum.Cli.Shell;
+using Kvorum.Commands.Shell;
 
 namespace Kvorum.SystemTests.Shell;
 

@@ -1,5 +1,6 @@
-using Kvorum.Cli.Shell;
 using Kvorum.Client;
+using Kvorum.Commands;
+using Kvorum.Commands.Shell;
 
 namespace Kvorum.SystemTests.Shell;
 

@@ -1,5 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
-using Kvorum.Cli.Serve;
+using Kvorum.Commands.Serve;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Tracing;

@@ -50,15 +50,23 @@ internal sealed record ProjectRule(
         new("Kvorum.Aspire.Hosting", "Kvorum.Aspire.Hosting", ["Kvorum.Cli"], ["Aspire.Hosting"]),
         new("Kvorum.Aspire.Client", "Kvorum.Aspire.Client", ["Kvorum.Client"],
             ["Microsoft.Extensions.Diagnostics.HealthChecks", "OpenTelemetry.Extensions.Hosting"]),
-        new("Kvorum.Cli", "kvorum",
+        new("Kvorum.Commands", "Kvorum.Commands",
             [
                 "Kvorum.Server", "Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Client", "Kvorum.Retries",
-                "Kvorum.Protocol", "Kvorum.Simulator", "Kvorum.RocksDb",
+                "Kvorum.Protocol", "Kvorum.RocksDb",
             ],
             [
                 "System.CommandLine", "Spectre.Console", "YamlDotNet", "OpenTelemetry.Exporter.OpenTelemetryProtocol",
                 "Microsoft.Extensions.Hosting.WindowsServices",
             ]),
+        new("Kvorum.Harness", "Kvorum.Harness",
+            [
+                "Kvorum.Commands", "Kvorum.Server", "Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Client",
+                "Kvorum.Retries", "Kvorum.Protocol", "Kvorum.RocksDb", "Kvorum.Simulator",
+            ],
+            ["System.CommandLine", "Spectre.Console"]),
+        new("Kvorum.Cli", "kvorum",
+            ["Kvorum.Commands", "Kvorum.Harness", "Kvorum.Server", "Kvorum.Client"], ["System.CommandLine"]),
     ];
 
     /// <summary>

@@ -1,0 +1,37 @@
+using Kvorum.Client;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Auth;
+
+/// <summary>Sets root's password by proving write access to a data directory.</summary>
+internal static class RootRecovery
+{
+    public static async Task ResetAsync(
+        KvorumClientOptions options, string dataDir, string password, CancellationToken cancel)
+    {
+        KvorumUnavailableException? unavailable = null;
+        foreach (var endpoint in options.Endpoints)
+        {
+            using var proof = new DirectoryProof([dataDir]);
+            try
+            {
+                using var client = new KvorumClient(options with { Endpoints = [endpoint], Token = proof.Token });
+                await client.Auth.ChangePasswordAsync(AuthClient.Root, password, cancel).ConfigureAwait(false);
+                return;
+            }
+            catch (KvorumUnavailableException e)
+            {
+                unavailable = e;
+            }
+            catch (KvorumRefusedException e) when (e.IsAccessError)
+            {
+                // This node has another data directory.
+            }
+        }
+
+        throw unavailable ?? (Exception)new CommandFailedException(
+            ExitCode.Failed,
+            "No endpoint accepted the recovery token. Pass the client URL of the node that runs in "
+            + $"{TypedText.Quote(dataDir)} as --endpoints.");
+    }
+}

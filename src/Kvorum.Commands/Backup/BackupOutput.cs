@@ -1,0 +1,71 @@
+namespace Kvorum.Commands.Backup;
+
+/// <summary>
+/// Where a snapshot is written. A failed write ends the command: the client library would blame the node for an
+/// <see cref="IOException"/>.
+/// </summary>
+internal sealed class BackupOutput(Stream output) : Stream
+{
+    public override bool CanRead => false;
+
+    public override bool CanSeek => false;
+
+    public override bool CanWrite => true;
+
+    public override long Length => throw new NotSupportedException();
+
+    public override long Position
+    {
+        get => throw new NotSupportedException();
+        set => throw new NotSupportedException();
+    }
+
+    public static CommandFailedException Failed(string reason) => new(ExitCode.Failed, $"Nothing was saved: {reason}");
+
+    /// <summary>Opens a pipe, which a rename would replace; waits for its reader. Null for anything else.</summary>
+    public static FileStream? OpenPipe(string path)
+    {
+        try
+        {
+            var file = new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
+            if (!file.CanSeek)
+            {
+                return file;
+            }
+
+            file.Dispose();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // A new or a read-only file.
+        }
+
+        return null;
+    }
+
+    public override async ValueTask WriteAsync(
+        ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+    {
+        try
+        {
+            // A write to a full pipe cannot be cancelled, only abandoned.
+            await output.WriteAsync(buffer, cancellationToken).AsTask().WaitAsync(cancellationToken)
+                .ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is IOException or ArgumentOutOfRangeException) // The latter is EFBIG.
+        {
+            throw Failed(e.Message);
+        }
+    }
+
+    public override void Write(byte[] buffer, int offset, int count) =>
+        WriteAsync(buffer.AsMemory(offset, count)).AsTask().GetAwaiter().GetResult();
+
+    public override void Flush() => output.Flush();
+
+    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+    public override void SetLength(long value) => throw new NotSupportedException();
+}

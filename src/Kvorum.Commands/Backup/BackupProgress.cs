@@ -1,0 +1,28 @@
+using Kvorum.Client;
+using Kvorum.Server;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Backup;
+
+/// <summary>The progress bar of a snapshot that is saved or read.</summary>
+internal sealed class BackupProgress : IProgress<EtcdSnapshotProgress>, IProgress<SnapshotProgress>
+{
+    private long _done;
+    private long _total = 1;
+
+    public bool OmitsHistory { get; private set; }
+
+    public ProgressLine Show(string what) => ProgressLine.Bar(
+        what,
+        () => (double)Volatile.Read(ref _done) / Volatile.Read(ref _total),
+        () => $"{SizeText.Of(Volatile.Read(ref _done))} of {SizeText.Of(Volatile.Read(ref _total))}");
+
+    public void Report(EtcdSnapshotProgress value) => Report(new SnapshotProgress(value.BytesDone, value.BytesTotal));
+
+    public void Report(SnapshotProgress value)
+    {
+        Volatile.Write(ref _total, Math.Max(1, value.BytesTotal));
+        Volatile.Write(ref _done, value.BytesDone);
+        OmitsHistory = value.OmitsHistory;
+    }
+}

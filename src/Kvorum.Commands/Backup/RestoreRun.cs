@@ -1,0 +1,201 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Kvorum.Commands.Members;
+using Kvorum.Commands.Serve;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Backup;
+
+/// <summary>
+/// A node of a new cluster begins with what a snapshot holds: 'kvorum snapshot restore', and 'kvorum import'.
+/// </summary>
+internal sealed class RestoreRun
+{
+    /// <summary>
+    /// What decides which node of which cluster it is. The other settings of 'serve' are taken, and change nothing.
+    /// </summary>
+    private static readonly string[] Shown =
+    [
+        "name", "data-dir", "listen-peer-urls", "initial-advertise-peer-urls", "initial-cluster",
+        "initial-cluster-token",
+    ];
+
+    /// <summary>
+    /// A restored store goes on this far above its snapshot, unless asked otherwise: more than any cluster makes
+    /// between two backups, and 2^33 of such steps fit.
+    /// </summary>
+    private const long RevisionsSkipped = 1_000_000_000;
+
+    private readonly Argument<string> _file = SnapshotArgument.Create();
+
+    private readonly Option<bool> _mayLackHash = SnapshotArgument.SkipHashCheck();
+
+    private readonly Option<long?> _bump = Numbers.Option(
+        "--bump-revision", 0, EtcdImportOptions.RevisionIncreaseMax);
+
+    private readonly Option<bool> _markCompacted = new("--mark-compacted")
+    {
+        Description = "Discard history; watches from older revisions fail as compacted.",
+    };
+
+    private readonly Option<string> _output = OutputFormat.Option();
+    private readonly SettingOptions _settings;
+    private readonly string _name;
+    private readonly long _bumpDefault;
+
+    private RestoreRun(Command command, string name, long bumpDefault)
+    {
+        _name = name;
+        _bumpDefault = bumpDefault;
+        _bump.Description = "Add N to the revision and discard history, so clients never see a revision twice. N must "
+            + $"exceed the writes since the snapshot; 0 keeps revisions and history. [default: {Text(bumpDefault)}]";
+        _bump.HelpName = "N";
+        command.Add(_file);
+        command.Add(_mayLackHash);
+        command.Add(_bump);
+        command.Add(_markCompacted);
+        command.Add(_output);
+        _settings = new SettingOptions(command, setting => Shown.Contains(setting.Name));
+        command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(stop => Task.FromResult(Run(parsed, stop))));
+    }
+
+    /// <summary>Of a cluster that had clients: revisions never go back, unless asked.</summary>
+    public static Command Restore() => Create("snapshot restore", RevisionsSkipped);
+
+    /// <summary>Of another store: revisions and history stay what they are, unless asked.</summary>
+    public static Command Import() => Create("import", bumpDefault: 0);
+
+    /// <param name="name">How the command is called, with all words.</param>
+    private static Command Create(string name, long bumpDefault)
+    {
+        var command = new Command(
+            name.Split(' ')[^1],
+            "Create a data directory from a Kvorum or etcd snapshot. Run it for each new node, with its 'serve' "
+            + "settings, before starting any.");
+        _ = new RestoreRun(command, $"kvorum {name}", bumpDefault);
+        return command;
+    }
+
+    private int Run(ParseResult parsed, CancellationToken stop)
+    {
+        var warnings = new List<string>();
+        var settings = _settings.Read(parsed, warnings);
+        warnings.ForEach(Console.Error.WriteLine);
+        if (settings.Join.Count > 0 || settings.InitialClusterState is ClusterState.Existing)
+        {
+            throw new UsageException(
+                $"{_name}: expected a new cluster, found --join or --initial-cluster-state existing. A snapshot cannot "
+                + "be restored into a running cluster.");
+        }
+
+        var bump = parsed.GetValue(_bump) ?? _bumpDefault;
+        var progress = new BackupProgress();
+        var import = new EtcdImportOptions
+        {
+            MayLackHash = parsed.GetValue(_mayLackHash),
+            RevisionIncrease = bump,
+            IsCompacted = bump > 0 || parsed.GetValue(_markCompacted),
+            PassesLastRestore = bump > 0 && parsed.GetValue(_bump) is null,
+            Progress = progress,
+            Cancel = stop,
+        };
+        var file = SnapshotArgument.Read(parsed, _file);
+        var result = Import(settings, file, import, progress);
+        Print(parsed.GetRequiredValue(_output), settings.DataDir!, result); // Set whenever settings are read.
+        if (import.MayLackHash || Directory.Exists(file))
+        {
+            Console.Error.WriteLine(
+                "A database from etcd's data directory may lack the last writes unless etcd stopped cleanly. Give "
+                + "every node the same copy: each member's file differs.");
+        }
+
+        if (result.RevisionIncrease > bump)
+        {
+            Console.Error.WriteLine(
+                "Revisions continue above those of this node's last restore. Every node must print the "
+                + $"same revision; restore any other with --bump-revision {result.RevisionIncrease}.");
+        }
+        else if (bump > 0)
+        {
+            Console.Error.WriteLine(
+                "To restore this or an older file again on another machine or volume, use a larger --bump-revision.");
+        }
+        else
+        {
+            Console.Error.WriteLine(
+                $"Revisions continue from {Text(result.Revision)}. If clients may have seen later ones, restore again "
+                + "with --bump-revision.");
+        }
+
+        return ExitCode.Done;
+    }
+
+    private EtcdImportResult Import(
+        ServeSettings settings, string file, EtcdImportOptions import, BackupProgress progress)
+    {
+        try
+        {
+            using (progress.Show("restoring"))
+            {
+                return EtcdImport.Run(settings.ToServerOptions(), file, import);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            throw new CommandFailedException(ExitCode.Failed, "Interrupted: nothing was restored.");
+        }
+        catch (OutOfMemoryException)
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed, $"{_name}: the snapshot does not fit into memory; nothing was restored.");
+        }
+        catch (ArgumentException e)
+        {
+            throw new UsageException($"{_name}: {e.Message}");
+        }
+        catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
+        {
+            throw new CommandFailedException(ExitCode.Failed, $"{_name}: {e.Message}");
+        }
+    }
+
+    private static void Print(string format, string dataDir, EtcdImportResult result)
+    {
+        if (format == OutputFormat.Table)
+        {
+            Console.WriteLine(
+                $"{dataDir}: revision {Text(result.Revision)}, keys: {Text(result.KeyCount)}, leases: "
+                + $"{Text(result.LeaseCount)}. Start the node with 'kvorum serve' and the same settings.");
+        }
+        else
+        {
+            OutputFormat.Print(format, OutputFormat.Document(new JsonObject
+            {
+                ["data_dir"] = dataDir,
+                ["revision"] = result.Revision,
+                ["keys"] = result.KeyCount,
+                ["leases"] = result.LeaseCount,
+                ["detached_keys"] = result.DetachedKeys,
+                ["users_left_out"] = 0,
+                ["users"] = result.UserCount,
+                ["roles"] = result.RoleCount,
+                ["auth_enabled"] = result.IsAuthEnabled,
+            }));
+        }
+
+        if (result.DetachedKeys > 0)
+        {
+            Console.Error.WriteLine(
+                $"Keys detached from missing leases: {Text(result.DetachedKeys)}.");
+        }
+
+        if (result.UserCount > 0)
+        {
+            Console.Error.WriteLine(
+                $"Users: {Text(result.UserCount)}, roles: {Text(result.RoleCount)}. As in the snapshot, authentication "
+                + (result.IsAuthEnabled ? "is on; clients must log in again." : "is off; clients have full access."));
+        }
+    }
+
+    private static string Text(long count) => ChangeText.Number((ulong)count);
+}

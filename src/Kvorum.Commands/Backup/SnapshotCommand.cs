@@ -1,0 +1,241 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
+using Kvorum.Commands.Client;
+using Kvorum.Server;
+using Kvorum.Server.Doctor;
+using Kvorum.Storage;
+using Spectre.Console;
+
+namespace Kvorum.Commands.Backup;
+
+/// <summary>'kvorum snapshot': backups of a whole cluster in one file.</summary>
+internal static class SnapshotCommand
+{
+    public static Command Create() => new(
+        "snapshot", "Save, inspect and restore backups.")
+    {
+        Save(),
+        Inspect(),
+        RestoreRun.Restore(),
+    };
+
+    private static Command Save()
+    {
+        var file = new Argument<string>("FILE")
+        {
+            Description = "The output file, created atomically; '-' for stdout.",
+        };
+        var (output, client) = (OutputFormat.Option(), new ClientOptions());
+        var command = new Command(
+            "save", "Save a consistent copy of a running cluster's keys, leases and history.")
+        {
+            file, output,
+        };
+        client.AddTo(command);
+        command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(async stop =>
+        {
+            var path = PathArgument.Read("FILE", parsed.GetRequiredValue(file));
+            using var cluster = client.Open(parsed);
+            try
+            {
+                var saving = path is "-" or "/dev/stdout"
+                    ? SaveToStandardOutputAsync(cluster, stop)
+                    : SaveToPathAsync(cluster, path, parsed.GetRequiredValue(output), stop);
+                await saving.ConfigureAwait(false);
+                return ExitCode.Done;
+            }
+            catch (OperationCanceledException) when (stop.IsCancellationRequested)
+            {
+                throw new CommandFailedException(ExitCode.Failed, "Interrupted: nothing was saved.");
+            }
+            catch (InvalidDataException e)
+            {
+                throw new CommandFailedException(ExitCode.Failed, e.Message);
+            }
+        }));
+        return command;
+    }
+
+    private static async Task SaveToStandardOutputAsync(KvorumClient cluster, CancellationToken stop)
+    {
+        if (!Console.IsOutputRedirected)
+        {
+            throw new UsageException("FILE: expected stdout to be a file or a pipe for '-', found a terminal.");
+        }
+
+        await SaveAsync(cluster, Console.OpenStandardOutput(), stop).ConfigureAwait(false);
+        if (StandardStreams.IsOutputClosed)
+        {
+            throw BackupOutput.Failed("the reader of stdout closed the pipe before the end.");
+        }
+    }
+
+    private static async Task SaveToPathAsync(KvorumClient cluster, string path, string format, CancellationToken stop)
+    {
+        using var pipe = await Task.Run(() => BackupOutput.OpenPipe(path), stop).WaitAsync(stop).ConfigureAwait(false);
+        if (pipe is not null)
+        {
+            await SaveAsync(cluster, pipe, stop).ConfigureAwait(false);
+            return;
+        }
+
+        var fullPath = Path.GetFullPath(path);
+        if (fullPath.Split('/') is ["", "proc", ..] or ["", "dev", not "shm", ..])
+        {
+            throw new UsageException($"FILE: expected a regular file path, found {fullPath}; '-' writes to stdout.");
+        }
+
+        long revision, bytes;
+        var link = new FileInfo(path).LinkTarget;
+        try
+        {
+            using var saved = new SavedFile(path, new FileDisk());
+            revision = await SaveAsync(cluster, saved.Content, stop).ConfigureAwait(false);
+            bytes = saved.Content.Length;
+            saved.Publish();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw BackupOutput.Failed(e.Message);
+        }
+
+        Print(format, path, revision, bytes);
+        if (link is not null)
+        {
+            await Console.Error.WriteLineAsync(
+                $"The snapshot replaced a symbolic link; its target {TypedText.Quote(link)} is unchanged.")
+                .ConfigureAwait(false);
+        }
+    }
+
+    private static async Task<long> SaveAsync(KvorumClient cluster, Stream target, CancellationToken stop)
+    {
+        using var output = new BackupOutput(target);
+        var progress = new BackupProgress();
+        long revision;
+        using (progress.Show("saving"))
+        {
+            revision = await cluster.SaveSnapshotAsync(output, progress, stop).ConfigureAwait(false);
+        }
+
+        if (progress.OmitsHistory)
+        {
+            await Console.Error.WriteLineAsync(
+                $"Warning: the snapshot has all keys and leases, but no history before revision {revision}: old "
+                + "versions of lists would make it too large. Set or shorten --auto-compaction-retention on the nodes.")
+                .ConfigureAwait(false);
+        }
+
+        return revision;
+    }
+
+    private static void Print(string format, string path, long revision, long bytes)
+    {
+        if (format == OutputFormat.Table)
+        {
+            Console.WriteLine(string.Create(
+                CultureInfo.InvariantCulture, $"{path}: revision {revision:N0}, {SizeText.Of(bytes)}."));
+            return;
+        }
+
+        OutputFormat.Print(format, OutputFormat.Document(new JsonObject
+        {
+            ["file"] = path,
+            ["revision"] = revision,
+            ["bytes"] = bytes,
+        }));
+    }
+
+    private static Command Inspect()
+    {
+        var file = SnapshotArgument.Create();
+        var mayLackHash = SnapshotArgument.SkipHashCheck();
+        var output = OutputFormat.Option();
+        var command = new Command(
+            "inspect", "Verify a snapshot offline and summarize it.")
+        {
+            file, mayLackHash, output,
+        };
+        command.SetAction(parsed =>
+        {
+            var path = SnapshotArgument.Read(parsed, file);
+            var progress = new BackupProgress();
+            EtcdSnapshot snapshot;
+            try
+            {
+                using (progress.Show("checking"))
+                {
+                    snapshot = EtcdSnapshot.Inspect(
+                        path, parsed.GetValue(mayLackHash), progress);
+                }
+            }
+            catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
+            {
+                throw new CommandFailedException(ExitCode.Failed, e.Message);
+            }
+
+            Print(parsed.GetRequiredValue(output), path, snapshot);
+            return ExitCode.Done;
+        });
+        return command;
+    }
+
+    private static void Print(string format, string path, EtcdSnapshot snapshot)
+    {
+        if (format != OutputFormat.Table)
+        {
+            OutputFormat.Print(format, Json(snapshot));
+            return;
+        }
+
+        var table = Terminal.Table("FILE", path);
+        Add("revision", snapshot.Revision.ToString(CultureInfo.InvariantCulture));
+        Add("oldest revision", snapshot.CompactedRevision == 0
+            ? "all history"
+            : snapshot.CompactedRevision.ToString(CultureInfo.InvariantCulture));
+        Add("keys", snapshot.KeyCount.ToString("N0", CultureInfo.InvariantCulture));
+        Add("leases", snapshot.LeaseCount.ToString("N0", CultureInfo.InvariantCulture));
+        if (snapshot.UserCount > 0)
+        {
+            Add("users", $"{snapshot.UserCount}, authentication {(snapshot.IsAuthEnabled ? "on" : "off")}");
+        }
+
+        Add("size", SizeText.Of(snapshot.FileBytes));
+        Add("SHA-256", snapshot.HasHash ? snapshot.Hash : $"{snapshot.Hash} (not in the file)");
+        foreach (var member in snapshot.Members)
+        {
+            Add(member.IsLearner ? "learner" : "voter", member.Name.Length > 0
+                ? $"{member.Name} {string.Join(',', member.PeerUrls)}"
+                : Id(member));
+        }
+
+        Terminal.Output().Write(table);
+
+        void Add(string name, string value) => table.AddRow(new Text(name), new Text(value));
+    }
+
+    private static string Json(EtcdSnapshot snapshot) => OutputFormat.Document(new JsonObject
+    {
+        ["revision"] = snapshot.Revision,
+        ["compacted_revision"] = snapshot.CompactedRevision,
+        ["keys"] = snapshot.KeyCount,
+        ["leases"] = snapshot.LeaseCount,
+        ["users"] = snapshot.UserCount,
+        ["roles"] = snapshot.RoleCount,
+        ["auth_enabled"] = snapshot.IsAuthEnabled,
+        ["bytes"] = snapshot.FileBytes,
+        ["sha256"] = snapshot.Hash,
+        ["has_hash"] = snapshot.HasHash,
+        ["members"] = snapshot.Members.Select(member => new JsonObject
+        {
+            ["id"] = Id(member),
+            ["name"] = member.Name,
+            ["kind"] = member.IsLearner ? "learner" : "voter",
+            ["peer_urls"] = member.PeerUrls.ToJson(),
+        }).ToJson(),
+    });
+
+    private static string Id(EtcdSnapshotMember member) => member.Id.ToString("x16", CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,120 @@
+using System.CommandLine;
+using Kvorum.Client;
+using Kvorum.Commands.Serve;
+using Kvorum.Server;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Client;
+
+/// <summary>What every client command understands.</summary>
+/// <param name="logsIn">False ignores --user and its variables.</param>
+internal sealed class ClientOptions(bool logsIn = true)
+{
+    private const string EndpointsVariable = "KVORUM_ENDPOINTS";
+    private const string EndpointUsual = "http://127.0.0.1:2379";
+
+    /// <summary>How long members are looked for before a command begins.</summary>
+    private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>How long endpoints that are all unusable are retried, unless --timeout is given.</summary>
+    private static readonly TimeSpan UnusableTimeout = TimeSpan.FromSeconds(1);
+
+    private readonly Lazy<RunningCluster?> _nearby = new(() => RunningCluster.WaitForNearby(new Uri(EndpointUsual)));
+
+    private readonly Option<string?> _endpoints = new("--endpoints")
+    {
+        Description = $"Comma-separated client URLs or HOST:PORT, tried in order. [environment: {EndpointsVariable}] "
+            + $"[default: the cluster of 'kvorum up' in this directory, or {EndpointUsual}]",
+        HelpName = "URLS",
+    };
+
+    private readonly Option<string?> _timeout = new("--timeout")
+    {
+        Description = "Request timeout, such as 500ms or 10s. [default: 10s]",
+        HelpName = "TIME",
+    };
+
+    private readonly TlsOptions _tls = new();
+    private readonly LoginOptions? _login = logsIn ? new() : null;
+
+    private static string Variable => TypedText.Clean(Environment.GetEnvironmentVariable(EndpointsVariable) ?? "");
+
+    public void AddTo(Command command)
+    {
+        command.Add(_endpoints);
+        command.Add(_timeout);
+        _tls.AddTo(command);
+        _login?.AddTo(command);
+    }
+
+    /// <param name="usual">Where nobody says anything else.</param>
+    public IReadOnlyList<Uri> Endpoints(ParseResult parsed, string usual = EndpointUsual)
+    {
+        var (text, source) = (parsed.GetValue(_endpoints), Variable) switch
+        {
+            ({ } flag, _) => (flag, "from the command line"),
+            (null, { Length: > 0 } variable) => (variable, $"from environment {EndpointsVariable}"),
+            _ => (Nearby(parsed)?.Endpoints ?? usual, "default"),
+        };
+        try
+        {
+            return OptionText.Read(
+                "--endpoints", text, list => SettingText.Endpoints(TypedText.Clean(list), _tls.IsGiven(parsed)),
+                source);
+        }
+        catch (UsageException e) when (e.Message.Contains("has a path", StringComparison.Ordinal))
+        {
+            throw new UsageException(e.Message + Environment.NewLine + EmbeddedAdvice.Text);
+        }
+    }
+
+    public TimeSpan Timeout(ParseResult parsed) =>
+        OptionText.Duration("--timeout", TypedText.Clean(parsed.GetValue(_timeout) ?? "10s"), 1, 3_600_000);
+
+    public KvorumClient Open(ParseResult parsed) => Open(parsed, Endpoints(parsed), Timeout(parsed));
+
+    /// <summary>The same, for endpoints that were found out.</summary>
+    public KvorumClient Open(ParseResult parsed, IReadOnlyList<Uri> endpoints, TimeSpan timeout) =>
+        new(WithDiagnosis(parsed, Read(parsed, endpoints, timeout)));
+
+    /// <summary>
+    /// For commands that go on for long: also the client URLs that members advertise, so that it does not matter
+    /// which node dies. Where nobody answers now, the endpoints given.
+    /// </summary>
+    public async Task<KvorumClient> OpenAllAsync(ParseResult parsed, CancellationToken cancel)
+    {
+        var given = Endpoints(parsed);
+        using var http = Open(parsed, given, SurveyTimeout);
+        var view = await ClusterView.AskAsync(http, given, SurveyTimeout, cancel).ConfigureAwait(false);
+        var found = view.Answered.Select(node => node.Endpoint).OfType<Uri>();
+        var options = Read(parsed, [.. given.Concat(found).DistinctBy(url => url.Authority)], Timeout(parsed));
+
+        // Streams must skip an unreachable node quickly.
+        return new(WithDiagnosis(parsed, options with { ConnectTimeout = null }));
+    }
+
+    public KvorumClientOptions Read(ParseResult parsed, IReadOnlyList<Uri> endpoints, TimeSpan timeout) => new()
+    {
+        Endpoints = endpoints,
+        Timeout = timeout,
+        ConnectTimeout = timeout,
+        Tls = _tls.Read(parsed, Nearby(parsed)?.CaPath),
+        CertificateSetting = "--cert and --key",
+        User = _login?.Read(parsed)?.UserName,
+        Password = _login?.Read(parsed)?.Password,
+    };
+
+    private bool UsesDefaultEndpoints(ParseResult parsed) =>
+        parsed.GetValue(_endpoints) is null && Variable.Length == 0;
+
+    private RunningCluster? Nearby(ParseResult parsed) => UsesDefaultEndpoints(parsed) ? _nearby.Value : null;
+
+    /// <summary>The nodes of a running 'up' may still be starting, so commands wait for them.</summary>
+    private KvorumClientOptions WithDiagnosis(ParseResult parsed, KvorumClientOptions options) => options with
+    {
+        Diagnose = new ConnectionDiagnosis(options.Tls ?? new()).ExplainAsync,
+        GivesUpAfter = elapsed =>
+            parsed.GetValue(_timeout) is null && Nearby(parsed) is null
+            && elapsed > UnusableTimeout - (UsesDefaultEndpoints(parsed) ? RunningCluster.LockWait : TimeSpan.Zero),
+    };
+}

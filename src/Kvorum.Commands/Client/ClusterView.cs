@@ -1,0 +1,191 @@
+using Kvorum.Client;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Client;
+
+/// <summary>What all nodes of a cluster say, found from some of their client URLs.</summary>
+/// <param name="Nodes">One for each node: those asked first in the order given, then the others by name.</param>
+/// <param name="Membership">As the leader tells it, else whoever knows most; null when nobody does.</param>
+internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersReport? Membership)
+{
+    /// <summary>
+    /// A member found may know others; a cluster that changes faster than this is asked again anyway.
+    /// </summary>
+    private const int RoundsMax = 3;
+
+    public IEnumerable<NodeReport> Answered => Nodes.Where(node => node.Problem is null);
+
+    /// <summary>How far the cluster is: the highest commit index anybody told, which is the leader's.</summary>
+    public ulong CommitIndex => Answered.Select(node => node.CommitIndex).DefaultIfEmpty().Max();
+
+    /// <summary>Entries that are committed and not yet in this node's state.</summary>
+    public ulong LagOf(NodeReport node) => CommitIndex - Math.Min(CommitIndex, node.AppliedIndex);
+
+    /// <summary>Asks the endpoints, and then whoever belongs to the same cluster.</summary>
+    /// <param name="timeout">For each answer; nodes are asked side by side.</param>
+    /// <exception cref="KvorumRefusedException">No node that responded accepted the credentials.</exception>
+    public static async Task<ClusterView> AskAsync(
+        KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout, CancellationToken cancel)
+    {
+        var survey = new Survey(client, timeout, cancel);
+        await survey.AskAsync(endpoints.Select(endpoint => (new[] { endpoint }, (MemberReport?)null)))
+            .ConfigureAwait(false);
+        for (var round = 1; round < RoundsMax; round++)
+        {
+            var unknown = survey.TakeUnknown();
+            if (unknown.Count == 0)
+            {
+                break;
+            }
+
+            await survey.AskAsync(unknown).ConfigureAwait(false);
+        }
+
+        return survey.View();
+    }
+
+    private sealed class Survey(KvorumClient client, TimeSpan timeout, CancellationToken cancel)
+    {
+        private readonly List<NodeReport> _nodes = [];
+        private readonly List<(NodeReport Node, MembersReport Members)> _memberships = [];
+        private int _givenCount;
+        private volatile KvorumRefusedException? _refusal;
+
+        public async Task AskAsync(IEnumerable<(Uri[] Urls, MemberReport? Member)> wanted)
+        {
+            var answers = await Task.WhenAll(wanted.Select(AskAsync)).ConfigureAwait(false);
+            foreach (var (report, members) in answers)
+            {
+                if (report.NodeId.Length > 0 && _nodes.Exists(node => node.NodeId == report.NodeId))
+                {
+                    continue; // Two URLs of one node.
+                }
+
+                _nodes.Add(report);
+                if (report.Problem is null && members is not null)
+                {
+                    _memberships.Add((report, members));
+                }
+            }
+
+            _givenCount = _givenCount == 0 ? _nodes.Count : _givenCount;
+        }
+
+        /// <summary>Members nobody has asked yet. Those without a URL get a report that says so.</summary>
+        public List<(Uri[] Urls, MemberReport? Member)> TakeUnknown()
+        {
+            var unknown = new List<(Uri[], MemberReport?)>();
+            foreach (var member in (Membership()?.Members ?? []).OrderBy(member => member.Name, StringComparer.Ordinal))
+            {
+                if (_nodes.Exists(node => node.NodeId == member.Id))
+                {
+                    continue;
+                }
+
+                var urls = UrlsOf(member);
+                var silent = _nodes.FindIndex(node => node.Problem is not null && node.NodeId.Length == 0
+                    && urls.Any(url => AuthorityOf(url) == AuthorityOf(node.Endpoint)));
+                if (silent >= 0)
+                {
+                    _nodes[silent] = _nodes[silent] with { Name = member.Name, NodeId = member.Id };
+                }
+                else if (client.Options.SafeAmong(urls) is [_, ..] safe)
+                {
+                    unknown.Add((safe, member));
+                }
+                else
+                {
+                    _nodes.Add(new NodeReport
+                    {
+                        Endpoint = null,
+                        Name = member.Name,
+                        NodeId = member.Id,
+                        Problem = urls.Length > 0
+                            ? $"the password is not sent to its plaintext or local URL {urls[0]}; use --endpoints"
+                            : "its client URL is unknown: it has not contacted any reachable node",
+                    });
+                }
+            }
+
+            return unknown;
+        }
+
+        public ClusterView View()
+        {
+            if (_refusal is not null && _nodes.TrueForAll(node => node.Problem is not null))
+            {
+                throw _refusal;
+            }
+
+            var found = _nodes.Skip(_givenCount).OrderBy(node => node.Name, StringComparer.Ordinal);
+            return new ClusterView([.. _nodes.Take(_givenCount), .. found], Membership());
+        }
+
+        /// <summary>
+        /// One node at all its URLs: which of them is right depends on where one asks from, as with nodes in
+        /// containers.
+        /// </summary>
+        private async Task<(NodeReport Report, MembersReport? Members)> AskAsync((Uri[] Urls, MemberReport? Member) one)
+        {
+            var answers = await Task.WhenAll(one.Urls.Select(async url =>
+            {
+                var report = NodeQuestion.AskAsync(client, url, timeout, cancel);
+                var members = AskMembersAsync(url);
+                return (Report: Expected(await report.ConfigureAwait(false), one.Member),
+                    Members: await members.ConfigureAwait(false));
+            })).ConfigureAwait(false);
+            var answered = Array.FindIndex(answers, answer => answer.Report.Problem is null);
+            return answers[Math.Max(answered, 0)];
+        }
+
+        private MembersReport? Membership() => _memberships
+            .OrderByDescending(one => one.Node.IsLeader)
+            .ThenByDescending(one => one.Node.CommitIndex)
+            .Select(one => one.Members)
+            .FirstOrDefault();
+
+        /// <summary>A node that has restarted may not have heard of a member what another one knows.</summary>
+        private Uri[] UrlsOf(MemberReport member) => _memberships
+            .Select(one => one.Members.Members.FirstOrDefault(same => same.Id == member.Id)?.ClientUrls ?? [])
+            .Where(urls => urls.Count > 0)
+            .Select(urls => urls.Select(url => new Uri(url)).ToArray())
+            .FirstOrDefault() ?? [];
+
+        private static string? AuthorityOf(Uri? url) =>
+            url is { Host: "localhost" } ? $"127.0.0.1:{url.Port}" : url?.Authority;
+
+        /// <summary>Behind a URL that a member is said to have there may be nobody, or somebody else.</summary>
+        private static NodeReport Expected(NodeReport report, MemberReport? member) => member switch
+        {
+            null => report,
+            _ when report.Problem is not null => report with { Name = member.Name, NodeId = member.Id },
+            _ when report.NodeId != member.Id => new NodeReport
+            {
+                Endpoint = report.Endpoint,
+                Name = member.Name,
+                NodeId = member.Id,
+                Problem = $"another node responds at its client URL: {report.Name}",
+            },
+            _ => report,
+        };
+
+        private async Task<MembersReport?> AskMembersAsync(Uri endpoint)
+        {
+            var call = RestRequest.Get("/v1/members?consistency=local");
+            var attempt = await client.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
+            if (attempt.Answer?.AccessError is { } refusal)
+            {
+                _refusal = refusal;
+            }
+
+            try
+            {
+                return attempt.Answer is { IsSuccess: true } answer ? MembersReport.Parse(answer.Body) : null;
+            }
+            catch (FormatException)
+            {
+                return null; // No node of ours: its report says so.
+            }
+        }
+    }
+}

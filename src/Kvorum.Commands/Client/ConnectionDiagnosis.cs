@@ -1,0 +1,141 @@
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Client;
+
+/// <summary>Names the reason why an endpoint has never responded, if the user can do something about it.</summary>
+/// <remarks>The probes send no credentials, and no data to a server whose certificate is not trusted.</remarks>
+internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
+{
+    private static readonly TimeSpan ProbeMax = TimeSpan.FromSeconds(2);
+
+    /// <summary>A peer port answers with its magic number. The blank line makes an HTTP server answer, too.</summary>
+    private static readonly byte[] Question =
+        [.. PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, ""), .. "\r\n\r\n"u8];
+
+    private enum Reply
+    {
+        None,
+        Http,
+        Peer,
+    }
+
+    /// <returns>Null if the cause is unknown, or may be transient.</returns>
+    public async Task<string?> ExplainAsync(Uri url, Exception failure, CancellationToken cancel)
+    {
+        if (failure.GetBaseException() is SocketException
+            {
+                SocketErrorCode: SocketError.ConnectionRefused or SocketError.HostNotFound,
+            } unreachable)
+        {
+            return unreachable.SocketErrorCode is SocketError.HostNotFound ? unreachable.Message : ErrorText.Refused;
+        }
+
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        limit.CancelAfter(ProbeMax);
+        try
+        {
+            return await ProbeTlsAsync(url, limit.Token).ConfigureAwait(false) is (true, var cause)
+                ? cause
+                : await ProbePlaintextAsync(url, limit.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is SocketException or IOException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    private static string PeerPort(Uri url) =>
+        "this is a peer port, which only nodes use. Connect to the client port (--listen-client-urls), which is "
+        + $"usually {url.Port - 1}";
+
+    private static string WithScheme(Uri url, string scheme) => $"{scheme}://{url.Host}:{url.Port}";
+
+    private static async Task<string?> ProbePlaintextAsync(Uri url, CancellationToken cancel)
+    {
+        using var connection = new TcpClient();
+        await connection.ConnectAsync(url.IdnHost, url.Port, cancel).ConfigureAwait(false);
+        return await AskAsync(connection.GetStream(), cancel).ConfigureAwait(false) switch
+        {
+            Reply.Peer => PeerPort(url),
+            Reply.Http when url.Scheme == Uri.UriSchemeHttps =>
+                $"this port does not use TLS. Connect to {WithScheme(url, Uri.UriSchemeHttp)}",
+            _ => null,
+        };
+    }
+
+    private static async Task<Reply> AskAsync(Stream stream, CancellationToken cancel)
+    {
+        var start = new byte[4];
+        try
+        {
+            await stream.WriteAsync(Question, cancel).ConfigureAwait(false);
+            await stream.ReadExactlyAsync(start, cancel).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is IOException or AuthenticationException)
+        {
+            return Reply.None;
+        }
+
+        return start.AsSpan().SequenceEqual("KVPA"u8) ? Reply.Peer
+            : start.AsSpan().SequenceEqual("HTTP"u8) ? Reply.Http
+            : Reply.None;
+    }
+
+    private async Task<(bool UsesTls, string? Cause)> ProbeTlsAsync(Uri url, CancellationToken cancel)
+    {
+        using var connection = new TcpClient();
+        await connection.ConnectAsync(url.IdnHost, url.Port, cancel).ConfigureAwait(false);
+        using var stream = new SslStream(connection.GetStream());
+        var (hasCertificate, isTrusted, isEstablished) = (false, false, false);
+        var options = new SslClientAuthenticationOptions
+        {
+            TargetHost = url.IdnHost,
+            ApplicationProtocols = [SslApplicationProtocol.Http11],
+            ClientCertificateContext = tls.ClientCertificateContext,
+            CertificateChainPolicy = tls.CertificateChainPolicy,
+            AllowTlsResume = false,
+            RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
+            {
+                hasCertificate = true;
+                return isTrusted = tls.RemoteCertificateValidationCallback?.Invoke(sender, certificate, chain, errors)
+                    ?? errors is SslPolicyErrors.None;
+            },
+        };
+        var reason = "";
+        try
+        {
+            await stream.AuthenticateAsClientAsync(options, cancel).ConfigureAwait(false);
+            isEstablished = true;
+        }
+        catch (Exception e) when (e is AuthenticationException or IOException)
+        {
+            reason = e.GetBaseException().Message;
+        }
+
+        if (!hasCertificate || url.Scheme == Uri.UriSchemeHttp)
+        {
+            return (hasCertificate, $"this port uses TLS. Connect to {WithScheme(url, Uri.UriSchemeHttps)}, with "
+                + "--cacert if its CA is private");
+        }
+
+        return (true, !isTrusted ? reason : !isEstablished ? null : await ExplainAsync(url, stream, cancel)
+            .ConfigureAwait(false));
+    }
+
+    /// <summary>In TLS 1.3, a server rejects a client certificate after the client's handshake has ended.</summary>
+    private async Task<string?> ExplainAsync(Uri url, SslStream stream, CancellationToken cancel)
+    {
+        var offersHttp = stream.NegotiatedApplicationProtocol == SslApplicationProtocol.Http11;
+        return await AskAsync(stream, cancel).ConfigureAwait(false) switch
+        {
+            Reply.Http => null,
+            _ when !offersHttp => PeerPort(url),
+            _ when tls.ClientCertificateContext is null =>
+                "the node requires a client certificate. Pass --cert and --key",
+            _ => "the node rejected the client certificate (--cert); its log has the reason",
+        };
+    }
+}

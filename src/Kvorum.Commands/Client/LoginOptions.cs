@@ -1,0 +1,69 @@
+using System.CommandLine;
+using System.Net;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Client;
+
+/// <summary>The user that a command runs as.</summary>
+internal sealed class LoginOptions
+{
+    private const string UserVariable = "KVORUM_USER";
+    private const string PasswordVariable = "KVORUM_PASSWORD";
+    private const string FileVariable = "KVORUM_PASSWORD_FILE";
+
+    private readonly Option<string?> _user = new("--user")
+    {
+        Description = $"Log in as this user. The password may also come from --password-file, {PasswordVariable} or "
+            + $"a prompt. [environment: {UserVariable}]",
+        HelpName = "NAME[:PASSWORD]",
+    };
+
+    private readonly Option<string?> _file = new("--password-file")
+    {
+        Description = $"File with the password of --user; '-' for stdin. [environment: {FileVariable}]",
+        HelpName = "FILE",
+    };
+
+    private NetworkCredential? _read;
+
+    public void AddTo(Command command)
+    {
+        command.Add(_user);
+        command.Add(_file);
+    }
+
+    /// <summary>Null without a user. Prompts or reads a pipe only once, however many clients a command opens.</summary>
+    public NetworkCredential? Read(ParseResult parsed) =>
+        _read ??= Resolve(parsed.GetValue(_user), parsed.GetValue(_file), PasswordInput.Variable);
+
+    internal static NetworkCredential? Resolve(string? user, string? file, Func<string, string?> environment)
+    {
+        var inherited = PasswordInput.Split(TypedText.Clean(environment(UserVariable) ?? ""));
+        var (name, password) = PasswordInput.Split(user ?? inherited.Name);
+        if (name.Length == 0)
+        {
+            return (user ?? file ?? inherited.Password) is null
+                ? null
+                : throw new UsageException($"--user: expected a user name here or in {UserVariable}, found none.");
+        }
+
+        if (file is not null)
+        {
+            password = password is null
+                ? PasswordFile.Read("--password-file", file)
+                : throw new UsageException("Expected a password in --user or in --password-file, found both.");
+        }
+
+        // The environment's password belongs to the environment's user, if it names one.
+        var isInherited = inherited.Name.Length == 0 || inherited.Name == name;
+        if (isInherited)
+        {
+            password ??= inherited.Password ?? environment(PasswordVariable)
+                ?? (environment(FileVariable) is { } path ? PasswordFile.Read(FileVariable, path) : null);
+        }
+
+        return new NetworkCredential(name, password ?? PasswordInput.Prompt(
+            $"Password of {TypedText.Quote(name)}",
+            $"--password-file or {PasswordVariable}{(isInherited ? "" : $" with a matching {UserVariable}")}"));
+    }
+}

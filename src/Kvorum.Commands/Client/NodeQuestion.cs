@@ -1,0 +1,21 @@
+using System.Diagnostics;
+using Kvorum.Client;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Client;
+
+/// <summary>Asks a node for its own picture of itself.</summary>
+internal static class NodeQuestion
+{
+    /// <summary>Asks one node, once.</summary>
+    public static async Task<NodeReport> AskAsync(
+        KvorumClient client, Uri endpoint, TimeSpan timeout, CancellationToken cancel)
+    {
+        var call = RestRequest.Get("/");
+        var clock = Stopwatch.StartNew();
+        var attempt = await client.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
+        return attempt.Answer is { IsSuccess: true } answer
+            ? NodeReport.Parse(endpoint, answer.Body, DateTimeOffset.UtcNow, clock.Elapsed)
+            : new NodeReport { Endpoint = endpoint, Problem = attempt.Problem };
+    }
+}

@@ -1,0 +1,24 @@
+using Kvorum.Commands.Serve;
+
+namespace Kvorum.Commands.Client;
+
+/// <summary>Parses option values; an invalid one is a <see cref="UsageException"/> that names the option.</summary>
+internal static class OptionText
+{
+    public static T Read<T>(string name, string text, Func<string, T> read, string? source = null)
+    {
+        try
+        {
+            return read(text);
+        }
+        catch (FormatException e)
+        {
+            var end = source is null ? "." : $" ({source})";
+            throw new UsageException($"{name}: expected {e.Message}, found {SettingText.Shown(text)}{end}");
+        }
+    }
+
+    /// <summary>Requires a unit: a bare number means seconds in etcdctl and milliseconds in etcd's settings.</summary>
+    public static TimeSpan Duration(string name, string text, long millisecondsMin, long millisecondsMax) =>
+        Read(name, text, _ => Amount.Duration(text, millisecondsMin, millisecondsMax, needsUnit: true));
+}

@@ -1,0 +1,175 @@
+using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
+using System.Runtime.InteropServices;
+using System.Security.AccessControl;
+using System.Security.Principal;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Kvorum.Server;
+using Kvorum.Storage;
+
+namespace Kvorum.Commands.Client;
+
+/// <summary>
+/// What a running 'up' publishes in its data directory for other commands. It counts only while 'up' holds the lock,
+/// so a cluster that has stopped, even by SIGKILL, redirects nobody.
+/// </summary>
+/// <param name="Endpoints">Comma-separated client URLs.</param>
+internal sealed partial record RunningCluster(int Pid, string Endpoints, string? CaPath)
+{
+    public const string DataDirDefault = "kvorum-data";
+
+    private const string LockName = "up.lock";
+    private const string FileName = "up.json";
+
+    private static readonly TimeSpan StartWait = TimeSpan.FromSeconds(30);
+
+    /// <summary>How long an 'up' that was started together with a command may need to take its lock.</summary>
+    public static TimeSpan LockWait { get; } = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>The cluster in the current directory or its kvorum-data, also one that is just starting.</summary>
+    /// <param name="otherwise">If something listens here, no 'up' is awaited that has no lock yet.</param>
+    public static RunningCluster? WaitForNearby(Uri otherwise)
+    {
+        for (var watch = Stopwatch.StartNew(); ; Thread.Sleep(50))
+        {
+            var isStarting = IsStarting(DataDirDefault) || IsStarting(".");
+            var found = In(DataDirDefault) ?? In(".");
+            if (found is not null || watch.Elapsed > (isStarting ? StartWait : LockWait)
+                || (!isStarting && Accepts(otherwise)))
+            {
+                return found;
+            }
+        }
+    }
+
+    public static RunningCluster? In(string dataDir)
+    {
+        try
+        {
+            if (!IsLocked(Path.Combine(dataDir, LockName)) || !IsOwn(Path.Combine(dataDir, FileName)))
+            {
+                return null;
+            }
+
+            using var document = JsonDocument.Parse(
+                SavedText.ReadBytes(Path.Combine(dataDir, FileName), SavedText.JsonBytesMax));
+            var root = document.RootElement;
+            return new RunningCluster(
+                root.GetProperty("pid").GetInt32(),
+                root.GetProperty("endpoints").ToString(),
+                root.GetProperty("ca_file").GetString());
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException or FormatException
+            or KeyNotFoundException or InvalidOperationException)
+        {
+            return null; // It is just starting, or belongs to another user.
+        }
+    }
+
+    /// <summary>Whether a process holds an exclusive lock on the file.</summary>
+    public static bool IsLocked(string path)
+    {
+        try
+        {
+            // Asking for write access excludes the clusters of other users.
+            File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite).Dispose();
+            return false;
+        }
+        catch (IOException e)
+        {
+            return DiskErrors.IsLocked(e);
+        }
+    }
+
+    /// <returns>The lock, or null if another 'up' holds it.</returns>
+    public static async Task<IDisposable?> TryLockAsync(string dataDir)
+    {
+        const int AttemptsMax = 10; // A command that looks for the cluster holds a shared lock for a moment.
+        for (var attempt = 0; attempt < AttemptsMax; attempt++)
+        {
+            try
+            {
+                var held = File.OpenHandle(
+                    Path.Combine(dataDir, LockName), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+                File.Delete(Path.Combine(dataDir, FileName));
+                return held;
+            }
+            catch (IOException e) when (DiskErrors.IsLocked(e))
+            {
+                await Task.Delay(TimeSpan.FromMilliseconds(20)).ConfigureAwait(false);
+            }
+        }
+
+        return null;
+    }
+
+    public void Publish(string dataDir)
+    {
+        var json = new JsonObject { ["pid"] = Pid, ["endpoints"] = Endpoints, ["ca_file"] = CaPath };
+        try
+        {
+            NewFile.Write(Path.Combine(dataDir, FileName), OutputFormat.Document(json), NewFile.Private);
+        }
+        catch (IOException e)
+        {
+            Console.Error.WriteLine($"kvorum up: warning: commands will need --endpoints: {e.Message}");
+        }
+    }
+
+    private static bool IsStarting(string dataDir)
+    {
+        try
+        {
+            return IsLocked(Path.Combine(dataDir, LockName)) && !File.Exists(Path.Combine(dataDir, FileName));
+        }
+        catch (UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+
+    private static bool Accepts(Uri url)
+    {
+        try
+        {
+            using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { SendTimeout = 100 };
+            socket.Connect(IPAddress.Parse(url.Host), url.Port);
+            return true;
+        }
+        catch (SocketException e)
+        {
+            return e.SocketErrorCode is not SocketError.ConnectionRefused;
+        }
+    }
+
+    /// <summary>Commands send credentials to the file's URLs, so another user's file never counts.</summary>
+    private static bool IsOwn(string path)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            // The files of an elevated process belong to the administrators' group.
+            using var identity = WindowsIdentity.GetCurrent();
+            var security = new FileInfo(path).GetAccessControl(AccessControlSections.Owner);
+            return security.GetOwner(typeof(SecurityIdentifier)) is SecurityIdentifier owner
+                && (owner == identity.User || owner.IsWellKnown(WellKnownSidType.BuiltinAdministratorsSid));
+        }
+
+        if (!OperatingSystem.IsLinux())
+        {
+            return !Environment.IsPrivilegedProcess
+                && File.GetUnixFileMode(path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        }
+
+        const int CurrentDirectory = -100, NoFollow = 0x100, WantsOwner = 0x8, OwnerAt = 5;
+        Span<uint> status = stackalloc uint[64]; // struct statx, the same on every architecture.
+        return ReadStatus(CurrentDirectory, path, NoFollow, WantsOwner, status) == 0 && status[OwnerAt] == UserId();
+    }
+
+    [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int ReadStatus(int directory, string path, int flags, uint mask, Span<uint> status);
+
+    [LibraryImport("libc", EntryPoint = "geteuid")]
+    private static partial uint UserId();
+}

@@ -1,0 +1,59 @@
+using System.CommandLine;
+using System.Net.Security;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Client;
+
+/// <summary>What a client needs for https:// endpoints; names as etcdctl has them.</summary>
+internal sealed class TlsOptions
+{
+    private readonly Option<string?> _trustedCa = Of("--cacert",
+        "Trusted CA certificates (PEM), instead of the system's.");
+
+    private readonly Option<string?> _certificate = Of("--cert", "Client certificate (PEM).");
+
+    private readonly Option<string?> _key = Of("--key", "Client private key (PEM).");
+
+    public void AddTo(Command command)
+    {
+        command.Add(_trustedCa);
+        command.Add(_certificate);
+        command.Add(_key);
+    }
+
+    /// <exception cref="UsageException">A file is missing or wrong.</exception>
+    public SslClientAuthenticationOptions Read(ParseResult parsed, string? trustedCaDefault = null)
+    {
+        try
+        {
+            return TlsClient.Open(new TlsFiles
+            {
+                TrustedCaPath = TextOf(parsed, _trustedCa) ?? trustedCaDefault,
+                CertificatePath = TextOf(parsed, _certificate),
+                KeyPath = TextOf(parsed, _key),
+            });
+        }
+        catch (ArgumentException e)
+        {
+            throw new UsageException(e.Message);
+        }
+    }
+
+    /// <summary>Whether any file is named: an endpoint without a scheme then means https, as for etcdctl.</summary>
+    public bool IsGiven(ParseResult parsed) => (TextOf(parsed, _trustedCa) ?? TextOf(parsed, _certificate)) is not null;
+
+    private static string? TextOf(ParseResult parsed, Option<string?> option)
+    {
+        var variable = Environment.GetEnvironmentVariable(VariableOf(option.Name)) ?? "";
+        return PathArgument.Read(
+            option.Name, parsed.GetValue(option) ?? (TypedText.Clean(variable).Length > 0 ? variable : null));
+    }
+
+    private static string VariableOf(string flag) => $"KVORUM_{flag.TrimStart('-').ToUpperInvariant()}";
+
+    private static Option<string?> Of(string flag, string description) => new(flag)
+    {
+        Description = $"{description} [environment: {VariableOf(flag)}]",
+        HelpName = "FILE",
+    };
+}

@@ -1,0 +1,85 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Kvorum.Commands.Client;
+using Kvorum.Server.Doctor;
+using Spectre.Console;
+
+namespace Kvorum.Commands.Doctor;
+
+/// <summary>'kvorum doctor': what is wrong with a cluster, and what to do.</summary>
+internal static class DoctorCommand
+{
+    /// <summary>A node that takes longer to say how it is has not answered.</summary>
+    public static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(5);
+
+    public static Command Create()
+    {
+        var command = new Command(
+            "doctor",
+            "List cluster problems and remedies, most severe first. Exits with 1 on a problem, 4 if no node responds.");
+        return command.WithClient(async (parsed, cluster, cancel) =>
+        {
+            var timeout = cluster.Options.Timeout;
+            var examination = new Examination(
+                cluster, cluster.Options.Endpoints, timeout < AnswerMax ? timeout : AnswerMax);
+            var checkup = await examination.RunAsync(cancel).ConfigureAwait(false);
+            var findings = Diagnosis.Of(checkup);
+            if (parsed.Format() is not OutputFormat.Table and var format)
+            {
+                OutputFormat.Print(format, Json(checkup, findings));
+            }
+            else
+            {
+                Print(checkup, findings);
+            }
+
+            return findings.Count == 0 ? ExitCode.Done
+                : checkup.Answered.Any() ? ExitCode.Failed
+                : ExitCode.Unavailable;
+        });
+    }
+
+    private static void Print(Checkup checkup, IReadOnlyList<Finding> findings)
+    {
+        var console = Terminal.Output();
+        foreach (var finding in findings)
+        {
+            var colour = finding.Severity switch
+            {
+                Severity.Broken => Color.Red,
+                Severity.Weak => Color.Yellow,
+                _ => Color.Blue,
+            };
+            var style = new Style(colour, decoration: Decoration.Bold);
+            console.Write(new Text(finding.SeverityName.ToUpperInvariant(), style));
+            Console.WriteLine($": {finding.What}");
+            Console.WriteLine($"  What to do: {finding.ToDo}");
+            Console.WriteLine();
+        }
+
+        foreach (var forecast in DiskFindings.Outlook(checkup))
+        {
+            Console.WriteLine(forecast);
+        }
+
+        var names = string.Join(", ", checkup.Answered.Select(node => node.Name));
+        Console.WriteLine(findings.Count == 0
+            ? Diagnosis.Summary(checkup)
+            : $"{(findings.Count == 1 ? "1 finding" : $"{findings.Count} findings")}; "
+                + $"{(names.Length > 0 ? names : "no node")} responded.");
+    }
+
+    private static string Json(Checkup checkup, IReadOnlyList<Finding> findings) => OutputFormat.Document(new JsonObject
+    {
+        ["findings"] = findings.Select(finding => new JsonObject
+        {
+            ["severity"] = finding.SeverityName,
+            ["code"] = finding.Code,
+            ["what"] = finding.What,
+            ["to_do"] = finding.ToDo,
+            ["nodes"] = finding.Nodes.ToJson(),
+        }).ToJson(),
+        ["answered"] = checkup.Answered.Select(node => node.Name).ToJson(),
+        ["outlook"] = DiskFindings.Outlook(checkup).ToJson(),
+    });
+}

@@ -1,0 +1,59 @@
+using System.Diagnostics;
+using Kvorum.Client;
+using Kvorum.Commands.Client;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Doctor;
+
+/// <summary>Asks every node for all it tells, twice: what grows or stays tells more than what is.</summary>
+internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
+{
+    /// <summary>Between the two looks; longer than a usual election.</summary>
+    public static readonly TimeSpan Pause = TimeSpan.FromSeconds(2);
+
+    public async Task<Checkup> RunAsync(CancellationToken cancel)
+    {
+        var clock = Stopwatch.StartNew();
+        var (_, before) = await LookAsync(timeout, cancel).ConfigureAwait(false);
+
+        // Waiting for a node that hangs has been pause enough, and need not take as long again.
+        var hasWaited = clock.Elapsed >= timeout && timeout >= Pause;
+        if (!hasWaited && before.Any(look => look.Report.Problem is null))
+        {
+            await Task.Delay(Pause, cancel).ConfigureAwait(false);
+        }
+
+        var seconds = clock.Elapsed.TotalSeconds;
+        var (membership, now) = await LookAsync(hasWaited ? timeout * 0.6 : timeout, cancel).ConfigureAwait(false);
+        return Checkup.Of(before, now, membership, seconds);
+    }
+
+    private async Task<(MembersReport? Membership, NodeLook[] Nodes)> LookAsync(
+        TimeSpan limit, CancellationToken cancel)
+    {
+        var view = await ClusterView.AskAsync(client, endpoints, limit, cancel).ConfigureAwait(false);
+        var looks = await Task.WhenAll(view.Nodes.Select(async node =>
+        {
+            var notReady = NotReadyAsync(node, cancel);
+            var page = await GetAsync(node, "/metrics", cancel).ConfigureAwait(false);
+            var syncs = page?.Answer is { IsSuccess: true } answer
+                ? SyncTimes.Parse(answer.Text)
+                : null;
+            return new NodeLook(node, syncs, await notReady.ConfigureAwait(false));
+        })).ConfigureAwait(false);
+        return (view.Membership, looks);
+    }
+
+    /// <summary>The checks that fail, of those a node makes of itself.</summary>
+    private async Task<string?> NotReadyAsync(NodeReport node, CancellationToken cancel) =>
+        await GetAsync(node, "/readyz?verbose", cancel).ConfigureAwait(false)
+            is { Outcome: not AttemptOutcome.Answered, Answer: { } answer }
+            ? NodeLook.FailedChecks(answer.Text)
+            : null;
+
+    private async Task<Attempt<RestResponse>?> GetAsync(NodeReport node, string path, CancellationToken cancel) =>
+        node is { Problem: null, Endpoint: { } endpoint }
+            ? await client.SendToAsync(endpoint, RestRequest.Get(path), timeout, cancel)
+                .ConfigureAwait(false)
+            : null;
+}

@@ -1,0 +1,105 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
+using Kvorum.Commands.Client;
+using Kvorum.Commands.Serve;
+
+namespace Kvorum.Commands.Doctor;
+
+/// <summary>'kvorum health': the yes or no that a container engine or a script asks for.</summary>
+internal static class HealthCommand
+{
+    private const string FailedCheck = "[-]";
+    private const string Reason = " failed: ";
+
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+
+    public static Command Create()
+    {
+        var live = new Option<bool>("--live")
+        {
+            Description = "Check liveness only, which needs no quorum.",
+        };
+        var command = new Command(
+            "health",
+            "Check each endpoint's readiness. Exits with 1 if any is not ready, 4 if none responds.") { live };
+        return command.WithClient(async (parsed, cluster, cancel) =>
+        {
+            var (timeout, path) = (cluster.Options.Timeout, parsed.GetValue(live) ? "/livez" : "/readyz");
+            var waits = parsed.GetValue<string?>("--timeout") is not null;
+            var states = await Task.WhenAll(cluster.Options.Endpoints.Select(endpoint => waits
+                ? WaitAsync(cluster, endpoint, path, timeout, cancel)
+                : AskAsync(cluster, endpoint, path, timeout, cancel))).ConfigureAwait(false);
+            Print(parsed.Format(), states);
+            ErrorText.SuggestIfAllRefused(states.Select(state => state.Failure));
+            return states.All(state => state.Failure is null) ? ExitCode.Done
+                : states.Any(state => state.HasAnswered) ? ExitCode.Failed : ExitCode.Unavailable;
+        });
+    }
+
+    private static async Task<State> WaitAsync(
+        KvorumClient cluster, Uri endpoint, string path, TimeSpan timeout, CancellationToken cancel)
+    {
+        var clock = Stopwatch.StartNew();
+        var state = await AskAsync(cluster, endpoint, path, timeout, cancel).ConfigureAwait(false);
+        while (state.Failure is not null && timeout - clock.Elapsed - Pause is var left && left > Pause)
+        {
+            await Task.Delay(Pause, cancel).ConfigureAwait(false);
+            var next = await AskAsync(cluster, endpoint, path, left, cancel).ConfigureAwait(false);
+
+            // An attempt that the deadline cut short says less than the one before it.
+            state = next.HasAnswered || clock.Elapsed < timeout - Pause ? next : state;
+        }
+
+        return state;
+    }
+
+    private static async Task<State> AskAsync(
+        KvorumClient cluster, Uri endpoint, string path, TimeSpan timeout, CancellationToken cancel)
+    {
+        var call = RestRequest.Get($"{path}?verbose");
+        var attempt = await cluster.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
+        return attempt.Answer switch
+        {
+            { IsSuccess: true } => new State(endpoint, HasAnswered: true, Failure: null),
+            { } refused => new State(endpoint, HasAnswered: true, FailuresOf(refused)),
+            null => new State(endpoint, HasAnswered: false, attempt.Problem),
+        };
+    }
+
+    /// <summary>Of a list of checks those that failed; of anything else all of it.</summary>
+    private static string FailuresOf(RestResponse answer)
+    {
+        var failed = answer.Text.Split('\n')
+            .Where(line => line.StartsWith(FailedCheck, StringComparison.Ordinal) && line.Contains(Reason))
+            .Select(line => line[(line.IndexOf(Reason, StringComparison.Ordinal) + Reason.Length)..])
+            .ToArray();
+        return failed.Length > 0 ? string.Join("; ", failed) : answer.Error;
+    }
+
+    private static void Print(string format, State[] states)
+    {
+        if (format == OutputFormat.Json)
+        {
+            Console.WriteLine(Json(states));
+            return;
+        }
+
+        var separator = format == OutputFormat.Simple ? ", " : ": ";
+        foreach (var state in states)
+        {
+            Console.WriteLine($"{ServeSettings.UrlText(state.Endpoint)}{separator}{state.Failure ?? "ok"}");
+        }
+    }
+
+    private static string Json(State[] states) => OutputFormat.Document(states.Select(state => new JsonObject
+    {
+        ["endpoint"] = ServeSettings.UrlText(state.Endpoint),
+        ["is_healthy"] = state.Failure is null,
+        ["reason"] = state.Failure,
+    }).ToJson());
+
+    /// <param name="Failure">Null when it is well.</param>
+    private sealed record State(Uri Endpoint, bool HasAnswered, string? Failure);
+}

@@ -1,0 +1,67 @@
+using System.Diagnostics;
+using System.Text.Json;
+using Kvorum.Client;
+using Kvorum.Commands.Client;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Doctor;
+
+/// <summary>What came of comparing one node's Redis mirror with it.</summary>
+/// <param name="Found">Null when it was not compared.</param>
+/// <param name="Problem">Why not.</param>
+internal sealed record MirrorResult(string Node, string Url, MirrorComparisonReport? Found, string? Problem);
+
+/// <summary>
+/// Lets every node compare its mirror with what it has, key by key. With the nodes equal among each other, all mirrors
+/// are equal to all nodes.
+/// </summary>
+internal sealed class MirrorCheck(KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
+
+    /// <returns>One for each node that has a mirror.</returns>
+    public async Task<IReadOnlyList<MirrorResult>> RunAsync(CancellationToken cancel)
+    {
+        var view = await ClusterView.AskAsync(client, endpoints, timeout, cancel).ConfigureAwait(false);
+        return await Task.WhenAll(view.Answered
+            .Where(node => node.Mirror is not null)
+            .Select(node => CompareAsync(node, node.Endpoint ?? endpoints[0], cancel))).ConfigureAwait(false);
+    }
+
+    private async Task<MirrorResult> CompareAsync(NodeReport node, Uri endpoint, CancellationToken cancel)
+    {
+        var clock = Stopwatch.StartNew();
+        var call = new RestRequest(HttpMethod.Post, "/v1/mirror/compare");
+        var attempt = await client.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
+        if (attempt.Answer?.AccessError is { } refusal)
+        {
+            throw refusal;
+        }
+
+        if (attempt.Answer is not { IsSuccess: true } answer)
+        {
+            return new MirrorResult(node.Name, node.Mirror?.Url ?? "", null, attempt.Problem);
+        }
+
+        using var document = JsonDocument.Parse(answer.Body);
+        var number = document.RootElement.GetProperty("comparison").GetInt64();
+        while (true)
+        {
+            var report = await NodeQuestion.AskAsync(client, endpoint, timeout, cancel).ConfigureAwait(false);
+            var mirror = report.Mirror ?? node.Mirror;
+            if (mirror?.LastComparison is { } last && last.Number >= number)
+            {
+                return new MirrorResult(node.Name, mirror.Url, last, Problem: null);
+            }
+
+            if (clock.Elapsed > timeout)
+            {
+                return new MirrorResult(
+                    node.Name, mirror?.Url ?? "", null,
+                    report.Problem ?? mirror?.Problem ?? "the comparison exceeded --timeout");
+            }
+
+            await Task.Delay(Pause, cancel).ConfigureAwait(false);
+        }
+    }
+}

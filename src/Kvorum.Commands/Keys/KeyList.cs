@@ -1,0 +1,106 @@
+using System.Globalization;
+using System.Text.Json;
+using Kvorum.Client;
+using Spectre.Console;
+
+namespace Kvorum.Commands.Keys;
+
+/// <summary>Reads a range of keys page by page, all at one revision, and prints it.</summary>
+internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions options)
+{
+    /// <summary>A table is for eyes: it has this many keys at most, unless more are asked for.</summary>
+    private const int TableRowsMax = 1_000;
+
+    public Task PrintAsync(string format, CancellationToken cancel) => format switch
+    {
+        OutputFormat.Json => PrintJsonAsync(cancel),
+        OutputFormat.Simple => PrintLinesAsync(cancel),
+        _ => PrintTableAsync(cancel),
+    };
+
+    /// <summary>The document is written while the pages come, however many they are.</summary>
+    private async Task PrintJsonAsync(CancellationToken cancel)
+    {
+        var output = Console.OpenStandardOutput();
+        await using var ownsOutput = output.ConfigureAwait(false);
+        var json = new Utf8JsonWriter(output, OutputFormat.WriterOptions(isIndented: true));
+        await using var ownsJson = json.ConfigureAwait(false);
+        var (count, printed) = (-1L, 0L);
+        await foreach (var page in client.PagesAsync(range, options, cancel).ConfigureAwait(false))
+        {
+            if (count < 0)
+            {
+                count = page.Count;
+                json.WriteStartObject();
+                json.WriteNumber("revision", page.Revision);
+                json.WriteNumber("count", page.Count);
+                json.WriteStartArray("items");
+            }
+
+            foreach (var item in page.Items)
+            {
+                KeyJson.Of(item, options.IsKeysOnly).WriteTo(json);
+            }
+
+            printed += page.Items.Count;
+            await json.FlushAsync(cancel).ConfigureAwait(false);
+        }
+
+        json.WriteEndArray();
+        json.WriteBoolean("more", printed < count);
+        json.WriteEndObject();
+        await json.FlushAsync(cancel).ConfigureAwait(false);
+        output.WriteByte((byte)'\n');
+    }
+
+    private async Task PrintLinesAsync(CancellationToken cancel)
+    {
+        await foreach (var page in client.PagesAsync(range, options, cancel).ConfigureAwait(false))
+        {
+            foreach (var item in page.Items)
+            {
+                var key = ByteText.Shown(item.Key);
+                Console.WriteLine(options.IsKeysOnly ? key : $"{key}, {ByteText.Shown(item.Value)}");
+            }
+        }
+    }
+
+    private async Task PrintTableAsync(CancellationToken cancel)
+    {
+        var table = options.IsKeysOnly
+            ? Terminal.Table("KEY", "REVISION", "VERSION", "LEASE")
+            : Terminal.Table("KEY", "VALUE", "REVISION", "VERSION", "LEASE");
+        var (count, printed) = (0L, 0L);
+        var limited = options with { Limit = options.Limit ?? TableRowsMax };
+        await foreach (var page in client.PagesAsync(range, limited, cancel).ConfigureAwait(false))
+        {
+            count = Math.Max(count, page.Count);
+            printed += page.Items.Count;
+            foreach (var item in page.Items)
+            {
+                table.AddRow(Cells(item).Select(cell => new Text(cell)));
+            }
+        }
+
+        Terminal.Output().Write(table);
+        if (printed < count)
+        {
+            await Console.Error.WriteLineAsync(string.Create(
+                CultureInfo.InvariantCulture, $"{printed:N0} of {count:N0} keys; '--limit {count}' shows all."))
+                .ConfigureAwait(false);
+        }
+    }
+
+    private IEnumerable<string> Cells(KeyValue item)
+    {
+        yield return ByteText.Short(item.Key);
+        if (!options.IsKeysOnly)
+        {
+            yield return ByteText.Short(item.Value);
+        }
+
+        yield return item.ModRevision.ToString(CultureInfo.InvariantCulture);
+        yield return item.Version.ToString(CultureInfo.InvariantCulture);
+        yield return item.LeaseId == 0 ? "-" : LeaseText.Of(item.LeaseId);
+    }
+}

@@ -1,0 +1,187 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
+using Kvorum.Commands.Client;
+using Kvorum.Commands.Serve;
+using Spectre.Console;
+
+namespace Kvorum.Commands.Keys;
+
+/// <summary>'kvorum lease': keys that end by themselves unless somebody renews their lease.</summary>
+internal static class LeaseCommand
+{
+    private const int RenewalsPerTtl = 3;
+
+    /// <summary>Between two renewals, however long the lease lasts.</summary>
+    private static readonly TimeSpan PauseMax = TimeSpan.FromDays(1);
+
+    /// <summary>Between two tries when no node answers.</summary>
+    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500);
+
+    public static Command Create() => new("lease", "Manage leases, which make keys expire.")
+    {
+        Grant(),
+        Revoke(),
+        List(),
+        Show(),
+        KeepAlive(),
+    };
+
+    public static async Task<int> GrantAsync(
+        KvorumClient cluster, long ttlSeconds, string format, CancellationToken cancel)
+    {
+        var id = await cluster.GrantFixedLeaseAsync(TimeSpan.FromSeconds(ttlSeconds), cancel: cancel)
+            .ConfigureAwait(false);
+        if (format == OutputFormat.Json)
+        {
+            return await ShowAsync(cluster, id, format, cancel).ConfigureAwait(false);
+        }
+
+        Console.WriteLine(LeaseText.Of(id)); // Before anything else can go wrong: nobody else knows the id.
+        return ExitCode.Done;
+    }
+
+    public static async Task<int> RevokeAsync(KvorumClient cluster, long id, string format, CancellationToken cancel)
+    {
+        if (!await cluster.RevokeLeaseAsync(id, cancel: cancel).ConfigureAwait(false))
+        {
+            throw NotFound(id);
+        }
+
+        OutputFormat.PrintDone(format, "OK", new() { ["lease"] = LeaseText.Of(id) });
+        return ExitCode.Done;
+    }
+
+    public static async Task<int> ListAsync(KvorumClient cluster, string format, CancellationToken cancel)
+    {
+        var ids = (await cluster.ListLeasesAsync(cancel: cancel).ConfigureAwait(false)).Select(LeaseText.Of);
+        foreach (var line in format == OutputFormat.Json ? [OutputFormat.Document(ids.ToJson())] : ids)
+        {
+            Console.WriteLine(line);
+        }
+
+        return ExitCode.Done;
+    }
+
+    public static async Task<int> ShowAsync(KvorumClient cluster, long id, string format, CancellationToken cancel)
+    {
+        Print(format, await cluster.FindLeaseAsync(id, cancel: cancel).ConfigureAwait(false) ?? throw NotFound(id));
+        return ExitCode.Done;
+    }
+
+    private static Command Grant()
+    {
+        var ttl = Numbers.Argument("TTL", 1, Kv.LeaseGrant.TtlSecondsMax, Amount.Seconds);
+        ttl.Description = "Time to live in seconds; the cluster may raise it to its minimum.";
+        return new Command("grant", "Create a lease and print its id, for 'kvorum put --lease'.") { ttl }.WithClient(
+            (parsed, cluster, cancel) => GrantAsync(cluster, parsed.GetRequiredValue(ttl), parsed.Format(), cancel));
+    }
+
+    private static Command Revoke() => WithId("revoke", "Revoke a lease and delete its keys.", RevokeAsync);
+
+    private static Command List() => new Command("list", "Print the id of every lease.")
+        .WithClient((parsed, cluster, cancel) => ListAsync(cluster, parsed.Format(), cancel));
+
+    private static Command Show() => WithId("show", "Show a lease's remaining time and keys.", ShowAsync);
+
+    private static Command WithId(
+        string name, string description, Func<KvorumClient, long, string, CancellationToken, Task<int>> run)
+    {
+        var id = LeaseText.Argument();
+        return new Command(name, description) { id }.WithClient((parsed, cluster, cancel) =>
+            run(cluster, LeaseText.Parse("ID", parsed.GetRequiredValue(id)), parsed.Format(), cancel));
+    }
+
+    private static Command KeepAlive()
+    {
+        var (id, output, client) = (LeaseText.Argument(), OutputFormat.Option(), new ClientOptions());
+        var once = new Option<bool>("--once") { Description = "Renew once and exit." };
+        var command = new Command("keep-alive", "Renew a lease until Ctrl-C. Exits with 3 if it has expired.")
+        {
+            id, once, output,
+        };
+        client.AddTo(command);
+        command.SetAction((parsed, _) => EndlessRun.RunAsync(async stop =>
+        {
+            var lease = LeaseText.Parse("ID", parsed.GetRequiredValue(id));
+            using var cluster = await client.OpenAllAsync(parsed, stop).ConfigureAwait(false);
+            await RenewAsync(cluster, lease, parsed.GetRequiredValue(output), parsed.GetValue(once), stop)
+                .ConfigureAwait(false);
+        }));
+        return command;
+    }
+
+    public static async Task RenewAsync(
+        KvorumClient cluster, long lease, string format, bool isOnce, CancellationToken stop)
+    {
+        var (renewed, left) = (Stopwatch.StartNew(), TimeSpan.Zero);
+        while (true)
+        {
+            var asked = Stopwatch.StartNew();
+            try
+            {
+                left = await cluster.RenewLeaseAsync(lease, cancel: stop).ConfigureAwait(false)
+                    ?? throw NotFound(lease);
+            }
+            catch (KvorumClientException e) when (e is not KvorumRefusedException && renewed.Elapsed < left)
+            {
+                await Console.Error.WriteLineAsync($"Renewal failed; retrying: {e.Message}").ConfigureAwait(false);
+                await Task.Delay(RetryPause, stop).ConfigureAwait(false);
+                continue; // The lease has not ended yet.
+            }
+
+            renewed = asked;
+            var seconds = Seconds(left);
+            Console.WriteLine(format == OutputFormat.Json
+                ? OutputFormat.Line(new JsonObject { ["lease"] = LeaseText.Of(lease), ["seconds_left"] = seconds })
+                : $"{LeaseText.Of(lease)}, {seconds}");
+            if (isOnce)
+            {
+                return;
+            }
+
+            var pause = TimeSpan.FromTicks(Math.Min(left.Ticks / RenewalsPerTtl, PauseMax.Ticks));
+            await Task.Delay(pause, stop).ConfigureAwait(false);
+        }
+    }
+
+    private static CommandFailedException NotFound(long id) =>
+        new(ExitCode.NotFound, $"Lease {LeaseText.Of(id)} was not found; it may have expired.");
+
+    private static void Print(string format, LeaseState lease)
+    {
+        switch (format)
+        {
+            case OutputFormat.Json:
+                Console.WriteLine(OutputFormat.Document(new JsonObject
+                {
+                    ["lease"] = LeaseText.Of(lease.Id),
+                    ["ttl_seconds"] = Seconds(lease.Ttl),
+                    ["seconds_left"] = Seconds(lease.Left),
+                    ["keys"] = lease.Keys.Select(key => new JsonObject().With("key", key)).ToJson(),
+                }));
+                break;
+            case OutputFormat.Simple:
+                string[] cells =
+                    [LeaseText.Of(lease.Id), $"{Seconds(lease.Left)}", .. lease.Keys.Select(ByteText.Shown)];
+                Console.WriteLine(string.Join(", ", cells));
+                break;
+            default:
+                var table = Terminal.Table("LEASE", "SECONDS LEFT", "OF", "KEYS");
+                var keys = lease.Keys.Select(ByteText.Short).DefaultIfEmpty("-").ToArray();
+                table.AddRow(
+                    new Text(LeaseText.Of(lease.Id)), new Text($"{Seconds(lease.Left)}"),
+                    new Text($"{Seconds(lease.Ttl)}"), new Text(keys[0]));
+                foreach (var key in keys[1..])
+                {
+                    table.AddRow(new Text(""), new Text(""), new Text(""), new Text(key));
+                }
+
+                Terminal.Output().Write(table);
+                break;
+        }
+    }
+
+    private static long Seconds(TimeSpan time) => (long)time.TotalSeconds;
+}

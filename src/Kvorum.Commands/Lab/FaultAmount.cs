@@ -1,0 +1,72 @@
+using System.CommandLine;
+using System.Globalization;
+using Kvorum.Commands.Client;
+using Kvorum.Commands.Serve;
+using Kvorum.Server.Lab;
+
+namespace Kvorum.Commands.Lab;
+
+/// <summary>The number that goes with a fault, as people write it.</summary>
+/// <param name="Name">As the help calls it.</param>
+/// <param name="Read">Throws <see cref="FormatException"/> with what was expected.</param>
+internal sealed record FaultAmount(string Name, string Description, Func<string, double> Read)
+{
+    private const long MinuteMilliseconds = 60_000;
+    private const long BytesPerSecondMin = 100;
+    private const long BytesPerSecondMax = 1_000_000_000;
+
+    public static readonly FaultAmount Time = new(
+        "TIME", "Such as 200ms or 1s.",
+        text => OptionText.Duration("TIME", text, 1, MinuteMilliseconds).TotalMilliseconds);
+
+    public static readonly FaultAmount Share = new(
+        "SHARE", "Such as 30% or 0.3.",
+        text =>
+        {
+            const string Expected = "a fraction such as 30% or 0.3, above 0 and at most 1";
+            var share = text.EndsWith('%') ? Number(text[..^1], Expected) / 100 : Number(text, Expected);
+            return share is > 0 and <= 1 ? share : throw new FormatException(Expected);
+        });
+
+    public static readonly FaultAmount BytesPerSecond = new(
+        "BYTES", "Per second, such as 64KiB.",
+        text => Amount.Bytes(text is [.. var size, '/', 's'] ? size : text, BytesPerSecondMin, BytesPerSecondMax));
+
+    public static readonly FaultAmount Factor = new(
+        "FACTOR", "0.5 is half speed; 2 is double speed.",
+        text =>
+        {
+            var limits = FaultKind.Clock.Amount!; // It has one.
+            var factor = Number(text, limits.Expected);
+            return limits.Holds(factor) ? factor : throw new FormatException(limits.Expected);
+        });
+
+    /// <summary>May be left out: one.</summary>
+    public static readonly FaultAmount Count = new(
+        "COUNT", "Number of messages. [default: 1]", text => Amount.Count(text, 1, 1000))
+    {
+        Usual = "1",
+    };
+
+    /// <summary>Null: it must be given.</summary>
+    public string? Usual { get; private init; }
+
+    public Argument<string> Argument()
+    {
+        var argument = new Argument<string>(Name) { Description = Description };
+        if (Usual is { } usual)
+        {
+            argument.DefaultValueFactory = _ => usual;
+        }
+
+        return argument;
+    }
+
+    /// <exception cref="UsageException">It is no such number.</exception>
+    public double Of(string text) => OptionText.Read(Name, text, Read);
+
+    private static double Number(string text, string expected) =>
+        double.TryParse(text, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number)
+            ? number
+            : throw new FormatException(expected);
+}

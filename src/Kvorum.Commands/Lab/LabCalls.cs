@@ -1,0 +1,73 @@
+using System.Text.Json.Nodes;
+using Kvorum.Client;
+
+namespace Kvorum.Commands.Lab;
+
+/// <summary>The <c>/lab</c> interface of a cluster: any node takes any request.</summary>
+internal sealed class LabCalls(KvorumClient client)
+{
+    /// <summary>Faults carry it, so that people in front of the dashboard know who did it.</summary>
+    private const string Owner = "kvorum lab";
+
+    private const int NotFoundStatus = 404;
+    private const int WrongStatus = 400;
+
+    /// <summary>How a refusal by a node begins, and what people typed there.</summary>
+    private static readonly (string Property, string Argument)[] Arguments =
+    [
+        ("from:", "FROM:"), ("to:", "TO:"), ("nodes:", "NODE:"), ("groups:", "GROUP:"), ("Fault:", "FAULT:"),
+    ];
+
+    public Task<byte[]> StatusAsync(CancellationToken cancel) =>
+        SendAsync(RestRequest.Get("/lab/status"), cancel);
+
+    /// <param name="wish">Writes what makes this fault, into an open object.</param>
+    /// <param name="lasts">Null: until somebody ends it.</param>
+    public Task<byte[]> BeginAsync(string path, TimeSpan? lasts, JsonObject wish, CancellationToken cancel)
+    {
+        wish.WithOptional("seconds", lasts?.TotalSeconds)["owner"] = Owner;
+        return SendAsync(new RestRequest(HttpMethod.Post, path, wish), cancel);
+    }
+
+    /// <summary>Nothing gets from one group to another.</summary>
+    public Task<byte[]> PartitionAsync(
+        IEnumerable<IEnumerable<string>> groups, TimeSpan? lasts, CancellationToken cancel) =>
+        BeginAsync("/lab/partition", lasts, new() { ["groups"] = groups.Select(OutputFormat.ToJson).ToJson() }, cancel);
+
+    /// <summary>Does something to one node: "stop", "kill", ….</summary>
+    public Task<byte[]> DoAsync(string node, string action, TimeSpan? lasts, CancellationToken cancel) =>
+        BeginAsync($"/lab/nodes/{Uri.EscapeDataString(node)}/{action}", lasts, [], cancel);
+
+    /// <summary>Starts one more node.</summary>
+    public Task<byte[]> AddAsync(CancellationToken cancel) => BeginAsync("/lab/nodes", lasts: null, [], cancel);
+
+    public Task<byte[]> EndAsync(string fault, CancellationToken cancel) =>
+        SendAsync(new RestRequest(HttpMethod.Delete, $"/lab/faults/{Uri.EscapeDataString(fault)}"), cancel);
+
+    public Task<byte[]> HealAsync(CancellationToken cancel) =>
+        SendAsync(new RestRequest(HttpMethod.Post, "/lab/heal"), cancel);
+
+    private async Task<byte[]> SendAsync(RestRequest call, CancellationToken cancel)
+    {
+        var answer = await client.SendAsync(call, cancel).ConfigureAwait(false);
+        if (answer.IsSuccess)
+        {
+            return answer.Body;
+        }
+
+        var text = answer.Error;
+        if (answer.Status == NotFoundStatus && text.Contains("--lab", StringComparison.Ordinal))
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed,
+                "The lab is disabled on this cluster. Start it with 'kvorum up --lab', or each node with 'kvorum serve "
+                + "--lab'.");
+        }
+
+        var (property, argument) = Arguments.FirstOrDefault(
+            one => text.StartsWith(one.Property, StringComparison.Ordinal));
+        throw answer.Status is WrongStatus or NotFoundStatus && property is not null
+            ? new UsageException(argument + text[property.Length..])
+            : new CommandFailedException(ExitCode.Failed, text);
+    }
+}

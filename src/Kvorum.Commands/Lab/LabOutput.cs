@@ -1,0 +1,174 @@
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Kvorum.Server.Doctor;
+using Spectre.Console;
+
+namespace Kvorum.Commands.Lab;
+
+/// <summary>What the commands of 'kvorum lab' print.</summary>
+internal static class LabOutput
+{
+    /// <summary>Answers of one command: a line for each for people, a document for programs.</summary>
+    /// <param name="told">Sentence and answer of each thing that was done.</param>
+    public static void Did(string format, IReadOnlyList<(string Text, byte[] Answer)> told)
+    {
+        if (format == OutputFormat.Table)
+        {
+            foreach (var (text, answer) in told)
+            {
+                Console.WriteLine(text);
+                SayWhoMissedIt(answer);
+            }
+
+            return;
+        }
+
+        OutputFormat.Print(format, OutputFormat.Document(json =>
+        {
+            if (told.Count != 1)
+            {
+                json.WriteStartArray();
+            }
+
+            foreach (var (_, answer) in told)
+            {
+                json.WriteRawValue(answer);
+            }
+
+            if (told.Count != 1)
+            {
+                json.WriteEndArray();
+            }
+        }));
+    }
+
+    /// <summary>"n1-7 cuts n1 → n2 for 30 s."</summary>
+    public static string Begun(byte[] answer) => LabView.Read(answer, root =>
+    {
+        var fault = LabFault.Read(root);
+        return $"{fault.Id} {fault.Text}{(fault.Until is { } until ? $" for {Seconds(until - fault.Started)}" : "")}.";
+    });
+
+    public static void Status(string format, byte[] answer, IReadOnlyList<NodeReport> reports)
+    {
+        if (format == OutputFormat.Json)
+        {
+            Console.WriteLine(Json(answer, reports));
+            return;
+        }
+
+        var view = LabView.Parse(answer);
+        if (format == OutputFormat.Simple)
+        {
+            foreach (var node in view.Nodes)
+            {
+                Console.WriteLine(string.Join(", ", CellsOf(node, reports)));
+            }
+
+            foreach (var fault in view.Faults)
+            {
+                Console.WriteLine(string.Join(", ", CellsOf(fault)));
+            }
+
+            return;
+        }
+
+        PrintTables(view, reports);
+    }
+
+    /// <summary>The lab's answer, and in each node what it says of itself, by the names of 'kvorum status'.</summary>
+    private static string Json(byte[] answer, IReadOnlyList<NodeReport> reports)
+    {
+        var status = JsonNode.Parse(answer)!; // A node's answer is an object with nodes that have names.
+        foreach (var node in status["nodes"]!.AsArray())
+        {
+            var report = ReportOf((string)node!["name"]!, reports);
+            node["role"] = report?.State.ToLowerInvariant();
+            node["term"] = report?.Term;
+            node["commit_index"] = report?.CommitIndex;
+        }
+
+        return OutputFormat.Document(json => status.WriteTo(json));
+    }
+
+    private static void PrintTables(LabView view, IReadOnlyList<NodeReport> reports)
+    {
+        var nodes = Terminal.Table("NAME", "STATE", "ROLE", "TERM", "COMMITTED", "PID", "CLIENT URL");
+        foreach (var node in view.Nodes)
+        {
+            var cells = CellsOf(node, reports);
+            var colour = new Style(cells[1] == "up" ? Color.Green : cells[1] == "down" ? Color.Red : Color.Yellow);
+            nodes.AddRow(cells.Select((cell, i) => i == 1 ? new Text(cell, colour) : new Text(cell)));
+        }
+
+        Terminal.Output().Write(nodes);
+        Console.WriteLine();
+        if (view.Faults.Count == 0)
+        {
+            Console.WriteLine("No active faults.");
+        }
+        else
+        {
+            var faults = Terminal.Table("FAULT", "WHAT", "SINCE", "ENDS", "BY");
+            foreach (var fault in view.Faults)
+            {
+                faults.AddRow(CellsOf(fault).Select(cell => new Text(cell)));
+            }
+
+            Terminal.Output().Write(faults);
+        }
+
+        if (!view.HasOwner)
+        {
+            Console.WriteLine("Killing, pausing and starting processes requires 'kvorum up --lab'.");
+        }
+    }
+
+    private static string[] CellsOf(LabNode node, IReadOnlyList<NodeReport> reports)
+    {
+        var report = ReportOf(node.Name, reports);
+        return
+        [
+            node.Name,
+            node.State == "down" && report is not null ? "no lab" : node.State,
+            report?.State.ToLowerInvariant() ?? "-",
+            report is null ? "-" : report.Term.ToString(CultureInfo.InvariantCulture),
+            report is null ? "-" : report.CommitIndex.ToString(CultureInfo.InvariantCulture),
+            node.Pid?.ToString(CultureInfo.InvariantCulture) ?? "-",
+            node.Url?.GetLeftPart(UriPartial.Authority) ?? "-",
+        ];
+    }
+
+    /// <summary>Null when the node did not answer.</summary>
+    private static NodeReport? ReportOf(string name, IReadOnlyList<NodeReport> reports) =>
+        reports.FirstOrDefault(report => report.Problem is null && report.Name == name);
+
+    private static string[] CellsOf(LabFault fault)
+    {
+        var now = DateTimeOffset.UtcNow;
+        return
+        [
+            fault.Id,
+            fault.Text,
+            $"{Seconds(now - fault.Started)} ago",
+            fault.Until is { } until ? $"in {Seconds(until - now)}" : "when healed",
+            fault.Owner,
+        ];
+    }
+
+    private static string Seconds(TimeSpan time) =>
+        string.Create(CultureInfo.InvariantCulture, $"{Math.Max(0, time.TotalSeconds):0.#} s");
+
+    private static void SayWhoMissedIt(byte[] answer)
+    {
+        var missed = LabView.Read(answer, root =>
+            root.ValueKind is JsonValueKind.Object && root.TryGetProperty("missed", out var names)
+                ? string.Join(", ", names.EnumerateArray().Select(name => name.GetString()))
+                : "");
+        if (missed.Length > 0)
+        {
+            Console.Error.WriteLine($"{missed} did not respond and will be updated on reconnecting.");
+        }
+    }
+}

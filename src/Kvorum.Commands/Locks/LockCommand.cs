@@ -1,0 +1,84 @@
+using System.CommandLine;
+using Kvorum.Client;
+using Kvorum.Commands.Client;
+
+namespace Kvorum.Commands.Locks;
+
+/// <summary>'kvorum lock NAME [-- COMMAND …]': one program at a time.</summary>
+internal static class LockCommand
+{
+    /// <summary>A day: who wants to wait longer leaves the option out.</summary>
+    private const long WaitMillisecondsMax = 86_400_000;
+
+    public static Command Create()
+    {
+        var name = new Argument<string>("NAME") { Description = "The lock name; compatible with 'etcdctl lock'." };
+        var run = new Argument<string[]>("COMMAND")
+        {
+            Description = "The command to run under the lock, after '--'. Without one, the lock is held until Ctrl-C.",
+            Arity = ArgumentArity.ZeroOrMore,
+        };
+        var wait = new Option<string?>("--wait")
+        {
+            Description = "Exit with 1 if the lock is not acquired in this time; 0 does not wait. [default: no limit]",
+            HelpName = "TIME",
+        };
+        var locks = new LockOptions();
+        var client = new ClientOptions();
+        var command = new Command("lock", "Hold a lock until Ctrl-C or while a command runs.") { name, run, wait };
+        locks.AddTo(command);
+        client.AddTo(command);
+        command.SetAction(async (parsed, cancel) =>
+        {
+            var patience = parsed.GetValue(wait) is { } text
+                ? OptionText.Duration("--wait", text, 0, WaitMillisecondsMax)
+                : Timeout.InfiniteTimeSpan;
+            var wanted = KeyCalls.Required(parsed.GetRequiredValue(name), "NAME");
+            using var cluster = await client.OpenAllAsync(parsed, cancel).ConfigureAwait(false);
+            var asked = new DistributedLock(cluster, wanted, locks.Ttl(parsed))
+            {
+                OnWaiting = LockOptions.ReportWaiting,
+            };
+            var program = parsed.GetValue(run) ?? [];
+            HeldLock? held = null;
+            try
+            {
+                var code = await Interruption.RunAsync(async stop =>
+                {
+                    held = await AcquireAsync(asked, patience, stop).ConfigureAwait(false);
+                    if (program.Length > 0)
+                    {
+                        return ExitCode.Done;
+                    }
+
+                    Console.WriteLine(LockOptions.Line(locks.Output(parsed), held.Key, held.Token, value: null));
+                    return await LockOptions.HoldAsync(held, stop).ConfigureAwait(false);
+                }).ConfigureAwait(false);
+                return held is not null && program.Length > 0
+                    ? await LockedCommand.RunAsync(program, held).ConfigureAwait(false)
+                    : code;
+            }
+            finally
+            {
+                if (held is not null)
+                {
+                    await held.DisposeAsync().ConfigureAwait(false);
+                }
+            }
+        });
+        return command;
+    }
+
+    private static async Task<HeldLock> AcquireAsync(DistributedLock asked, TimeSpan patience, CancellationToken stop)
+    {
+        try
+        {
+            return await asked.TryAcquireAsync(patience, stop).ConfigureAwait(false)
+                ?? throw new CommandFailedException(ExitCode.Failed, "Timed out waiting for the lock.");
+        }
+        catch (OperationCanceledException)
+        {
+            throw new CommandFailedException(ExitCode.Failed, "Interrupted before the lock was acquired.");
+        }
+    }
+}

@@ -1,0 +1,102 @@
+using System.ComponentModel;
+using System.Diagnostics;
+using System.Globalization;
+using System.Runtime.InteropServices;
+using Kvorum.Client;
+
+namespace Kvorum.Commands.Locks;
+
+/// <summary>A command that runs while a lock is held, with the terminal of this program.</summary>
+internal static partial class LockedCommand
+{
+    private const int SigTerm = 15;
+    private const int SigKill = 9;
+
+    /// <summary>Between two looks at whether everything the command has started is gone.</summary>
+    private static readonly TimeSpan LookPeriod = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>What a command has to end after its lock was lost, before it is killed.</summary>
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(10);
+
+    /// <returns>The command's exit code.</returns>
+    /// <exception cref="CommandFailedException">
+    /// It could not be started; or the lock was lost, and the command has ended for that.
+    /// </exception>
+    public static async Task<int> RunAsync(IReadOnlyList<string> command, HeldLock held)
+    {
+        using var process = Start(command, held);
+        Task stopping = Task.CompletedTask;
+
+        // Ctrl-C reaches the command from the terminal by itself; what it does then is its affair.
+        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal => signal.Cancel = true);
+        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, signal =>
+        {
+            signal.Cancel = true;
+            stopping = StopAsync(process);
+        });
+        var ended = process.WaitForExitAsync(CancellationToken.None);
+        try
+        {
+            await ended.WaitAsync(held.Lost).ConfigureAwait(false);
+            await stopping.ConfigureAwait(false); // The lock is given back when nobody works under it any more.
+            return process.ExitCode;
+        }
+        catch (OperationCanceledException)
+        {
+            await Console.Error.WriteLineAsync($"Lost {held}: stopping '{command[0]}'.").ConfigureAwait(false);
+            await StopAsync(process).ConfigureAwait(false);
+            await ended.ConfigureAwait(false);
+            throw LockOptions.Lost(held);
+        }
+    }
+
+    private static Process Start(IReadOnlyList<string> command, HeldLock held)
+    {
+        var start = new ProcessStartInfo(command[0], command.Skip(1)) { UseShellExecute = false };
+        start.Environment["KVORUM_LOCK_KEY"] = held.Key.ToString();
+        start.Environment["KVORUM_LOCK_TOKEN"] = held.Token.ToString(CultureInfo.InvariantCulture);
+        try
+        {
+            return Process.Start(start) ?? throw new InvalidOperationException($"'{command[0]}' did not start.");
+        }
+        catch (Win32Exception e)
+        {
+            throw new CommandFailedException(ExitCode.Failed, $"'{command[0]}' could not be started: {e.Message}.");
+        }
+    }
+
+    /// <summary>Asks the command and all it has started to end, and kills who has not after a while.</summary>
+    private static async Task StopAsync(Process process)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            process.Kill(entireProcessTree: true); // Windows cannot ask a single console program to end.
+            return;
+        }
+
+        var family = ProcessFamily.Of(process.Id);
+        Send(family, SigTerm);
+        var clock = Stopwatch.StartNew();
+        while (family.Any(ProcessFamily.IsRunning))
+        {
+            if (clock.Elapsed > GracePeriod)
+            {
+                Send(family, SigKill);
+            }
+
+            await Task.Delay(LookPeriod).ConfigureAwait(false);
+        }
+    }
+
+    private static void Send(IReadOnlyList<ProcessId> family, int signal)
+    {
+        foreach (var process in family.Where(ProcessFamily.IsRunning))
+        {
+            _ = SendSignal(process.Id, signal); // It may end at this moment; then there is nothing to stop.
+        }
+    }
+
+    [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int SendSignal(int pid, int signal);
+}

@@ -1,0 +1,117 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
+using Kvorum.Commands.Client;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Members;
+
+/// <summary>'kvorum leader': who leads, and another one shall.</summary>
+internal static class LeaderCommand
+{
+    private const string Path = "/v1/leader";
+
+    public static Command Create() => new("leader", "Show or transfer leadership.") { Show(), Move() };
+
+    private static Command Show()
+    {
+        var command = new Command("show", "Print the leader's name. Exits with 4 if none is known.");
+        return command.WithClient(async (parsed, cluster, cancel) =>
+        {
+            var answer = await cluster.SendAsync(RestRequest.Get(Path), cancel)
+                .ConfigureAwait(false);
+            MemberCalls.Demand(answer);
+            return Print(answer, parsed.Format(), leader => leader);
+        });
+    }
+
+    private static Command Move()
+    {
+        var to = new Argument<string?>("TO")
+        {
+            Description = "The new leader. [default: an up-to-date voter of the highest priority]",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
+        var command = new Command("move", "Transfer leadership without failing writes.") { to };
+        return command.WithClient(async (parsed, cluster, cancel) =>
+        {
+            var body = new JsonObject().WithOptional("to", parsed.GetValue(to));
+            var call = RestRequest.Write(HttpMethod.Post, Path, body);
+            RestResponse answer;
+            try
+            {
+                answer = await cluster.SendAsync(call, cancel).ConfigureAwait(false);
+            }
+            catch (KvorumOutcomeUnknownException)
+            {
+                var calls = new MemberCalls(cluster);
+                if (await NotMovedAsync(calls, parsed.GetValue(to), cancel).ConfigureAwait(false) is { } failure)
+                {
+                    throw failure;
+                }
+
+                answer = await cluster.SendAsync(RestRequest.Get(Path), cancel)
+                    .ConfigureAwait(false);
+            }
+
+            MemberCalls.Demand(answer);
+            var code = Print(answer, parsed.Format(), leader => $"{leader} is the leader.");
+            if ((string?)JsonNode.Parse(answer.Body)?["preferred"] is { } preferred)
+            {
+                await Console.Error.WriteLineAsync(
+                    $"{preferred} has a higher leader priority, so leadership will move there in a few seconds if it "
+                    + "is healthy. To prevent that, change --leader-priority.").ConfigureAwait(false);
+            }
+
+            return code;
+        });
+    }
+
+    /// <summary>
+    /// No answer came in time: what is so now, in the words of a hand-over rather than of a write; null when it moved.
+    /// </summary>
+    private static async Task<CommandFailedException?> NotMovedAsync(
+        MemberCalls calls, string? to, CancellationToken cancel)
+    {
+        MembersReport report;
+        try
+        {
+            (report, _) = await calls.ListAsync(cancel).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is CommandFailedException or KvorumClientException)
+        {
+            return new CommandFailedException(
+                ExitCode.OutcomeUnknown, "No endpoint confirmed the transfer; the leader is unknown.");
+        }
+
+        if (to is not null && report.Leader == to)
+        {
+            return null;
+        }
+
+        var target = to is null ? null : report.Find(to);
+        var behind = target?.EntriesBehind is > 0 and { } entries
+            ? $"; it is {ChangeText.Number(entries)} entries behind"
+            : target is { IsConnected: false } ? "; it is not connected" : "";
+        var leads = report.Leader is { } leader ? $"{leader} is the leader." : "No leader is known.";
+        var what = to is null ? "No node confirmed the transfer in time" : $"{to} did not take over in time{behind}";
+        return new CommandFailedException(ExitCode.Failed, $"{what}. {leads}");
+    }
+
+    private static int Print(RestResponse answer, string format, Func<string, string> text)
+    {
+        var document = JsonNode.Parse(answer.Body)!.AsObject(); // A node's answer is an object.
+        var leader = (string?)document["leader"];
+        if (format == OutputFormat.Json)
+        {
+            Console.WriteLine(ChangeText.Pretty(document));
+        }
+        else
+        {
+            Console.WriteLine(
+                leader is null ? "No leader is known." : format == OutputFormat.Simple ? leader : text(leader));
+        }
+
+        return leader is null ? ExitCode.Unavailable : ExitCode.Done;
+    }
+}

@@ -1,0 +1,114 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Members;
+
+/// <summary>Questions about members, and wishes to change them.</summary>
+internal sealed class MemberCalls(KvorumClient cluster)
+{
+    private const string ListPath = "/v1/members";
+
+    private static readonly TimeSpan AskLeaderMax = TimeSpan.FromSeconds(2);
+
+    public static string PathOf(string name, string action = "") =>
+        $"{ListPath}/{Uri.EscapeDataString(name)}{(action.Length > 0 ? $"/{action}" : "")}";
+
+    /// <summary>The membership, confirmed by a quorum; body and all.</summary>
+    public async Task<(MembersReport Report, byte[] Body)> ListAsync(CancellationToken cancel)
+    {
+        var answer = await cluster.SendAsync(RestRequest.Get(ListPath), cancel)
+            .ConfigureAwait(false);
+        Demand(answer);
+        return await FromLeaderAsync(answer, cancel).ConfigureAwait(false);
+    }
+
+    /// <summary>What the first endpoint that answers knows, without a quorum; null when none answers.</summary>
+    public async Task<(MembersReport Report, byte[] Body)?> ListLocallyAsync(CancellationToken cancel)
+    {
+        foreach (var endpoint in cluster.Options.Endpoints)
+        {
+            if (await AskOneAsync(endpoint, cluster.Options.Timeout, cancel).ConfigureAwait(false) is { } answer)
+            {
+                return (MembersAnswer.Parse(answer.Body), answer.Body);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Sends a change; the answer's body.</summary>
+    /// <exception cref="CommandFailedException">It was refused, or its fate is not known.</exception>
+    public async Task<byte[]> ChangeAsync(
+        HttpMethod method, string path, bool isDryRun, JsonNode? body, CancellationToken cancel)
+    {
+        var call = isDryRun ? new(method, $"{path}?dryRun=true", body) : RestRequest.Write(method, path, body);
+        var answer = await cluster.SendAsync(call, cancel).ConfigureAwait(false);
+        if (answer is { Status: 404, IsRepeated: true } && method == HttpMethod.Delete)
+        {
+            // The first try removed it, and its answer was lost.
+            return (await ListAsync(cancel).ConfigureAwait(false)).Body;
+        }
+
+        Demand(answer);
+        return answer.Body;
+    }
+
+    public static JsonObject WishBody(string name, Uri peerUrl, IReadOnlyList<Uri>? clientUrls, bool staysLearner) =>
+        new JsonObject { ["name"] = name, ["peerUrl"] = UrlText(peerUrl) }
+            .WithOptional("clientUrls", clientUrls?.Select(UrlText).ToJson())
+            .WithOptional("learner", staysLearner ? true : null);
+
+    public static string UrlText(Uri url) => $"{url.Scheme}://{url.Host}:{url.Port}";
+
+    /// <summary>Ends the command unless it was done; a refusal tells the quorum it would have led to.</summary>
+    public static void Demand(RestResponse answer)
+    {
+        if (!answer.IsSuccess)
+        {
+            throw new CommandFailedException(ExitCode.Failed, answer.Error + PlanOf(answer.Body));
+        }
+    }
+
+    private static string PlanOf(byte[] body)
+    {
+        try
+        {
+            using var document = JsonDocument.Parse(body);
+            var root = document.RootElement;
+            return root.TryGetProperty("votersAfter", out _)
+                ? $"{Environment.NewLine}The result would have been: {ChangeText.Plan(root)}"
+                : "";
+        }
+        catch (JsonException)
+        {
+            return "";
+        }
+    }
+
+    /// <summary>Only the leader knows how far the others are; when it is silent, the first answer will do.</summary>
+    private async Task<(MembersReport Report, byte[] Body)> FromLeaderAsync(
+        RestResponse answer, CancellationToken cancel)
+    {
+        var report = MembersAnswer.Parse(answer.Body);
+        var leader = report.Members.FirstOrDefault(member => member.IsLeader);
+        if (leader is { EntriesBehind: null, ClientUrls: [var url, ..] }
+            && Uri.TryCreate(url, UriKind.Absolute, out var address)
+            && await AskOneAsync(address, AskLeaderMax, cancel).ConfigureAwait(false) is { } better
+            && MembersAnswer.Parse(better.Body) is var fromLeader
+            && fromLeader.Leader == fromLeader.Node)
+        {
+            return (fromLeader, better.Body);
+        }
+
+        return (report, answer.Body);
+    }
+
+    private async Task<RestResponse?> AskOneAsync(Uri endpoint, TimeSpan limit, CancellationToken cancel)
+    {
+        var call = RestRequest.Get($"{ListPath}?consistency=local");
+        var attempt = await cluster.SendToAsync(endpoint, call, limit, cancel).ConfigureAwait(false);
+        return attempt.Answer is { IsSuccess: true } answer ? answer : null;
+    }
+}

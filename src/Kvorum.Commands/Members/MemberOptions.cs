@@ -1,0 +1,97 @@
+using System.CommandLine;
+using System.Text.Json;
+using Kvorum.Commands.Client;
+
+namespace Kvorum.Commands.Members;
+
+/// <summary>What the commands about members share: endpoints, dry run, waiting, output.</summary>
+internal sealed class MemberOptions
+{
+    private readonly Option<bool> _dryRun = new("--dry-run")
+    {
+        Description = "Only print the resulting quorum; exit with 1 if the change would be rejected.",
+    };
+
+    private readonly Option<bool> _wait = new("--wait")
+    {
+        Description = "Wait for completion; '--wait false' returns once the change is accepted.",
+        DefaultValueFactory = _ => true,
+    };
+
+    private readonly Option<string?> _waitTimeout = new("--wait-timeout")
+    {
+        Description = "How long to wait, such as 30s or 5m. [default: 60s]",
+        HelpName = "TIME",
+    };
+
+    /// <summary>Adds the options, and validates them before the change is sent.</summary>
+    public Command Bind(Command command, Func<ParseResult, MemberCalls, CancellationToken, Task<int>> change)
+    {
+        command.Add(_dryRun);
+        command.Add(_wait);
+        command.Add(_waitTimeout);
+        return command.WithClient((parsed, cluster, cancel) =>
+        {
+            WaitLimit(parsed);
+            return change(parsed, new MemberCalls(cluster), cancel);
+        });
+    }
+
+    public bool IsDryRun(ParseResult parsed) => parsed.GetValue(_dryRun);
+
+    public MemberWait Wait(ParseResult parsed, MemberCalls calls) => new(calls, WaitLimit(parsed));
+
+    private TimeSpan WaitLimit(ParseResult parsed) =>
+        OptionText.Duration("--wait-timeout", parsed.GetValue(_waitTimeout) ?? "60s", 1, 86_400_000);
+
+    /// <summary>Waits when asked to, and prints what came of it.</summary>
+    /// <param name="wait">The membership afterwards; null when there is nothing to wait for.</param>
+    public async Task<int> FinishAsync(
+        ParseResult parsed, byte[] answer, string accepted, Func<Task<byte[]>>? wait, string done)
+    {
+        if (IsDryRun(parsed))
+        {
+            return PrintDryRun(parsed, answer);
+        }
+
+        var isWaiting = wait is not null && parsed.GetValue(_wait);
+        if (isWaiting && parsed.Format() == OutputFormat.Table)
+        {
+            await Console.Error.WriteLineAsync(accepted).ConfigureAwait(false);
+        }
+
+        var after = isWaiting && wait is not null ? await wait().ConfigureAwait(false) : null;
+        if (parsed.Format() is not OutputFormat.Table and var format)
+        {
+            OutputFormat.Print(format, ChangeText.Json(answer, after));
+            return ExitCode.Done;
+        }
+
+        Console.WriteLine(after is null ? accepted : done);
+        Console.WriteLine($"Now: {ChangeText.Voters(MembersAnswer.Parse(after ?? answer))}.");
+        return ExitCode.Done;
+    }
+
+    private static int PrintDryRun(ParseResult parsed, byte[] answer)
+    {
+        using var document = JsonDocument.Parse(answer);
+        var root = document.RootElement;
+        var refusal = root.TryGetProperty("refusal", out var text) ? text.GetString() : null;
+        if (parsed.Format() is not OutputFormat.Table and var format)
+        {
+            OutputFormat.Print(format, ChangeText.Json(answer, membersAfter: null));
+        }
+        else
+        {
+            Console.WriteLine(refusal is null ? "The change would be "
+                + "accepted." : $"The change would be rejected: {refusal}");
+            Console.WriteLine($"Now: {ChangeText.Voters(MembersAnswer.Parse(answer))}.");
+            if (root.TryGetProperty("votersAfter", out _))
+            {
+                Console.WriteLine($"Then: {ChangeText.Plan(root)}.");
+            }
+        }
+
+        return refusal is null ? ExitCode.Done : ExitCode.Failed;
+    }
+}

@@ -1,0 +1,82 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
+using Kvorum.Commands.Client;
+using Kvorum.Server.Doctor;
+using Spectre.Console;
+
+namespace Kvorum.Commands.Members;
+
+/// <summary>'kvorum upgrade': shows and raises the cluster version.</summary>
+internal static class UpgradeCommand
+{
+    public static Command Create() => new("upgrade", "Show or finalize a rolling upgrade.")
+    {
+        Subcommand(
+            "status", "Show the cluster version, each member's version, and whether rollback is possible.",
+            RestRequest.Get("/v1/upgrade")),
+        Subcommand(
+            "finalize", "Raise the cluster version once all members run the new build. This rules out rollback.",
+            RestRequest.Write(HttpMethod.Post, "/v1/upgrade/finalize", body: null)),
+    };
+
+    private static Command Subcommand(string name, string description, RestRequest request) =>
+        new Command(name, description).WithClient(async (parsed, cluster, cancel) =>
+        {
+            var response = await SendAsync(cluster, request, cancel).ConfigureAwait(false);
+            MemberCalls.Demand(response);
+            Print(JsonNode.Parse(response.Body)!.AsObject(), parsed.Format()); // A node responds with an object.
+            return ExitCode.Done;
+        });
+
+    /// <summary>A node of version 1 lacks the route, but knows the members that may have it.</summary>
+    private static async Task<RestResponse> SendAsync(
+        KvorumClient cluster, RestRequest request, CancellationToken cancel)
+    {
+        var response = await cluster.SendAsync(request, cancel).ConfigureAwait(false);
+        if (response.Status != 404)
+        {
+            return response;
+        }
+
+        var view = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, cluster.Options.Timeout, cancel)
+            .ConfigureAwait(false);
+        if (view.Answered.FirstOrDefault(one => one.SupportedVersion > Kv.ClusterVersion.Initial)?.Endpoint is { } url)
+        {
+            using var upgraded = new KvorumClient(cluster.Options with { Endpoints = [url] });
+            return await upgraded.SendAsync(request, cancel).ConfigureAwait(false);
+        }
+
+        var old = string.Join(", ", view.Answered.Select(node => node.Title));
+        return old.Length == 0 ? response : throw new CommandFailedException(
+            ExitCode.Failed, $"All reachable members support only cluster version 1: {old}. Upgrade them first.");
+    }
+
+    private static void Print(JsonObject status, string format)
+    {
+        if (format != OutputFormat.Table)
+        {
+            Console.WriteLine(format == OutputFormat.Json ? ChangeText.Pretty(status) : $"{status["clusterVersion"]}");
+            return;
+        }
+
+        var table = Terminal.Table("NAME", "SUPPORTED VERSION", "CONNECTED");
+        foreach (var member in status["members"]?.AsArray().OfType<JsonObject>() ?? [])
+        {
+            table.AddRow(
+                new Text($"{member["name"]}"), new Text($"{member["version"] ?? "unknown"}"),
+                new Text((bool?)member["connected"] == true ? "yes" : "no"));
+        }
+
+        Terminal.Output().Write(table);
+        var rollback = UpgradeFindings.RollbackText((bool?)status["rollbackPossible"] == true);
+        Console.WriteLine($"Cluster version {status["clusterVersion"]}. {rollback} {status["advice"]}".TrimEnd());
+        if ((int?)status["supportedVersion"] >= Kv.ClusterVersion.Unattended)
+        {
+            Console.WriteLine(
+                $"From cluster version {Kv.ClusterVersion.Unattended} on, a node without --auto-compaction-retention "
+                + "drops the oldest history when space runs out. Set it to 0 to keep all history. The memory "
+                + "engine's quota is then at most 5/8 of the memory limit.");
+        }
+    }
+}

@@ -1,0 +1,37 @@
+using System.Diagnostics;
+using System.Globalization;
+using Kvorum.Client;
+
+namespace Kvorum.Commands.Migrate;
+
+/// <summary>Progress on stderr: a line that is rewritten on a terminal, and elsewhere one line every 10 s.</summary>
+internal sealed class MigrationProgress : IProgress<SnapshotProgress>, IDisposable
+{
+    private static readonly TimeSpan LinePeriod = TimeSpan.FromSeconds(10);
+
+    private readonly ProgressLine _line;
+    private readonly Stopwatch _silent = Stopwatch.StartNew();
+    private volatile Func<string> _text = () => "connecting";
+
+    public MigrationProgress() => _line = new ProgressLine(() => _text());
+
+    public void Say(string message) => _line.Say(message);
+
+    public void Show(string what, long done, long total) => Show(() => string.Create(
+        CultureInfo.InvariantCulture,
+        $"{what} {ProgressLine.Draw((double)done / Math.Max(total, 1))} {100 * done / Math.Max(total, 1),3} %"));
+
+    public void Show(Func<string> text)
+    {
+        _text = text;
+        if (!ProgressLine.IsShown && _silent.Elapsed >= LinePeriod)
+        {
+            _silent.Restart();
+            Say(text());
+        }
+    }
+
+    public void Report(SnapshotProgress value) => Show("downloading", value.BytesDone, value.BytesTotal);
+
+    public void Dispose() => _line.Dispose();
+}

@@ -1,0 +1,371 @@
+using Kvorum.Client;
+using Kvorum.Commands.Keys;
+using Kvorum.Kv;
+using Kvorum.Server.Etcd.Snapshots;
+using KeyRange = Kvorum.Client.KeyRange;
+
+namespace Kvorum.Commands.Migrate;
+
+/// <summary>
+/// The steps of a migration. Each starts from the target's state and is safe to repeat, so a run can be interrupted at
+/// any point, and the cut-over can run beside the process that follows.
+/// </summary>
+internal sealed class MigrationRun(MigrationSource source, MigrationTarget target, MigrationProgress progress)
+{
+    private const int PageKeys = 2_000;
+
+    /// <summary>A lease may expire, or a last write arrive, just after the clients were stopped.</summary>
+    private const int QuietAttemptsMax = 3;
+
+    private const int PollsPerUpkeep = 10;
+
+    private static readonly TimeSpan PollPeriod = TimeSpan.FromSeconds(1);
+
+    private ulong _sourceId;
+
+    /// <summary>Copies, compares and follows until another run has cut over.</summary>
+    public async Task FollowAsync(CancellationToken cancel)
+    {
+        while (true)
+        {
+            try
+            {
+                var status = await CopyAsync(cancel).ConfigureAwait(false);
+                using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+                Task[] both = status.Migration is { RefusesWrites: true }
+                    ? [FollowChangesAsync(long.MaxValue, end.Token), MonitorAsync(end.Token)]
+                    : [Task.CompletedTask];
+                var first = await Task.WhenAny(both).ConfigureAwait(false);
+                await end.CancelAsync().ConfigureAwait(false);
+                await Task.WhenAll(both).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await first.ConfigureAwait(false);
+                await ReportFinishedAsync(cancel).ConfigureAwait(false);
+                return;
+            }
+            catch (KvorumUnavailableException e) when (_sourceId != 0)
+            {
+                progress.Say($"{e.Message} Trying again.");
+                await Task.Delay(PollPeriod, cancel).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Completes the copy and the comparison, then opens the target if the source is quiet.</summary>
+    public async Task CutOverAsync(TimeSpan quietTime, CancellationToken cancel)
+    {
+        var status = await CopyAsync(cancel).ConfigureAwait(false);
+        if (status.Migration is { Phase: MigrationPhase.Following })
+        {
+            await CompareAsync(cancel).ConfigureAwait(false);
+        }
+
+        for (var attempt = 1; status.Migration is { RefusesWrites: true }; attempt++)
+        {
+            var revision = await SourceRevisionAsync(cancel).ConfigureAwait(false);
+            var quiet = Task.Delay(quietTime, cancel);
+            await Task.WhenAll(quiet, CatchUpAsync(revision, cancel), UpdateAuthAsync(mustBeExact: true, cancel))
+                .ConfigureAwait(false);
+            var leases = await source.ReadLeasesAsync(cancel).ConfigureAwait(false);
+            await UpdateAuthAsync(mustBeExact: false, cancel).ConfigureAwait(false); // A change raises no revision.
+            var newest = await SourceRevisionAsync(cancel).ConfigureAwait(false);
+            if (newest == revision)
+            {
+                var finish = new SetMigration(new(_sourceId, MigrationPhase.Finished, revision)) { Leases = leases };
+                status = await target.ApplyAsync(finish, cancel).ConfigureAwait(false);
+            }
+            else if (attempt == QuietAttemptsMax)
+            {
+                throw new CommandFailedException(
+                    ExitCode.Failed,
+                    $"The source is not quiet: its revision rose from {revision} to {newest}. The target stays closed. "
+                    + "Stop all of the source's clients and run the cut-over again.");
+            }
+        }
+
+        await ReportFinishedAsync(cancel).ConfigureAwait(false);
+    }
+
+    /// <summary>Begins the migration and copies a snapshot, as far as that is not done.</summary>
+    private async Task<TargetStatus> CopyAsync(CancellationToken cancel)
+    {
+        var status = await target.ReadAsync(cancel).ConfigureAwait(false);
+        if (status.Migration is { RefusesWrites: false } finished)
+        {
+            _sourceId = finished.Source;
+            return status;
+        }
+
+        var (id, revision) = await source.ReadPositionAsync(cancel).ConfigureAwait(false);
+        if (id == status.Cluster || id != (status.Migration?.Source ?? id))
+        {
+            throw new CommandFailedException(ExitCode.Failed, id == status.Cluster
+                ? "--from and --endpoints name the same cluster."
+                : $"--from: expected cluster {status.Migration?.Source:x16}, which the target copies, found {id:x16}.");
+        }
+
+        _sourceId = id;
+        if (status.Migration is not null && revision < status.Revision)
+        {
+            throw MigrationTarget.StartAgain($"The source went back from revision {status.Revision} to {revision}.");
+        }
+
+        if (status.Migration is { Phase: not MigrationPhase.Copying })
+        {
+            return status;
+        }
+
+        progress.Say(status.Migration is null ? "Copying a snapshot." : $"Resuming after revision {status.Revision}.");
+        using var snapshot = await source.OpenSnapshotAsync(progress, cancel).ConfigureAwait(false);
+        var compacted = snapshot.CompactedRevision;
+        status = await SetAsync(MigrationPhase.Copying, compacted, cancel).ConfigureAwait(false);
+
+        // Deletions after the target's revision may be gone from a snapshot that was compacted further.
+        if (status.Revision > 1 && compacted > Math.Max(status.Revision, status.Migration?.Revision ?? 0))
+        {
+            throw await AbandonAsync(status.Revision, cancel).ConfigureAwait(false);
+        }
+
+        await ImportAuthAsync(snapshot, cancel).ConfigureAwait(false); // First, so that the keys are never unprotected.
+        var rows = new RowSender(target, status.Revision, cancel);
+        foreach (var (at, row) in snapshot.Rows().Where(row => row.At.Main > status.Revision))
+        {
+            var (key, value) = (row.Key.Memory, row.Value.Memory);
+            await rows.AddAsync(new(key, value, row.CreateRevision, at.Main, row.Version, row.Lease))
+                .ConfigureAwait(false);
+        }
+
+        await rows.FlushAsync().ConfigureAwait(false);
+        return await SetAsync(MigrationPhase.Following, Math.Max(rows.Revision, compacted), cancel)
+            .ConfigureAwait(false);
+    }
+
+    private async Task FollowChangesAsync(long untilRevision, CancellationToken cancel)
+    {
+        var rows = new RowSender(target, (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision, cancel);
+
+        // etcd 3.4 accepts a watch from its compacted revision, but has dropped the deletions of that revision.
+        if (rows.Revision < untilRevision)
+        {
+            await RequireChangesAfterAsync(rows.Revision, cancel).ConfigureAwait(false);
+        }
+
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        var watch = source.Watch(rows.Revision + 1).GetAsyncEnumerator(end.Token);
+        Task next = Task.CompletedTask;
+        try
+        {
+            while (rows.Revision < untilRevision)
+            {
+                // Changes gather for as long as the target is busy with the previous ones.
+                next = watch.MoveNextAsync().AsTask();
+                while (await Task.WhenAny(rows.Sending, next).ConfigureAwait(false) != next && rows.HasWork)
+                {
+                    await rows.SendAsync().ConfigureAwait(false);
+                }
+
+                await next.ConfigureAwait(false);
+                foreach (var change in watch.Current.Changes)
+                {
+                    await rows.AddAsync(change.IsDelete ? change.Current with { Version = 0 } : change.Current)
+                        .ConfigureAwait(false);
+                }
+            }
+
+            await rows.FlushAsync().ConfigureAwait(false);
+        }
+        catch (KvorumCompactedException)
+        {
+            throw await AbandonAsync(rows.Revision, cancel).ConfigureAwait(false);
+        }
+        finally
+        {
+            await end.CancelAsync().ConfigureAwait(false);
+            await next.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await watch.DisposeAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Compares once, then shows the lag and follows compactions and users until the cut-over.</summary>
+    private async Task MonitorAsync(CancellationToken cancel)
+    {
+        if ((await target.ReadAsync(cancel).ConfigureAwait(false)).Migration is { Phase: MigrationPhase.Following })
+        {
+            await CompareAsync(cancel).ConfigureAwait(false);
+        }
+
+        var copied = (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision;
+        await RequireChangesAfterAsync(copied, cancel).ConfigureAwait(false);
+        progress.Say("Ready. Stop the source's clients, then run 'kvorum migrate cut-over'.");
+        for (var poll = 0;
+            await target.ReadAsync(cancel).ConfigureAwait(false) is { Migration.RefusesWrites: true } status; poll++)
+        {
+            var lag = Math.Max(0, await SourceRevisionAsync(cancel).ConfigureAwait(false) - status.Revision);
+            progress.Show(() => $"following: revision {status.Revision}, {lag} behind the source");
+            if (poll % PollsPerUpkeep == 0)
+            {
+                await UpdateAuthAsync(mustBeExact: false, cancel).ConfigureAwait(false);
+                await UpdateCompactionAsync(status.CompactedRevision, cancel).ConfigureAwait(false);
+            }
+
+            await Task.Delay(PollPeriod, cancel).ConfigureAwait(false);
+        }
+    }
+
+    private async Task CompareAsync(CancellationToken cancel)
+    {
+        while (true)
+        {
+            var revision = (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision;
+            try
+            {
+                var keys = await CompareKeysAsync(revision, cancel).ConfigureAwait(false);
+                await SetAsync(MigrationPhase.Compared, revision, cancel).ConfigureAwait(false);
+                progress.Say($"Compared {keys} keys at revision {revision}: both sides are equal.");
+                return;
+            }
+            catch (KvorumCompactedException)
+            {
+                progress.Say($"Revision {revision} was compacted during the comparison. Comparing a newer one.");
+                await FollowChangesAsync(await SourceRevisionAsync(cancel).ConfigureAwait(false), cancel)
+                    .ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>The target's page bounds the source's range, because etcd visits every key of a range.</summary>
+    private async Task<long> CompareKeysAsync(long revision, CancellationToken cancel)
+    {
+        var (done, total) = (0L, await source.CountAsync(revision, cancel).ConfigureAwait(false));
+        var list = new ListOptions { AtRevision = revision, Limit = PageKeys, SkipsCount = true };
+        for (var rest = KeyRange.All; ;)
+        {
+            var copy = await target.Client.ListAsync(rest, list, cancel).ConfigureAwait(false);
+            var range = copy.HasMore ? rest with { End = (byte[])[.. copy.Items[^1].Key.Span, 0] } : rest;
+            var original = await source.ListAsync(range, list with { Limit = copy.Items.Count + 1 }, cancel)
+                .ConfigureAwait(false);
+            if (!copy.Items.SequenceEqual(original.Items))
+            {
+                var key = copy.Items.Except(original.Items).Concat(original.Items.Except(copy.Items)).First().Key;
+                await FailAsync($"The key {ByteText.Short(key)} differs.", revision, cancel).ConfigureAwait(false);
+            }
+
+            progress.Show("comparing", done += copy.Items.Count, total);
+            if (!copy.HasMore)
+            {
+                return done;
+            }
+
+            rest = rest with { From = range.End };
+        }
+    }
+
+    /// <summary>The target has checked every change since the comparison; the counts reveal a lost deletion.</summary>
+    private async Task CatchUpAsync(long revision, CancellationToken cancel)
+    {
+        var counting = source.CountAsync(revision, cancel);
+        await FollowChangesAsync(revision, cancel).ConfigureAwait(false);
+        var keys = await target.Client.CountAsync(KeyRange.All, new() { AtRevision = revision }, cancel)
+            .ConfigureAwait(false);
+        if (await counting.ConfigureAwait(false) is var expected && keys != expected)
+        {
+            await FailAsync($"The source has {expected} keys and the target {keys}.", revision, cancel)
+                .ConfigureAwait(false);
+        }
+    }
+
+    private async Task UpdateCompactionAsync(long copied, CancellationToken cancel)
+    {
+        var revision = await source.ReadCompactedRevisionAsync(copied, cancel).ConfigureAwait(false);
+        if (revision > copied)
+        {
+            await target.ApplyAsync(new ImportRows(0, default) { CompactRevision = revision }, cancel)
+                .ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Only a snapshot has the password hashes.</summary>
+    private async Task UpdateAuthAsync(bool mustBeExact, CancellationToken cancel)
+    {
+        var copied = await target.Client.Auth.GetStatusAsync(cancel).ConfigureAwait(false);
+        var mayDiffer = await source.ReadAuthStatusAsync(cancel).ConfigureAwait(false) is { } status
+            ? status != copied
+            : mustBeExact && (copied.Revision > 1 || await source.HasUsersOrRolesAsync(cancel).ConfigureAwait(false));
+        if (mayDiffer)
+        {
+            using var snapshot = await source.OpenSnapshotAsync(progress, cancel).ConfigureAwait(false);
+            await ImportAuthAsync(snapshot, cancel).ConfigureAwait(false);
+        }
+    }
+
+    private async Task ImportAuthAsync(SnapshotContent snapshot, CancellationToken cancel)
+    {
+        var auth = snapshot.Auth ?? AuthState.Empty;
+        var copied = await target.Client.Auth.GetStatusAsync(cancel).ConfigureAwait(false);
+        if (copied != new AuthStatus(auth.IsEnabled, (long)auth.Revision))
+        {
+            await target.ApplyAsync(new ImportAuth(auth), cancel).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>The source may already be stopped.</summary>
+    private async Task ReportFinishedAsync(CancellationToken cancel)
+    {
+        var revision = (await target.ReadAsync(cancel).ConfigureAwait(false)).Migration?.Revision;
+        progress.Say($"The target is open. It took over at revision {revision}.");
+        try
+        {
+            if (await SourceRevisionAsync(cancel).ConfigureAwait(false) is var newest && newest > revision)
+            {
+                throw new CommandFailedException(
+                    ExitCode.Failed,
+                    $"The source has since reached revision {newest}, by writes or expired leases that were not "
+                    + $"copied. List them with 'etcdctl watch \"\" --prefix --rev {revision + 1}'.");
+            }
+        }
+        catch (KvorumUnavailableException)
+        {
+            progress.Say("The source does not respond, so it was not checked for later writes.");
+        }
+    }
+
+    private async Task<long> SourceRevisionAsync(CancellationToken cancel) =>
+        await source.ReadPositionAsync(cancel).ConfigureAwait(false) is var (id, revision) && id == _sourceId
+            ? revision
+            : throw new CommandFailedException(
+                ExitCode.Failed, $"--from: expected cluster {_sourceId:x16}, which the target copies, found {id:x16}.");
+
+    private Task<TargetStatus> SetAsync(MigrationPhase phase, long revision, CancellationToken cancel) =>
+        target.ApplyAsync(new SetMigration(new(_sourceId, phase, revision)), cancel);
+
+    /// <summary>Throws, because the target then reports the failure.</summary>
+    private Task<TargetStatus> FailAsync(string difference, long revision, CancellationToken cancel)
+    {
+        progress.Say(difference);
+        return SetAsync(MigrationPhase.Failed, revision, cancel);
+    }
+
+    /// <summary>Fails unless the source still has every change that the target lacks.</summary>
+    private async Task RequireChangesAfterAsync(long revision, CancellationToken cancel)
+    {
+        var compacted = await source.ReadCompactedRevisionAsync(revision, cancel).ConfigureAwait(false);
+        if (compacted > revision && compacted > (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision)
+        {
+            throw await AbandonAsync(revision, cancel).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Marks the migration as failed, unless another run has copied the compacted changes.</summary>
+    private async Task<CommandFailedException> AbandonAsync(long revision, CancellationToken cancel)
+    {
+        var copied = (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision;
+        if (await source.ReadCompactedRevisionAsync(copied, cancel).ConfigureAwait(false) > copied)
+        {
+            // It throws, because the target reports the failure; this run knows the cause.
+            await ((Task)SetAsync(MigrationPhase.Failed, copied, cancel))
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return MigrationTarget.StartAgain(
+            $"The source has compacted changes after revision {revision} that were not copied.");
+    }
+}

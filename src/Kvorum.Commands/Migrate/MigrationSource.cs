@@ -1,0 +1,132 @@
+using System.Collections.Concurrent;
+using Kvorum.Client;
+using Kvorum.Protocol.Grpc;
+using Kvorum.Server;
+using Kvorum.Server.Etcd.Snapshots;
+
+namespace Kvorum.Commands.Migrate;
+
+/// <summary>The store that a migration copies. Nothing here writes to it.</summary>
+internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
+{
+    private const int LeaseReadsMax = 64;
+
+    private readonly KvorumClient _client = new(options);
+
+    public Task<(ulong Cluster, long Revision)> ReadPositionAsync(CancellationToken cancel) =>
+        _client.ReadPositionAsync(cancel);
+
+    public Task<KeyPage> ListAsync(KeyRange range, ListOptions list, CancellationToken cancel) =>
+        _client.ListAsync(range, list, cancel);
+
+    public Task<long> CountAsync(long revision, CancellationToken cancel) =>
+        _client.CountAsync(KeyRange.All, new ReadOptions { AtRevision = revision }, cancel);
+
+    public Watcher Watch(long fromRevision) => _client.Watch(KeyRange.All, new() { FromRevision = fromRevision });
+
+    /// <summary>The revision that the source has compacted to, if that is above a known one; else that one.</summary>
+    public async Task<long> ReadCompactedRevisionAsync(long known, CancellationToken cancel)
+    {
+        var (key, revision) = (KeyRange.Of(KeyRange.All.From), Math.Max(known, 1));
+        try
+        {
+            await _client.CountAsync(key, new ReadOptions { AtRevision = revision }, cancel).ConfigureAwait(false);
+            return known;
+        }
+        catch (KvorumCompactedException)
+        {
+            // Only a watch reports the number.
+        }
+
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        limit.CancelAfter(options.Timeout);
+        try
+        {
+            await _client.Watch(key, new() { FromRevision = revision }).AnyAsync(limit.Token).ConfigureAwait(false);
+            return known;
+        }
+        catch (Exception e) when (e is KvorumCompactedException or OperationCanceledException)
+        {
+            return (e as KvorumCompactedException)?.CompactedRevision ?? known;
+        }
+    }
+
+    /// <summary>Null if only a snapshot can tell: etcd 3.4 does not report changes of users and roles.</summary>
+    public async Task<AuthStatus?> ReadAuthStatusAsync(CancellationToken cancel)
+    {
+        try
+        {
+            return await _client.Auth.GetStatusAsync(cancel).ConfigureAwait(false);
+        }
+        catch (KvorumRefusedException e) when (e.Reason == nameof(GrpcStatusCode.Unimplemented))
+        {
+            return null;
+        }
+    }
+
+    public async Task<bool> HasUsersOrRolesAsync(CancellationToken cancel) =>
+        (await _client.Auth.ListUsersAsync(cancel).ConfigureAwait(false)).Count > 0
+        || (await _client.Auth.ListRolesAsync(cancel).ConfigureAwait(false)).Count > 0;
+
+    /// <summary>Every lease with the time that it was granted for.</summary>
+    public Task<(long Id, long TtlSeconds)[]> ReadLeasesAsync(CancellationToken cancel) => OnCurrentMemberAsync(
+        async member =>
+        {
+            var leases = new ConcurrentBag<(long Id, long TtlSeconds)>();
+            await Parallel.ForEachAsync(
+                await member.ListLeasesAsync(cancel: cancel).ConfigureAwait(false),
+                new ParallelOptions { MaxDegreeOfParallelism = LeaseReadsMax, CancellationToken = cancel },
+                async (id, end) =>
+                    leases.Add((id, await member.ReadGrantedSecondsAsync(id, end).ConfigureAwait(false))))
+                .ConfigureAwait(false);
+            return leases.Where(lease => lease.TtlSeconds > 0).Order().ToArray();
+        },
+        cancel);
+
+    /// <summary>Saves a snapshot into a file without a name, in the temporary directory.</summary>
+    public Task<SnapshotContent> OpenSnapshotAsync(MigrationProgress progress, CancellationToken cancel) =>
+        OnCurrentMemberAsync(
+            async member =>
+            {
+                var path = Path.GetTempFileName(); // Only its owner can read it.
+                var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.Delete);
+                try
+                {
+                    File.Delete(path);
+                    await member.SaveSnapshotAsync(file, progress, cancel).ConfigureAwait(false);
+                    return SnapshotContent.Open(file, "The source's snapshot", Report);
+                }
+                catch
+                {
+                    await file.DisposeAsync().ConfigureAwait(false);
+                    throw;
+                }
+
+                void Report(EtcdSnapshotProgress read)
+                {
+                    cancel.ThrowIfCancellationRequested();
+                    progress.Show("copying", read.BytesDone, read.BytesTotal);
+                }
+            },
+            cancel);
+
+    public void Dispose() => _client.Dispose();
+
+    /// <summary>etcd serves snapshots and lists of leases without a quorum, so a member first catches up.</summary>
+    private async Task<T> OnCurrentMemberAsync<T>(Func<KvorumClient, Task<T>> read, CancellationToken cancel)
+    {
+        for (var i = 0; ; i++)
+        {
+            using var member = new KvorumClient(options with { Endpoints = [options.Endpoints[i]] });
+            try
+            {
+                await member.ReadPositionAsync(cancel).ConfigureAwait(false);
+                return await read(member).ConfigureAwait(false);
+            }
+            catch (KvorumUnavailableException) when (i + 1 < options.Endpoints.Count)
+            {
+                // The next member.
+            }
+        }
+    }
+}

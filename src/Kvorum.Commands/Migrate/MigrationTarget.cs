@@ -1,0 +1,86 @@
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
+using Kvorum.Commands.Members;
+using Kvorum.Kv;
+
+namespace Kvorum.Commands.Migrate;
+
+/// <param name="Migration">Null before the first step.</param>
+internal sealed record TargetStatus(ulong Cluster, long Revision, long CompactedRevision, Migration? Migration);
+
+/// <summary>The cluster that a migration fills. It holds all state of the migration.</summary>
+internal sealed class MigrationTarget(KvorumClient client)
+{
+    private const string Route = "/v1/migration";
+
+    public static RestRequest StatusRequest { get; } = RestRequest.Get(Route);
+
+    public KvorumClient Client => client;
+
+    public static CommandFailedException StartAgain(string cause) => new(
+        ExitCode.Failed,
+        $"{cause} The target stays closed. Start again: stop its nodes, delete their data directories, start them and "
+        + "rerun 'kvorum migrate'.");
+
+    public static JsonObject Parse(RestResponse response)
+    {
+        if (response.Status == 404)
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed, "--endpoints: expected a Kvorum node with migrations, found an older one or etcd.");
+        }
+
+        MemberCalls.Demand(response);
+        return JsonNode.Parse(response.Body)!.AsObject(); // A node responds with an object.
+    }
+
+    /// <exception cref="CommandFailedException">The migration has failed.</exception>
+    public async Task<TargetStatus> ReadAsync(CancellationToken cancel) =>
+        StatusOf(await client.SendAsync(StatusRequest, cancel).ConfigureAwait(false));
+
+    /// <summary>Applies a step, unless another run has taken the migration past it.</summary>
+    /// <exception cref="CommandFailedException">The step was refused, or the migration has failed.</exception>
+    public async Task<TargetStatus> ApplyAsync(MigrationCommand step, CancellationToken cancel)
+    {
+        if (CommandValidation.Check(step) is { } problem)
+        {
+            throw StartAgain(
+                $"A revision of the source cannot be copied ({problem}). Compact the source to its newest revision.");
+        }
+
+        var bytes = new byte[CommandCodec.Size(step)];
+        CommandCodec.Encode(step, bytes);
+        var request = new RestRequest(HttpMethod.Post, Route) { Content = bytes };
+        var response = await client.SendAsync(request, cancel).ConfigureAwait(false);
+        if (!response.Text.Contains("problem:migration-refused", StringComparison.Ordinal))
+        {
+            return StatusOf(response);
+        }
+
+        var status = await ReadAsync(cancel).ConfigureAwait(false);
+        var isPast = status.Migration?.Phase >= ((step as SetMigration)?.Next.Phase ?? MigrationPhase.Finished);
+        return isPast ? status : throw new CommandFailedException(
+            ExitCode.Failed,
+            status.Migration is null
+                ? "The target must be a new cluster that never had a key, user or role, and has no lease."
+                : $"{response.Error} The target stays closed, at revision {status.Revision}.");
+    }
+
+    private static TargetStatus StatusOf(RestResponse response)
+    {
+        var json = Parse(response);
+        var migration = Enum.TryParse<MigrationPhase>((string?)json["phase"], ignoreCase: true, out var phase)
+            ? new Migration(Id("source"), phase, Number("phaseRevision"))
+            : null;
+        return phase is MigrationPhase.Failed
+            ? throw StartAgain(
+                $"The target differs from the source at revision {migration?.Revision}, or the source has compacted "
+                + "changes after it that were not copied.")
+            : new TargetStatus(Id("cluster"), Number("revision"), Number("compactedRevision"), migration);
+
+        ulong Id(string name) => ulong.Parse($"{json[name]}", NumberStyles.HexNumber, CultureInfo.InvariantCulture);
+
+        long Number(string name) => (long?)json[name] ?? 0;
+    }
+}

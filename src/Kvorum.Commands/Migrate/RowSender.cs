@@ -1,0 +1,62 @@
+using System.Buffers;
+using Kvorum.Kv;
+
+namespace Kvorum.Commands.Migrate;
+
+/// <summary>Sends rows to the target in batches of whole revisions, and fills one while another is applied.</summary>
+/// <param name="after">The target's revision.</param>
+internal sealed class RowSender(MigrationTarget target, long after, CancellationToken cancel)
+{
+    private const int BatchBytes = 512 * 1024;
+
+    private ArrayBufferWriter<byte> _rows = new();
+    private long _sentRevision = after;
+
+    /// <summary>That of the last row added.</summary>
+    public long Revision { get; private set; } = after;
+
+    /// <summary>The batch that was sent last.</summary>
+    public Task Sending { get; private set; } = Task.CompletedTask;
+
+    /// <summary>Whether <see cref="SendAsync"/> has rows to send or a failure to report.</summary>
+    public bool HasWork => _rows.WrittenCount > 0 || !Sending.IsCompletedSuccessfully;
+
+    /// <summary>Adds a version of a key; 0 is its deletion.</summary>
+    public async ValueTask AddAsync(Kvorum.Client.KeyValue row)
+    {
+        if (row.ModRevision > Revision && _rows.WrittenCount >= BatchBytes)
+        {
+            await SendAsync().ConfigureAwait(false);
+        }
+
+        if (row.Key.Length > KvLimits.KeyBytesMax)
+        {
+            throw MigrationTarget.StartAgain(
+                $"Revision {row.ModRevision} has a key of more than {KvLimits.KeyBytesMax} bytes. Delete it from the "
+                + "source and compact the source.");
+        }
+
+        var header = new RowHeader(
+            new(row.ModRevision, 0), row.CreateRevision, row.Version, row.LeaseId, IsTombstone: row.Version == 0);
+        ImportRows.Write(_rows, new Row(row.Key.Span, row.Value.Span, header));
+        Revision = row.ModRevision;
+    }
+
+    /// <summary>Waits for the previous batch, then starts sending what was added. Call it between revisions.</summary>
+    public async Task SendAsync()
+    {
+        await Sending.ConfigureAwait(false);
+        if (_rows.WrittenCount > 0)
+        {
+            Sending = target.ApplyAsync(new ImportRows(_sentRevision, _rows.WrittenMemory), cancel);
+            (_rows, _sentRevision) = (new(), Revision);
+        }
+    }
+
+    /// <summary>Completes when the target has applied every row.</summary>
+    public async Task FlushAsync()
+    {
+        await SendAsync().ConfigureAwait(false);
+        await Sending.ConfigureAwait(false);
+    }
+}

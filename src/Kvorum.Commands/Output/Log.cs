@@ -1,0 +1,38 @@
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Commands;
+
+/// <summary>Every log line of 'serve' itself; ids from 3000, never reused.</summary>
+internal static partial class Log
+{
+    [LoggerMessage(3000, LogLevel.Warning, "Setting: {Warning}")]
+    public static partial void SettingWarning(this ILogger log, string warning);
+
+    [LoggerMessage(3002, LogLevel.Information, "Stopping: {Reason}")]
+    public static partial void Stopping(this ILogger log, string reason);
+
+    [LoggerMessage(3003, LogLevel.Critical, "Node {Name} stopped on a fatal error: {Reason}")]
+    public static partial void StoppedByItself(this ILogger log, string name, string reason);
+
+    [LoggerMessage(3004, LogLevel.Error, "Shutdown timed out after {Seconds} s; exiting")]
+    public static partial void StopTimedOut(this ILogger log, double seconds);
+
+    [LoggerMessage(3070, LogLevel.Critical, "{Reason}")]
+    public static partial void Failed(this ILogger log, string reason);
+
+    [LoggerMessage(3020, LogLevel.Warning, "Cannot notify systemd at {Socket}: {Reason}")]
+    public static partial void NotifyFailed(this ILogger log, string socket, string reason);
+
+    [LoggerMessage(3030, LogLevel.Information, "Exporting traces to {Collector} ({Protocol})")]
+    public static partial void ExportingTraces(this ILogger log, string collector, string protocol);
+
+    [LoggerMessage(3031, LogLevel.Warning, "Traces are not exported: {Reason}")]
+    public static partial void TracesNotExported(this ILogger log, string reason);
+
+    [LoggerMessage(3032, LogLevel.Warning,
+        "Cannot export traces to {Collector}; spans are dropped. Check the collector and OTEL_EXPORTER_OTLP_PROTOCOL")]
+    public static partial void TraceExportFailed(this ILogger log, string collector);
+
+    [LoggerMessage(3033, LogLevel.Information, "Exporting traces to {Collector} again")]
+    public static partial void TraceExportResumed(this ILogger log, string collector);
+}

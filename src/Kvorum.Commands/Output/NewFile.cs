@@ -1,0 +1,31 @@
+using Kvorum.Storage;
+
+namespace Kvorum.Commands;
+
+/// <summary>Creates files whose permissions matter.</summary>
+internal static class NewFile
+{
+    public const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    public const UnixFileMode Public = Private | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
+
+    /// <summary>Replaces the file atomically, whatever the umask, and without following a symbolic link.</summary>
+    public static void Write(string path, string text, UnixFileMode mode)
+    {
+        var temporary = $"{path}.new";
+        File.Delete(temporary);
+        using (var file = mode == Private || !OperatingSystem.IsWindows()
+            ? OwnerOnly.Open(temporary, FileMode.CreateNew, FileAccess.Write, FileShare.Read)
+            : new FileStream(temporary, FileMode.CreateNew, FileAccess.Write))
+        {
+            if (!OperatingSystem.IsWindows())
+            {
+                File.SetUnixFileMode(file.SafeFileHandle, mode);
+            }
+
+            file.Write(System.Text.Encoding.UTF8.GetBytes(text));
+            file.Flush(flushToDisk: true);
+        }
+
+        new FileDisk().Rename(temporary, path);
+    }
+}

@@ -1,0 +1,121 @@
+using System.CommandLine;
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+
+namespace Kvorum.Commands;
+
+/// <summary>How a command prints what it found: for people, for programs, or for a shell.</summary>
+internal static class OutputFormat
+{
+    public const string Table = "table";
+    public const string Json = "json";
+    public const string Simple = "simple";
+
+    public static Option<string> Option()
+    {
+        var output = new Option<string>("--output")
+        {
+            Description = "table, json (one document) or simple (comma-separated lines). Short form: -o.",
+            HelpName = "FORMAT",
+            DefaultValueFactory = _ => Table,
+        };
+        output.AcceptOnlyFromAmong(Table, Json, Simple);
+        return output;
+    }
+
+    /// <summary>
+    /// Reads -o as --output, but only in a command line that is otherwise invalid: "-o" is also a valid key, value or
+    /// argument of a locked command.
+    /// </summary>
+    public static ParseResult WithShortForm(ParseResult parsed, string[] args)
+    {
+        var place = Array.FindLastIndex(
+            [.. args.TakeWhile(word => word != "--")], static (string word) => word is "-o" or ['-', 'o', '=', ..]);
+        return place >= 0 && parsed.Errors.Count > 0
+            && parsed.CommandResult.Command.Options.Any(option => option.Name == "--output")
+                ? parsed.RootCommandResult.Command.Parse(
+                    [.. args[..place], $"--output{args[place][2..]}", .. args[(place + 1)..]], parsed.Configuration)
+                : parsed;
+    }
+
+    public static string Format(this ParseResult parsed) => parsed.GetRequiredValue<string>("--output");
+
+    public static JsonArray ToJson(this IEnumerable<JsonNode?> items) => new([.. items]);
+
+    public static JsonArray ToJson(this IEnumerable<string> items) => items.Select(item => (JsonNode?)item).ToJson();
+
+    /// <summary>An object with one member per name; of equal names, the last wins.</summary>
+    public static JsonObject ToJson<T>(this IEnumerable<T> items, Func<T, string> name, Func<T, JsonNode?> value) =>
+        new(items.GroupBy(name, (key, same) => KeyValuePair.Create(key, value(same.Last()))));
+
+    /// <summary>Adds a member unless its value is null.</summary>
+    public static JsonObject WithOptional(this JsonObject json, string name, JsonNode? value)
+    {
+        if (value is not null)
+        {
+            json[name] = value;
+        }
+
+        return json;
+    }
+
+    /// <summary>Prints the result of a write: the text, or the document for --output json.</summary>
+    public static void PrintDone(string format, string text, JsonObject result) =>
+        Console.WriteLine(format == Json ? Document(result) : text);
+
+    public static string Document(JsonNode node) => Document(json => node.WriteTo(json));
+
+    /// <summary>One JSON document, indented.</summary>
+    public static string Document(Action<Utf8JsonWriter> write) => Text(write, isIndented: true);
+
+    /// <summary>One JSON value on one line, for commands that print as long as they run.</summary>
+    public static string Line(JsonNode node) => Text(json => node.WriteTo(json), isIndented: false);
+
+    /// <summary>Text as it is, not escaped for web pages.</summary>
+    public static JsonWriterOptions WriterOptions(bool isIndented) =>
+        new() { Indented = isIndented, Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
+    /// <summary>
+    /// Prints a document as it is, or for a shell: a line for each of its values, such as <c>faults.crash, 12</c>.
+    /// </summary>
+    public static void Print(string format, string document)
+    {
+        if (format != Simple)
+        {
+            Console.WriteLine(document);
+            return;
+        }
+
+        using var parsed = JsonDocument.Parse(document);
+        foreach (var (path, value) in ValuesOf(parsed.RootElement, ""))
+        {
+            Console.WriteLine($"{path}, {value}");
+        }
+    }
+
+    private static IEnumerable<(string Path, string Value)> ValuesOf(JsonElement element, string path)
+    {
+        var before = path.Length > 0 ? $"{path}." : "";
+        return element.ValueKind switch
+        {
+            JsonValueKind.Object => element.EnumerateObject()
+                .SelectMany(member => ValuesOf(member.Value, before + member.Name)),
+            JsonValueKind.Array => element.EnumerateArray()
+                .SelectMany((item, i) => ValuesOf(item, $"{before}{i}")),
+            _ => [(path, element.ToString())],
+        };
+    }
+
+    private static string Text(Action<Utf8JsonWriter> write, bool isIndented)
+    {
+        using var buffer = new MemoryStream();
+        using (var json = new Utf8JsonWriter(buffer, WriterOptions(isIndented)))
+        {
+            write(json);
+        }
+
+        return Encoding.UTF8.GetString(buffer.GetBuffer().AsSpan(0, (int)buffer.Length));
+    }
+}

@@ -1,0 +1,46 @@
+using Kvorum.Server;
+
+namespace Kvorum.Commands;
+
+/// <summary>A file or pipe that holds a password on one line. Errors never quote its content.</summary>
+internal static class PasswordFile
+{
+    private const int BytesMax = 4096;
+
+    /// <param name="source">The flag or variable that names the file.</param>
+    /// <param name="path">'-' means stdin.</param>
+    /// <exception cref="UsageException">The file is unreadable, or it is unclear which password it holds.</exception>
+    public static string Read(string source, string path)
+    {
+        path = path == "-" ? "/dev/stdin" : PathArgument.Read(source, path);
+        try
+        {
+            var lines = Decode(SavedText.ReadBytes(path, BytesMax)).Split('\r', '\n');
+            return lines.Where(line => !line.All(TypedText.IsBlank)).ToArray() switch
+            {
+                [var line] when TypedText.IsBlank(line[0]) || TypedText.IsBlank(line[^1]) || line.Any(char.IsControl) =>
+                    throw new FormatException(
+                        "the password has surrounding white space or a control character. Remove it or, if it is "
+                        + "intended, pass the password in the environment"),
+                [var line] => line,
+                var other => throw new FormatException($"expected one line with the password, found {other.Length}"),
+            };
+        }
+        catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"{source}: cannot read {TypedText.Quote(path)}: {e.Message.TrimEnd('.')}.");
+        }
+    }
+
+    private static string Decode(byte[] bytes)
+    {
+        try
+        {
+            return SavedText.Decode(bytes);
+        }
+        catch (FormatException)
+        {
+            throw new FormatException("expected UTF-8, or UTF-16 with a byte order mark");
+        }
+    }
+}

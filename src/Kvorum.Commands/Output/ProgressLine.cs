@@ -1,0 +1,104 @@
+using System.Diagnostics;
+using System.Globalization;
+
+namespace Kvorum.Commands;
+
+/// <summary>
+/// A line on stderr that is rewritten while long work goes on, and gone at its end. Only on a terminal: elsewhere
+/// nothing is printed. It has no colours, so that NO_COLOR changes nothing.
+/// </summary>
+internal sealed class ProgressLine : IDisposable
+{
+    private const int BarWidth = 24;
+    private const int WidthUsual = 80;
+
+    private static readonly TimeSpan Period = TimeSpan.FromMilliseconds(200);
+
+    private readonly Func<string> _text;
+    private readonly Timer? _timer;
+    private readonly Lock _lock = new();
+    private int _width;
+    private bool _isOver;
+
+    /// <param name="text">What the line says now; asked for on another thread.</param>
+    public ProgressLine(Func<string> text)
+    {
+        _text = text;
+        _timer = IsShown ? new Timer(_ => Show(), null, Period, Period) : null;
+    }
+
+    /// <summary>Somebody may see it.</summary>
+    public static bool IsShown { get; } =
+        !Console.IsErrorRedirected && Environment.GetEnvironmentVariable("TERM") is not "dumb";
+
+    /// <summary>A bar for work of known size, with the time that is left if it goes on like this.</summary>
+    /// <param name="what">What is being done.</param>
+    /// <param name="done">How much of it is done, 0 to 1.</param>
+    /// <param name="detail">What stands behind the percentage; may be empty.</param>
+    public static ProgressLine Bar(string what, Func<double> done, Func<string>? detail = null)
+    {
+        var clock = Stopwatch.StartNew();
+        return new ProgressLine(() =>
+        {
+            var part = Math.Clamp(done(), 0, 1);
+            var left = part is > 0 and < 1 ? clock.Elapsed.TotalSeconds * (1 - part) / part : 0;
+            var more = detail?.Invoke() is { Length: > 0 } text ? $"  {text}" : "";
+            return string.Create(
+                CultureInfo.InvariantCulture, $"{what} {Draw(part)} {part * 100,3:0} %{more}  {left:0} s left");
+        });
+    }
+
+    /// <summary>"[######------]".</summary>
+    public static string Draw(double part)
+    {
+        var full = (int)(Math.Clamp(part, 0, 1) * BarWidth);
+        return $"[{new string('#', full)}{new string('-', BarWidth - full)}]";
+    }
+
+    /// <summary>Prints a line that stays, above this one.</summary>
+    public void Say(string line)
+    {
+        lock (_lock)
+        {
+            Clear();
+            Console.Error.WriteLine(line);
+        }
+    }
+
+    public void Dispose()
+    {
+        _timer?.Dispose();
+        lock (_lock)
+        {
+            _isOver = true;
+            Clear();
+        }
+    }
+
+    private void Show()
+    {
+        var line = _text();
+        lock (_lock)
+        {
+            if (_isOver || StandardStreams.IsInBackground)
+            {
+                return;
+            }
+
+            // A line that wraps cannot be rewritten. Some terminals do not say how wide they are.
+            var width = Console.WindowWidth is > 0 and var columns ? columns : WidthUsual;
+            line = line.Length < width ? line : line[..(width - 1)];
+            Console.Error.Write("\r" + line.PadRight(_width));
+            _width = line.Length;
+        }
+    }
+
+    private void Clear()
+    {
+        if (_width > 0)
+        {
+            Console.Error.Write("\r" + new string(' ', _width) + "\r");
+            _width = 0;
+        }
+    }
+}

@@ -1,0 +1,121 @@
+using System.Runtime.InteropServices;
+
+namespace Kvorum.Commands;
+
+/// <summary>The state of stdin and stdout, without blocking and without changing the terminal's mode.</summary>
+internal static partial class StandardStreams
+{
+    private const int Input = 0;
+    private const int Output = 1;
+    private const int Error = 2;
+
+    /// <summary>POLLIN.</summary>
+    private const short Readable = 0x01;
+
+    /// <summary>POLLOUT.</summary>
+    private const short Writable = 0x04;
+
+    /// <summary>Whether stdout is a pipe that its reader has closed.</summary>
+    public static bool IsOutputClosed =>
+        OperatingSystem.IsWindows() ? WindowsConsole.IsOutputClosed : (Poll(Output, Wanted) & Broken) != 0;
+
+    /// <summary>Whether stdin is a terminal that this job may read. A background job that tries is stopped.</summary>
+    public static bool OwnsTerminal =>
+        OperatingSystem.IsWindows() ? !Console.IsInputRedirected : ForegroundGroup(Input) == OwnGroup();
+
+    /// <summary>Whether stderr is a terminal whose foreground job is another, such as the shell.</summary>
+    public static bool IsInBackground =>
+        !OperatingSystem.IsWindows() && ForegroundGroup(Error) is > 0 and var group && group != OwnGroup();
+
+    /// <summary>POLLERR, POLLHUP and POLLNVAL. macOS reports the last for every device, such as /dev/null.</summary>
+    private static int Broken => 0x08 | 0x10 | (OperatingSystem.IsMacOS() ? 0 : 0x20);
+
+    /// <summary>macOS reports nothing about a file for which no event is wanted.</summary>
+    private static short Wanted => OperatingSystem.IsMacOS() ? Writable : default;
+
+    /// <summary>Consumes the lines typed at the terminal since the last call.</summary>
+    /// <remarks>Console.ReadKey needs a terminal mode that is lost when a job moves to the background.</remarks>
+    public static bool WasEnterPressed()
+    {
+        const int LinesMax = 100;
+        Span<byte> line = stackalloc byte[4096];
+        var wasPressed = false;
+        while (OperatingSystem.IsWindows() && OwnsTerminal && Console.KeyAvailable)
+        {
+            wasPressed |= Console.ReadKey(intercept: true).Key is ConsoleKey.Enter;
+        }
+
+        for (var count = 0; count < LinesMax && OwnsTerminal && Poll(Input, Readable) == Readable; count++)
+        {
+            wasPressed |= Read(Input, line, (nuint)line.Length) > 0;
+        }
+
+        return wasPressed;
+    }
+
+    /// <summary>Writes to stdout or stderr. The console's streams first send escape codes to a terminal.</summary>
+    /// <exception cref="IOException">The reader is gone, or the file is full.</exception>
+    public static void Write(bool isError, ReadOnlySpan<byte> bytes)
+    {
+        const int Interrupted = 4;
+        if (OperatingSystem.IsWindows())
+        {
+            using var stream = isError ? Console.OpenStandardError() : Console.OpenStandardOutput();
+            stream.Write(bytes);
+            return;
+        }
+
+        var (file, wouldBlock) = (isError ? Error : Output, OperatingSystem.IsLinux() ? 11 : 35);
+        while (!bytes.IsEmpty)
+        {
+            var written = Write(file, bytes, (nuint)bytes.Length);
+            if (written >= 0)
+            {
+                bytes = bytes[(int)written..];
+            }
+            else if (Marshal.GetLastPInvokeError() is var error && (error == Interrupted || error == wouldBlock))
+            {
+                Poll(file, Writable, Timeout.Infinite);
+            }
+            else
+            {
+                throw new IOException(Marshal.GetPInvokeErrorMessage(error));
+            }
+        }
+    }
+
+    private static short Poll(int file, short wanted, int timeoutMilliseconds = 0)
+    {
+        var state = new PollState { File = file, Wanted = wanted };
+        return !OperatingSystem.IsWindows() && Poll(ref state, 1, timeoutMilliseconds) > 0 ? state.Found : default;
+    }
+
+    [LibraryImport("libc", EntryPoint = "poll")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int Poll(ref PollState files, nuint count, int timeoutMilliseconds);
+
+    [LibraryImport("libc", EntryPoint = "read")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial nint Read(int file, Span<byte> buffer, nuint count);
+
+    [LibraryImport("libc", EntryPoint = "write", SetLastError = true)]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial nint Write(int file, ReadOnlySpan<byte> buffer, nuint count);
+
+    [LibraryImport("libc", EntryPoint = "tcgetpgrp")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int ForegroundGroup(int file);
+
+    [LibraryImport("libc", EntryPoint = "getpgrp")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int OwnGroup();
+
+    /// <summary>struct pollfd.</summary>
+    [StructLayout(LayoutKind.Sequential)]
+    private struct PollState
+    {
+        public int File;
+        public short Wanted;
+        public short Found;
+    }
+}

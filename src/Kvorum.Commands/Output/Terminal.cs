@@ -1,0 +1,34 @@
+using Spectre.Console;
+
+namespace Kvorum.Commands;
+
+/// <summary>
+/// Consoles that colour and move the cursor on a terminal only, and never with NO_COLOR (no-color.org).
+/// </summary>
+internal static class Terminal
+{
+    /// <summary>The width of a pipe, and of a terminal that does not report its size.</summary>
+    public const int WidthUnlimited = 10_000;
+
+    public static IAnsiConsole Output() => Create(Console.Out, Console.IsOutputRedirected);
+
+    public static IAnsiConsole Error() => Create(Console.Error, Console.IsErrorRedirected);
+
+    public static FittedTable Table(params string[] headings) => new(headings);
+
+    private static IAnsiConsole Create(TextWriter writer, bool isRedirected)
+    {
+        var isPlain = isRedirected
+            || Environment.GetEnvironmentVariable("NO_COLOR") is { Length: > 0 }
+            || Environment.GetEnvironmentVariable("TERM") is "dumb";
+        var console = AnsiConsole.Create(new AnsiConsoleSettings
+        {
+            Out = new AnsiConsoleOutput(writer),
+            Ansi = isPlain ? AnsiSupport.No : AnsiSupport.Detect,
+            ColorSystem = isPlain ? ColorSystemSupport.NoColors : ColorSystemSupport.Detect,
+            Interactive = isPlain ? InteractionSupport.No : InteractionSupport.Detect,
+        });
+        console.Profile.Width = !isRedirected && Console.WindowWidth is > 0 and var width ? width : WidthUnlimited;
+        return console;
+    }
+}

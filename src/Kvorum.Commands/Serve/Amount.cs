@@ -1,0 +1,82 @@
+using Kvorum.Protocol.Units;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>A valid number beyond the limits of its setting.</summary>
+/// <param name="nearest">The limit as the setting reads it; null if the number is not above 0.</param>
+internal sealed class OutOfRangeException(string expected, string? nearest) : FormatException(expected)
+{
+    public string? Nearest { get; } = nearest;
+}
+
+/// <summary>Counts, sizes and durations within limits; a <see cref="FormatException"/> says what is valid.</summary>
+internal static class Amount
+{
+    private const decimal RetentionMax = 10 * 366 * Quantity.Day;
+
+    public static long Count(string text, long min, long max) =>
+        (long)Within(Quantity.Count(text), min, max, $"a whole number from {min} to {max}");
+
+    public static long Bytes(string text, long bytesMin, long bytesMax) => (long)Within(
+        Quantity.Bytes(text), bytesMin, bytesMax,
+        $"bytes from {bytesMin} to {bytesMax}, or with a unit such as 512KiB or 64MiB");
+
+    /// <summary>As etcd reads it: 0 is the default (null here), a negative number means any size.</summary>
+    public static long? Quota(string text) => Quantity.Bytes(text) switch
+    {
+        < 0 => long.MaxValue,
+        0 => null,
+        _ => Bytes(text, 0, 1L << 50),
+    };
+
+    /// <summary>A bare number counts milliseconds, as in etcd's settings, unless it needs a unit.</summary>
+    public static TimeSpan Duration(string text, long millisecondsMin, long millisecondsMax, bool needsUnit = false) =>
+        Time(
+            text, needsUnit ? null : 1, millisecondsMin, millisecondsMax,
+            $"milliseconds from {millisecondsMin} to {millisecondsMax}, or a duration such as 500ms or 5s");
+
+    /// <summary>How much history is kept; a bare number counts hours, as in etcd.</summary>
+    public static TimeSpan Retention(string text) => Time(
+        text, Quantity.Hour, 0, RetentionMax, "hours, or a duration such as 7d, 30m or 1h30m, at most 10 years");
+
+    /// <summary>Requires a unit: a bare number means milliseconds in some settings and hours in another.</summary>
+    public static TimeSpan Interval(string text) =>
+        Time(text, null, 0, RetentionMax, "a duration such as 30m, 24h or 7d, at most 10 years");
+
+    /// <summary>A duration or 0. A bare number counts nanoseconds, as in etcd's file.</summary>
+    public static TimeSpan GoDuration(string text, TimeSpan min)
+    {
+        const decimal Nanosecond = 0.000_001m;
+
+        // Timers cannot wait much longer.
+        var (max, range) = min > TimeSpan.Zero
+            ? (30 * Quantity.Day, $", from {min.TotalMilliseconds}ms to 720h")
+            : (long.MaxValue * Nanosecond, "");
+        return Quantity.Milliseconds(text, Nanosecond, max) == 0
+            ? TimeSpan.Zero
+            : Time(text, Nanosecond, (long)min.TotalMilliseconds, max, $"a duration such as 5s or 1h30m{range}");
+    }
+
+    /// <summary>Whole seconds, as a bare number or a duration.</summary>
+    public static long Seconds(string text, long min, long max) => Whole(text, Quantity.Second, "seconds", min, max);
+
+    /// <summary>Whole minutes, as a bare number or a duration.</summary>
+    public static long Minutes(string text, long min, long max) => Whole(text, Quantity.Minute, "minutes", min, max);
+
+    private static long Whole(string text, decimal unit, string name, long min, long max)
+    {
+        var count = Quantity.Milliseconds(text, unit, max * unit) / unit;
+        return (long)Within(
+            count % 1 == 0 ? count : null, min, max,
+            $"a whole number of {name} from {min} to {max}, written as a number or like 5m");
+    }
+
+    private static TimeSpan Time(string text, decimal? bareUnit, decimal min, decimal max, string expected) => new(
+        (long)(Within(Quantity.Milliseconds(text, bareUnit, max), min, max, expected, "ms")
+            * TimeSpan.TicksPerMillisecond));
+
+    private static decimal Within(decimal? read, decimal min, decimal max, string expected, string unit = "") =>
+        read is not { } value ? throw new FormatException(expected)
+        : value >= min && value <= max ? value
+        : throw new OutOfRangeException(expected, value > 0 ? $"{Math.Clamp(value, min, max):0}{unit}" : null);
+}

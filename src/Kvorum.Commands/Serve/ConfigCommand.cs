@@ -1,0 +1,71 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Kvorum.Server;
+using Spectre.Console;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>'kvorum config': what 'serve' would make of the same flags, variables and file.</summary>
+internal static class ConfigCommand
+{
+    public static Command Create()
+    {
+        var command = new Command(
+            "config", "Check the settings of 'serve' and print each value with its source. Changes nothing.")
+        {
+            OutputFormat.Option(),
+        };
+        var options = new SettingOptions(command, isShown: _ => true);
+        command.SetAction(parsed =>
+        {
+            var warnings = new List<string>();
+            try
+            {
+                var (settings, given) = options.ReadWithSources(parsed, warnings);
+                Print(parsed.Format(), EffectiveSettings.Of(settings, given), warnings);
+                return ExitCode.Done;
+            }
+            finally
+            {
+                foreach (var warning in warnings.Select(EffectiveSettings.WithoutToken))
+                {
+                    Console.Error.WriteLine($"Warning: {TypedText.Escape(warning)}");
+                }
+            }
+        });
+        return command;
+    }
+
+    private static void Print(string format, IReadOnlyList<EffectiveSetting> settings, List<string> warnings)
+    {
+        if (format == OutputFormat.Json)
+        {
+            var values = settings.ToJson(
+                setting => setting.Name,
+                setting => new JsonObject { ["value"] = setting.Value, ["source"] = setting.Source }
+                    .WithOptional("from", setting.Place));
+            var shown = warnings.Select(EffectiveSettings.WithoutToken).ToJson();
+            Console.WriteLine(OutputFormat.Document(new JsonObject { ["settings"] = values, ["warnings"] = shown }));
+            return;
+        }
+
+        var table = Terminal.Table("SETTING", "VALUE", "SOURCE");
+        foreach (var setting in settings)
+        {
+            var value = TypedText.Escape(setting.Value ?? "-");
+            if (format == OutputFormat.Simple)
+            {
+                Console.WriteLine($"{setting.Name}, {value}, {setting.Source}");
+            }
+
+            var from = setting.Origin is SettingOrigin.Derived && setting.Place is not null ? " from" : "";
+            var source = TypedText.Escape($"{setting.Source}{from} {setting.Place}".TrimEnd());
+            table.AddRow(new Text(setting.Name), new Text(value), new Text(source));
+        }
+
+        if (format == OutputFormat.Table)
+        {
+            Terminal.Output().Write(table);
+        }
+    }
+}

@@ -1,0 +1,116 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>The value that a node would use for a setting, without secrets.</summary>
+/// <param name="Value">Null if the setting is not set.</param>
+internal sealed record EffectiveSetting(string Name, string? Value, SettingOrigin Origin, string? Place)
+{
+    public string Source => Origin.ToString().ToLowerInvariant();
+}
+
+/// <summary>What 'kvorum config' checks and prints.</summary>
+internal static partial class EffectiveSettings
+{
+    public const string Hidden = "(hidden)";
+
+    /// <summary>Runs the checks of a start that only read, and that do not depend on a running node.</summary>
+    /// <param name="settings">Completed settings.</param>
+    /// <exception cref="UsageException">A setting, or a certificate or key that it names, is invalid.</exception>
+    public static IReadOnlyList<EffectiveSetting> Of(
+        ServeSettings settings, IReadOnlyDictionary<string, GivenSetting> given)
+    {
+        var options = Check(settings);
+        return [.. ServeSettingsTable.All.Select(Row)];
+
+        EffectiveSetting Row(Setting setting)
+        {
+            var (name, computed) = (setting.Name, Computed(setting.Name, settings, options));
+            var isReplaced = name is "join-password" && given.ContainsKey("join-password-file");
+            if (!isReplaced && given.TryGetValue(name, out var value))
+            {
+                var text = name is "data-dir" or "initial-cluster" ? computed : Shown(name, setting.Clean(value.Text));
+                return new(name, text, value.Origin, value.Place);
+            }
+
+            return computed is not null && computed != setting.DefaultText
+                ? new(name, computed, SettingOrigin.Derived, null)
+                : new(name, DefaultOf(setting, settings), SettingOrigin.Default, null);
+        }
+    }
+
+    /// <summary>A warning about the cluster token quotes it.</summary>
+    public static string WithoutToken(string warning) => QuotedToken().Replace(warning, Hidden);
+
+    private static ServerOptions Check(ServeSettings settings)
+    {
+        try
+        {
+            var options = OptionCheck.Resolve(settings.ToServerOptions());
+            _ = JwtTokens.Parse(options.Auth.Token, TimeProvider.System);
+            _ = TlsCredentials.Parse(PemTexts.Read(options.ClientTls, TlsFlags.Clients));
+            _ = TlsCredentials.Parse(PemTexts.Read(options.PeerTls, TlsFlags.Peers));
+            return options;
+        }
+        catch (ArgumentException e)
+        {
+            throw new UsageException(e.Message);
+        }
+    }
+
+    /// <summary>The value of a setting that depends on others, on the data directory or on the machine.</summary>
+    private static string? Computed(string name, ServeSettings settings, ServerOptions options) => name switch
+    {
+        "data-dir" => options.DataPath,
+        "advertise-client-urls" => Urls(options.AdvertiseClientUrls),
+        "initial-advertise-peer-urls" => Urls(settings.InitialAdvertisePeerUrls ?? []),
+        "initial-cluster" =>
+            string.Join(',', options.InitialCluster.Select(member => $"{member.Name}={Urls([member.PeerUrl])}")),
+        "engine" => options.Engine?.Name,
+        "engine-cache-bytes" => Plain(settings.EngineCacheBytes),
+        "engine-buffer-bytes" => Plain(settings.EngineBufferBytes),
+        "quota-backend-bytes" => Plain(options.Engine is null ? ServerLimits.EngineBytesDefault : -1),
+        "client-cert-file" => options.ClientTls.CertificatePath,
+        "client-key-file" => options.ClientTls.KeyPath,
+        "peer-client-cert-file" => options.PeerTls.CertificatePath,
+        "peer-client-key-file" => options.PeerTls.KeyPath,
+        "join-password" => options.Auth.JoinPassword is null ? null : Hidden,
+        "allow-insecure" => settings.AllowInsecure ? "true" : "false",
+        "leader-latency-moves" => settings.MovesLeaderForLatency ? "true" : "false",
+        "auto-compaction-retention" => settings.AutoCompactionRetention,
+        _ => null,
+    };
+
+    private static string? DefaultOf(Setting setting, ServeSettings settings) => setting switch
+    {
+        { Name: "engine" } => StorageEngine.Memory,
+        { Name: "log-format" } => settings.LogFormat.ToString().ToLowerInvariant(),
+        { Name: "auto-compaction-retention" } => "what fits",
+        { DefaultText: "none" or ['-', '-', ..] } => null,
+        _ => setting.DefaultText,
+    };
+
+    /// <summary>A key of --auth-token is a file's name, but it may have been mistaken for the key itself.</summary>
+    private static string Shown(string name, string text) => name switch
+    {
+        "join-password" or "initial-cluster-token" => Hidden,
+        "auth-token" => TokenKey().Replace(text, Hidden),
+        _ => UrlPassword().Replace(text, Hidden),
+    };
+
+    private static string Urls(IEnumerable<Uri> urls) => string.Join(
+        ',', urls.Select(url => SocketUrl.IsUnix(url) ? url.OriginalString : MemberUrl.WithPort(url)));
+
+    private static string Plain(long number) => number.ToString(CultureInfo.InvariantCulture);
+
+    [GeneratedRegex("(?<=^--initial-cluster-token )'.*'")]
+    private static partial Regex QuotedToken();
+
+    [GeneratedRegex(@"(?<=-key\s*=)[^,]*")]
+    private static partial Regex TokenKey();
+
+    [GeneratedRegex("(?<=://[^:/?]*:)[^/?]*(?=@)")]
+    private static partial Regex UrlPassword();
+}

@@ -1,0 +1,87 @@
+using System.Text;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>Translates a command line that was written for etcd into one of 'kvorum serve'.</summary>
+internal static class EtcdCommandLine
+{
+    /// <summary>Hidden flag: the program stands in for etcd, and takes some of its defaults.</summary>
+    public const string AsEtcd = "as-etcd";
+
+    /// <summary>The first line is what deployment tools parse.</summary>
+    public static string Version =>
+        $"etcd Version: {Server.Etcd.EtcdVersion.Server}\nKvorum Version: {ServerVersion.Text}";
+
+    /// <summary>Whether the program was started through a link or a copy named etcd.</summary>
+    public static bool IsProgramNamedEtcd()
+    {
+        // The runtime reports the target of a link; only the kernel has the name as it was typed.
+        const string Arguments = "/proc/self/cmdline";
+        var path = File.Exists(Arguments)
+            ? Encoding.UTF8.GetString(File.ReadAllBytes(Arguments)).Split('\0')[0]
+            : Environment.ProcessPath;
+        return Path.GetFileName(path) is "etcd" or "etcd.exe";
+    }
+
+    /// <summary>Other commands are returned as they are.</summary>
+    public static string[] Translate(string[] args, bool isNamedEtcd, Func<string, string?> variable)
+    {
+        if (args is ["serve", .. var rest])
+        {
+            return ["serve", .. Normalize(rest).SelectMany(flag => flag.Words)];
+        }
+
+        if (args is ["config", .. var settings])
+        {
+            string[] start = isNamedEtcd ? ["config", $"--{AsEtcd}"] : ["config"];
+            return [.. start, .. Normalize(settings).SelectMany(flag => flag.Words)];
+        }
+
+        // etcd's systemd units pass no arguments.
+        var isEtcd = isNamedEtcd || (args is [var first, ..]
+            ? NameOf(first) is { } name && !IsObsolete(name)
+            : variable(SystemdNotifier.Variable) is not null
+                && EtcdFlagTable.All.Any(flag => variable(flag.Variable) is not null));
+
+        // As in Go, the last of a repeated flag counts.
+        var words = Normalize(args).GroupBy(flag => flag.Name).SelectMany(same => same.Last().Words);
+        return isEtcd ? ["serve", $"--{AsEtcd}", .. words] : args;
+    }
+
+    /// <summary>Go's flags have one dash or two, and "--flag=" has an empty value.</summary>
+    private static IEnumerable<(string Name, string[] Words)> Normalize(string[] args)
+    {
+        for (var i = 0; i < args.Length; i++)
+        {
+            if (NameOf(args[i]) is not { } name)
+            {
+                yield return (args[i], [args[i] == "-help" ? "--help" : args[i]]);
+                continue;
+            }
+
+            var value = args[i].Split('=', 2).ElementAtOrDefault(1) ?? (IsObsolete(name) ? "true" : null);
+            if (value is null && i + 1 < args.Length
+                && !(EtcdFlagTable.IsSwitch(name) ? args[i + 1].StartsWith('-') : NameOf(args[i + 1]) is not null))
+            {
+                value = args[++i];
+            }
+
+            yield return (name, value switch
+            {
+                null => [$"--{name}"],
+                "" or ['-', ..] => [$"--{name}", value],
+                _ => [$"--{name}={value}"],
+            });
+        }
+    }
+
+    /// <summary>Such a flag never takes the next word, and 'kvorum -v' must not start a node.</summary>
+    private static bool IsObsolete(string name) => EtcdFlagTable.Find(name)?.Row == EtcdFlagTable.Obsolete;
+
+    private static string? NameOf(string word)
+    {
+        var name = (word is ['-', '-', .. var two] ? two : word is ['-', .. var one] ? one : "").Split('=')[0];
+        return EtcdFlagTable.KeyOf(name) is null ? null : name;
+    }
+}

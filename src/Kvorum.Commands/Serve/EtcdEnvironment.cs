@@ -1,0 +1,136 @@
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>The ETCD_* variables and ETCD_CONFIG_FILE, which rank below Kvorum's own sources.</summary>
+internal static class EtcdEnvironment
+{
+    public const string Prefix = "ETCD_";
+
+    /// <summary>The settings that decide which data a node opens, and as whom.</summary>
+    private static readonly string[] Identity =
+    [
+        "name", "data-dir", "wal-dir", "initial-cluster", "initial-cluster-state", "initial-cluster-token",
+        "force-new-cluster",
+    ];
+
+    /// <summary>Adds the settings that <paramref name="own"/> lacks.</summary>
+    public static void Merge(
+        IReadOnlyDictionary<string, string> environment, Dictionary<string, GivenSetting> own, bool hasOwnFile,
+        ICollection<string> warnings, List<string> errors)
+    {
+        var given = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
+        foreach (var flag in EtcdFlagTable.All)
+        {
+            if (environment.TryGetValue(flag.Variable, out var text) && TypedText.Clean(text).Length > 0)
+            {
+                given[flag.Key] = new GivenSetting(text, SettingOrigin.Variable, flag.Variable);
+            }
+        }
+
+        if (given.Remove(ServeSettingsTable.ConfigFile, out var file) && !hasOwnFile)
+        {
+            var path = PathArgument.Read("ETCD_CONFIG_FILE", file.Text);
+            new SettingsFile(path, isOfEtcd: true, warnings, errors).ReadInto(given, above: own);
+        }
+
+        // One line for all: Kubernetes defines many such variables for a service named etcd.
+        string[] unknown =
+        [
+            .. environment.Keys.Where(name => name.StartsWith(Prefix, StringComparison.Ordinal))
+                .Except(EtcdFlagTable.All.Select(flag => flag.Variable)).Order(StringComparer.Ordinal),
+        ];
+        if (unknown.Length > 0)
+        {
+            warnings.Add($"unknown variables were ignored: {string.Join(", ", unknown.Select(TypedText.Quote))}");
+        }
+
+        KeepExistingNode(own, given, warnings, errors);
+        foreach (var (key, value) in given)
+        {
+            own.TryAdd(key, value);
+        }
+    }
+
+    /// <summary>With a file, etcd ignores flags and variables, so they do not say where its data is.</summary>
+    public static void KeepIdentityOfFile(
+        Dictionary<string, GivenSetting> given, Dictionary<string, GivenSetting> file, ICollection<string> warnings) =>
+        Ignore(
+            given, [.. Identity.Where(key => given.ContainsKey(key) && !file.ContainsKey(key))],
+            "the file alone names the node and its directories, as for etcd", warnings);
+
+    /// <summary>
+    /// If Kvorum's own sources alone open a node, variables that describe another member are an etcd's on this machine.
+    /// </summary>
+    private static void KeepExistingNode(
+        Dictionary<string, GivenSetting> own, Dictionary<string, GivenSetting> given, ICollection<string> warnings,
+        List<string> errors)
+    {
+        string[] added = [.. Identity.Where(key => given.ContainsKey(key) && !own.ContainsKey(key))];
+        if (added.Length == 0 || SettingsOf(own) is not { } alone || NoteOf(alone) is not { } note
+            || !Opens(alone, note))
+        {
+            return;
+        }
+
+        var merged = SettingsOf(new(own.Concat(added.Select(key => KeyValuePair.Create(key, given[key])))));
+        var path = PathOf(alone);
+        if (merged is null)
+        {
+            return;
+        }
+
+        if (PathOf(merged) == path && Opens(merged, note))
+        {
+            var isNamed = own.ContainsKey(EtcdCommandLine.AsEtcd)
+                || (given.ContainsKey("data-dir") && SettingsOf(given) is { } theirs && PathOf(theirs) == path);
+            added = isNamed ? [] : Array.FindAll(added, key => IsForAnotherNode(key, merged));
+        }
+        else if (PathOf(merged) != path && NoteOf(merged) is { } other && Opens(merged, other))
+        {
+            errors.Add(
+                $"--data-dir: both {TypedText.Quote(path)} and {TypedText.Quote(PathOf(merged))}, which the ETCD_* "
+                + "variables select, hold a node. Choose one with --data-dir.");
+            return;
+        }
+
+        Ignore(given, added, $"the node in {TypedText.Quote(path)} keeps its identity and data", warnings);
+    }
+
+    /// <summary>For variables that do not name the node's directory.</summary>
+    private static bool IsForAnotherNode(string key, ServeSettings merged) => key switch
+    {
+        "force-new-cluster" => true,
+        "wal-dir" => !File.Exists(Path.Combine(PathOf(merged), WalDirectory.NoteName)),
+        "initial-cluster" => merged.InitialCluster?.All(member => member.Name != merged.Name) == true,
+        _ => false,
+    };
+
+    private static void Ignore(
+        Dictionary<string, GivenSetting> given, string[] keys, string reason, ICollection<string> warnings)
+    {
+        if (keys.Length > 0)
+        {
+            warnings.Add(
+                $"{reason}, so these were ignored: "
+                + string.Join(", ", keys.Select(key => $"--{key} ({given[key].Source})")));
+            Array.ForEach(keys, key => given.Remove(key));
+        }
+    }
+
+    /// <summary>Null if a value is wrong, which the caller reports.</summary>
+    private static ServeSettings? SettingsOf(Dictionary<string, GivenSetting> given)
+    {
+        var errors = new List<string>();
+        var settings = ServeSettingsReader.Apply(new(given.Where(pair => Identity.Contains(pair.Key))), errors);
+        return errors.Count == 0 ? settings : null;
+    }
+
+    private static string PathOf(ServeSettings settings) =>
+        Path.TrimEndingDirectorySeparator(Path.GetFullPath(settings.DataDir ?? settings.DefaultDataDir));
+
+    private static MemberNote? NoteOf(ServeSettings settings) => MemberNote.Load(PathOf(settings));
+
+    private static bool Opens(ServeSettings settings, MemberNote note) =>
+        note.Name == settings.Name && (note.IsJoined || note.Token == settings.InitialClusterToken);
+}

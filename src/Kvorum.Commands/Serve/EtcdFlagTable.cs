@@ -1,0 +1,105 @@
+using static Kvorum.Commands.Serve.Treatment;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>Every flag of etcd 3.4 to 3.6. SettingsPageTests writes docs/etcd-flags.md from it.</summary>
+internal static class EtcdFlagTable
+{
+    public static EtcdFlagRow Obsolete { get; } = new(
+        Refused, "cluster-active-size cluster-remove-delay cluster-sync-interval config force max-result-buffer "
+        + "max-retry-attempts peer-heartbeat-interval peer-election-timeout retry-interval snapshot v vv",
+        "Obsolete: remove it. A node that is started as etcd only warns.");
+
+    public static IReadOnlyList<EtcdFlagRow> Rows { get; } = [.. HonoredRows(), .. IgnoredRows(), .. RefusedRows()];
+
+    public static IReadOnlyList<EtcdFlag> All { get; } = [.. Rows.SelectMany(row => row.Expand())];
+
+    public static EtcdFlag? Find(string name) => All.FirstOrDefault(flag => flag.Name == name);
+
+    /// <summary>The name under which the value of a flag of either program is kept; null for an unknown flag.</summary>
+    public static string? KeyOf(string name) => ServeSettingsTable.Find(name)?.Name ?? Find(name)?.Key;
+
+    /// <summary>Whether a flag of either program may stand without a value.</summary>
+    public static bool IsSwitch(string name) => ServeSettingsTable.Find(KeyOf(name) ?? "")?.IsSwitch
+        ?? Find(name) is { ValueName: null, Row.Treatment: not Honored };
+
+    private static EtcdFlagRow[] HonoredRows() =>
+    [
+        new(Honored, "name data-dir wal-dir config-file force-new-cluster initial-cluster initial-cluster-state "
+            + "initial-cluster-token heartbeat-interval election-timeout"),
+        new(Honored, "listen-client-urls advertise-client-urls listen-peer-urls initial-advertise-peer-urls "
+            + "listen-metrics-urls host-whitelist max-concurrent-streams grpc-keepalive-interval "
+            + "grpc-keepalive-timeout [experimental-]watch-progress-notify-interval"),
+        new(Honored, "cert-file key-file client-cert-file client-key-file trusted-ca-file client-cert-auth "
+            + "client-crl-file client-cert-allowed-hostname auto-tls self-signed-cert-validity cipher-suites "
+            + "tls-min-version tls-max-version"),
+        new(Honored, "peer-cert-file peer-key-file peer-client-cert-file peer-client-key-file peer-trusted-ca-file "
+            + "peer-client-cert-auth peer-crl-file peer-cert-allowed-cn peer-cert-allowed-hostname peer-auto-tls"),
+        new(Honored, "auth-token auth-token-ttl bcrypt-cost auto-compaction-mode auto-compaction-retention "
+            + "log-level log-format"),
+        new(Honored, "quota-backend-bytes cors", "The default differs."),
+        new(Honored, "max-request-bytes max-txn-ops", "Reduced to 32 MiB, 1/24 of the memory and 65,535 operations."),
+        new(Honored, "listen-client-http-urls", "The client URLs keep serving HTTP too."),
+        new(Honored, "enable-grpc-gateway", "Kvorum's REST API and dashboard stay on."),
+        new(Honored, "snapshot-count", "The memory engine also waits until the log outgrows the last snapshot."),
+        new(Honored, "[experimental-]snapshot-catchup-entries [experimental-]snapshot-catch-up-entries",
+            "Sets --trailing-entries.") { Setting = "trailing-entries" },
+        new(Honored, "log-outputs log-output", "default and systemd/journal mean stderr.") { Setting = "log-outputs" },
+    ];
+
+    private static EtcdFlagRow[] IgnoredRows() =>
+    [
+        new(Ignored, "max-snapshots=N max-wals=N", "Log segments and snapshots are deleted once they are not needed."),
+        new(Ignored, "backend-batch-interval=TIME backend-batch-limit=N "
+            + "[experimental-]backend-bbolt-freelist-type=TEXT "
+            + "[experimental-]bootstrap-defrag-threshold-megabytes=N experimental-stop-grpc-service-on-defrag "
+            + "experimental-txn-mode-write-with-shared-buffer [experimental-]memory-mlock",
+            "Kvorum does not store its data in bbolt."),
+        new(Ignored, "[experimental-]compaction-batch-limit=N [experimental-]compaction-sleep-interval=TIME",
+            "Compaction paces itself."),
+        new(Ignored, "experimental-initial-corrupt-check [experimental-]corrupt-check-time=TIME "
+            + "experimental-compact-hash-check-enabled [experimental-]compact-hash-check-time=TIME",
+            "Checksums are always verified; 'kvorum doctor' compares replicas."),
+        new(Ignored, "experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist",
+            "Lease checkpoints are always on."),
+        new(Ignored, "feature-gates=TEXT", "Each gate replaces a flag that has no effect."),
+        new(Ignored, "pre-vote strict-reconfig-check", "This is always on."),
+        new(Ignored, "initial-election-tick-advance raft-read-timeout=TIME raft-write-timeout=TIME "
+            + "[experimental-]downgrade-check-time=TIME experimental-set-member-localaddr "
+            + "next-cluster-version-compatible", "Kvorum has its own peer protocol."),
+        new(Ignored, "[experimental-]peer-skip-client-san-verification",
+            "A peer's source address is never checked; use --peer-cert-allowed-hostname.") { Unless = "true" },
+        new(Ignored, "unsafe-no-fsync", "Writes are always synced; for tests, put --data-dir on a tmpfs.")
+        { Unless = "false" },
+        new(Ignored, "[experimental-]max-learners=N", "A cluster has at most 16 members, learners included."),
+        new(Ignored, "grpc-keepalive-min-time=TIME", "Clients may ping at any rate."),
+        new(Ignored, "socket-reuse-address socket-reuse-port", "A port can be reused once its node has stopped."),
+        new(Ignored, "logger=TEXT debug log-package-levels=TEXT", "Use --log-level and --log-format."),
+        new(Ignored, "enable-log-rotation log-rotation-config-json=TEXT", "Use logrotate; no signal is needed."),
+        new(Ignored, "[experimental-]warning-apply-duration=TIME [experimental-]warning-unary-request-duration=TIME",
+            "The threshold for slow requests follows --election-timeout."),
+        new(Ignored, "metrics=TEXT", "All metrics are always exported."),
+        new(Ignored, "enable-pprof [experimental-]enable-distributed-tracing "
+            + "[experimental-]distributed-tracing-address=TEXT [experimental-]distributed-tracing-service-name=TEXT "
+            + "[experimental-]distributed-tracing-instance-id=TEXT [experimental-]distributed-tracing-sampling-rate=N",
+            "There are no Go profiles; for traces, set OTEL_EXPORTER_OTLP_ENDPOINT."),
+        new(Ignored, "enable-v2 experimental-enable-v2v3=TEXT "
+            + "v2-deprecation=TEXT proxy-failure-wait=N proxy-refresh-interval=N proxy-dial-timeout=N "
+            + "proxy-write-timeout=N proxy-read-timeout=N", "There is no v2 API."),
+        new(Ignored, "discovery-fallback=TEXT discovery-dial-timeout=TIME discovery-request-timeout=TIME "
+            + "discovery-keepalive-time=TIME discovery-keepalive-timeout=TIME discovery-insecure-transport "
+            + "discovery-insecure-skip-tls-verify", "There is no discovery."),
+    ];
+
+    private static EtcdFlagRow[] RefusedRows() =>
+    [
+        new(Refused, "discovery=TEXT discovery-proxy=TEXT discovery-srv=TEXT discovery-srv-name=TEXT "
+            + "discovery-token=TEXT discovery-endpoints=TEXT discovery-cert=TEXT discovery-key=TEXT "
+            + "discovery-cacert=TEXT discovery-user=TEXT discovery-password=TEXT",
+            "Use --initial-cluster or --join. A member that has data only warns.") { IsForFirstStart = true },
+        new(Refused, "proxy=TEXT",
+            "Give clients all endpoints, or use a TCP load balancer. A member that has data only warns.")
+        { Unless = "off", IsForFirstStart = true },
+        Obsolete,
+    ];
+}

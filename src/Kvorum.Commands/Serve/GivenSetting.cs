@@ -1,0 +1,29 @@
+namespace Kvorum.Commands.Serve;
+
+/// <summary>Where the value of a setting came from.</summary>
+internal enum SettingOrigin
+{
+    Default,
+    Derived,
+    File,
+    Variable,
+    Flag,
+}
+
+/// <summary>The text of a setting, as given.</summary>
+/// <param name="Place">The variable's name, or the file as messages show it.</param>
+internal sealed record GivenSetting(string Text, SettingOrigin Origin, string? Place = null)
+{
+    /// <summary>From a file that was written for etcd, which starts with numbers that Kvorum would refuse.</summary>
+    public bool IsFromEtcdFile { get; init; }
+
+    /// <summary>For messages, such as "from environment KVORUM_NAME".</summary>
+    public string Source => Origin switch
+    {
+        SettingOrigin.Flag => "from the command line",
+        SettingOrigin.Variable => $"from environment {Place}",
+        SettingOrigin.File => $"from file {Place}",
+        SettingOrigin.Derived => $"derived from the nodes in {Place}",
+        _ => "default",
+    };
+}

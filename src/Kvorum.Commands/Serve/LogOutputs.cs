@@ -1,0 +1,49 @@
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>The destinations that --log-outputs names.</summary>
+internal static class LogOutputs
+{
+    public const string StandardError = "stderr";
+
+    private const string StandardOutput = "stdout";
+
+    /// <summary>Under systemd, stderr goes to the journal.</summary>
+    public static IReadOnlyList<string> Parse(string text) =>
+    [
+        .. SettingText.Words(text).Select(output => output switch
+        {
+            "default" or "systemd/journal" or "/dev/stderr" or StandardError => StandardError,
+            "/dev/stdout" or StandardOutput => StandardOutput,
+            _ => SettingText.File(output),
+        }).Distinct(),
+    ];
+
+    /// <exception cref="UsageException">A file cannot be written.</exception>
+    public static Action<byte[]> Open(string output)
+    {
+        try
+        {
+            var write = WriterOf(output);
+            write([]);
+            return write;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"--log-outputs: cannot write {TypedText.Quote(output)}: {e.Message}");
+        }
+    }
+
+    public static Action<byte[]> WriterOf(string output) => output is StandardError or StandardOutput
+        ? bytes => StandardStreams.Write(isError: output is StandardError, bytes)
+        : bytes => Append(output, bytes);
+
+    /// <summary>Opens the file for each line, so that it may be renamed or truncated at any time.</summary>
+    private static void Append(string path, byte[] bytes)
+    {
+        using var file = new FileStream(
+            path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+        file.Write(bytes);
+    }
+}

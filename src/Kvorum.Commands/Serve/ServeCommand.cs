@@ -1,0 +1,32 @@
+using System.CommandLine;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>'kvorum serve': one node. Every setting also comes from the environment and a file.</summary>
+internal static class ServeCommand
+{
+    /// <summary>Hidden: 'up' keeps the other end of stdin open for as long as it lives.</summary>
+    public const string ExitWhenStdinCloses = "--exit-when-stdin-closes";
+
+    public static Command Create()
+    {
+        var command = new Command(
+            "serve",
+            "Run one node. Each flag is also a variable (KVORUM_DATA_DIR) and a settings file key (\"data-dir\").");
+        var options = new SettingOptions(command, isShown: _ => true);
+        var exitWhenStdinCloses = new Option<bool>(ExitWhenStdinCloses) { Hidden = true };
+        command.Add(exitWhenStdinCloses);
+        command.SetAction((parsed, _) =>
+        {
+            var warnings = new List<string>();
+            var isChild = parsed.GetValue(exitWhenStdinCloses);
+            return OperatingSystem.IsWindows() && WindowsService.IsStartedAsOne
+                ? Task.FromResult(WindowsService.Run(ServeAsync))
+                : ServeAsync(null);
+
+            Task<int> ServeAsync(Task<string>? serviceStop) => ServeRun.RunAsync(
+                options.Read(parsed, warnings, readsEtcdVariables: !isChild), warnings, isChild, serviceStop);
+        });
+        return command;
+    }
+}

@@ -1,0 +1,156 @@
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>
+/// Merges defaults &lt; ETCD_* &lt; file &lt; environment &lt; flags, and names every wrong value with its source.
+/// </summary>
+internal static class ServeSettingsReader
+{
+    /// <summary>Variables of the same family that other commands read.</summary>
+    private static readonly string[] OtherVariables =
+    [
+        "KVORUM_ENDPOINTS", "KVORUM_CONFIG_FILE", "KVORUM_CACERT", "KVORUM_CERT", "KVORUM_KEY",
+        "KVORUM_LOCK_KEY", "KVORUM_LOCK_TOKEN", "KVORUM_USER", "KVORUM_PASSWORD", "KVORUM_PASSWORD_FILE",
+        "KVORUM_NEW_PASSWORD",
+    ];
+
+    /// <param name="flags">Flag name without dashes → text.</param>
+    /// <param name="environment">All variables of the process.</param>
+    /// <param name="warnings">What looks like a mistake but is no reason to refuse.</param>
+    /// <exception cref="UsageException">One line per wrong setting.</exception>
+    public static ServeSettings Read(
+        IReadOnlyDictionary<string, string> flags,
+        IReadOnlyDictionary<string, string> environment,
+        ICollection<string> warnings) => ReadWithSources(flags, environment, warnings).Settings;
+
+    /// <summary>As <see cref="Read"/>, and also the text that won for each setting.</summary>
+    public static (ServeSettings Settings, IReadOnlyDictionary<string, GivenSetting> Given) ReadWithSources(
+        IReadOnlyDictionary<string, string> flags,
+        IReadOnlyDictionary<string, string> environment,
+        ICollection<string> warnings)
+    {
+        var errors = new List<string>();
+        var given = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
+
+        var isEtcd = flags.ContainsKey(EtcdCommandLine.AsEtcd);
+        ReadEnvironment(environment, given, warnings);
+
+        // For etcd, an empty value is the default.
+        foreach (var (name, text) in flags.Where(flag => !(isEtcd && flag.Value.Length == 0)))
+        {
+            given[EtcdFlagTable.KeyOf(name) ?? name] = new GivenSetting(text, SettingOrigin.Flag);
+        }
+
+        var file = flags.GetValueOrDefault(ServeSettingsTable.ConfigFile) ?? Variable("KVORUM_CONFIG_FILE")
+            ?? (isEtcd ? Variable("ETCD_CONFIG_FILE") : null);
+        var inFile = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
+        if (file is not null && !(isEtcd && file.Length == 0))
+        {
+            new SettingsFile(PathArgument.Read("--config-file", file), isEtcd, warnings, errors)
+                .ReadInto(inFile, above: given);
+        }
+
+        // etcd obeys its file rather than its flags, so the file says where its data is.
+        foreach (var (key, value) in inFile.Where(pair => isEtcd || !given.ContainsKey(pair.Key)))
+        {
+            given[key] = value;
+        }
+
+        EtcdEnvironment.Merge(environment, given, hasOwnFile: file is [_, ..], warnings, errors);
+        if (isEtcd && file is [_, ..])
+        {
+            EtcdEnvironment.KeepIdentityOfFile(given, inFile, warnings);
+        }
+
+        EtcdValues.Adapt(given, isEtcd, warnings);
+        var settings = Apply(given, errors);
+        if (isEtcd)
+        {
+            settings = settings.WithEtcdDefaults(given.ContainsKey);
+        }
+
+        JudgeOtherFlags(given, settings, isEtcd, warnings, errors);
+        if (settings.InitialClusterToken != TypedText.Clean(settings.InitialClusterToken))
+        {
+            warnings.Add(
+                $"--initial-cluster-token {TypedText.Quote(settings.InitialClusterToken)} includes quotes or white "
+                + "space; nodes that have the token without them belong to another cluster");
+        }
+
+        if (errors.Count == 0)
+        {
+            settings = settings.Complete(errors);
+        }
+
+        return errors.Count == 0
+            ? (settings, given)
+            : throw new UsageException(string.Join(Environment.NewLine, errors));
+
+        string? Variable(string name) =>
+            environment.TryGetValue(name, out var text) && TypedText.Clean(text).Length > 0 ? text : null;
+    }
+
+    /// <summary>The defaults with the given values; not yet completed.</summary>
+    public static ServeSettings Apply(Dictionary<string, GivenSetting> given, List<string> errors) =>
+        ServeSettingsTable.All.Where(setting => given.ContainsKey(setting.Name)).Aggregate(
+            new ServeSettings(), (settings, setting) => Apply(settings, setting, given[setting.Name], errors));
+
+    private static ServeSettings Apply(
+        ServeSettings settings, Setting setting, GivenSetting value, List<string> errors)
+    {
+        try
+        {
+            return setting.Read(settings, setting.Clean(value.Text));
+        }
+        catch (FormatException e)
+        {
+            errors.Add($"{setting.Flag}: expected {e.Message}, found {SettingText.Shown(value.Text)} ({value.Source})");
+            return settings;
+        }
+    }
+
+    private static void JudgeOtherFlags(
+        Dictionary<string, GivenSetting> given, ServeSettings settings, bool isEtcd, ICollection<string> warnings,
+        List<string> errors)
+    {
+        var path = settings.DataDir ?? settings.DefaultDataDir;
+        foreach (var flag in EtcdFlagTable.All.Where(flag => flag.Row.Treatment is not Treatment.Honored))
+        {
+            if (flag.Name == flag.Key && given.TryGetValue(flag.Key, out var value))
+            {
+                // For 'kvorum serve', --config is more likely a mistake for --config-file.
+                var isIdle = flag.Row.IsForFirstStart
+                    ? DataPathCheck.HoldsNode(path) || DataPathCheck.EtcdDatabaseIn(path) is not null
+                    : isEtcd && flag.Row == EtcdFlagTable.Obsolete;
+                flag.Judge(value, isIdle, warnings, errors);
+            }
+        }
+    }
+
+    private static void ReadEnvironment(
+        IReadOnlyDictionary<string, string> environment,
+        Dictionary<string, GivenSetting> given,
+        ICollection<string> warnings)
+    {
+        foreach (var setting in ServeSettingsTable.All)
+        {
+            // An empty variable is how shells and compose files say "not set".
+            if (environment.TryGetValue(setting.Variable, out var text) && setting.Clean(text).Length > 0)
+            {
+                given[setting.Name] = new GivenSetting(text, SettingOrigin.Variable, setting.Variable);
+            }
+        }
+
+        var unknown = environment.Keys
+            .Where(name => TypedText.Clean(name).Split(' ')[^1] // Also "export KVORUM_NAME".
+                .StartsWith("KVORUM_", StringComparison.OrdinalIgnoreCase))
+            .Except(ServeSettingsTable.All.Select(setting => setting.Variable))
+            .Except(OtherVariables)
+            .Order(StringComparer.Ordinal);
+        foreach (var name in unknown)
+        {
+            warnings.Add($"environment {TypedText.Quote(name)} is not a known setting and was ignored");
+        }
+    }
+}

@@ -1,0 +1,164 @@
+using Kvorum.Server;
+using Kvorum.Server.Mirror;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>From the text of a setting to its value; a <see cref="FormatException"/> names what was expected.</summary>
+internal static class SettingText
+{
+    /// <summary>The most URLs or members in one setting.</summary>
+    public const int ListMax = 64;
+
+    public static string NotEmpty(string text, string what) =>
+        string.IsNullOrWhiteSpace(text) ? throw new FormatException($"{what}, not empty") : text;
+
+    public static string File(string text) => Path.GetFullPath(TypedPath.Resolve(NotEmpty(text, "a file")));
+
+    public static string DataDirectory(string text) =>
+        TypedPath.Resolve(NotEmpty(text, "a directory"), DataPathCheck.HoldsNode);
+
+    public static string Name(string text) =>
+        MemberName.IsValid(text) ? text : throw new FormatException(MemberName.Expected);
+
+    public static IReadOnlyList<Uri> Urls(string text)
+    {
+        var parts = Split(text, "a comma-separated list of URLs such as http://127.0.0.1:2379");
+        return [.. parts.Select(Url)];
+    }
+
+    /// <summary>A node's own URLs, which may also be Unix sockets or have port 0.</summary>
+    public static IReadOnlyList<Uri> OwnUrls(string text) =>
+        [.. Split(text, "a comma-separated list of URLs such as http://127.0.0.1:2379").Select(OwnUrl)];
+
+    public static IReadOnlyList<string> Words(string text) => Split(text, "a comma-separated list");
+
+    /// <summary>URLs to connect to; HOST:PORT means https if <paramref name="usesTls"/>, else http.</summary>
+    public static IReadOnlyList<Uri> Endpoints(string text, bool usesTls)
+    {
+        var parts = Split(text, "a comma-separated list of endpoints such as 127.0.0.1:2379");
+        return [.. parts.Select(part => Url(TypedText.WithScheme(part, usesTls)))];
+    }
+
+    /// <summary>A value for a message, without what a URL has before its host: that may be a password.</summary>
+    public static string Shown(string text)
+    {
+        var (begin, end) = (text.IndexOf("://", StringComparison.Ordinal), text.LastIndexOf('@'));
+        return TypedText.Quote(begin >= 0 && end > begin ? $"{text[..(begin + 3)]}…{text[end..]}" : text);
+    }
+
+    /// <summary>As given: the server reads it.</summary>
+    public static string Mirror(string text) =>
+        MirrorTarget.Parse(text) is not null ? text : throw new FormatException(MirrorTarget.Expected);
+
+    /// <summary>What an origin is, the server checks.</summary>
+    public static IReadOnlyList<string> Origins(string text) =>
+        Split(text, "* or a comma-separated list of origins such as https://ops.example");
+
+    public static IReadOnlyList<ClusterMember> Members(string text)
+    {
+        const string Expected = "NAME=URL,NAME=URL,… such as n1=http://127.0.0.1:2380";
+        var members = new List<ClusterMember>();
+        foreach (var part in Split(text, Expected))
+        {
+            var equals = part.IndexOf('=', StringComparison.Ordinal);
+            if (equals <= 0)
+            {
+                throw new FormatException($"{Expected} ({Shown(part)} has no name)");
+            }
+
+            var member = new ClusterMember(
+                Name(TypedText.Clean(part[..equals])), OwnUrl(TypedText.Clean(part[(equals + 1)..])));
+            if (members.Any(other => other.Name == member.Name))
+            {
+                throw new FormatException($"each name once ('{member.Name}' appears twice)");
+            }
+
+            if (members.Any(other => other.PeerUrl == member.PeerUrl))
+            {
+                throw new FormatException($"each URL once ({ServeSettings.UrlText(member.PeerUrl)} appears twice)");
+            }
+
+            members.Add(member);
+        }
+
+        return members;
+    }
+
+    public static bool Boolean(string text) => text.ToLowerInvariant() switch
+    {
+        "true" or "t" or "1" => true,
+        "false" or "f" or "0" => false,
+        _ => throw new FormatException("true or false"),
+    };
+
+    public static T OneOf<T>(string text)
+        where T : struct, Enum
+    {
+        foreach (var value in Enum.GetValues<T>())
+        {
+            if (value.ToString().Equals(text, StringComparison.OrdinalIgnoreCase))
+            {
+                return value;
+            }
+        }
+
+        var names = Enum.GetNames<T>().Select(name => name.ToLowerInvariant());
+        throw new FormatException(string.Join(" or ", names));
+    }
+
+    public static LogLevel Level(string text) => text.ToLowerInvariant() switch
+    {
+        "trace" => LogLevel.Trace,
+        "debug" => LogLevel.Debug,
+        "info" => LogLevel.Information,
+        "warn" or "warning" => LogLevel.Warning,
+        "error" => LogLevel.Error,
+        "dpanic" or "panic" or "fatal" => LogLevel.Critical,
+        "none" => LogLevel.None,
+        _ => throw new FormatException("trace, debug, info, warn, error or none"),
+    };
+
+    private static string[] Split(string text, string expected)
+    {
+        var parts = TypedText.Clean(text).TrimEnd(',').Split(',').Select(TypedText.Clean).ToArray();
+        if (parts.Length > ListMax)
+        {
+            throw new FormatException($"at most {ListMax} items");
+        }
+
+        return parts.All(part => part.Length > 0) ? parts : throw new FormatException(expected);
+    }
+
+    private static Uri Url(string text) => TcpUrl(text, portMin: 1);
+
+    private static Uri OwnUrl(string text) =>
+        text.StartsWith("unix://", StringComparison.Ordinal) || text.StartsWith("unixs://", StringComparison.Ordinal)
+            ? SocketUrl.ParseUnix(text)
+            : TcpUrl(text, portMin: 0);
+
+    private static Uri TcpUrl(string text, int portMin)
+    {
+        const string Expected = "http://HOST:PORT or https://HOST:PORT";
+        if (!Uri.TryCreate(text, UriKind.Absolute, out var url))
+        {
+            throw new FormatException($"{Expected} ({Shown(text)} is not a URL)");
+        }
+
+        if (url.Scheme != Uri.UriSchemeHttp && url.Scheme != Uri.UriSchemeHttps)
+        {
+            throw new FormatException($"{Expected} ({Shown(text)} has neither scheme)");
+        }
+
+        if (url.PathAndQuery != "/" || url.Fragment.Length > 0 || url.UserInfo.Length > 0)
+        {
+            throw new FormatException($"{Expected} and nothing more ({Shown(text)} has a path, query or user)");
+        }
+
+        // Uri fills in port 80 or 443 silently; a forgotten port is nearly always a mistake.
+        var hasPort = text.TrimEnd('/').EndsWith($":{url.Port}", StringComparison.Ordinal);
+        return hasPort && url.Port >= portMin
+            ? url
+            : throw new FormatException($"{Expected} ({Shown(text)} has no port)");
+    }
+}

@@ -1,0 +1,188 @@
+using System.Text.Json;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>Reads a settings file, in JSON or in YAML, with the nested sections of etcd's.</summary>
+/// <param name="isOfEtcd">Forgive what etcd forgives: unknown and repeated keys, and further documents.</param>
+internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<string> warnings, List<string> errors)
+{
+    private const string ExpectedValue = "a string, number, boolean or list of strings";
+
+    /// <param name="above">The flags and variables, which may name one of the file's nodes.</param>
+    public void ReadInto(Dictionary<string, GivenSetting> given, IReadOnlyDictionary<string, GivenSetting> above)
+    {
+        try
+        {
+            // To etcd, 'nodes' is an unknown key like any other.
+            var entries = ReadRoot().Entries.ToLookup(entry => !isOfEtcd && entry.Key == ClusterNodes.Key);
+            ReadSettings(entries[false], $"'{path}'", given);
+            if (entries[true].Any())
+            {
+                ReadNodes([.. entries[true].Select(entry => entry.Value)], given, above);
+            }
+        }
+        catch (Exception e) when (e is FormatException or InvalidOperationException) // Half a surrogate pair.
+        {
+            errors.Add($"--config-file: {e.Message} (file {TypedText.Quote(path)})");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            errors.Add($"--config-file: cannot read '{path}': {e.Message}");
+        }
+    }
+
+    private static bool IsSection(string key) =>
+        key is "client-transport-security" or "peer-transport-security" or "socket-options";
+
+    /// <summary>The flag that a key stands for.</summary>
+    private static string NameOf(string key) => key.Split('.') switch
+    {
+        ["socket-options", var name] => $"socket-{name}",
+        ["peer-transport-security", var name and ("allowed-cn" or "allowed-hostname")] => $"peer-cert-{name}",
+        ["peer-transport-security", var name] => $"peer-{name}",
+        ["client-transport-security", var name and ("allowed-cn" or "allowed-hostname")] => $"client-cert-{name}",
+        ["client-transport-security", "crl-file"] => "client-crl-file",
+        ["client-transport-security", var name and ("cert-file" or "key-file" or "client-cert-file"
+            or "client-key-file" or "client-cert-auth" or "trusted-ca-file" or "auto-tls")] => name,
+        _ => key,
+    };
+
+    /// <summary>etcd reads YAML 1.1, which has more words for booleans.</summary>
+    private static string SwitchOf(string value) => value.ToLowerInvariant() switch
+    {
+        "yes" or "y" or "on" or "true" => "true",
+        "no" or "n" or "off" or "false" => "false",
+        _ => value,
+    };
+
+    private SettingsNode ReadRoot()
+    {
+        var bytes = SavedText.ReadBytes(path, SavedText.JsonBytesMax);
+        var text = SavedText.Decode(bytes);
+        try
+        {
+            if (text.TrimStart() is ['{' or '[' or '/', ..])
+            {
+                using var document = SavedText.ParseJson(bytes);
+                return document.RootElement.ValueKind is var kind and not JsonValueKind.Object
+                    ? throw new FormatException($"expected a JSON object, found {kind}")
+                    : SettingsNode.Of(document.RootElement);
+            }
+        }
+        catch (FormatException) when (isOfEtcd)
+        {
+            // It may be YAML in braces.
+        }
+
+        var yaml = new YamlReader(text);
+        var root = yaml.ReadDocument();
+        if (root is null or { IsEmpty: true })
+        {
+            Report($"expected settings in YAML or JSON, found nothing in '{path}'", "the defaults apply");
+        }
+        else if (!root.IsMapping)
+        {
+            throw new FormatException("expected YAML with lines such as 'name: n1', found something else");
+        }
+        else if (yaml.HasMore)
+        {
+            Report($"expected YAML with one document, found more in '{path}'", "the first one counts");
+        }
+
+        return root ?? new SettingsNode();
+    }
+
+    private void ReadNodes(
+        SettingsNode[] sections, Dictionary<string, GivenSetting> shared,
+        IReadOnlyDictionary<string, GivenSetting> above)
+    {
+        if (sections is not [{ Entries: [_, ..] entries }]
+            || entries.Any(node => !node.Value.IsMapping && !node.Value.IsEmpty))
+        {
+            throw new FormatException(
+                $"expected '{ClusterNodes.Key}' once, with the settings of each node by name; in YAML, indent them "
+                + "below that name");
+        }
+
+        var (nodes, errorsBefore) = (new ClusterNodes(path, errors), errors.Count);
+        foreach (var (name, section) in entries)
+        {
+            var own = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
+            ReadSettings(section.Entries, $"'{path}', node {name}", own);
+            nodes.Add(name, own);
+        }
+
+        if (errors.Count == errorsBefore)
+        {
+            nodes.Select(shared, above);
+        }
+    }
+
+    private void ReadSettings(
+        IEnumerable<(string Key, SettingsNode Value)> entries, string place, Dictionary<string, GivenSetting> given)
+    {
+        var seen = new HashSet<string>(StringComparer.Ordinal);
+        foreach (var (key, value) in entries.SelectMany(Flatten))
+        {
+            if (!seen.Add(NameOf(key)))
+            {
+                Report($"expected each key once, found '{key}' twice in {place}", "the last one counts");
+            }
+
+            Add(key, value, place, given);
+        }
+    }
+
+    /// <summary>Puts a section's name before each of its keys. etcd ignores the case of keys.</summary>
+    private IEnumerable<(string Key, SettingsNode Value)> Flatten((string Key, SettingsNode Value) entry)
+    {
+        var key = Folded(entry.Key);
+        return IsSection(key) && (entry.Value.IsMapping || entry.Value.IsEmpty)
+            ? entry.Value.Entries.Select(inner => ($"{key}.{Folded(inner.Key)}", inner.Value))
+            : [(key, entry.Value)];
+
+        string Folded(string text) => isOfEtcd ? text.ToLowerInvariant() : text;
+    }
+
+    private void Add(string key, SettingsNode value, string place, Dictionary<string, GivenSetting> given)
+    {
+        var name = NameOf(key);
+        if (IsSection(name))
+        {
+            // etcd restricts access by these, so they are never ignored.
+            errors.AddRange(value.IsEmpty ? [] : [$"--config-file: '{key}' in {place} has an unsupported value"]);
+        }
+        else if (EtcdFlagTable.KeyOf(name) is not { } setting || setting == ServeSettingsTable.ConfigFile
+            || (isOfEtcd && EtcdFlagTable.Find(name)?.Row == EtcdFlagTable.Obsolete))
+        {
+            var expected = key.StartsWith('-') ? "setting names without leading dashes" : "the name of a setting";
+            var hint = Suggestion.Nearest(key, ServeSettingsTable.All.Select(one => one.Name)) is { } meant
+                ? $"did you mean '{meant}'? "
+                : "";
+            Report(
+                $"expected {expected}, found '{key}' in {place}; {hint}'kvorum serve --help' lists them",
+                "it is ignored");
+        }
+        else if (!value.IsEmpty)
+        {
+            var text = value.Joined ?? throw new FormatException($"expected {ExpectedValue} for '{key}'");
+            given[setting] = new(EtcdFlagTable.IsSwitch(name) ? SwitchOf(text) : text, SettingOrigin.File, place)
+            {
+                IsFromEtcdFile = isOfEtcd,
+            };
+        }
+    }
+
+    private void Report(string problem, string remedy)
+    {
+        if (isOfEtcd)
+        {
+            warnings.Add($"--config-file: {problem}. As in etcd, {remedy}.");
+        }
+        else
+        {
+            errors.Add($"--config-file: {problem}");
+        }
+    }
+}

@@ -1,0 +1,78 @@
+using System.Net.Sockets;
+using System.Text;
+using Kvorum.Server;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>Reports to the service manager as sd_notify(3) describes; does nothing without one.</summary>
+internal sealed class SystemdNotifier(string? socketPath, ILogger log)
+{
+    public const string Variable = "NOTIFY_SOCKET";
+
+    /// <summary>
+    /// A node without a quorum counts as started after this time. Otherwise systemd would kill the first node of a
+    /// cluster, or the last survivor, while it waits for the others.
+    /// </summary>
+    private static readonly TimeSpan QuorumWaitMax = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan ExtendInterval = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>Keeps the start timeout from ending a long recovery. Dispose the result when it is over.</summary>
+    public IDisposable? ExtendStart() => socketPath is null
+        ? null
+        : TimeProvider.System.CreateTimer(
+            _ => Send($"EXTEND_TIMEOUT_USEC={(long)(6 * ExtendInterval).TotalMicroseconds}"), null, ExtendInterval,
+            ExtendInterval);
+
+    /// <summary>Reports readiness once the node serves linearizable reads, unless it ends first.</summary>
+    public async Task ReportReadyAsync(KvorumServer server, Task ended)
+    {
+        if (socketPath is null)
+        {
+            return;
+        }
+
+        using var patience = new CancellationTokenSource(QuorumWaitMax);
+        var waiting = WaitForQuorumAsync(new Readiness(server.Context), patience.Token);
+        await Task.WhenAny(waiting, ended).ConfigureAwait(false);
+        await patience.CancelAsync().ConfigureAwait(false);
+        await waiting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!ended.IsCompleted)
+        {
+            Send("READY=1");
+        }
+    }
+
+    public void ReportStopping() => Send("STOPPING=1");
+
+    private static async Task WaitForQuorumAsync(Readiness readiness, CancellationToken cancel)
+    {
+        while (!(await readiness.ReadyAsync(cancel).ConfigureAwait(false)).All(check => check.Holds))
+        {
+            await Task.Delay(ProbeInterval, cancel).ConfigureAwait(false);
+        }
+    }
+
+    private void Send(string state)
+    {
+        if (socketPath is not [var first, .. var rest])
+        {
+            return;
+        }
+
+        try
+        {
+            using var socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
+            socket.SendTimeout = 1000;
+            socket.SendTo(
+                Encoding.ASCII.GetBytes(state), new UnixDomainSocketEndPoint(first == '@' ? $"\0{rest}" : socketPath));
+        }
+        catch (Exception e) when (e is SocketException or ArgumentException)
+        {
+            log.NotifyFailed(TypedText.Quote(socketPath), e.Message);
+        }
+    }
+}

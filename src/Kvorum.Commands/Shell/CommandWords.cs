@@ -1,0 +1,174 @@
+using System.Globalization;
+using System.Text;
+
+namespace Kvorum.Commands.Shell;
+
+/// <summary>One word of a line.</summary>
+/// <param name="Text">As it was meant: without its quotes.</param>
+/// <param name="Start">Where it begins in the line; the end is that of the character after it.</param>
+/// <param name="IsQuoted">It began with a quote.</param>
+internal readonly record struct CommandWord(string Text, int Start, int End, bool IsQuoted);
+
+/// <summary>
+/// A line taken apart. A word ends at a space, unless it begins with a quote or with a bracket: JSON goes to its
+/// closing bracket and stays as it was typed. A quote in the middle of a word is a character like others (it's).
+/// </summary>
+/// <param name="Problem">What is wrong with the line, in words for who typed it; null when nothing is.</param>
+internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Problem)
+{
+    private const int UnicodeDigits = 4;
+
+    public static CommandWords Read(string line)
+    {
+        var words = new List<CommandWord>();
+        for (var at = 0; at < line.Length;)
+        {
+            if (char.IsWhiteSpace(line[at]))
+            {
+                at++;
+                continue;
+            }
+
+            var start = at;
+            var text = new StringBuilder();
+            var isQuoted = line[at] is '"' or '\'';
+            var problem = isQuoted ? ReadQuoted(line, ref at, text)
+                : line[at] is '{' or '[' ? ReadBrackets(line, ref at, text)
+                : null;
+            if (problem is null)
+            {
+                while (at < line.Length && !char.IsWhiteSpace(line[at]))
+                {
+                    text.Append(line[at++]);
+                }
+            }
+
+            words.Add(new CommandWord(text.ToString(), start, at, isQuoted));
+            if (problem is not null)
+            {
+                return new CommandWords(words, problem);
+            }
+        }
+
+        return new CommandWords(words, null);
+    }
+
+    /// <summary>A text as it must be typed to be one word.</summary>
+    /// <param name="always">Also where it would be one without quotes.</param>
+    public static string Quote(string text, bool always = false)
+    {
+        var isPlain = text.Length > 0 && text[0] is not ('"' or '\'' or '{' or '[')
+            && !text.Any(letter => char.IsWhiteSpace(letter) || char.IsControl(letter));
+        if (isPlain && !always)
+        {
+            return text;
+        }
+
+        var quoted = new StringBuilder("\"");
+        foreach (var letter in text)
+        {
+            _ = letter switch
+            {
+                '"' => quoted.Append("\\\""),
+                '\\' => quoted.Append(@"\\"),
+                '\n' => quoted.Append(@"\n"),
+                '\r' => quoted.Append(@"\r"),
+                '\t' => quoted.Append(@"\t"),
+                _ when char.IsControl(letter) => quoted.Append(CultureInfo.InvariantCulture, $@"\u{(int)letter:x4}"),
+                _ => quoted.Append(letter),
+            };
+        }
+
+        return quoted.Append('"').ToString();
+    }
+
+    /// <summary>Columns are counted from 1, as people do.</summary>
+    private static string? ReadQuoted(string line, ref int at, StringBuilder text)
+    {
+        var start = at;
+        var quote = line[at++];
+        while (at < line.Length && line[at] != quote)
+        {
+            if (quote == '"' && line[at] == '\\')
+            {
+                ReadEscape(line, ref at, text);
+            }
+            else
+            {
+                text.Append(line[at++]);
+            }
+        }
+
+        if (at >= line.Length)
+        {
+            return $"The quote ({quote}) at column {start + 1} is not closed.";
+        }
+
+        at++;
+        return at >= line.Length || char.IsWhiteSpace(line[at])
+            ? null
+            : $"After the closing quote at column {at}: expected a space, found '{line[at]}'. Write a literal {quote} "
+                + $"{(quote == '"' ? "as \\\"" : "in double quotes")}.";
+    }
+
+    /// <summary>A backslash before anything else is a backslash: C:\data stays as it is.</summary>
+    private static void ReadEscape(string line, ref int at, StringBuilder text)
+    {
+        var next = at + 1 < line.Length ? line[at + 1] : '\0';
+        var plain = next switch { '"' => '"', '\\' => '\\', 'n' => '\n', 'r' => '\r', 't' => '\t', _ => '\0' };
+        if (plain != '\0')
+        {
+            text.Append(plain);
+            at += 2;
+        }
+        else if (next == 'u' && TryReadHexadecimal(line.AsSpan(at + 2), out var letter))
+        {
+            text.Append(letter);
+            at += 2 + UnicodeDigits;
+        }
+        else
+        {
+            text.Append(line[at++]);
+        }
+    }
+
+    private static bool TryReadHexadecimal(ReadOnlySpan<char> digits, out char letter)
+    {
+        var code = (ushort)0;
+        var isCode = digits.Length >= UnicodeDigits && ushort.TryParse(
+            digits[..UnicodeDigits], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out code);
+        letter = (char)code;
+        return isCode;
+    }
+
+    private static string? ReadBrackets(string line, ref int at, StringBuilder text)
+    {
+        var start = at;
+        var depth = 0;
+        var isInString = false;
+        do
+        {
+            var letter = line[at];
+            if (isInString && letter == '\\' && at + 1 < line.Length)
+            {
+                text.Append(letter);
+                letter = line[++at];
+            }
+            else if (letter == '"')
+            {
+                isInString = !isInString;
+            }
+            else if (!isInString)
+            {
+                depth += letter is '{' or '[' ? 1 : letter is '}' or ']' ? -1 : 0;
+            }
+
+            text.Append(letter);
+            at++;
+        }
+        while (at < line.Length && depth > 0);
+        return depth == 0
+            ? null
+            : $"The '{line[start]}' at column {start + 1} is not closed. Quote the value if it is not JSON.";
+    }
+}

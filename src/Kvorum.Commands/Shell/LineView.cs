@@ -1,0 +1,108 @@
+using System.Globalization;
+using System.Text;
+
+namespace Kvorum.Commands.Shell;
+
+/// <summary>
+/// Draws a line that is edited: breaks it into rows by itself, because terminals differ in what they do at their right
+/// edge, and remembers where it left the cursor. What it returns is for the terminal; it writes nothing.
+/// </summary>
+internal sealed class LineView
+{
+    /// <summary>Narrower terminals get rows of this width and do what they can.</summary>
+    private const int ColumnsMin = 4;
+
+    private int _cursorRow;
+    private bool _isAtNewRow;
+
+    /// <summary>Puts the line in the place of the one drawn before.</summary>
+    /// <param name="columns">The width of the terminal, in cells.</param>
+    /// <param name="rowsMax">Its height: of a longer line it shows the part with the cursor.</param>
+    public string Draw(string prompt, string text, int cursor, int columns, int rowsMax)
+    {
+        var (rows, cursorRow, cursorColumn) = Layout(prompt, text, cursor, Math.Max(ColumnsMin, columns));
+        var top = Math.Max(0, cursorRow - Math.Max(1, rowsMax) + 1);
+        var count = Math.Min(rows.Count - top, Math.Max(1, rowsMax));
+        var output = new StringBuilder(ToStart());
+        output.AppendJoin("\r\n", rows.Skip(top).Take(count));
+        Move(output, count - 1 - (cursorRow - top), 'A');
+        output.Append('\r');
+        Move(output, cursorColumn, 'C');
+        _cursorRow = cursorRow - top;
+        _isAtNewRow = cursorColumn == 0 && cursorRow > 0;
+        return output.ToString();
+    }
+
+    /// <summary>The line is done and stays; what is written next stands below it.</summary>
+    /// <remarks>Draw it with the cursor at its end before.</remarks>
+    public string Leave()
+    {
+        _cursorRow = 0;
+        return _isAtNewRow ? "" : "\r\n"; // The text fills its last row.
+    }
+
+    /// <summary>An empty screen, on which the next line is drawn at the top.</summary>
+    public string ClearScreen()
+    {
+        _cursorRow = 0;
+        return "\u001b[H\u001b[2J";
+    }
+
+    private string ToStart()
+    {
+        var output = new StringBuilder("\r");
+        Move(output, _cursorRow, 'A');
+        return output.Append("\u001b[J").ToString();
+    }
+
+    private static void Move(StringBuilder output, int count, char direction)
+    {
+        if (count > 0)
+        {
+            output.Append(CultureInfo.InvariantCulture, $"\u001b[{count}{direction}");
+        }
+    }
+
+    private static (List<string> Rows, int CursorRow, int CursorColumn) Layout(
+        string prompt, string text, int cursor, int columns)
+    {
+        var whole = prompt + text;
+        var cursorAt = prompt.Length + cursor;
+        var rows = new List<string>();
+        var row = new StringBuilder();
+        var (column, cursorRow, cursorColumn) = (0, 0, 0);
+        for (var at = 0; at <= whole.Length;)
+        {
+            // At the end stands a place for the next character: the cursor must not hang at the right edge.
+            var length = at < whole.Length ? StringInfo.GetNextTextElementLength(whole.AsSpan(at)) : 1;
+            var shown = at < whole.Length ? Shown(whole, at, length) : "";
+            var cells = at < whole.Length ? ShownText.CellsOf(shown) : 1;
+            if (column + cells > columns && (at < whole.Length || cursorAt >= at))
+            {
+                rows.Add(row.ToString());
+                row.Clear();
+                column = 0;
+            }
+
+            if (cursorAt >= at && cursorAt < at + length)
+            {
+                (cursorRow, cursorColumn) = (rows.Count, column);
+            }
+
+            row.Append(shown);
+            column += cells;
+            at += length;
+        }
+
+        rows.Add(row.ToString());
+        return (rows, cursorRow, cursorColumn);
+    }
+
+    /// <summary>
+    /// Half of a character, while its other half is on the way, and controls are no text to a terminal.
+    /// </summary>
+    private static string Shown(string whole, int at, int length) =>
+        whole[at] == '\t' ? " "
+        : char.IsControl(whole[at]) || (length == 1 && char.IsSurrogate(whole[at])) ? "?"
+        : whole.Substring(at, length);
+}

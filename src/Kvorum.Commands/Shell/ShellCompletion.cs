@@ -1,0 +1,32 @@
+namespace Kvorum.Commands.Shell;
+
+/// <summary>What could stand where Tab was pressed.</summary>
+/// <param name="Start">Where the word begins that is being typed.</param>
+/// <param name="Begun">What there is of it, without quotes.</param>
+internal readonly record struct ShellCompletion(WordKind Kind, int Start, string Begun, bool IsQuoted)
+{
+    /// <param name="before">The line up to the cursor.</param>
+    public static ShellCompletion At(string before)
+    {
+        var (words, problem) = CommandWords.Read(before);
+        var isNew = words.Count == 0 || (problem is null && words[^1].End < before.Length);
+        var typed = isNew ? new CommandWord("", before.Length, before.Length, IsQuoted: false) : words[^1];
+        var place = isNew ? words.Count : words.Count - 1;
+        var kind = place switch
+        {
+            0 => WordKind.Command,
+            1 => ShellVerb.Find(words[0].Text)?.Completes ?? WordKind.Nothing,
+            _ => WordKind.Nothing,
+        };
+        return new ShellCompletion(kind, typed.Start, typed.Text, typed.IsQuoted);
+    }
+
+    /// <summary>Those names that begin so, as they must be typed.</summary>
+    public IReadOnlyList<string> Candidates(IEnumerable<string> names)
+    {
+        var begun = Begun;
+        string[] fitting = [.. names.Where(name => name.StartsWith(begun, StringComparison.Ordinal))];
+        var isQuoted = IsQuoted || fitting.Any(name => CommandWords.Quote(name) != name);
+        return [.. fitting.Select(name => CommandWords.Quote(name, isQuoted))];
+    }
+}

@@ -1,0 +1,127 @@
+using System.Runtime.InteropServices;
+using Kvorum.Client;
+
+namespace Kvorum.Commands.Shell;
+
+/// <summary>The shell from its first line to its last: at a terminal, or with lines from a pipe or file.</summary>
+internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks)
+{
+    private const int CandidatesMax = 100;
+
+    private static readonly TimeSpan CompletionMax = TimeSpan.FromSeconds(1);
+
+    private readonly ShellSession _session = new(cluster, locks);
+
+    /// <summary>Lines are edited here, so the terminal must move its cursor when told to.</summary>
+    public static bool HasTerminal =>
+        !Console.IsInputRedirected && !Console.IsOutputRedirected
+        && Environment.GetEnvironmentVariable("TERM") is not "dumb";
+
+    /// <summary>
+    /// Asks for lines until the user has no more. What fails is told, and the next line is asked for.
+    /// </summary>
+    public async Task<int> TalkAsync(History history, CancellationToken cancel)
+    {
+        await GreetAsync(cancel).ConfigureAwait(false);
+        var input = new TerminalInput(history, Names);
+        while (!_session.IsOver && input.Read(Prompt) is { } line)
+        {
+            var wasWell = history.Problem is null;
+            history.Add(line);
+            if (wasWell && history.Problem is { } problem)
+            {
+                await Console.Error.WriteLineAsync(problem).ConfigureAwait(false);
+            }
+
+            await RunAsync(line, cancel).ConfigureAwait(false);
+            if (CommandWords.Read(line).Problem is not null)
+            {
+                Console.WriteLine("Press Up to edit the line.");
+            }
+        }
+
+        return ExitCode.Done;
+    }
+
+    /// <summary>Runs all lines, without a prompt.</summary>
+    /// <returns>The code of the first line that failed.</returns>
+    public async Task<int> RunAllAsync(ScriptReader script, CancellationToken cancel)
+    {
+        var code = ExitCode.Done;
+        await cluster.FindAsync(cancel).ConfigureAwait(false); // So that it does not matter which node dies.
+        while (!_session.IsOver && script.ReadLine() is { } line)
+        {
+            var result = await _session.RunAsync(line, cancel).ConfigureAwait(false);
+            code = code == ExitCode.Done ? result : code;
+        }
+
+        return code;
+    }
+
+    private string Prompt => cluster.Used is { } node ? $"[{node}] >> " : "[? or 'help'] >> ";
+
+    /// <summary>Runs a line that Ctrl-C ends, and not the shell with it.</summary>
+    private async Task RunAsync(string line, CancellationToken cancel)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, context =>
+        {
+            context.Cancel = true;
+            end.Cancel();
+        });
+        await _session.RunAsync(line, end.Token).ConfigureAwait(false);
+    }
+
+    private async Task GreetAsync(CancellationToken cancel)
+    {
+        var view = await cluster.FindAsync(cancel).ConfigureAwait(false);
+        var answered = view.Answered.Count();
+        var leader = view.Answered.FirstOrDefault(node => node.IsLeader)?.Name;
+        Console.WriteLine(answered == 0
+            ? $"No node responded: {string.Join("; ", view.Nodes.Select(node => $"{node.Title}: {node.Problem}"))}. "
+                + "Each command retries."
+            : $"{answered} of {view.Nodes.Count} nodes reachable; "
+                + $"{(leader is null ? "no leader" : $"{leader} is the leader")}. 'help' lists the commands, Tab "
+                + "completes, 'quit' exits.");
+        ErrorText.SuggestIfAllRefused(view.Nodes.Select(node => node.Problem));
+    }
+
+    /// <summary>For Tab. Without an answer in time there is nothing to choose from.</summary>
+    private IEnumerable<string> NamesOf(ShellCompletion place) => place.Kind switch
+    {
+        WordKind.Command => ShellVerb.All.Select(verb => verb.Name),
+        WordKind.Node => [.. cluster.View.Answered.Select(node => node.Name), "all"],
+        WordKind.Key => KeysAsync(place.Begun).GetAwaiter().GetResult(),
+        _ => [],
+    };
+
+    private IReadOnlyList<string> Names(ShellCompletion place) => [.. NamesOf(place)];
+
+    /// <summary>
+    /// Keys in their order and, when there are too many, the last one: so what all have in common is right.
+    /// </summary>
+    private async Task<IReadOnlyList<string>> KeysAsync(string prefix)
+    {
+        var options = new ListOptions
+        {
+            Limit = CandidatesMax,
+            IsKeysOnly = true,
+            Consistency = ReadConsistency.Local,
+            Timeout = CompletionMax,
+        };
+        try
+        {
+            var keys = cluster.All();
+            var first = await keys.ListAsync(KeyRange.Prefix(prefix), options).ConfigureAwait(false);
+            var last = first.HasMore
+                ? await keys.ListAsync(KeyRange.Prefix(prefix), options with { Limit = 1, IsDescending = true })
+                    .ConfigureAwait(false)
+                : null;
+            return [.. first.Items.Concat(last?.Items ?? []).Select(item => item.Key.ToString())];
+        }
+        catch (KvorumClientException)
+        {
+            return [];
+        }
+    }
+}

@@ -1,0 +1,57 @@
+using System.Text;
+using Kvorum.Commands.Transactions;
+
+namespace Kvorum.Commands.Shell;
+
+/// <summary>A transaction on one line: JSON, or the lines of 'kvorum txn' joined by if, and, then and else.</summary>
+internal static class ShellTxn
+{
+    /// <exception cref="UsageException">It is malformed.</exception>
+    public static TxnPlan Read(string line, CommandWord[] words)
+    {
+        var text = words is [{ Text: ['{', ..] } json] ? json.Text : Lines(line, words);
+        try
+        {
+            return TxnCommand.Read(Encoding.UTF8.GetBytes(text));
+        }
+        catch (UsageException e)
+        {
+            // The position refers to text that the user did not type.
+            var problem = e.Message.Split(": ", 2)[^1].Replace(TxnText.ConditionsEnd, "").Replace(TxnText.StepsEnd, "");
+            throw new UsageException($"txn: {problem}");
+        }
+    }
+
+    private static string Lines(string line, CommandWord[] words)
+    {
+        List<string>[] parts = [[], [], []];
+        var (part, start) = (1, 0);
+        if (words[0] is { Text: "if", IsQuoted: false })
+        {
+            (part, start) = (0, 1);
+        }
+
+        for (var at = start; at <= words.Length; at++)
+        {
+            var keyword = at == words.Length ? "and" : words[at].IsQuoted ? null : words[at].Text;
+            if (keyword is not ("and" or "then" or "else"))
+            {
+                continue;
+            }
+
+            if (at == start || (keyword == "then" && part != 0) || (keyword == "else" && part == 2))
+            {
+                throw new UsageException(
+                    "txn: expected [if CONDITION then] OPERATION [else OPERATION], with 'and' between several. Quote "
+                    + "keys and values that are one of these words.");
+            }
+
+            parts[part].Add($"{line[words[start].Start..words[at - 1].End]}\n");
+            (part, start) = (keyword switch { "then" => 1, "else" => 2, _ => part }, at + 1);
+        }
+
+        return parts[1].Count + parts[2].Count > 0
+            ? string.Join('\n', parts.Select(lines => string.Concat(lines)))
+            : throw new UsageException("txn: expected 'then' and an operation after the conditions.");
+    }
+}

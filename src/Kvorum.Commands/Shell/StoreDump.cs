@@ -1,0 +1,70 @@
+using Kvorum.Client;
+
+namespace Kvorum.Commands.Shell;
+
+/// <summary>What one node has, by its own word.</summary>
+/// <param name="Page">Null when it did not answer.</param>
+/// <param name="Problem">Why not.</param>
+internal sealed record NodeCopy(string Node, KeyPage? Page, string? Problem = null);
+
+/// <summary>A key on all nodes.</summary>
+/// <param name="Values">By node, in the order of the copies; null where there is no such key.</param>
+internal sealed record DumpRow(Bytes Key, IReadOnlyList<Bytes?> Values, bool Differs);
+
+/// <summary>The copies of some nodes side by side.</summary>
+/// <param name="Copies">Those that can be compared.</param>
+/// <param name="HasMore">There are keys after the last row.</param>
+internal sealed record StoreDump(IReadOnlyList<NodeCopy> Copies, IReadOnlyList<DumpRow> Rows, bool HasMore)
+{
+    public static StoreDump Of(IEnumerable<NodeCopy> copies)
+    {
+        NodeCopy[] found = [.. copies.Where(copy => copy.Page is not null)];
+        KeyPage[] pages = [.. found.Select(copy => copy.Page).OfType<KeyPage>()];
+
+        // A page that was cut says nothing about the keys behind its last one.
+        var cut = pages.Where(page => page is { HasMore: true, Items.Count: > 0 });
+        Bytes[] ends = [.. cut.Select(page => page.Items[^1].Key)];
+        var values = new SortedDictionary<Bytes, Bytes?[]>();
+        for (var node = 0; node < pages.Length; node++)
+        {
+            foreach (var item in pages[node].Items.Where(item => ends.All(end => item.Key <= end)))
+            {
+                if (!values.TryGetValue(item.Key, out var row))
+                {
+                    values.Add(item.Key, row = new Bytes?[pages.Length]);
+                }
+
+                row[node] = item.Value;
+            }
+        }
+
+        return new StoreDump(
+            found,
+            [.. values.Select(row => new DumpRow(row.Key, row.Value, row.Value.Distinct().Count() > 1))],
+            ends.Length > 0);
+    }
+
+    /// <summary>One sentence for people: whether the copies are alike, and if not, whether time will help.</summary>
+    public string Summary()
+    {
+        var nodes = string.Join(", ", Copies.Select(copy => copy.Node));
+        var differing = Rows.Count(row => row.Differs);
+        var keys = Rows.Count == 1 ? "1 key" : $"{Rows.Count} keys";
+        var what = $"{(HasMore ? "The first " : "")}{keys}";
+        if (differing == 0)
+        {
+            return Rows.Count == 0 ? $"No keys on {nodes}."
+                : Copies.Count == 1 ? $"{what} on {nodes}."
+                : $"{what}, the same on {nodes}.";
+        }
+
+        var revisions = Copies.Select(copy => copy.Page?.Revision ?? 0).ToArray();
+        var newest = revisions.Max();
+        var behind = Copies.Zip(revisions).Where(copy => copy.Second < newest)
+            .Select(copy => $"{copy.First.Node} is {newest - copy.Second} revisions behind");
+        return revisions.Min() < newest
+            ? $"{what}, {differing} of them not the same: {string.Join(", ", behind)}."
+            : $"{what}, {differing} of them not the same although all nodes are at revision {newest}: run 'kvorum "
+                + "check consistency'.";
+    }
+}

@@ -1,0 +1,157 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+
+namespace Kvorum.Commands.Transactions;
+
+/// <summary>A value of a JSON text that knows where it stands, so that a message can tell.</summary>
+/// <param name="Offset">In bytes.</param>
+/// <param name="Text">Of a string, a number or a word such as true.</param>
+/// <param name="Members">Of an object, in their order.</param>
+/// <param name="Items">Of an array.</param>
+internal sealed record JsonValue(
+    byte[] Json, int Offset, JsonTokenType Kind, string Text, IReadOnlyList<(string Name, JsonValue Value)> Members,
+    IReadOnlyList<JsonValue> Items)
+{
+    /// <exception cref="UsageException">It is no JSON.</exception>
+    public static JsonValue Parse(byte[] json)
+    {
+        var reader = new Utf8JsonReader(
+            json, new JsonReaderOptions { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true });
+        try
+        {
+            reader.Read();
+            var value = Read(json, ref reader);
+            reader.Read(); // Whatever comes behind it.
+            return value;
+        }
+        catch (InvalidOperationException) // A string that is no text, such as half of a pair of \u escapes.
+        {
+            throw Wrong(json, (int)reader.TokenStartIndex, "valid Unicode", "an unpaired surrogate");
+        }
+        catch (JsonException e)
+        {
+            var lines = json.AsSpan();
+            for (var line = 0L; line < e.LineNumber; line++)
+            {
+                lines = lines[(lines.IndexOf((byte)'\n') + 1)..];
+            }
+
+            var offset = json.Length - lines.Length + (int)(e.BytePositionInLine ?? 0);
+            throw Wrong(json, offset, "JSON", Sentence(e.Message));
+        }
+    }
+
+    /// <summary>The member of that name; null when there is none.</summary>
+    public JsonValue? Find(string name) => Members.FirstOrDefault(member => member.Name == name).Value;
+
+    /// <summary>An object with these members alone.</summary>
+    public JsonValue WithOnly(params ReadOnlySpan<string> names)
+    {
+        var list = string.Join(", ", names);
+        if (Kind is not JsonTokenType.StartObject)
+        {
+            throw Wrong($"an object with {list}");
+        }
+
+        var seen = new HashSet<string>(StringComparer.Ordinal);
+        foreach (var (name, value) in Members)
+        {
+            if (!names.Contains(name) || !seen.Add(name))
+            {
+                throw Wrong(Json, value.Offset, $"{list}, each once", $"'{name}'");
+            }
+        }
+
+        return this;
+    }
+
+    public JsonValue Required(string name) => Find(name) ?? throw Wrong($"an object with '{name}'");
+
+    public string ToText() => Kind is JsonTokenType.String ? Text : throw Wrong("a string");
+
+    public bool ToBoolean() => Kind switch
+    {
+        JsonTokenType.True => true,
+        JsonTokenType.False => false,
+        _ => throw Wrong("true or false"),
+    };
+
+    public long ToNumber(long min) =>
+        Kind is JsonTokenType.Number
+            && long.TryParse(Text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= min
+            ? number
+            : throw Wrong($"a whole number of {min} or more");
+
+    /// <summary>A string, or <c>{"base64": "…"}</c> for bytes that are no text.</summary>
+    public byte[] ToBytes()
+    {
+        if (Kind is JsonTokenType.String)
+        {
+            return Encoding.UTF8.GetBytes(Text);
+        }
+
+        if (Kind is not JsonTokenType.StartObject)
+        {
+            throw Wrong("""a string or {"base64": "…"}""");
+        }
+
+        var base64 = WithOnly("base64").Required("base64");
+        try
+        {
+            return Convert.FromBase64String(base64.ToText());
+        }
+        catch (FormatException)
+        {
+            throw base64.Wrong("base64");
+        }
+    }
+
+    public UsageException Wrong(string expected) => Wrong(Json, Offset, expected, Kind switch
+    {
+        JsonTokenType.StartObject => "an object",
+        JsonTokenType.StartArray => "an array",
+        JsonTokenType.String => $"'{Text}'",
+        _ => Text,
+    });
+
+    private static UsageException Wrong(byte[] json, int offset, string expected, string found) =>
+        TxnPlace.Wrong(Encoding.UTF8.GetString(json.AsSpan(0, offset)), expected, found);
+
+    private static JsonValue Read(byte[] json, ref Utf8JsonReader reader)
+    {
+        var value = new JsonValue(json, (int)reader.TokenStartIndex, reader.TokenType, "", [], []);
+        switch (reader.TokenType)
+        {
+            case JsonTokenType.StartObject:
+                var members = new List<(string, JsonValue)>();
+                while (reader.Read() && reader.TokenType is not JsonTokenType.EndObject)
+                {
+                    var name = reader.GetString() ?? "";
+                    reader.Read();
+                    members.Add((name, Read(json, ref reader)));
+                }
+
+                return value with { Members = members };
+            case JsonTokenType.StartArray:
+                var items = new List<JsonValue>();
+                while (reader.Read() && reader.TokenType is not JsonTokenType.EndArray)
+                {
+                    items.Add(Read(json, ref reader));
+                }
+
+                return value with { Items = items };
+            case JsonTokenType.String:
+                return value with { Text = reader.GetString() ?? "" };
+            default:
+                return value with { Text = Encoding.UTF8.GetString(reader.ValueSpan) };
+        }
+    }
+
+    /// <summary>The framework's words without its own account of the place, which counts from 0.</summary>
+    private static string Sentence(string message)
+    {
+        var end = message.IndexOf(" LineNumber:", StringComparison.Ordinal);
+        return (end < 0 ? message : message[..end]).TrimEnd('.');
+    }
+}

@@ -1,0 +1,121 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
+using Kvorum.Commands.Client;
+using Kvorum.Commands.Keys;
+using Kvorum.Server;
+using Spectre.Console;
+
+namespace Kvorum.Commands.Transactions;
+
+/// <summary>'kvorum txn': reads a transaction from stdin and runs it.</summary>
+internal static class TxnCommand
+{
+    public static Command Create()
+    {
+        var command = new Command(
+            "txn",
+            "Run a transaction from stdin, in etcdctl's format or JSON. Exits with 0 whichever branch runs.");
+        return command.WithClient(async (parsed, cluster, cancel) =>
+        {
+            if (!Console.IsInputRedirected)
+            {
+                await Console.Error.WriteLineAsync(
+                    """
+                    Enter conditions such as mod("key") = "0", success operations such as put key value, and failure
+                    operations. Separate the three parts with blank lines, and finish with Ctrl-D.
+                    """).ConfigureAwait(false);
+            }
+
+            var plan = Read(await ValueInput.ReadAsync("-", cancel).ConfigureAwait(false));
+            var result = await cluster.CommitAsync(plan.ToTransaction(), cancel: cancel).ConfigureAwait(false);
+            Print(parsed.Format(), result, result.Succeeded ? plan.Then : plan.Else);
+            return ExitCode.Done;
+        });
+    }
+
+    /// <summary>A brace or a comment at the beginning makes it JSON: no condition and no step begins so.</summary>
+    public static TxnPlan Read(byte[] input)
+    {
+        string text;
+        try
+        {
+            text = SavedText.Decode(input);
+        }
+        catch (FormatException e)
+        {
+            throw new UsageException($@"stdin: {e.Message}; save it as UTF-8, and write other bytes as ""\xff"".");
+        }
+
+        var plan = text.TrimStart() is ['{' or '/', ..]
+            ? TxnJson.Read(Encoding.UTF8.GetBytes(text))
+            : TxnText.Read(text);
+        return plan.Then.Count + plan.Else.Count > 0
+            ? plan
+            : throw new UsageException(
+                "stdin: expected at least one operation after the conditions and a blank line, found none.");
+    }
+
+    public static void Print(string format, TransactionResult result, IReadOnlyList<TxnStep> steps)
+    {
+        var done = steps.Zip(result.Steps).ToArray();
+        var verdict = result.Succeeded ? "SUCCESS" : "FAILURE";
+        switch (format)
+        {
+            case OutputFormat.Json:
+                Console.WriteLine(Json(result, done));
+                break;
+            case OutputFormat.Simple:
+                Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{verdict}, {result.Revision}"));
+                foreach (var (step, answer) in done)
+                {
+                    foreach (var cells in CellsOf(step, answer, ByteText.Shown))
+                    {
+                        Console.WriteLine(string.Join(", ", cells));
+                    }
+                }
+
+                break;
+            default:
+                Console.WriteLine(verdict);
+                var table = Terminal.Table("STEP", "KEY", "RESULT");
+                foreach (var (step, answer) in done)
+                {
+                    foreach (var cells in CellsOf(step, answer, ByteText.Short))
+                    {
+                        table.AddRow(cells.Select(cell => new Text(cell)));
+                    }
+                }
+
+                Terminal.Output().Write(table);
+                break;
+        }
+    }
+
+    private static IEnumerable<string[]> CellsOf(TxnStep step, StepResult answer, Func<Bytes, string> shown) =>
+        step.Kind switch
+        {
+            TxnStepKind.Put => [[step.Name, shown(step.Key), "OK"]],
+            TxnStepKind.Delete =>
+                [[step.Name, shown(step.Key), answer.DeletedCount.ToString(CultureInfo.InvariantCulture)]],
+            _ when answer.Items.Count == 0 => [[step.Name, shown(step.Key), "-"]],
+            _ => answer.Items.Select(item => (string[])[step.Name, shown(item.Key), shown(item.Value)]),
+        };
+
+    private static string Json(TransactionResult result, (TxnStep Step, StepResult Answer)[] done) =>
+        OutputFormat.Document(new JsonObject
+        {
+            ["succeeded"] = result.Succeeded,
+            ["revision"] = result.Revision,
+            ["results"] = done.Select(one => new JsonObject { [one.Step.Name] = Json(one.Step, one.Answer) }).ToJson(),
+        });
+
+    private static JsonObject Json(TxnStep step, StepResult done) => step.Kind switch
+    {
+        TxnStepKind.Delete => new() { ["deleted"] = done.DeletedCount },
+        TxnStepKind.Get => new() { ["items"] = done.Items.Select(item => KeyJson.Of(item, step.IsKeysOnly)).ToJson() },
+        _ => [],
+    };
+}

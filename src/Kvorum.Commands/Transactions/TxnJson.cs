@@ -1,0 +1,87 @@
+using System.Text.Json;
+using Kvorum.Client;
+using Kvorum.Commands.Keys;
+
+namespace Kvorum.Commands.Transactions;
+
+/// <summary>
+/// Reads a transaction as POST /v1/txn takes it (docs/http-api.md), without "append" and with leases.
+/// </summary>
+internal static class TxnJson
+{
+    /// <exception cref="UsageException">It is none; the message says where and what was expected.</exception>
+    public static TxnPlan Read(byte[] json)
+    {
+        var root = JsonValue.Parse(json).WithOnly("compare", "then", "else");
+        return new TxnPlan(
+            ListOf(root, "compare", ReadCondition), ListOf(root, "then", ReadStep), ListOf(root, "else", ReadStep));
+    }
+
+    private static List<T> ListOf<T>(JsonValue root, string name, Func<JsonValue, T> read) => root.Find(name) switch
+    {
+        null => [],
+        { Kind: JsonTokenType.StartArray } list => [.. list.Items.Select(read)],
+        var other => throw other.Wrong($"an array for '{name}'"),
+    };
+
+    private static Condition ReadCondition(JsonValue condition)
+    {
+        condition.WithOnly("key", "target", "operator", "value");
+        var key = KeyOf(condition.Required("key"));
+        var (target, value) = (condition.Required("target"), condition.Required("value"));
+        var sign = condition.Required("operator");
+        var how = TxnPlace.ComparisonOf(sign.ToText()) ?? throw sign.Wrong("=, !=, > or <");
+        return target.ToText() switch
+        {
+            "createRevision" => Condition.CreateRevision(key, value.ToNumber(0), how),
+            "modRevision" => Condition.ModRevision(key, value.ToNumber(0), how),
+            "version" => Condition.Version(key, value.ToNumber(0), how),
+            "value" => Condition.Value(key, value.ToBytes(), how),
+            "lease" => Condition.Lease(key, LeaseOf(value), how),
+            _ => throw target.Wrong("createRevision, modRevision, version, value or lease"),
+        };
+    }
+
+    private static TxnStep ReadStep(JsonValue step)
+    {
+        step.WithOnly("put", "get", "delete");
+        if (step.Members is not [var (name, what)])
+        {
+            throw step.Wrong("an object with one of put, get, delete");
+        }
+
+        if (name == "put")
+        {
+            what.WithOnly("key", "value", "lease");
+            return new TxnStep(TxnStepKind.Put, KeyOf(what.Required("key")), IsPrefix: false)
+            {
+                Value = what.Required("value").ToBytes(),
+                LeaseId = what.Find("lease") is { } lease ? LeaseOf(lease) : 0,
+            };
+        }
+
+        _ = name == "get" ? what.WithOnly("key", "prefix", "limit", "keysOnly") : what.WithOnly("key", "prefix");
+        var (key, prefix) = (what.Find("key"), what.Find("prefix"));
+        if (key is null == prefix is null)
+        {
+            throw what.Wrong("either 'key' or 'prefix'");
+        }
+
+        return new TxnStep(
+            name == "get" ? TxnStepKind.Get : TxnStepKind.Delete,
+            prefix is not null ? prefix.ToBytes() : KeyOf(key!), // One of them is there.
+            IsPrefix: prefix is not null)
+        {
+            Limit = what.Find("limit")?.ToNumber(1),
+            IsKeysOnly = what.Find("keysOnly")?.ToBoolean() ?? false,
+        };
+    }
+
+    private static byte[] KeyOf(JsonValue key) =>
+        key.ToBytes() is { Length: > 0 } bytes ? bytes : throw key.Wrong("a key of at least one byte");
+
+    private static long LeaseOf(JsonValue lease) =>
+        lease.ToText() == "0" ? 0
+        : LeaseText.TryParse(lease.Text, out var id) ? id
+        : throw lease.Wrong("a hexadecimal lease id");
+}

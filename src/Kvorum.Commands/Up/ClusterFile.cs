@@ -1,0 +1,113 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Up;
+
+/// <summary>What 'up' must find again in its directory (cluster.json): the same nodes, ports and token.</summary>
+/// <param name="Token">
+/// Drawn once per directory, so that nodes of two directories never take each other for peers.
+/// </param>
+internal sealed record ClusterFile(int Nodes, int Port, string Token)
+{
+    public const string Name = "cluster.json";
+
+    public const int PortDefault = 2379;
+
+    public const int NodesMax = 9;
+
+    /// <summary>Each node takes two ports in steps of ten.</summary>
+    public const int PortMax = 65_535 - ((NodesMax - 1) * 10) - 1;
+
+    private const int NodesDefault = 3;
+    private const int TokenBytes = 8;
+    private const int FormatVersion = 1;
+
+    /// <summary>The cluster was created with --secure.</summary>
+    public bool IsSecure { get; init; }
+
+    /// <summary>Reads the file; on the first start, what it will hold once <see cref="SaveIfNew"/> is called.</summary>
+    /// <exception cref="UsageException">The directory holds a cluster of another shape than asked for.</exception>
+    public static ClusterFile OpenOrDraw(UpSettings settings)
+    {
+        var path = Path.Combine(settings.DataDir, Name);
+        if (!File.Exists(path))
+        {
+            var token = $"up-{Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(TokenBytes))}";
+            return new ClusterFile(settings.Nodes ?? NodesDefault, settings.Port ?? PortDefault, token)
+            {
+                IsSecure = settings.IsSecure,
+            };
+        }
+
+        var found = Load(path);
+        Demand("--nodes", settings.Nodes, found.Nodes, path);
+        Demand("--port", settings.Port, found.Port, path);
+        return found.IsSecure || !settings.IsSecure ? found : throw new UsageException(
+            $"--secure: the existing cluster in '{path}' has no TLS. Use another --data-dir, or omit --secure and run "
+            + "'kvorum auth enable'.");
+    }
+
+    private static void Demand(string flag, int? asked, int found, string path)
+    {
+        if (asked is not null && asked != found)
+        {
+            throw new UsageException(
+                $"{flag}: expected {found} (from the existing cluster in '{path}'), found '{asked}'. Omit {flag} to "
+                + "resume that cluster, or use another --data-dir.");
+        }
+    }
+
+    private static ClusterFile Load(string path)
+    {
+        try
+        {
+            using var document = SavedText.ParseJson(SavedText.ReadBytes(path, SavedText.JsonBytesMax));
+            var root = document.RootElement;
+            var format = Number(root, "format", int.MaxValue);
+            return format == FormatVersion
+                ? new ClusterFile(
+                    Number(root, "nodes", NodesMax),
+                    Number(root, "port", PortMax),
+                    Text(root, "token"))
+                { IsSecure = root.TryGetProperty("secure", out var secure) && secure.GetBoolean() }
+                : throw new FormatException($"expected format {FormatVersion}, found {format}");
+        }
+        catch (Exception e) when (e is InvalidOperationException or FormatException)
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed,
+                    $"kvorum up: cannot read '{path}': {e.Message}. Restore it, or use another --data-dir.");
+        }
+    }
+
+    private static string Text(JsonElement root, string name) =>
+        root.TryGetProperty(name, out var value) && value.ToString() is { Length: > 0 } text
+            ? text
+            : throw new FormatException($"expected a value for \"{name}\", found none");
+
+    private static int Number(JsonElement root, string name, int max) =>
+        int.TryParse(Text(root, name), CultureInfo.InvariantCulture, out var number) && number >= 1 && number <= max
+            ? number
+            : throw new FormatException(
+                $"expected \"{name}\" from 1 to {max}, found {TypedText.Quote(Text(root, name))}");
+
+    /// <summary>Makes the shape final; called when nothing stands in the way of a start any more.</summary>
+    public void SaveIfNew(string directory)
+    {
+        var path = Path.Combine(directory, Name);
+        if (File.Exists(path))
+        {
+            return;
+        }
+
+        var json = new JsonObject { ["format"] = FormatVersion, ["nodes"] = Nodes, ["port"] = Port, ["token"] = Token };
+        json.WithOptional("secure", IsSecure ? true : null);
+
+        // Whole or not at all; the nodes' own directories carry the identity that must survive power loss.
+        File.WriteAllText($"{path}.new", OutputFormat.Document(json));
+        File.Move($"{path}.new", path);
+    }
+}

@@ -1,0 +1,99 @@
+using System.Security.Cryptography;
+using Kvorum.Client;
+using Kvorum.Commands.Auth;
+
+namespace Kvorum.Commands.Up;
+
+/// <summary>What it takes to connect to a local cluster: TLS with --secure, and root's password.</summary>
+internal sealed class LocalAccess(string dataDir, bool isSecure)
+{
+    public const string AwaitAuth = "--await-auth";
+
+    private const int PasswordDigits = 32;
+
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+
+    private readonly string _passwordPath = Path.GetFullPath(Path.Combine(dataDir, "root-password"));
+
+    /// <summary>From then on, authentication is off only if root has disabled it, and new nodes must serve.</summary>
+    private volatile bool _wasSecured;
+
+    /// <summary>Null for plaintext.</summary>
+    public LocalCertificates? Certificates { get; } = isSecure ? new LocalCertificates(dataDir) : null;
+
+    public string Scheme { get; } = isSecure ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+
+    /// <summary>Authentication is known to be enabled.</summary>
+    public bool NeedsLogin { get; set; }
+
+    /// <summary>Null if the user keeps root's password elsewhere.</summary>
+    public string? PasswordPath => File.Exists(_passwordPath) ? _passwordPath : null;
+
+    public string[] ServeFlags => Certificates is null ? []
+        : _wasSecured ? Certificates.ServeFlags
+        : [.. Certificates.ServeFlags, AwaitAuth];
+
+    public string[] JoinFlags =>
+        PasswordPath is { } path ? ["--join-user", AuthClient.Root, "--join-password-file", path] : [];
+
+    public KvorumClient Connect(IEnumerable<LocalNode> nodes) => new(new KvorumClientOptions
+    {
+        Endpoints = [.. nodes.Select(node => node.ClientUrl)],
+        Tls = Certificates is null ? null : KvorumTls.FromFiles(Certificates.CaPath),
+        Timeout = Timeout,
+    });
+
+    /// <summary>
+    /// Enables authentication; until then the nodes refuse everybody else. Runs at every start, which completes an
+    /// interrupted first one.
+    /// </summary>
+    public async Task SecureAsync(KvorumClient client, IEnumerable<LocalNode> nodes)
+    {
+        if (!(await client.Auth.GetStatusAsync().ConfigureAwait(false)).IsEnabled)
+        {
+            using var proof = new DirectoryProof(nodes.Select(node => node.DataDir));
+            using var owner = new KvorumClient(client.Options with { Token = proof.Token });
+            await EnableAsync(owner.Auth).ConfigureAwait(false);
+            await Console.Error.WriteLineAsync("Enabled authentication.").ConfigureAwait(false);
+        }
+
+        (NeedsLogin, _wasSecured) = (true, true);
+        if (PasswordPath is not null)
+        {
+            await WarnIfOutdatedAsync(client.Options).ConfigureAwait(false);
+        }
+    }
+
+    private async Task EnableAsync(AuthClient auth)
+    {
+        if (!(await auth.ListUsersAsync().ConfigureAwait(false)).Contains(AuthClient.Root))
+        {
+            if (PasswordPath is null)
+            {
+                var password = RandomNumberGenerator.GetHexString(PasswordDigits, lowercase: true);
+                NewFile.Write(_passwordPath, $"{password}\n", NewFile.Private);
+            }
+
+            await auth.AddUserAsync(AuthClient.Root, ReadPassword()).ConfigureAwait(false);
+        }
+
+        await auth.EnableAsync().ConfigureAwait(false);
+    }
+
+    private async Task WarnIfOutdatedAsync(KvorumClientOptions options)
+    {
+        try
+        {
+            using var root = new KvorumClient(options with { User = AuthClient.Root, Password = ReadPassword() });
+            await root.Auth.GetStatusAsync().ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is KvorumRefusedException or UsageException)
+        {
+            await Console.Error.WriteLineAsync(
+                $"kvorum up: warning: '{_passwordPath}' does not hold root's password. Update the file, or run "
+                + "'kvorum auth reset-root'.").ConfigureAwait(false);
+        }
+    }
+
+    private string ReadPassword() => PasswordFile.Read("kvorum up", _passwordPath);
+}

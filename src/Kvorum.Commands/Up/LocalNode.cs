@@ -1,0 +1,334 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Net.NetworkInformation;
+using System.Text;
+using Kvorum.Commands.Client;
+using Kvorum.Commands.Serve;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Up;
+
+/// <summary>One node of a local cluster: its addresses, its command line, its process.</summary>
+internal sealed class LocalNode : IDisposable
+{
+    private const int SignalExitBase = 128;
+    private const int NodesMax = 16;
+
+    /// <summary>What a node's directory holds once it belongs to a cluster.</summary>
+    public const string MemberFile = "member.json";
+
+    private readonly CappedLog _log;
+    private Process? _process;
+
+    private LocalNode(string name, Uri clientUrl, Uri peerUrl, string dataDir, string logPath)
+    {
+        Name = name;
+        ClientUrl = clientUrl;
+        PeerUrl = peerUrl;
+        DataDir = dataDir;
+        _log = new CappedLog(logPath);
+    }
+
+    public string Name { get; }
+
+    public Uri ClientUrl { get; }
+
+    public Uri PeerUrl { get; }
+
+    public string DataDir { get; }
+
+    public string LogPath => _log.FilePath;
+
+    public IReadOnlyList<string> LogTail => _log.Tail;
+
+    private static string PlainSymbols => OperatingSystem.IsWindows() ? @"-_./:=\" : "-_./:=,+@%";
+
+    private bool HasData => File.Exists(Path.Combine(DataDir, MemberFile));
+
+    /// <summary>The 'serve' command, word by word.</summary>
+    public IReadOnlyList<string> Command { get; set; } = [];
+
+    /// <summary>The Redis server that keeps its mirror; null for none.</summary>
+    public string? MirrorUrl { get; private set; }
+
+    public int Pid { get; private set; }
+
+    /// <summary>Ends when the process ends.</summary>
+    public Task Exited { get; private set; } = Task.CompletedTask;
+
+    public bool IsRunning => !Exited.IsCompleted;
+
+    /// <summary>It was started by hand, so 'up' neither starts nor stops it.</summary>
+    public bool IsForeign { get; private set; }
+
+    /// <summary>Some process listens on its port and holds its data directory.</summary>
+    /// <remarks>The port is looked up first, because probing the lock could make a starting node fail.</remarks>
+    public bool IsServed => HasData
+        && IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Any(at => at.Port == ClientUrl.Port)
+        && RunningCluster.IsLocked(Path.Combine(DataDir, "lock"));
+
+    /// <summary>Its process runs and gets no time.</summary>
+    public bool IsPaused { get; private set; }
+
+    /// <summary>Hears each line of the node's stdout, which is in its log, too.</summary>
+    public Action<string>? OnOutput { get; set; }
+
+    /// <summary>It ended because the cluster goes on without it.</summary>
+    public bool WasRemoved => Exited.IsCompleted
+        && LogTail.Any(line => line.Contains("was removed from cluster", StringComparison.Ordinal));
+
+    /// <summary>
+    /// All nodes of a cluster, not started yet: those it began with, and those that joined it in this directory, unless
+    /// another program has their port. Node i: client port PORT+10·(i−1), peer port one above.
+    /// </summary>
+    public static IReadOnlyList<LocalNode> Plan(UpSettings settings, ClusterFile cluster, LocalAccess access)
+    {
+        var dataDir = settings.DataDir;
+        var nodes = Enumerable.Range(0, NodesMax)
+            .Select(i => (Name: $"n{i + 1}", Port: cluster.Port + (10 * i)))
+            .Where((node, i) => i < cluster.Nodes || File.Exists(Path.Combine(dataDir, node.Name, MemberFile)))
+            .Select(node => At(dataDir, node.Name, node.Port, access.Scheme))
+            .Where((node, i) =>
+                node.DetectForeign() || i < cluster.Nodes || PortOwner.DescribeIfBusy(node.ClientUrl) is null)
+            .ToArray();
+
+        // The cluster's id comes of those it began with: a node whose directory is gone must find it again.
+        var first = nodes[..cluster.Nodes];
+        var engine = settings.Engine ?? EngineOf(nodes);
+        foreach (var node in nodes)
+        {
+            var members = string.Join(
+                ',', first.Union([node]).Select(member => $"{member.Name}={UrlText(member.PeerUrl)}"));
+            node.Command =
+            [
+                .. ThisProgram(),
+                "serve",
+                "--name", node.Name,
+                "--data-dir", Path.GetFullPath(node.DataDir),
+                "--listen-client-urls", UrlText(node.ClientUrl),
+                "--listen-peer-urls", UrlText(node.PeerUrl),
+                "--initial-cluster", members,
+                "--initial-cluster-token", cluster.Token,
+                .. access.ServeFlags,
+                .. LabFlags(settings.IsLab),
+                .. engine is null || (settings.Engine is null && node.HasData) ? Array.Empty<string>()
+                    : ["--engine", EngineChoice.NameOf(engine.Value)],
+            ];
+        }
+
+        return nodes;
+    }
+
+    /// <summary>
+    /// A new node of a cluster with a lab, with the ports that belong to its name. Null when they are in use.
+    /// </summary>
+    /// <param name="member">The client URL of a member, which is asked to let it in.</param>
+    public static LocalNode? PlanJoin(string dataDir, ClusterFile cluster, LocalAccess access, string name, Uri member)
+    {
+        if (!int.TryParse(name.AsSpan(1), CultureInfo.InvariantCulture, out var number) || number is < 1 or > NodesMax)
+        {
+            return null;
+        }
+
+        var node = At(dataDir, name, cluster.Port + (10 * (number - 1)), access.Scheme);
+        node.Command = JoinCommand(
+            name, Path.GetFullPath(node.DataDir), node.ClientUrl.Port, UrlText(member), access, isLab: true);
+        if (PortOwner.DescribeIfBusy(node.ClientUrl) is null && PortOwner.DescribeIfBusy(node.PeerUrl) is null)
+        {
+            return node;
+        }
+
+        node.Dispose();
+        return null;
+    }
+
+    public static string UrlText(Uri url) => url.GetLeftPart(UriPartial.Authority);
+
+    /// <summary>The command as a line for a shell.</summary>
+    public string CommandLine => LineOf(Command);
+
+    /// <summary>For a POSIX shell, or for PowerShell, where a quoted program needs the call operator.</summary>
+    public static string LineOf(IEnumerable<string> command) =>
+        (OperatingSystem.IsWindows() ? "& " : "") + string.Join(' ', command.Select(Quoted));
+
+    /// <summary>The line that starts a node on the ports after this one's and lets it join.</summary>
+    public string JoinLine(string memberUrl, LocalAccess access, bool isLab)
+    {
+        var name = $"n{int.Parse(Name.AsSpan(1), CultureInfo.InvariantCulture) + 1}";
+        var directory = Path.Combine(Path.GetDirectoryName(Path.GetFullPath(DataDir)) ?? "", name);
+        return LineOf(JoinCommand(name, directory, ClientUrl.Port + 10, memberUrl, access, isLab));
+    }
+
+    /// <summary>Call while its own process is not running.</summary>
+    public bool DetectForeign() => IsForeign = IsServed;
+
+    /// <summary>Lets it keep a mirror in a Redis server; said before it starts.</summary>
+    public void MirrorTo(string url)
+    {
+        MirrorUrl = url;
+        Command = [.. Command, "--mirror", url];
+    }
+
+    /// <summary>Starts its process, also again after it has ended.</summary>
+    public void Start(Action<IDictionary<string, string?>>? editEnvironment = null)
+    {
+        var start = new ProcessStartInfo(Command[0], Command.Skip(1).Append(ServeCommand.ExitWhenStdinCloses))
+        {
+            // Its end tells the node that this process is gone; see ParentWatch.
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+            StandardOutputEncoding = Encoding.UTF8,
+            StandardErrorEncoding = Encoding.UTF8,
+            UseShellExecute = false,
+        };
+        editEnvironment?.Invoke(start.Environment);
+        var process = Process.Start(start) ?? throw new InvalidOperationException($"'{Command[0]}' did not start.");
+        _process?.Dispose();
+        _process = process;
+        Pid = process.Id;
+        IsPaused = false;
+        process.OutputDataReceived += (_, line) => Hear(line.Data);
+        process.ErrorDataReceived += (_, line) => Log(line.Data);
+        process.BeginOutputReadLine();
+        process.BeginErrorReadLine();
+        Exited = process.WaitForExitAsync();
+    }
+
+    /// <summary>"exit code 70" or "killed by signal 9"; call after <see cref="Exited"/>.</summary>
+    public string HowItEnded => EndOf(_process?.ExitCode ?? 0);
+
+    public static string EndOf(int exitCode) => exitCode > SignalExitBase && !OperatingSystem.IsWindows()
+        ? string.Create(CultureInfo.InvariantCulture, $"killed by signal {exitCode - SignalExitBase}")
+        : string.Create(CultureInfo.InvariantCulture, $"exit code {exitCode}");
+
+    /// <summary>Asks the node to stop gracefully; a paused one could not hear it, and goes on first.</summary>
+    public void Terminate()
+    {
+        Resume();
+        Send(ProcessSignals.Terminate);
+    }
+
+    public void Pause()
+    {
+        if (!IsPaused) // Windows counts them.
+        {
+            Send(ProcessSignals.Pause);
+        }
+
+        IsPaused = IsRunning;
+    }
+
+    public void Resume()
+    {
+        if (IsPaused)
+        {
+            Send(ProcessSignals.Resume);
+            IsPaused = false;
+        }
+    }
+
+    public void Kill()
+    {
+        if (_process is { HasExited: false } process)
+        {
+            process.Kill();
+        }
+
+        IsPaused = false;
+    }
+
+    public void Dispose()
+    {
+        _process?.Dispose();
+        _log.Dispose();
+    }
+
+    /// <summary>Under 'dotnet kvorum.dll' the process is dotnet, and the program its first argument.</summary>
+    internal static string[] ThisProgram()
+    {
+        var process = Environment.ProcessPath ?? "kvorum";
+        return Path.GetFileNameWithoutExtension(process) == "dotnet"
+            ? [process, Path.Combine(AppContext.BaseDirectory, "kvorum.dll")]
+            : [process];
+    }
+
+    /// <summary>
+    /// That of all nodes with data: one that lost its own begins anew with the same. Null: nothing to go by.
+    /// </summary>
+    private static EngineKind? EngineOf(IEnumerable<LocalNode> nodes)
+    {
+        var areOnDisk = nodes.Where(node => node.HasData)
+            .Select(node => Directory.Exists(EngineChoice.PathIn(node.DataDir)))
+            .Distinct()
+            .ToArray();
+        return areOnDisk is [true] ? EngineKind.RocksDb : null;
+    }
+
+    public static LocalNode At(string dataDir, string name, int port, string scheme = "http") => new(
+        name,
+        new Uri($"{scheme}://127.0.0.1:{port}"),
+        new Uri($"{scheme}://127.0.0.1:{port + 1}"),
+        Path.Combine(dataDir, name),
+        Path.Combine(dataDir, $"{name}.log"));
+
+    private static string[] JoinCommand(
+        string name, string dataDir, int port, string memberUrl, LocalAccess access, bool isLab) =>
+    [
+        .. ThisProgram(),
+        "serve",
+        "--name", name,
+        "--data-dir", dataDir,
+        "--listen-client-urls", string.Create(CultureInfo.InvariantCulture, $"{access.Scheme}://127.0.0.1:{port}"),
+        "--listen-peer-urls", string.Create(CultureInfo.InvariantCulture, $"{access.Scheme}://127.0.0.1:{port + 1}"),
+        "--join", memberUrl,
+        .. access.JoinFlags,
+        .. access.ServeFlags,
+        .. LabFlags(isLab),
+    ];
+
+    /// <summary>
+    /// In a lab people want to see snapshots: nodes take them early and keep a short log, unless the environment says
+    /// how long it is to be.
+    /// </summary>
+    public static IEnumerable<string> LabFlags(bool isLab) => !isLab ? [] :
+    [
+        "--lab",
+        .. FlagUnlessSet("--snapshot-log-bytes", "KVORUM_SNAPSHOT_LOG_BYTES", "256KiB"),
+        .. FlagUnlessSet("--trailing-entries", "KVORUM_TRAILING_ENTRIES", "100"),
+    ];
+
+    private static string[] FlagUnlessSet(string flag, string variable, string value) =>
+        Environment.GetEnvironmentVariable(variable) is null ? [flag, value] : [];
+
+    private static string Quoted(string word) =>
+        word.Length > 0 && word.All(letter =>
+            char.IsAsciiLetterOrDigit(letter) || PlainSymbols.Contains(letter, StringComparison.Ordinal))
+            ? word
+            : $"'{word.Replace("'", OperatingSystem.IsWindows() ? "''" : "'\\''", StringComparison.Ordinal)}'";
+
+    private void Send(Action<Process> signal)
+    {
+        if (_process is { HasExited: false } process)
+        {
+            signal(process);
+        }
+    }
+
+    private void Hear(string? line)
+    {
+        Log(line);
+        if (line is not null)
+        {
+            OnOutput?.Invoke(line);
+        }
+    }
+
+    private void Log(string? line)
+    {
+        if (line is not null)
+        {
+            _log.WriteLine(line);
+        }
+    }
+}

@@ -1,0 +1,178 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Up;
+
+/// <summary>The Redis server beside one node of a local cluster, which keeps its mirror.</summary>
+internal sealed class LocalRedis : IDisposable
+{
+    private const string Program = "redis-server";
+    private const string DirectorySuffix = ".redis";
+    private const string LogFile = "redis.log";
+
+    /// <summary>Redis writes what it has not written yet when it stops.</summary>
+    private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// Runs redis-server until it ends, or until stdin closes: so it stops with 'up', also when that is killed. The
+    /// lock keeps two servers out of one directory while the former one still stops.
+    /// </summary>
+    private const string Script =
+        """
+        exec 3<&0 9>lock >> redis.log 2>&1
+        flock -w 10 9 || { echo "another redis-server has used this directory for 10 s"; exit 75; }
+        "$@" < /dev/null 3<&- &
+        server=$!
+        { cat <&3 > /dev/null; kill "$server"; } 9>&- &
+        watcher=$!
+        wait "$server"
+        code=$?
+        kill "$watcher"
+        exit "$code"
+        """;
+
+    private readonly string _program;
+    private readonly string _directory;
+    private readonly string _port;
+    private readonly Process _process;
+
+    private LocalRedis(string program, string directory, int port)
+    {
+        _program = program;
+        _directory = directory;
+        _port = port.ToString(CultureInfo.InvariantCulture);
+        _process = Start();
+    }
+
+    public string Url => $"redis://127.0.0.1:{_port}";
+
+    public string LogPath => Path.Combine(_directory, LogFile);
+
+    /// <summary>"exit code 1" or "killed by signal 9"; call when it has ended.</summary>
+    public string HowItEnded => LocalNode.EndOf(_process.ExitCode);
+
+    /// <summary>
+    /// Starts it again by hand, on the same data. It holds the lock, too: no later 'up' may use the directory with it.
+    /// </summary>
+    public string CommandLine
+    {
+        get
+        {
+            var directory = Path.GetFullPath(_directory);
+            return LocalNode.LineOf(["flock", Path.Combine(directory, "lock"), .. CommandIn(directory)]);
+        }
+    }
+
+    /// <summary>
+    /// Starts one for each node, on the port above its peer port or another free one, and tells the node.
+    /// </summary>
+    /// <param name="program">What <see cref="Find"/> found.</param>
+    public static IReadOnlyList<LocalRedis> StartEach(string program, IReadOnlyList<LocalNode> nodes)
+    {
+        var started = new List<LocalRedis>();
+        try
+        {
+            foreach (var node in nodes)
+            {
+                var redis = new LocalRedis(
+                    program, $"{node.DataDir}{DirectorySuffix}", FreePort(node.PeerUrl.Port + 1));
+                started.Add(redis);
+                node.MirrorTo(redis.Url);
+            }
+
+            return started;
+        }
+        catch
+        {
+            StopAll(started);
+            throw;
+        }
+    }
+
+    /// <summary>Tells of each that ends before <paramref name="stop"/>; as nodes, none is started again.</summary>
+    public static Task WatchAsync(IEnumerable<LocalRedis> all, Task stop) =>
+        Task.WhenAll(all.Select(async redis =>
+        {
+            await Task.WhenAny(stop, redis._process.WaitForExitAsync()).ConfigureAwait(false);
+            if (!stop.IsCompleted)
+            {
+                UpOutput.RedisEnded(redis);
+            }
+        }));
+
+    /// <summary>Stops them together; their data stays.</summary>
+    public static void StopAll(IReadOnlyList<LocalRedis> all)
+    {
+        foreach (var redis in all)
+        {
+            redis._process.StandardInput.Close();
+        }
+
+        foreach (var redis in all)
+        {
+            if (!redis._process.WaitForExit(StopMax))
+            {
+                redis._process.Kill(entireProcessTree: true);
+            }
+
+            redis.Dispose();
+        }
+    }
+
+    public void Dispose() => _process.Dispose();
+
+    private Process Start()
+    {
+        Directory.CreateDirectory(_directory);
+
+        // In a session of its own: Ctrl-C reaches 'up' alone, which stops it.
+        var start = new ProcessStartInfo("setsid") { RedirectStandardInput = true, WorkingDirectory = _directory };
+        foreach (var argument in (string[])["/bin/sh", "-c", Script, "sh", .. CommandIn(".")])
+        {
+            start.ArgumentList.Add(argument);
+        }
+
+        return Process.Start(start) ?? throw new InvalidOperationException("'setsid' did not start.");
+    }
+
+    private string[] CommandIn(string directory) =>
+    [
+        _program, "--port", _port, "--bind", "127.0.0.1", "--dir", directory, "--appendonly", "yes", "--save", "",
+        "--logfile", LogFile,
+    ];
+
+    /// <summary>Whether nodes of this directory had mirrors before.</summary>
+    public static bool HasDataIn(string dataDir) =>
+        Directory.Exists(dataDir) && Directory.EnumerateDirectories(dataDir, $"*{DirectorySuffix}").Any();
+
+    /// <exception cref="CommandFailedException">It is not installed.</exception>
+    public static string Find() => !OperatingSystem.IsLinux()
+        ? throw new CommandFailedException(
+            ExitCode.Failed,
+            "kvorum up: --mirror-each starts Redis servers only on Linux. Pass '--mirror-each false', or start Redis "
+            + "yourself and run each node with 'kvorum serve --mirror URL'.")
+        : (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
+            .Select(folder => Path.Combine(folder, Program))
+            .FirstOrDefault(File.Exists)
+        ?? throw new CommandFailedException(
+            ExitCode.Failed,
+            "kvorum up: --mirror-each needs redis-server, which is not installed. On Debian and Ubuntu: apt install "
+            + "redis-server. Its service on port 6379 is not needed: systemctl disable --now redis-server. To run "
+            + "without mirrors, pass '--mirror-each false'.");
+
+    private static int FreePort(int wished)
+    {
+        var url = new Uri(string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{wished}"));
+        if (PortOwner.DescribeIfBusy(url) is null)
+        {
+            return wished;
+        }
+
+        using var any = new TcpListener(IPAddress.Loopback, 0);
+        any.Start();
+        return ((IPEndPoint)any.LocalEndpoint).Port;
+    }
+}

@@ -1,0 +1,73 @@
+using System.Diagnostics;
+using System.Runtime.InteropServices;
+
+namespace Kvorum.Commands.Up;
+
+/// <summary>Stops, pauses and resumes a child node. It may end at any moment; then there is nobody to tell.</summary>
+internal static partial class ProcessSignals
+{
+    private const int SigTerm = 15;
+
+    /// <summary>Windows kills the processes of this job when this process ends.</summary>
+    private static readonly Lazy<nint> Job = new(CreateJob);
+
+    /// <summary>What a user types, before a process id, to kill it.</summary>
+    public static string KillCommand => OperatingSystem.IsWindows() ? "Stop-Process" : "kill -9";
+
+    /// <summary>Windows has no signal for one process. A node also stops gracefully when its stdin closes.</summary>
+    public static void Terminate(Process process)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            process.StandardInput.Close();
+            return;
+        }
+
+        _ = Send(process.Id, SigTerm);
+    }
+
+    public static void Pause(Process process)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            _ = AssignProcessToJobObject(Job.Value, process.SafeHandle); // It could not notice its parent's end.
+            _ = NtSuspendProcess(process.SafeHandle);
+            return;
+        }
+
+        _ = Send(process.Id, OperatingSystem.IsLinux() ? 19 : 17); // SIGSTOP
+    }
+
+    public static void Resume(Process process) => _ = OperatingSystem.IsWindows()
+        ? NtResumeProcess(process.SafeHandle)
+        : Send(process.Id, OperatingSystem.IsLinux() ? 18 : 19); // SIGCONT
+
+    private static nint CreateJob()
+    {
+        const int ExtendedLimitInformation = 9, LimitFlagsAt = 4, KillOnJobClose = 0x2000;
+        Span<int> limits = new int[Environment.Is64BitProcess ? 36 : 28];
+        limits[LimitFlagsAt] = KillOnJobClose;
+        var job = CreateJobObjectW(0, 0);
+        _ = SetInformationJobObject(job, ExtendedLimitInformation, limits, limits.Length * sizeof(int));
+        return job;
+    }
+
+    [LibraryImport("libc", EntryPoint = "kill")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int Send(int pid, int signal);
+
+    [LibraryImport("ntdll")]
+    private static partial int NtSuspendProcess(SafeHandle process);
+
+    [LibraryImport("ntdll")]
+    private static partial int NtResumeProcess(SafeHandle process);
+
+    [LibraryImport("kernel32")]
+    private static partial nint CreateJobObjectW(nint security, nint name);
+
+    [LibraryImport("kernel32")]
+    private static partial int SetInformationJobObject(nint job, int kind, ReadOnlySpan<int> limits, int bytes);
+
+    [LibraryImport("kernel32")]
+    private static partial int AssignProcessToJobObject(nint job, SafeHandle process);
+}

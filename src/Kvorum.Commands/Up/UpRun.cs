@@ -1,0 +1,273 @@
+using System.Diagnostics;
+using System.Runtime.InteropServices;
+using Kvorum.Commands.Client;
+using Kvorum.Server;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Up;
+
+/// <summary>The life of 'kvorum up': check, start, wait for a leader, show, watch, stop.</summary>
+internal static class UpRun
+{
+    /// <summary>Recovery of a large data directory takes seconds; an election one or two.</summary>
+    private static readonly TimeSpan LeaderMax = TimeSpan.FromSeconds(60);
+
+    /// <summary>With a leader known, how long the table waits for the nodes that have not answered yet.</summary>
+    private static readonly TimeSpan StragglersMax = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>More than a node takes to give up its own graceful stop.</summary>
+    private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(20);
+
+    public static async Task<int> RunAsync(UpSettings settings)
+    {
+        var stop = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var interrupt = OnSignal(PosixSignal.SIGINT, stop);
+        using var terminate = OnSignal(PosixSignal.SIGTERM, stop);
+        using var hangUp = OnSignal(PosixSignal.SIGHUP, stop);
+
+        // After Ctrl-Z and 'bg' the runtime would reconfigure the terminal, and SIGTTOU would then stop all nodes.
+        using var resume = OperatingSystem.IsWindows()
+            ? null
+            : PosixSignalRegistration.Create(PosixSignal.SIGCONT, context => context.Cancel = true);
+
+        var hasMirrors = settings.HasMirrors ?? LocalRedis.HasDataIn(settings.DataDir);
+        var redis = hasMirrors ? LocalRedis.Find() : null; // Before anything is made.
+        try
+        {
+            var cluster = ClusterFile.OpenOrDraw(settings);
+            CreateDirectory(settings, cluster);
+            using var held = await RunningCluster.TryLockAsync(settings.DataDir).ConfigureAwait(false)
+                ?? throw AlreadyRunning(settings.DataDir);
+            return await RunAsync(settings, cluster, redis, stop).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed, $"kvorum up: cannot use '{settings.DataDir}': {e.Message}");
+        }
+    }
+
+    private static async Task<int> RunAsync(
+        UpSettings settings, ClusterFile cluster, string? redis, TaskCompletionSource stop)
+    {
+        var access = new LocalAccess(settings.DataDir, cluster.IsSecure);
+        var nodes = Prepare(settings, cluster, access);
+        var own = nodes.FindAll(node => !node.IsForeign);
+        var output = new UpOutput(settings, access);
+        var owner = settings.IsLab
+            ? new ProcessOwner(
+                own, output, (name, member) => LocalNode.PlanJoin(settings.DataDir, cluster, access, name, member))
+            : null;
+        using var status = new NodeStatus(nodes, access);
+        var watch = new ClusterWatch(status, output, stop.Task);
+        var mirrors = redis is not null ? LocalRedis.StartEach(redis, own) : [];
+        var mirrorWatch = LocalRedis.WatchAsync(mirrors, stop.Task);
+        try
+        {
+            if (!cluster.IsSecure)
+            {
+                Publish(); // A secure cluster refuses clients until it has its root user.
+            }
+
+            output.Starting(nodes.Count, isOld: nodes.Exists(node => Directory.Exists(node.DataDir)));
+            own.ForEach(node => node.Start());
+            var reports = await WaitForLeaderAsync(nodes, status, access, output, stop.Task).ConfigureAwait(false);
+            if (reports is null || !await SecureAsync(nodes, access, stop.Task).ConfigureAwait(false))
+            {
+                return ExitCode.Done; // Ctrl-C came first.
+            }
+
+            Publish();
+            output.Running(nodes, reports, cluster);
+            if (owner is null)
+            {
+                return await watch.RunAsync(nodes, Publish).ConfigureAwait(false);
+            }
+
+            await owner.WatchAsync(
+                () =>
+                {
+                    Publish();
+                    return watch.ReportLeaderAsync([.. nodes.Union(owner.Nodes)]);
+                },
+                stop.Task).ConfigureAwait(false);
+            return ExitCode.Done;
+        }
+        finally
+        {
+            stop.TrySetResult();
+            await mirrorWatch.ConfigureAwait(false);
+            await StopAllAsync(owner?.Nodes ?? own).ConfigureAwait(false);
+            LocalRedis.StopAll(mirrors);
+        }
+
+        void Publish()
+        {
+            var members = nodes.Where(node => !node.WasRemoved).Select(node => LocalNode.UrlText(node.ClientUrl));
+            new RunningCluster(Environment.ProcessId, string.Join(',', members), access.Certificates?.CaPath)
+                .Publish(settings.DataDir);
+        }
+    }
+
+    /// <summary>A new directory is hidden from git: it holds data, and perhaps a password and a private key.</summary>
+    private static void CreateDirectory(UpSettings settings, ClusterFile cluster)
+    {
+        var dataDir = settings.DataDir;
+        if (!Directory.Exists(dataDir))
+        {
+            // A start that is refused leaves nothing behind.
+            RequireFreePorts(Enumerable.Range(0, cluster.Nodes).Select(i => cluster.Port + (10 * i)), dataDir);
+            Directory.CreateDirectory(dataDir);
+            File.WriteAllText(Path.Combine(dataDir, ".gitignore"), "*\n");
+        }
+    }
+
+    private static CommandFailedException AlreadyRunning(string dataDir) => new(
+        ExitCode.Failed,
+        $"kvorum up: the cluster in '{dataDir}' is already running" + (RunningCluster.In(dataDir) is { } other
+            ? $" at {other.Endpoints.Split(',')[0]}.{Environment.NewLine}To stop it, press Ctrl-C in its terminal, or "
+                + $"run: {(OperatingSystem.IsWindows() ? "Stop-Process" : "kill")} {other.Pid}"
+            : "."));
+
+    private static PosixSignalRegistration OnSignal(PosixSignal signal, TaskCompletionSource stop) =>
+        PosixSignalRegistration.Create(signal, context =>
+        {
+            context.Cancel = true;
+            stop.TrySetResult();
+        });
+
+    private static List<LocalNode> Prepare(UpSettings settings, ClusterFile cluster, LocalAccess access)
+    {
+        var nodes = LocalNode.Plan(settings, cluster, access).ToList();
+        if (nodes.TrueForAll(node => node.IsForeign))
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed,
+                $"kvorum up: the cluster in '{settings.DataDir}' is already running at "
+                + $"{LocalNode.UrlText(nodes[0].ClientUrl)}; its nodes were started by hand.");
+        }
+
+        RequireFreePorts(nodes.Where(node => !node.IsForeign).Select(node => node.ClientUrl.Port), settings.DataDir);
+        cluster.SaveIfNew(settings.DataDir);
+        if (access.Certificates is { } certificates && certificates.Ensure(DateTimeOffset.UtcNow))
+        {
+            Console.Error.WriteLine($"Created certificates; clients need {certificates.CaPath}");
+        }
+
+        return nodes;
+    }
+
+    /// <summary>Checks each client port, and the peer port above it.</summary>
+    private static void RequireFreePorts(IEnumerable<int> clientPorts, string dataDir)
+    {
+        var busy = clientPorts.SelectMany(port => new[] { port, port + 1 })
+            .Select(port => new Uri($"http://127.0.0.1:{port}"))
+            .Select(PortOwner.DescribeIfBusy)
+            .OfType<string>()
+            .ToArray();
+        if (busy.Length > 0)
+        {
+            var isOld = File.Exists(Path.Combine(dataDir, ClusterFile.Name));
+            throw new CommandFailedException(
+                ExitCode.Failed,
+                $"kvorum up: {string.Join(Environment.NewLine + "kvorum up: ", busy)}{Environment.NewLine}Stop "
+                + $"that process, or use another --port{(isOld ? " with another --data-dir" : "")}.");
+        }
+    }
+
+    /// <summary>The nodes' pictures once all know the same leader; null when asked to stop before.</summary>
+    /// <param name="nodes">Those that turn out to be no members any more are taken out.</param>
+    private static async Task<NodeReport[]?> WaitForLeaderAsync(
+        List<LocalNode> nodes, NodeStatus status, LocalAccess access, UpOutput output, Task stop)
+    {
+        var clock = Stopwatch.StartNew();
+        TimeSpan? leaderSince = null;
+        while (!stop.IsCompleted)
+        {
+            foreach (var removed in nodes.FindAll(node => node.WasRemoved))
+            {
+                nodes.Remove(removed);
+                output.NodeEnded(removed, offersKey: false);
+            }
+
+            FailIfOneEnded(nodes);
+            var reports = await status.AskAsync(nodes).ConfigureAwait(false);
+            leaderSince = reports.Any(report => report.IsLeader) ? leaderSince ?? clock.Elapsed : null;
+            var allFollow = reports.All(report => report is { Problem: null, Leader: not null });
+
+            // A new cluster accepts users only after every member has reported its version.
+            var needsAll = access is { Certificates: not null, NeedsLogin: false };
+            if (leaderSince is not null && (allFollow || (!needsAll && clock.Elapsed - leaderSince > StragglersMax)))
+            {
+                output.LeaderElected(clock.Elapsed);
+                return reports;
+            }
+
+            if (clock.Elapsed > LeaderMax)
+            {
+                throw new CommandFailedException(
+                    ExitCode.Unavailable,
+                    $"kvorum up: no leader within {LeaderMax.TotalSeconds} s. See the logs: "
+                    + string.Join(", ", nodes.Select(node => node.LogPath)));
+            }
+
+            await Task.WhenAny(stop, Task.Delay(PollInterval)).ConfigureAwait(false);
+        }
+
+        return null;
+    }
+
+    /// <returns>False if Ctrl-C came first.</returns>
+    private static async Task<bool> SecureAsync(List<LocalNode> nodes, LocalAccess access, Task stop)
+    {
+        if (access.Certificates is not null)
+        {
+            using var client = access.Connect(nodes);
+            await Task.WhenAny(access.SecureAsync(client, nodes), stop).Unwrap().ConfigureAwait(false);
+
+            // A node that restarts after 'auth disable' must serve like the others.
+            nodes.ForEach(node => node.Command = [.. node.Command.Where(flag => flag != LocalAccess.AwaitAuth)]);
+        }
+
+        return !stop.IsCompleted;
+    }
+
+    private static void FailIfOneEnded(IReadOnlyList<LocalNode> nodes)
+    {
+        if (nodes.FirstOrDefault(node => !node.IsRunning && !node.IsForeign) is { } ended)
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed,
+                $"kvorum up: node {ended.Name} exited during startup ({ended.HowItEnded}). Last lines of "
+                + $"{ended.LogPath}:{Environment.NewLine}  {string.Join(Environment.NewLine + "  ", ended.LogTail)}");
+        }
+    }
+
+    private static async Task StopAllAsync(IReadOnlyList<LocalNode> nodes)
+    {
+        UpOutput.Stopping(nodes);
+        foreach (var node in nodes)
+        {
+            node.Terminate();
+        }
+
+        var all = Task.WhenAll(nodes.Select(node => node.Exited));
+        if (await Task.WhenAny(all, Task.Delay(StopMax)).ConfigureAwait(false) != all)
+        {
+            UpOutput.Killing(nodes.Where(node => !node.Exited.IsCompleted));
+            foreach (var node in nodes)
+            {
+                node.Kill();
+            }
+
+            await all.ConfigureAwait(false);
+        }
+
+        foreach (var node in nodes)
+        {
+            node.Dispose();
+        }
+    }
+}

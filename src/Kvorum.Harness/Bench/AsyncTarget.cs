@@ -1,0 +1,51 @@
+using System.Diagnostics;
+
+namespace Kvorum.Harness.Bench;
+
+/// <summary>A target whose callers are asynchronous methods, each with one call in flight.</summary>
+internal abstract class AsyncTarget(int keys) : LoadTarget(keys)
+{
+    /// <summary>
+    /// A caller whose call failed waits this long, as a client would, instead of asking again at once.
+    /// </summary>
+    private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(10);
+
+    public override (Task Ended, IReadOnlyList<Tally> Tallies) Start(BenchSettings settings, int clients, Stage stage)
+    {
+        var tallies = Enumerable.Range(0, clients).Select(_ => new Tally()).ToArray();
+        var callers = tallies.Select((tally, caller) => Task.Run(
+            () => CallAsync(settings.Operation, caller, stage, tally), CancellationToken.None));
+        return (Task.WhenAll(callers), tallies);
+    }
+
+    /// <summary>One call; completes when it is acknowledged or answered, and throws when it fails.</summary>
+    /// <param name="operation">Neither fill, mixed nor watch.</param>
+    protected abstract ValueTask CallAsync(LoadOperation operation, int caller, int key);
+
+    /// <summary>One caller: the next call begins when the last one ended.</summary>
+    private async Task CallAsync(LoadOperation operation, int caller, Stage stage, Tally tally)
+    {
+        var chance = new Chance(caller);
+        while (stage.TryNext(ref chance, out var key, out var isPut))
+        {
+            var next = isPut ? LoadOperation.Put
+                : operation is LoadOperation.Mixed ? LoadOperation.Range : operation;
+            var began = Stopwatch.GetTimestamp();
+            try
+            {
+                await CallAsync(next, caller, key).ConfigureAwait(false);
+                if (stage.IsMeasuring)
+                {
+                    tally.Record(Stopwatch.GetElapsedTime(began));
+                }
+            }
+#pragma warning disable CA1031 // An access error ends the run; any other failure is counted by its kind.
+            catch (Exception e) when (e is not Kvorum.Client.KvorumRefusedException)
+#pragma warning restore CA1031
+            {
+                tally.RecordFailure(e.GetType().Name);
+                await Task.Delay(FailurePause).ConfigureAwait(false);
+            }
+        }
+    }
+}

@@ -1,0 +1,90 @@
+using System.Diagnostics;
+using Kvorum.Commands;
+using Kvorum.Harness.Bench.Http2;
+
+namespace Kvorum.Harness.Bench;
+
+/// <summary>One connection with its callers; each has one call in flight.</summary>
+internal sealed class CallerLink : GrpcLink
+{
+    /// <summary>
+    /// A caller whose call failed waits this long, as a client would, instead of asking again at once.
+    /// </summary>
+    private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(10);
+
+    private readonly EtcdCaller[] _callers;
+    private readonly Stage _stage;
+    private readonly Tally _tally;
+    private readonly Dictionary<string, GrpcPath> _paths = [];
+    private readonly Queue<(EtcdCaller Caller, long Since)> _resting = [];
+
+    public CallerLink(Uri endpoint, string? token, EtcdCaller[] callers, Stage stage, Tally tally)
+        : base(endpoint, token)
+    {
+        _callers = callers;
+        _stage = stage;
+        _tally = tally;
+        if (callers.Length > CallsMax)
+        {
+            throw new CommandFailedException(
+                ExitCode.Usage,
+                $"--connections: {endpoint} allows {CallsMax} calls per connection, found {callers.Length}.");
+        }
+    }
+
+    /// <summary>Calls until the measurement is over and every call has ended.</summary>
+    public void Run()
+    {
+        foreach (var caller in _callers)
+        {
+            Call(caller);
+        }
+
+        while (Calls > 0 || _resting.Count > 0)
+        {
+            while (_resting.TryPeek(out var rest) && Stopwatch.GetElapsedTime(rest.Since) >= FailurePause)
+            {
+                Call(_resting.Dequeue().Caller);
+            }
+
+            if (_resting.Count == 0 ? Calls > 0 : HasInput(FailurePause))
+            {
+                Exchange();
+            }
+        }
+    }
+
+    protected override void OnMessage(GrpcStream stream, ReadOnlySpan<byte> message) =>
+        ((EtcdCaller)stream).AnswerBytes = message.Length;
+
+    protected override void OnEnd(GrpcStream stream, string? reset)
+    {
+        var caller = (EtcdCaller)stream;
+        if ((reset ?? caller.Failure ?? caller.Lack) is { } failure)
+        {
+            _tally.RecordFailure(failure);
+            _resting.Enqueue((caller, Stopwatch.GetTimestamp()));
+            return;
+        }
+
+        if (_stage.IsMeasuring)
+        {
+            _tally.Record(Stopwatch.GetElapsedTime(caller.Began));
+        }
+
+        Call(caller);
+    }
+
+    private void Call(EtcdCaller caller)
+    {
+        if (caller.TryNext(_stage, out var call, out var request))
+        {
+            if (!_paths.TryGetValue(call.Path, out var path))
+            {
+                _paths[call.Path] = path = new GrpcPath(call.Path);
+            }
+
+            Begin(caller, path, request, isLast: true);
+        }
+    }
+}

@@ -1,0 +1,107 @@
+using System.Buffers;
+using Google.Protobuf;
+using Kvorum.Protocol.Etcd;
+using Kvorum.Protocol.Grpc;
+
+namespace Kvorum.Harness.Bench;
+
+/// <summary>A request of etcd's interface that is sent again and again, each time with another key.</summary>
+internal sealed class EtcdCall
+{
+    private const string Service = "/etcdserverpb.KV/";
+
+    /// <summary>Values of neighbours begin so many bytes apart in <see cref="_values"/>.</summary>
+    private const int ValueDistance = 7_919;
+
+    private const int ValuesBeginMax = 1 << 20;
+
+    /// <summary>Each key's value is a part of its own of these random bytes: engines on disk compress.</summary>
+    private static readonly byte[] _values = Filling.Value(ValuesBeginMax + BenchSettings.ValueBytesMax);
+
+    /// <summary>Stands for the key in the encoded request; no value contains it.</summary>
+    private static readonly ByteString AnyKey =
+        ByteString.CopyFrom([.. Enumerable.Repeat((byte)0xFF, LoadTarget.KeyBytes)]);
+
+    /// <summary>Stands for the key behind the last one that is asked for.</summary>
+    private static readonly ByteString AnyEnd =
+        ByteString.CopyFrom([.. Enumerable.Repeat((byte)0xFE, LoadTarget.KeyBytes)]);
+
+    private readonly byte[] _request;
+    private readonly int[] _keyPlaces;
+    private readonly int[] _endPlaces;
+    private readonly int _valueBytes;
+
+    private EtcdCall(string method, IMessage request, int answerBytesMin, int valueBytes = 0)
+    {
+        Path = Service + method;
+        AnswerBytesMin = answerBytesMin;
+        var encoded = new ArrayBufferWriter<byte>();
+        GrpcFraming.Write(encoded, request);
+        _request = encoded.WrittenSpan.ToArray();
+        _keyPlaces = PlacesOf(AnyKey);
+        _endPlaces = PlacesOf(AnyEnd);
+        _valueBytes = valueBytes;
+    }
+
+    public string Path { get; }
+
+    /// <summary>A shorter answer is one without what was asked for.</summary>
+    public int AnswerBytesMin { get; }
+
+    public static EtcdCall Put(byte[] value) => new("Put", PutOf(value), answerBytesMin: 1, value.Length);
+
+    /// <param name="isOneKey">Otherwise it reads up to an end, which is set with the key.</param>
+    public static EtcdCall Range(int valueBytes, bool isOneKey, bool isLocal) => new(
+        "Range",
+        new RangeRequest { Key = AnyKey, RangeEnd = isOneKey ? ByteString.Empty : AnyEnd, Serializable = isLocal },
+        answerBytesMin: LoadTarget.KeyBytes + valueBytes);
+
+    /// <summary>Writes a key if it exists, else reads it.</summary>
+    public static EtcdCall Update(byte[] value)
+    {
+        var exists = new Compare
+        {
+            Key = AnyKey,
+            Target = Compare.Types.CompareTarget.Create,
+            Result = Compare.Types.CompareResult.Greater,
+            CreateRevision = 0,
+        };
+        var request = new TxnRequest();
+        request.Compare.Add(exists);
+        request.Success.Add(new RequestOp { RequestPut = PutOf(value) });
+        request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = AnyKey } });
+        return new EtcdCall("Txn", request, answerBytesMin: 1);
+    }
+
+    /// <summary>The request with its gRPC header, for one caller to keep.</summary>
+    public byte[] NewRequest() => [.. _request];
+
+    /// <param name="end">The key behind the last one, for a range of several.</param>
+    public void SetKeys(byte[] request, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
+    {
+        foreach (var place in _keyPlaces)
+        {
+            key.CopyTo(request.AsSpan(place));
+        }
+
+        foreach (var place in _endPlaces)
+        {
+            end.CopyTo(request.AsSpan(place));
+        }
+    }
+
+    /// <summary>A put's value is the last thing in it.</summary>
+    public void SetValue(byte[] request, int key)
+    {
+        if (_valueBytes > 0)
+        {
+            var from = (int)((long)key * ValueDistance % ValuesBeginMax);
+            _values.AsSpan(from, _valueBytes).CopyTo(request.AsSpan(request.Length - _valueBytes));
+        }
+    }
+
+    private int[] PlacesOf(ByteString bytes) =>
+        [.. Enumerable.Range(0, _request.Length).Where(at => _request.AsSpan(at).StartsWith(bytes.Span))];
+
+    private static PutRequest PutOf(byte[] value) => new() { Key = AnyKey, Value = ByteString.CopyFrom(value) };
+}

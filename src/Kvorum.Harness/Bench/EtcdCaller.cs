@@ -1,0 +1,43 @@
+using System.Diagnostics;
+using Kvorum.Harness.Bench.Http2;
+
+namespace Kvorum.Harness.Bench;
+
+/// <summary>One caller: the next call begins when the last one ended.</summary>
+/// <param name="rangeKeys">How many keys a range reads.</param>
+/// <param name="calls">What it does; the second one, if any, when a mixed load asks for a put.</param>
+internal sealed class EtcdCaller(
+    int number, Func<int, ReadOnlyMemory<byte>> keyOf, int rangeKeys, EtcdCall[] calls) : GrpcStream
+{
+    private readonly byte[][] _requests = [.. calls.Select(call => call.NewRequest())];
+    private Chance _chance = new(number);
+    private EtcdCall _call = calls[0];
+
+    /// <summary>When the call in flight began.</summary>
+    public long Began { get; private set; }
+
+    public int AnswerBytes { get; set; }
+
+    /// <summary>What a call that ended well should have answered and did not.</summary>
+    public string? Lack => AnswerBytes >= _call.AnswerBytesMin
+        ? null
+        : $"a response of {AnswerBytes} bytes instead of {_call.AnswerBytesMin} or more";
+
+    /// <returns>False when there is nothing more to do.</returns>
+    public bool TryNext(Stage stage, out EtcdCall call, out byte[] request)
+    {
+        var isNext = stage.TryNext(ref _chance, out var key, out var isPut);
+        var which = isPut ? calls.Length - 1 : 0;
+        (_call, request) = (calls[which], _requests[which]);
+        call = _call;
+        if (isNext)
+        {
+            call.SetKeys(request, keyOf(key).Span, keyOf(key + rangeKeys).Span);
+            call.SetValue(request, key);
+            AnswerBytes = 0;
+            Began = Stopwatch.GetTimestamp();
+        }
+
+        return isNext;
+    }
+}

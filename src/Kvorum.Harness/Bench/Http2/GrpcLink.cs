@@ -1,0 +1,315 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Net.Sockets;
+
+namespace Kvorum.Harness.Bench.Http2;
+
+/// <summary>One connection of a load generator to a gRPC server in clear text, for one thread.</summary>
+/// <remarks>
+/// HTTP/2 (RFC 9113) as far as a caller needs it, and made for many small calls: whatever one read brings is answered
+/// by one write, and nothing is allocated per call. The servers share their processors with the generator, and a client
+/// for all purposes costs more than what it is to measure.
+/// </remarks>
+internal abstract class GrpcLink : IDisposable
+{
+    private const int InputBytes = 256 * 1024;
+    private const int LastStream = int.MaxValue - 2;
+
+    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(15);
+
+    private readonly Socket _socket;
+    private readonly HeaderReader _headerReader = new();
+    private readonly HeaderWriter _headerWriter;
+    private readonly Dictionary<int, GrpcStream> _streams = [];
+    private readonly List<GrpcStream> _blocked = [];
+    private readonly ArrayBufferWriter<byte> _output = new(InputBytes);
+    private readonly byte[] _input = new byte[InputBytes];
+    private int _inputStart;
+    private int _inputEnd;
+    private int _nextStream = 1;
+    private long _sendWindow = Http2Frame.FirstWindow;
+    private int _streamSendWindow = Http2Frame.FirstWindow;
+    private uint _streamsMax = uint.MaxValue;
+    private long _receivedBytes;
+    private bool _isReady;
+
+    /// <exception cref="SocketException">Nobody listens there.</exception>
+    /// <exception cref="IOException">Who listens there speaks no HTTP/2.</exception>
+    protected GrpcLink(Uri endpoint, string? token)
+    {
+        _headerWriter = new HeaderWriter(endpoint.Authority, token);
+        _socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            _socket.ReceiveTimeout = (int)SilenceMax.TotalMilliseconds;
+            _socket.SendTimeout = (int)SilenceMax.TotalMilliseconds;
+            _socket.Connect(endpoint.IdnHost, endpoint.Port);
+            Http2Frame.WritePreface(_output);
+            while (!_isReady)
+            {
+                Exchange();
+            }
+        }
+        catch
+        {
+            _socket.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Calls that have not ended.</summary>
+    public int Calls => _streams.Count;
+
+    /// <summary>How many calls the server allows at the same time.</summary>
+    public long CallsMax => _streamsMax;
+
+    /// <summary>Any thread: ends a wait for the server with an exception.</summary>
+    public void Dispose()
+    {
+        _socket.Dispose();
+        GC.SuppressFinalize(this);
+    }
+
+    /// <summary>Begins a call with its first message; it leaves with the next <see cref="Exchange"/>.</summary>
+    /// <param name="message">With the header of gRPC; kept until it is sent.</param>
+    /// <param name="isLast">No further message follows.</param>
+    protected void Begin(GrpcStream stream, GrpcPath method, ReadOnlyMemory<byte> message, bool isLast)
+    {
+        if (_nextStream >= LastStream)
+        {
+            throw new IOException("The connection has run out of stream ids.");
+        }
+
+        stream.Begin(_nextStream, _streamSendWindow);
+        _streams.Add(_nextStream, stream);
+        _nextStream += 2;
+        Http2Frame.Write(_output, FrameKind.Headers, Http2Frame.EndHeaders, stream.Id, _headerWriter.Next(method));
+        stream.Unsent = message;
+        stream.IsLast = isLast;
+        if (!TrySend(stream))
+        {
+            _blocked.Add(stream);
+        }
+    }
+
+    /// <summary>Sends what was written, waits for bytes, and handles all that came.</summary>
+    /// <exception cref="IOException">The connection is over, or the other side does not speak HTTP/2.</exception>
+    protected void Exchange()
+    {
+        Flush();
+        if (_inputStart == _inputEnd)
+        {
+            (_inputStart, _inputEnd) = (0, 0);
+        }
+        else if (_inputEnd > _input.Length - Http2Frame.BytesMax)
+        {
+            _input.AsSpan(_inputStart, _inputEnd - _inputStart).CopyTo(_input);
+            (_inputStart, _inputEnd) = (0, _inputEnd - _inputStart);
+        }
+
+        var count = _socket.Receive(_input.AsSpan(_inputEnd));
+        if (count == 0)
+        {
+            throw new IOException("The server closed the connection.");
+        }
+
+        _inputEnd += count;
+        while (Http2Frame.TryRead(_input.AsSpan(_inputStart, _inputEnd - _inputStart), out var frame))
+        {
+            _inputStart += frame.Bytes;
+            Handle(frame);
+        }
+    }
+
+    /// <summary>Whether bytes have come, or come within this time.</summary>
+    protected bool HasInput(TimeSpan wait)
+    {
+        Flush();
+        return _socket.Poll(wait, SelectMode.SelectRead);
+    }
+
+    /// <summary>A message of a call; valid only now.</summary>
+    protected abstract void OnMessage(GrpcStream stream, ReadOnlySpan<byte> message);
+
+    /// <summary>
+    /// A call has ended; <see cref="GrpcStream.Failure"/> says how, unless <paramref name="reset"/> does.
+    /// </summary>
+    protected abstract void OnEnd(GrpcStream stream, string? reset);
+
+    private void Flush()
+    {
+        var rest = _output.WrittenSpan;
+        while (!rest.IsEmpty)
+        {
+            rest = rest[_socket.Send(rest)..];
+        }
+
+        _output.ResetWrittenCount();
+    }
+
+    private void Handle(in Http2Frame frame)
+    {
+        _streams.TryGetValue(frame.Stream, out var stream);
+        switch (frame.Kind)
+        {
+            case FrameKind.Data:
+                Receive(frame, stream);
+                break;
+            case FrameKind.Headers when frame.Has(Http2Frame.EndHeaders):
+                _headerReader.Read(frame.Content, stream);
+                break;
+            case FrameKind.Headers:
+                throw new IOException(
+                    $"Expected headers of at most {Http2Frame.ContentBytesMax} bytes, found more than one frame.");
+            case FrameKind.Reset:
+                End(stream, $"the server reset the stream with code {frame.Number}");
+                return;
+            case FrameKind.Settings when !frame.Has(Http2Frame.Acknowledged):
+                Apply(frame.Content);
+                Http2Frame.Write(_output, FrameKind.Settings, Http2Frame.Acknowledged, 0, []);
+                break;
+            case FrameKind.Ping when !frame.Has(Http2Frame.Acknowledged):
+                Http2Frame.Write(_output, FrameKind.Ping, Http2Frame.Acknowledged, 0, frame.Content);
+                break;
+            case FrameKind.GoAway:
+                throw new IOException("The server ended the connection (GOAWAY).");
+            case FrameKind.WindowUpdate:
+                Widen(stream, frame);
+                break;
+            default:
+                break; // What is unknown is ignored (RFC 9113 §4.1).
+        }
+
+        if (frame.EndsStream)
+        {
+            End(stream, reset: null);
+        }
+    }
+
+    private void End(GrpcStream? stream, string? reset)
+    {
+        if (stream is null)
+        {
+            return;
+        }
+
+        _streams.Remove(stream.Id);
+        if (!stream.Unsent.IsEmpty)
+        {
+            _blocked.Remove(stream);
+        }
+
+        OnEnd(stream, reset);
+    }
+
+    private void Receive(in Http2Frame frame, GrpcStream? stream)
+    {
+        _receivedBytes += frame.WindowBytes;
+        if (_receivedBytes > Http2Frame.ReceiveWindow / 2)
+        {
+            Http2Frame.WriteWindowUpdate(_output, 0, (int)_receivedBytes);
+            _receivedBytes = 0;
+        }
+
+        if (stream is null)
+        {
+            return;
+        }
+
+        stream.ReceivedBytes += frame.WindowBytes;
+        if (stream.ReceivedBytes > Http2Frame.ReceiveWindow / 2 && !frame.EndsStream)
+        {
+            Http2Frame.WriteWindowUpdate(_output, stream.Id, stream.ReceivedBytes);
+            stream.ReceivedBytes = 0;
+        }
+
+        var received = frame.Content;
+        while (stream.TryTakeMessage(ref received, out var message))
+        {
+            OnMessage(stream, message);
+        }
+    }
+
+    private void Apply(ReadOnlySpan<byte> settings)
+    {
+        for (; settings.Length >= Http2Frame.SettingBytes; settings = settings[Http2Frame.SettingBytes..])
+        {
+            var value = BinaryPrimitives.ReadUInt32BigEndian(settings[2..]);
+            switch ((Setting)BinaryPrimitives.ReadUInt16BigEndian(settings))
+            {
+                case Setting.HeaderTableBytes when value < Http2Frame.HeaderTableBytes:
+                    throw new IOException(
+                        $"Expected a header table of {Http2Frame.HeaderTableBytes} bytes, found {value}.");
+                case Setting.StreamsMax:
+                    _streamsMax = value;
+                    break;
+                case Setting.StreamWindow:
+                    foreach (var stream in _streams.Values)
+                    {
+                        stream.SendWindow += value - _streamSendWindow;
+                    }
+
+                    _streamSendWindow = (int)value;
+                    break;
+                default:
+                    break;
+            }
+        }
+
+        _isReady = true;
+        SendBlocked();
+    }
+
+    private void Widen(GrpcStream? stream, in Http2Frame frame)
+    {
+        if (frame.Stream == 0)
+        {
+            _sendWindow += frame.Number;
+        }
+        else if (stream is not null)
+        {
+            stream.SendWindow += frame.Number;
+        }
+
+        SendBlocked();
+    }
+
+    private void SendBlocked()
+    {
+        for (var i = 0; i < _blocked.Count && _sendWindow > 0;)
+        {
+            if (TrySend(_blocked[i]))
+            {
+                _blocked.RemoveAt(i);
+            }
+            else
+            {
+                i++;
+            }
+        }
+    }
+
+    /// <summary>Sends as much of a message as the server allows.</summary>
+    /// <returns>Whether all of it is on its way.</returns>
+    private bool TrySend(GrpcStream stream)
+    {
+        while (!stream.Unsent.IsEmpty)
+        {
+            var count = (int)Math.Min(
+                Math.Min(stream.Unsent.Length, Http2Frame.ContentBytesMax), Math.Min(_sendWindow, stream.SendWindow));
+            if (count <= 0)
+            {
+                return false;
+            }
+
+            var isEnd = stream.IsLast && count == stream.Unsent.Length;
+            Http2Frame.Write(
+                _output, FrameKind.Data, isEnd ? Http2Frame.EndStream : 0, stream.Id, stream.Unsent.Span[..count]);
+            stream.Unsent = stream.Unsent[count..];
+            stream.SendWindow -= count;
+            _sendWindow -= count;
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,87 @@
+namespace Kvorum.Harness.Bench.Http2;
+
+/// <summary>Texts in header fields that were shortened by HPACK's Huffman code (RFC 7541 §5.2).</summary>
+/// <remarks>
+/// The code is canonical: of two codes of the same length the one of the smaller byte is smaller. So the lengths of
+/// appendix B say all.
+/// </remarks>
+internal static class HuffmanText
+{
+    private const int BitsMin = 5;
+    private const int BitsMax = 30;
+
+    /// <summary>Padding is shorter than a byte.</summary>
+    private const int PaddingBitsMax = 7;
+
+    /// <summary>For each length, five bits and more: the bytes whose code is that long.</summary>
+    private static readonly byte[][] Symbols = SymbolsByLength();
+
+    /// <summary>How many bits the code of each byte has, and at the end that of the end of the text.</summary>
+    private static ReadOnlySpan<byte> Lengths =>
+    [
+        13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28,
+        28, 28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7, 8, 15,
+        6, 12, 10, 13, 6, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 8, 7, 8, 13, 19, 13, 14, 6,
+        15, 5, 6, 5, 6, 5, 6, 6, 6, 5, 7, 7, 6, 6, 6, 5, 6, 7, 6, 5, 5, 6, 7, 7, 7, 7, 7, 15, 11, 14, 13, 28, 20, 22,
+        20, 20, 22, 22, 22, 23, 22, 23, 23, 23, 23, 23, 24, 23, 24, 24, 22, 23, 24, 23, 23, 23, 23, 21, 22, 23, 22, 23,
+        23, 24, 22, 21, 20, 22, 22, 23, 23, 21, 23, 22, 22, 24, 21, 22, 23, 23, 21, 21, 22, 21, 23, 22, 23, 23, 20, 22,
+        22, 22, 23, 22, 22, 23, 26, 26, 20, 19, 22, 23, 22, 25, 26, 26, 26, 27, 27, 26, 24, 25, 19, 21, 26, 27, 27, 26,
+        27, 24, 21, 21, 26, 26, 28, 27, 27, 27, 20, 24, 20, 21, 22, 21, 21, 23, 22, 22, 25, 25, 24, 24, 26, 23, 26, 27,
+        26, 26, 27, 27, 27, 27, 27, 28, 27, 27, 27, 27, 27, 26,
+    ];
+
+    /// <exception cref="InvalidDataException">The bytes are no such text.</exception>
+    public static string Decode(ReadOnlySpan<byte> encoded)
+    {
+        var text = new char[encoded.Length * 8 / BitsMin];
+        var count = 0;
+        var (code, first, length) = (0, 0, 0);
+        foreach (var b in encoded)
+        {
+            for (var bit = 7; bit >= 0; bit--)
+            {
+                // "first" is the smallest code of this length; the codes of one length follow each other.
+                code = (code << 1) | ((b >> bit) & 1);
+                first <<= 1;
+                length++;
+                var symbols = Symbols[length];
+                if (code - first < symbols.Length)
+                {
+                    text[count++] = (char)symbols[code - first];
+                    (code, first, length) = (0, 0, 0);
+                    continue;
+                }
+
+                first += symbols.Length;
+                if (length == BitsMax)
+                {
+                    throw new InvalidDataException("Header field: unexpected EOS in a Huffman string.");
+                }
+            }
+        }
+
+        return length <= PaddingBitsMax && code == (1 << length) - 1
+            ? new string(text, 0, count)
+            : throw new InvalidDataException("Header field: invalid Huffman padding.");
+    }
+
+    private static byte[][] SymbolsByLength()
+    {
+        var symbols = new byte[BitsMax + 1][];
+        for (var length = 0; length <= BitsMax; length++)
+        {
+            var those = new List<byte>();
+            for (var symbol = 0; symbol < Lengths.Length; symbol++)
+            {
+                if (Lengths[symbol] == length)
+                {
+                    those.Add((byte)symbol);
+                }
+            }
+
+            symbols[length] = [.. those];
+        }
+
+        return symbols;
+    }
+}

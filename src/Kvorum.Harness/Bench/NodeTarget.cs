@@ -1,0 +1,85 @@
+using System.Runtime.CompilerServices;
+using Kvorum.Kv;
+using Kvorum.Node;
+
+namespace Kvorum.Harness.Bench;
+
+/// <summary>Calls the nodes of a <see cref="LocalCluster"/> as an embedder would.</summary>
+/// <remarks>The pooled builders keep the load itself out of the allocated bytes per call.</remarks>
+internal sealed class NodeTarget(LocalCluster cluster, BenchSettings settings) : AsyncTarget(settings.KeysNamed)
+{
+    private readonly byte[] _value = Filling.Value(settings.ValueBytes);
+    private KvorumNode[] _entrances = [];
+
+    public override (long Count, TimeSpan Total)? Syncs
+    {
+        get
+        {
+            var count = 0L;
+            var microseconds = 0L;
+            foreach (var node in cluster.Running)
+            {
+                foreach (var bucket in node.Metrics.Sync.Counts)
+                {
+                    count += bucket;
+                }
+
+                microseconds += node.Metrics.Sync.SumMicroseconds;
+            }
+
+            return (count, TimeSpan.FromMicroseconds(microseconds));
+        }
+    }
+
+    public override void Prepare()
+    {
+        var nodes = cluster.Running.ToArray();
+        var leader = nodes.FirstOrDefault(node => node.Status.Role == NodeRole.Leader) ?? nodes[0];
+        _entrances = settings.ViaLeader ? [leader] : nodes;
+    }
+
+    protected override ValueTask CallAsync(LoadOperation operation, int caller, int key)
+    {
+        var entrance = _entrances[caller % _entrances.Length];
+        return operation switch
+        {
+            LoadOperation.Put => ProposeAsync(entrance, new Put(Key(key), _value)),
+            LoadOperation.Txn => ProposeAsync(entrance, UpdateOf(Key(key))),
+            LoadOperation.RangeLocal => ReadAsync(entrance, Key(key), EndOf(key), Consistency.Local),
+            _ => ReadAsync(entrance, Key(key), EndOf(key), Consistency.Linearizable),
+        };
+    }
+
+    /// <summary>The key behind the last one that a range reads; empty when it reads one.</summary>
+    private ReadOnlyMemory<byte> EndOf(int key) => settings.RangeKeys == 1 ? default : Key(key + settings.RangeKeys);
+
+    private Txn UpdateOf(ReadOnlyMemory<byte> key) => new(
+        [new Compare(key, CompareTarget.CreateRevision, CompareOperator.Greater)],
+        [new TxnOperation { Put = new Put(key, _value) }],
+        [new TxnOperation { Range = new RangeQuery(key, default) }]);
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private async ValueTask ProposeAsync(KvorumNode entrance, Command command)
+    {
+        var result = await entrance.ProposeAsync(command, settings.CallTimeout, CancellationToken.None)
+            .ConfigureAwait(false);
+        if (result.Status != CommandStatus.Ok)
+        {
+            throw new InvalidOperationException($"A write failed with {result.Status}.");
+        }
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private async ValueTask ReadAsync(
+        KvorumNode entrance, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end, Consistency consistency)
+    {
+        var query = new RangeQuery(key, end);
+        var result = await entrance.ReadAsync(query, consistency, settings.CallTimeout, CancellationToken.None)
+            .ConfigureAwait(false);
+        if (result.Status != CommandStatus.Ok || result.Rows.Count == 0)
+        {
+            throw new InvalidOperationException(
+                $"Reading a prefilled key returned {result.Status}, {result.Rows.Count} rows.");
+        }
+    }
+}

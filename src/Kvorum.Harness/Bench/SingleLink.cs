@@ -1,0 +1,41 @@
+using System.Buffers;
+using Google.Protobuf;
+using Kvorum.Harness.Bench.Http2;
+using Kvorum.Protocol.Grpc;
+
+namespace Kvorum.Harness.Bench;
+
+/// <summary>A connection for one call at a time, for what is not the load itself.</summary>
+internal sealed class SingleLink(Uri endpoint, string? token) : GrpcLink(endpoint, token)
+{
+    private readonly GrpcStream _stream = new();
+    private byte[] _answer = [];
+    private string? _failure;
+
+    /// <summary>A message as it travels, with its gRPC header.</summary>
+    public static byte[] Encode(IMessage message)
+    {
+        var encoded = new ArrayBufferWriter<byte>();
+        GrpcFraming.Write(encoded, message);
+        return encoded.WrittenSpan.ToArray();
+    }
+
+    /// <summary>Calls and waits for the answer.</summary>
+    /// <returns>Null when it went well, else why it did not.</returns>
+    public string? Call(GrpcPath method, IMessage request, out byte[] answer)
+    {
+        _answer = [];
+        Begin(_stream, method, Encode(request), isLast: true);
+        while (Calls > 0)
+        {
+            Exchange();
+        }
+
+        answer = _answer;
+        return _failure;
+    }
+
+    protected override void OnMessage(GrpcStream stream, ReadOnlySpan<byte> message) => _answer = message.ToArray();
+
+    protected override void OnEnd(GrpcStream stream, string? reset) => _failure = reset ?? stream.Failure;
+}

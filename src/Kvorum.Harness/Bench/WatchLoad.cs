@@ -1,0 +1,159 @@
+using System.Diagnostics;
+using System.Text;
+using Google.Protobuf;
+using Kvorum.Harness.Bench.Http2;
+using Kvorum.Protocol.Etcd;
+
+namespace Kvorum.Harness.Bench;
+
+/// <summary>One writer and many watchers of its key. The next put begins when all have heard of the last one.</summary>
+internal sealed class WatchLoad(
+    IReadOnlyList<Uri> endpoints, string? token, int connections, int watchers, ReadOnlyMemory<byte> key, byte[] value,
+    Stage stage)
+{
+    private const int StampBytes = 16;
+
+    private static readonly TimeSpan HearingMax = TimeSpan.FromSeconds(10);
+
+    /// <summary>How often the writer, while it waits, looks whether the measurement is over.</summary>
+    private static readonly TimeSpan GlancePeriod = TimeSpan.FromMilliseconds(100);
+
+    private readonly Tally[] _tallies = [.. Enumerable.Range(0, connections + 1).Select(_ => new Tally())];
+    private readonly object _hearing = new();
+
+    /// <summary>Watchers that have not heard of the last put; at first, whose watch has not begun.</summary>
+    private int _deaf;
+
+    /// <summary>Begins the value of the put that is under way.</summary>
+    private volatile byte[] _stamp = [];
+    private long _began;
+
+    private bool IsOver => stage.IsOver;
+
+    public (Task Ended, IReadOnlyList<Tally> Tallies) Start()
+    {
+        _deaf = watchers;
+        Task[] threads =
+        [
+            StartThread(Write, _tallies[^1]),
+            .. Enumerable.Range(0, connections).Select(i => StartThread(() => Watch(i), _tallies[i])),
+        ];
+        return (Task.WhenAll(threads), _tallies);
+    }
+
+    private static Task StartThread(Action action, Tally tally) => Task.Factory.StartNew(
+        () =>
+        {
+            try
+            {
+                action();
+            }
+            catch (Exception e) when (EtcdTarget.IsLoss(e))
+            {
+                tally.RecordFailure($"connection lost: {e.Message}");
+            }
+        },
+        CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    private void Watch(int connection)
+    {
+        using var link = new WatcherLink(
+            endpoints[connection % endpoints.Count], token, this, _tallies[connection]);
+        var count = ((watchers - connection - 1) / connections) + 1;
+        link.Run(count, key);
+    }
+
+    private void Write()
+    {
+        var request = new PutRequest { Key = ByteString.CopyFrom(key.Span) };
+        using var link = new SingleLink(endpoints[0], token);
+        var path = new GrpcPath("/etcdserverpb.KV/Put");
+        for (var number = 0; !stage.IsOver; number++)
+        {
+            if (WaitForAll() is > 0 and var deaf)
+            {
+                _tallies[^1].RecordFailure($"event not received within {HearingMax.TotalSeconds} s", deaf);
+            }
+
+            Volatile.Write(ref _deaf, watchers);
+            var stamp = Encoding.ASCII.GetBytes($"event-{number:D10}");
+            request.Value = ByteString.CopyFrom([.. stamp, .. value.AsSpan(Math.Min(StampBytes, value.Length))]);
+            Volatile.Write(ref _began, Stopwatch.GetTimestamp());
+            _stamp = stamp;
+            if (link.Call(path, request, out _) is { } failure)
+            {
+                _tallies[^1].RecordFailure(failure);
+            }
+        }
+
+        // Watchers look whether it is over when they hear of something.
+        _ = link.Call(path, request, out _);
+    }
+
+    private void Hear(Tally tally, bool isEvent)
+    {
+        if (isEvent && stage.IsMeasuring)
+        {
+            tally.Record(Stopwatch.GetElapsedTime(Volatile.Read(ref _began)));
+        }
+
+        if (Interlocked.Decrement(ref _deaf) == 0)
+        {
+            lock (_hearing)
+            {
+                Monitor.Pulse(_hearing);
+            }
+        }
+    }
+
+    /// <returns>
+    /// How many watchers have not heard of the last put in time; 0 when it is over, because then some listen no more.
+    /// </returns>
+    private int WaitForAll()
+    {
+        var began = Stopwatch.GetTimestamp();
+        lock (_hearing)
+        {
+            while (Volatile.Read(ref _deaf) > 0 && !stage.IsOver && Stopwatch.GetElapsedTime(began) < HearingMax)
+            {
+                Monitor.Wait(_hearing, GlancePeriod);
+            }
+        }
+
+        return stage.IsOver ? 0 : Volatile.Read(ref _deaf);
+    }
+
+    /// <summary>One connection with the streams of its watchers.</summary>
+    private sealed class WatcherLink(Uri endpoint, string? token, WatchLoad load, Tally tally)
+        : GrpcLink(endpoint, token)
+    {
+        public void Run(int count, ReadOnlyMemory<byte> key)
+        {
+            var path = new GrpcPath("/etcdserverpb.Watch/Watch");
+            var create = new WatchCreateRequest { Key = ByteString.CopyFrom(key.Span) };
+            var request = SingleLink.Encode(new WatchRequest { CreateRequest = create });
+            for (var i = 0; i < count; i++)
+            {
+                Begin(new GrpcStream(), path, request, isLast: false);
+            }
+
+            while (!load.IsOver)
+            {
+                Exchange();
+            }
+        }
+
+        protected override void OnMessage(GrpcStream stream, ReadOnlySpan<byte> message)
+        {
+            // The first message says that the watch has begun.
+            var isEvent = stream.Messages > 1;
+            if (!isEvent || message.IndexOf(load._stamp) >= 0)
+            {
+                load.Hear(tally, isEvent);
+            }
+        }
+
+        protected override void OnEnd(GrpcStream stream, string? reset) =>
+            tally.RecordFailure($"a watch ended: {reset ?? stream.Failure ?? "no reason given"}");
+    }
+}

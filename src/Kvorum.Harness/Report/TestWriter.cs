@@ -1,0 +1,139 @@
+using System.Diagnostics;
+using System.Globalization;
+
+namespace Kvorum.Harness.Report;
+
+/// <summary>One write and what its client heard.</summary>
+/// <param name="Node">Where it was sent first.</param>
+/// <param name="Begun">Since the experiment began.</param>
+/// <param name="Ended">When its answer came, or the client gave up.</param>
+internal sealed record TestWrite(
+    string Node, string Key, string Item, TimeSpan Begun, TimeSpan Ended, WriteOutcome Outcome, string Reason);
+
+/// <summary>
+/// Clients that write to every node without a break: each write adds a text of its own to a list, so that what is
+/// missing, and what is there twice, can be seen afterwards.
+/// </summary>
+internal sealed class TestWriter
+{
+    /// <summary>Writes under way on one node; beyond that its client waits.</summary>
+    private const int WaitingMax = 200;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
+
+    private readonly TestCluster _cluster;
+    private readonly Stopwatch _clock;
+    private readonly string _prefix;
+    private readonly bool _keepsTrying;
+    private readonly CancellationToken _cancel;
+    private readonly Lock _lock = new();
+    private readonly List<TestWrite> _writes = [];
+    private readonly Dictionary<string, (CancellationTokenSource Stop, Task Work)> _clients = [];
+
+    private TestWriter(TestCluster cluster, Stopwatch clock, string prefix, bool keepsTrying, CancellationToken cancel)
+    {
+        (_cluster, _clock, _prefix, _keepsTrying, _cancel) = (cluster, clock, prefix, keepsTrying, cancel);
+    }
+
+    /// <summary>All that have ended, in that order.</summary>
+    public IReadOnlyList<TestWrite> Writes
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return [.. _writes];
+            }
+        }
+    }
+
+    public IEnumerable<string> Keys => _cluster.Names.Select(KeyOf);
+
+    /// <param name="keepsTrying">
+    /// A write is sent again, to the next node and under the same idempotency key, until it is acknowledged or the
+    /// client stops.
+    /// </param>
+    public static TestWriter Start(
+        TestCluster cluster, Stopwatch clock, string prefix, bool keepsTrying, CancellationToken cancel)
+    {
+        var writer = new TestWriter(cluster, clock, prefix, keepsTrying, cancel);
+        foreach (var node in cluster.Names)
+        {
+            var stop = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+            writer._clients[node] = (stop, Task.Run(() => writer.RunAsync(node, stop.Token), CancellationToken.None));
+        }
+
+        return writer;
+    }
+
+    /// <summary>Ends the clients of some nodes, and waits for the answers to what they sent.</summary>
+    public async Task StopAsync(IEnumerable<string> nodes)
+    {
+        var clients = nodes.Where(_clients.ContainsKey).Select(node => _clients[node]).ToArray();
+        foreach (var (stop, _) in clients)
+        {
+            await stop.CancelAsync().ConfigureAwait(false);
+        }
+
+        await Task.WhenAll(clients.Select(client => client.Work)).ConfigureAwait(false);
+    }
+
+    public Task StopAsync() => StopAsync(_cluster.Names);
+
+    /// <summary>The longest time in which no write was acknowledged, anywhere.</summary>
+    public static TimeSpan LongestGap(IEnumerable<TestWrite> writes)
+    {
+        var times = writes.Where(write => write.Outcome is WriteOutcome.Acknowledged).Select(write => write.Ended)
+            .Order().ToArray();
+        return times.Length < 2 ? TimeSpan.Zero : times.Skip(1).Zip(times, (later, earlier) => later - earlier).Max();
+    }
+
+    private string KeyOf(string node) => $"{_prefix}{node}";
+
+    private async Task RunAsync(string node, CancellationToken stop)
+    {
+        var underWay = new List<Task>();
+        for (var n = 1; !stop.IsCancellationRequested; n++)
+        {
+            var write = WriteAsync(node, string.Create(CultureInfo.InvariantCulture, $"{node}-{n}"), stop);
+            underWay.RemoveAll(task => task.IsCompletedSuccessfully);
+            underWay.Add(write);
+            if (_keepsTrying || underWay.Count >= WaitingMax)
+            {
+                await Task.WhenAny(underWay).ConfigureAwait(false);
+            }
+
+            await Task.Delay(Interval, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        await Task.WhenAll(underWay).ConfigureAwait(false);
+    }
+
+    /// <param name="stop">Ends the attempts, not the one under way: its answer counts.</param>
+    private async Task WriteAsync(string node, string item, CancellationToken stop)
+    {
+        var (key, begun) = (KeyOf(node), _clock.Elapsed);
+        var idempotencyKey = _keepsTrying ? $"{key}-{item}" : null;
+        var place = _cluster.Names.ToList().IndexOf(node);
+        var mayBeApplied = false;
+        WriteAnswer answer;
+        while (true)
+        {
+            var to = _cluster.Names[place++ % _cluster.Names.Count];
+            answer = await _cluster.AppendAsync(to, key, item, idempotencyKey, _cancel).ConfigureAwait(false);
+            if (answer.Outcome is WriteOutcome.Acknowledged || !_keepsTrying || stop.IsCancellationRequested)
+            {
+                break;
+            }
+
+            mayBeApplied |= answer.Outcome is WriteOutcome.Unknown;
+            await Task.Delay(Interval, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        var outcome = answer.Outcome is WriteOutcome.Refused && mayBeApplied ? WriteOutcome.Unknown : answer.Outcome;
+        lock (_lock)
+        {
+            _writes.Add(new TestWrite(node, key, item, begun, _clock.Elapsed, outcome, answer.Reason));
+        }
+    }
+}

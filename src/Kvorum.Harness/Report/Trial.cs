@@ -1,0 +1,228 @@
+using System.Diagnostics;
+using System.Globalization;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Harness.Report;
+
+/// <summary>Something an experiment expects, and what was seen instead or as well.</summary>
+internal sealed record Expectation(string Expected, string Seen, bool IsMet);
+
+/// <summary>What was done, and when.</summary>
+internal sealed record Deed(TimeSpan At, string Text);
+
+/// <summary>A time in which nothing got from one group of nodes to another.</summary>
+/// <param name="To">Null while it lasts.</param>
+internal sealed record Split(TimeSpan From, TimeSpan? To, IReadOnlyList<IReadOnlyList<string>> Groups);
+
+/// <summary>One experiment under way: what it does, what it sees, and what it makes of that.</summary>
+internal sealed class Trial : IAsyncDisposable
+{
+    /// <summary>The figure that every experiment with writes has.</summary>
+    public const string WritesFigure = "Writes";
+
+    /// <summary>An election takes a second or two; a busy machine gets more.</summary>
+    public static readonly TimeSpan LeaderMax = TimeSpan.FromSeconds(15);
+
+    /// <summary>After faults have ended, how long until all nodes are equal again.</summary>
+    public static readonly TimeSpan HealedMax = TimeSpan.FromSeconds(30);
+
+    /// <summary>Long enough for an election that was not called for to show itself.</summary>
+    public static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(2.5);
+
+    private readonly IFaultDriver _faults;
+    private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private readonly List<Deed> _deeds = [];
+    private readonly List<Expectation> _expectations = [];
+    private readonly List<(string Name, string Value)> _figures = [];
+    private readonly List<Split> _splits = [];
+    private readonly HashSet<string> _stopped = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _killed = new(StringComparer.Ordinal);
+    private TestWriter? _writer;
+
+    /// <param name="prefix">Of all keys that it writes.</param>
+    public Trial(TestCluster cluster, IFaultDriver faults, string prefix, CancellationToken cancel)
+    {
+        (Cluster, _faults, Prefix, Cancel) = (cluster, faults, prefix, cancel);
+        Watch = new NodeWatch(cluster, _clock);
+    }
+
+    public TestCluster Cluster { get; }
+
+    public IReadOnlyList<string> Nodes => Cluster.Names;
+
+    public string Prefix { get; }
+
+    public CancellationToken Cancel { get; }
+
+    public NodeWatch Watch { get; }
+
+    /// <summary>Since the experiment began.</summary>
+    public TimeSpan Now => _clock.Elapsed;
+
+    public IReadOnlyList<Deed> Deeds => _deeds;
+
+    public IReadOnlyList<Expectation> Expectations => _expectations;
+
+    public IReadOnlyList<(string Name, string Value)> Figures => _figures;
+
+    public IReadOnlyList<Split> Splits => _splits;
+
+    public IReadOnlyList<TestWrite> Writes => _writer?.Writes ?? [];
+
+    public static string Seconds(TimeSpan time) =>
+        string.Create(CultureInfo.InvariantCulture, $"{time.TotalSeconds:0.0} s");
+
+    /// <summary>In order.</summary>
+    public static string Names(IEnumerable<string> nodes) => string.Join(", ", nodes.Order(StringComparer.Ordinal));
+
+    /// <summary>Numbers with a point, wherever this runs.</summary>
+    public static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
+
+    public void Did(string text) => _deeds.Add(new Deed(Now, text));
+
+    public void Expect(string expected, string seen, bool isMet) =>
+        _expectations.Add(new Expectation(expected, seen, isMet));
+
+    public void Figure(string name, string value) => _figures.Add((name, value));
+
+    /// <summary>Starts a client for each node; see <see cref="TestWriter"/>.</summary>
+    public TestWriter StartWriting(bool keepsTrying = false) =>
+        _writer = TestWriter.Start(Cluster, _clock, $"{Prefix}writes/", keepsTrying, Cancel);
+
+    public async Task PartitionAsync(params IReadOnlyList<string>[] groups)
+    {
+        _splits.Add(new Split(Now, null, groups)); // Before it is so: half of it must be healed, too.
+        await _faults.PartitionAsync(groups, Cancel).ConfigureAwait(false);
+        Did($"The network is partitioned: {string.Join(" | ", groups.Select(Names))}.");
+    }
+
+    public async Task ReconnectAsync()
+    {
+        await _faults.ReconnectAsync(Cancel).ConfigureAwait(false);
+        _splits[^1] = _splits[^1] with { To = Now };
+        Did("The partition is healed.");
+    }
+
+    public async Task StopAsync(params string[] nodes)
+    {
+        Did($"{Names(nodes)} {(nodes.Length == 1 ? "is" : "are")} stopped.");
+        _stopped.UnionWith(nodes);
+        await _faults.StopAsync(nodes, Cancel).ConfigureAwait(false);
+    }
+
+    public async Task StartAsync(params string[] nodes)
+    {
+        Did($"{Names(nodes)} {(nodes.Length == 1 ? "is" : "are")} started again.");
+        await _faults.StartAsync(nodes, Cancel).ConfigureAwait(false);
+        _stopped.ExceptWith(nodes);
+    }
+
+    public async Task KillAsync(params string[] nodes)
+    {
+        Did($"The processes of {Names(nodes)} are killed.");
+        _killed.UnionWith(nodes);
+        await _faults.KillAsync(nodes, Cancel).ConfigureAwait(false);
+    }
+
+    public async Task ReviveAsync(params string[] nodes)
+    {
+        Did($"{Names(nodes)} are started again.");
+        await _faults.ReviveAsync(nodes, Cancel).ConfigureAwait(false);
+        _killed.ExceptWith(nodes);
+    }
+
+    /// <summary>The one leader whom all of the nodes follow, in one term.</summary>
+    /// <param name="among">Null: all nodes.</param>
+    /// <param name="above">Only a leader in a higher term than this will do.</param>
+    /// <exception cref="TrialEndedException">There is none in time.</exception>
+    public async Task<NodeReport> LeaderAsync(IReadOnlyCollection<string>? among = null, ulong above = 0)
+    {
+        var nodes = among ?? Nodes;
+        NodeReport? leader = null;
+        _ = await Watch.UntilAsync(
+            reports =>
+            {
+                var asked = nodes.Select(node => reports[node]).ToArray();
+                leader = Array.Find(asked, report => report.IsLeader && report.Term > above);
+                return leader is not null
+                    && asked.All(report => report.Leader == leader.Name && report.Term == leader.Term);
+            },
+            LeaderMax,
+            Cancel).ConfigureAwait(false)
+            ?? throw await EndedAsync($"one leader for {Names(nodes)} within {Seconds(LeaderMax)}")
+                .ConfigureAwait(false);
+        return leader ?? throw new InvalidOperationException("The condition holds only with a leader.");
+    }
+
+    /// <summary>Waits until all nodes have committed and applied the same, with the same hash.</summary>
+    /// <exception cref="TrialEndedException">They have not in time.</exception>
+    public async Task<IReadOnlyDictionary<string, NodeReport>> SettledAsync()
+    {
+        return await Watch.UntilAsync(
+            reports => reports.Values.All(report => report.Problem is null && report.Leader is not null)
+                && reports.Values.Select(report => (report.CommitIndex, report.AppliedIndex, report.StateHash))
+                    .Distinct().Count() == 1,
+            HealedMax,
+            Cancel).ConfigureAwait(false)
+            ?? throw await EndedAsync($"the same state on all nodes within {Seconds(HealedMax)}").ConfigureAwait(false);
+    }
+
+    /// <summary>The end of an experiment that waited in vain, with what the nodes say instead.</summary>
+    public async Task<TrialEndedException> EndedAsync(string expected) =>
+        new(expected, await PictureAsync().ConfigureAwait(false));
+
+    /// <summary>"n1 leader in term 3, n2 unreachable".</summary>
+    public async Task<string> PictureAsync()
+    {
+        var reports = await Task.WhenAll(Nodes.Select(node => Cluster.SeeAsync(node, Cancel))).ConfigureAwait(false);
+        return string.Join("; ", Nodes.Zip(reports, (node, report) => report.Problem is not null
+            ? $"{node} {NodeWatch.Unreachable}"
+            : $"{node} {report.State.ToLowerInvariant()} in term {report.Term}, leader {report.Leader ?? "none"}, "
+                + $"committed {report.CommitIndex}"));
+    }
+
+    /// <summary>What must hold whatever is done, and an end to everything that is still broken.</summary>
+    public async Task FinishAsync()
+    {
+        if (_writer is { } writer)
+        {
+            await writer.StopAsync().ConfigureAwait(false);
+        }
+
+        var twice = Watch.Leaders.Where(term => term.Leaders.Length > 1).ToArray();
+        Expect(
+            "No term has two leaders.",
+            twice.Length == 0
+                ? string.Join("; ", Watch.Leaders.Select(term => $"term {term.Term}: {term.Leaders[0]}"))
+                : string.Join("; ", twice.Select(term => $"term {term.Term}: {Names(term.Leaders)}")),
+            twice.Length == 0);
+        await HealAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Ends what is still broken, also after an experiment that ended in its middle or was interrupted: the cluster is
+    /// not left in pieces.
+    /// </summary>
+    public async Task HealAsync()
+    {
+        if (_splits is [.., { To: null } last])
+        {
+            await _faults.ReconnectAsync(CancellationToken.None).ConfigureAwait(false);
+            _splits[^1] = last with { To = Now };
+        }
+
+        if (_stopped.Count > 0)
+        {
+            await _faults.StartAsync([.. _stopped], CancellationToken.None).ConfigureAwait(false);
+            _stopped.Clear();
+        }
+
+        if (_killed.Count > 0)
+        {
+            await _faults.ReviveAsync([.. _killed], CancellationToken.None).ConfigureAwait(false);
+            _killed.Clear();
+        }
+    }
+
+    public ValueTask DisposeAsync() => Watch.DisposeAsync();
+}

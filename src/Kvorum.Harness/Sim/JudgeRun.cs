@@ -1,0 +1,65 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Kvorum.Commands;
+using Kvorum.Simulator;
+
+namespace Kvorum.Harness.Sim;
+
+/// <summary>Tries the judges themselves, one after the other.</summary>
+internal sealed class JudgeRun(ulong seed, long histories)
+{
+    public const long HistoriesMax = 1_000_000_000;
+
+    /// <returns>The exit code: done when no judge made a mistake in as many histories as were asked for.</returns>
+    public async Task<int> RunAsync(string format, CancellationToken cancel)
+    {
+        if (format == OutputFormat.Table)
+        {
+            Console.WriteLine($"{histories} small histories per checker, starting at seed {seed}.");
+            Console.WriteLine($"{"CHECKER",-16} {"HISTORIES",10} {"POSSIBLE",10} {"PLANTED",8} {"TIME",8}  ERRORS");
+        }
+
+        var rows = new List<JudgeTrial>();
+        await Task.Run(() => Try(rows, format, cancel), CancellationToken.None).ConfigureAwait(false);
+        if (format != OutputFormat.Table)
+        {
+            OutputFormat.Print(format, Json(rows));
+        }
+
+        var isDone = rows.TrueForAll(row => row.Mistake is null && row.Histories == histories)
+            && rows.Sum(row => row.Planted) >= JudgeTrials.PlantedMin;
+        return isDone ? ExitCode.Done : ExitCode.Failed;
+    }
+
+    private void Try(List<JudgeTrial> rows, string format, CancellationToken cancel)
+    {
+        var clock = Stopwatch.StartNew();
+        foreach (var row in JudgeTrials.Run(seed, histories, cancel))
+        {
+            rows.Add(row);
+            if (format == OutputFormat.Table)
+            {
+                var time = clock.Elapsed.TotalSeconds.ToString("0.0", CultureInfo.InvariantCulture);
+                Console.WriteLine(
+                    $"{row.Judge,-16} {row.Histories,10} {row.Possible,10} {row.Planted,8} {time,6} s  "
+                        + (row.Mistake ?? "none"));
+            }
+
+            clock.Restart();
+        }
+    }
+
+    private string Json(List<JudgeTrial> rows) => OutputFormat.Document(new JsonObject
+    {
+        ["first_seed"] = seed,
+        ["judges"] = rows.Select(row => new JsonObject
+        {
+            ["judge"] = row.Judge,
+            ["histories"] = row.Histories,
+            ["possible"] = row.Possible,
+            ["planted"] = row.Planted,
+            ["mistake"] = row.Mistake,
+        }).ToJson(),
+    });
+}

@@ -1,0 +1,52 @@
+using System.Text;
+using Kvorum.Commands;
+using Kvorum.Server;
+using Kvorum.Simulator;
+
+namespace Kvorum.Harness.Sim;
+
+/// <summary>Scenarios: the museum's by name, others by file.</summary>
+internal static class SimScenarios
+{
+    private const int FileBytesMax = 64 << 20;
+
+    /// <summary>Prints the museum: a name and a title per line.</summary>
+    public static void Print()
+    {
+        var width = Museum.Names.Max(name => name.Length);
+        foreach (var name in Museum.Names)
+        {
+            Console.WriteLine($"{name.PadRight(width)}  {Museum.Load(name).Title}");
+        }
+    }
+
+    /// <summary>Reads the plan of a scenario, its seeded bug switched on; a file goes before a name.</summary>
+    public static SimPlan Read(string nameOrFile)
+    {
+        nameOrFile = PathArgument.Read("--scenario", nameOrFile);
+        if (!File.Exists(nameOrFile))
+        {
+            return Museum.Names.Contains(nameOrFile)
+                ? Museum.Load(nameOrFile).Plan
+                : throw new UsageException(
+                    $"--scenario: expected a file or a name from 'kvorum sim --list', found '{nameOrFile}'");
+        }
+
+        try
+        {
+            // Only titles and comments hold more than ASCII, so a legacy code page does no harm.
+            var bytes = SavedText.ToUtf8(SavedText.ReadBytes(nameOrFile, FileBytesMax));
+            var plan = ScenarioText.Parse(Encoding.UTF8.GetString(bytes.Span).ReplaceLineEndings("\n")).Plan;
+            MutantCatalog.SwitchOn(plan.Settings.Mutant);
+            return plan;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"--scenario: expected a readable file, found '{nameOrFile}': {e.Message}");
+        }
+        catch (FormatException e)
+        {
+            throw new UsageException($"{nameOrFile}, {e.Message}");
+        }
+    }
+}

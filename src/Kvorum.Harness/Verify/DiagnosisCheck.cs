@@ -1,0 +1,82 @@
+using System.Diagnostics;
+using Kvorum.Commands.Client;
+using Kvorum.Commands.Up;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Harness.Verify;
+
+/// <summary>Checks that the nodes and 'kvorum doctor' report a lasting fault, and nothing once it is healed.</summary>
+internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics statistics, CancellationToken cancel)
+{
+    /// <summary>A diagnosis is due in ten seconds; the rest allows for a busy machine.</summary>
+    private const double DiagnosisSecondsMax = 25;
+
+    private static readonly TimeSpan ResponseMax = TimeSpan.FromSeconds(1);
+
+    private readonly HashSet<string> _diagnosed = [];
+    private NodeLook[] _before = [];
+    private IReadOnlyList<Finding> _findings = [];
+
+    /// <summary>How long the diagnosis of this round's fault took; null if it was not awaited.</summary>
+    public TimeSpan? Delay { get; private set; }
+
+    /// <summary>Whether a fault with these codes has been diagnosed in this run.</summary>
+    public bool HasSeen(string[] codes) => _diagnosed.Contains(codes[0]);
+
+    /// <summary>Waits until a node's self-check, and the doctor with one of the codes, name the target.</summary>
+    /// <param name="since">Started when the fault was injected.</param>
+    /// <param name="isHarmless">Whether, given the leader's name, the fault affects nobody.</param>
+    public async Task RequireAsync(
+        LocalNode[] targets, string[] codes, Stopwatch since, Predicate<string>? isHarmless = null)
+    {
+        var view = await AwaitAsync(
+            $"a finding {string.Join(" or ", codes)} about {targets[0].Name}",
+            now => IsDiagnosed(now)
+                || now.Answered.Any(node => node.IsLeader && isHarmless?.Invoke(node.Name) is true),
+            DiagnosisSecondsMax);
+        if (IsDiagnosed(view))
+        {
+            _diagnosed.Add(codes[0]);
+            Delay = since.Elapsed;
+            statistics.Count(Coverage.Diagnoses);
+        }
+
+        bool IsAbout(Finding finding) => targets.Any(target => finding.Nodes.Contains(target.Name));
+
+        bool IsDiagnosed(ClusterView now) => _findings.Any(finding => codes.Contains(finding.Code) && IsAbout(finding))
+            && now.Answered.Any(node => node.SelfCheck?.Problems.Any(IsAbout) is true);
+    }
+
+    /// <summary>A slow disk is the machine's, and no injected fault.</summary>
+    public async Task RequireHealthyAsync()
+    {
+        await AwaitAsync(
+            "the healed cluster to be called healthy",
+            view => view.Answered.Count() == ProcessCluster.Size
+                && _findings.All(finding => finding is { Severity: Severity.Advice } or { Code: "slow-disk" }));
+        Delay = null;
+    }
+
+    private async Task<ClusterView> AwaitAsync(
+        string goal, Predicate<ClusterView> condition, double secondsMax = Eventually.SecondsMax)
+    {
+        try
+        {
+            return await Eventually.GetAsync(goal, ExamineAsync, cancel, condition, secondsMax);
+        }
+        catch (AnomalyException e)
+        {
+            var found = _findings.Select(finding => $"{finding.Code}: {finding.What}").DefaultIfEmpty("nothing.");
+            throw new AnomalyException("diagnosis", $"{e.Message} The doctor reports {string.Join(' ', found)}");
+        }
+    }
+
+    private async Task<ClusterView> ExamineAsync()
+    {
+        var view = await ClusterView.AskAsync(
+            cluster.Client, [.. cluster.Nodes.Select(node => node.ClientUrl)], ResponseMax, cancel);
+        NodeLook[] now = [.. view.Nodes.Select(node => new NodeLook(node, null, null))];
+        (_findings, _before) = (Diagnosis.Of(Checkup.Of(_before, now, view.Membership, 0)), now);
+        return view;
+    }
+}

@@ -1,0 +1,59 @@
+using Kvorum.Simulator;
+
+namespace Kvorum.Harness.Verify;
+
+/// <summary>Runs the simulator's checkers on the operations and watch events of a round.</summary>
+internal static class HistoryCheck
+{
+    private const int WatchClient = 99;
+
+    /// <summary>
+    /// Appends one operation per revision. A change under the round's prefix becomes a read, so that the events must
+    /// match what the clients wrote. Any other change becomes a write, which accounts for its revision.
+    /// </summary>
+    public static IReadOnlyList<Operation> WithEvents(
+        IReadOnlyList<Operation> history, IEnumerable<WatchEvent> events, string prefix)
+    {
+        var end = 1 + history.Select(one => one.Returned == long.MaxValue ? one.Invoked : one.Returned).Append(0).Max();
+        return [.. history, .. events.GroupBy(change => change.Revision).Select((changes, i) =>
+        {
+            var isForeign = !changes.First().Key.StartsWith(prefix, StringComparison.Ordinal);
+            var steps = changes.Select(change => isForeign
+                ? new Step(StepKind.Write, change.Key, $"r{change.Revision}", null)
+                : new Step(
+                    StepKind.Read, change.Key, null, new(change.Value, change.Value is null ? 0 : change.Revision, 0)));
+            return new Operation(
+                history.Count + i, WatchClient, end, end + 1, OperationOutcome.Done, changes.Key, isForeign,
+                IsLocal: true, Succeeded: true, [.. steps]);
+        })];
+    }
+
+    /// <summary>The worst verdict on a result of <see cref="WithEvents"/>.</summary>
+    /// <param name="revision">The last revision of the previous round.</param>
+    public static Verdict Run(IReadOnlyList<Operation> history, long revision)
+    {
+        IJudge[] judges =
+            [new TotalOrderJudge(revision), new LinearizabilityJudge(), new AppendJudge(), new ListAppendJudge()];
+        var verdicts = judges.Select(judge => judge.Judge(history)).Append(FindMissingEvent(history)).ToList();
+        return verdicts.Find(verdict => verdict.Kind is VerdictKind.Violation)
+            ?? verdicts.Find(verdict => verdict.Kind is VerdictKind.Undecided)
+            ?? verdicts[0];
+    }
+
+    private static Verdict FindMissingEvent(IReadOnlyList<Operation> history)
+    {
+        var events = history.Where(one => one.Client == WatchClient)
+            .SelectMany(one => one.Steps, (one, step) => (one.Revision, step.Key))
+            .ToHashSet();
+        var missing =
+            from one in history
+            where one is { Outcome: OperationOutcome.Done, Succeeded: true }
+            from step in one.Steps
+            where step is { Kind: StepKind.Write or StepKind.Append } or { Kind: StepKind.Delete, Seen.Length: > 0 }
+            where !events.Contains((one.Revision, step.Key))
+            select new Verdict(
+                "watch", VerdictKind.Violation, "missing event",
+                $"No watch saw operation {one.Number} change {step.Key} at revision {one.Revision}.", [one.Number]);
+        return missing.FirstOrDefault(Verdict.Valid("watch"));
+    }
+}

@@ -1,0 +1,105 @@
+using System.Globalization;
+using Kvorum.Client;
+
+namespace Kvorum.Harness.Verify;
+
+/// <summary>Uses and checks leases and locks for the whole run. A slow machine cannot make a check fail.</summary>
+internal sealed class LeaseWorkload(KvorumClient client, RunStatistics statistics, CancellationToken cancel)
+{
+    private static readonly TimeSpan ShortTtl = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan LongTtl = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
+
+    private HeldLock? _longLock;
+
+    public Task[] Start() => [RepeatAsync(ExpireLeaseAsync), RepeatAsync(ContendAsync), RepeatAsync(ContendAsync)];
+
+    /// <summary>
+    /// Checks that one lock and its lease, held from round to round, have survived. Only an outage excuses their loss.
+    /// </summary>
+    /// <returns>False if the lock had to be acquired.</returns>
+    public async Task<bool> KeepLongLockAsync(TimeSpan roundStart)
+    {
+        if (_longLock is { } held)
+        {
+            var result = await Eventually.GetAsync(
+                "a lock check", () => client.CommitAsync(new Transaction().If(held.IsHeld), null, cancel), cancel);
+            if (result.Succeeded && !held.Lost.IsCancellationRequested)
+            {
+                return true;
+            }
+
+            if (!statistics.HadOutageSince(roundStart - LongTtl))
+            {
+                throw new AnomalyException("lock", $"{held} was lost although the cluster was available.");
+            }
+
+            await held.DisposeAsync();
+        }
+
+        _longLock = await Eventually.GetAsync(
+            "an uncontended lock",
+            () => new DistributedLock(client, $"held/{Guid.NewGuid():N}", LongTtl).AcquireAsync(cancel), cancel);
+        return false;
+    }
+
+    private async Task RepeatAsync(Func<Task> action)
+    {
+        while (true)
+        {
+            try
+            {
+                await action();
+            }
+            catch (KvorumClientException)
+            {
+                // Expected during faults. The run fails if these workloads stop making progress.
+            }
+
+            await Task.Delay(Pause, cancel);
+        }
+    }
+
+    /// <summary>A leased key must last for the TTL from when its renewal was sent, and then disappear.</summary>
+    private async Task ExpireLeaseAsync()
+    {
+        var validFrom = statistics.Elapsed;
+        var id = await client.GrantFixedLeaseAsync(ShortTtl, null, cancel);
+        var key = $"lease/{id:x}";
+        await client.PutAsync(key, "leased", new PutOptions { LeaseId = id }, cancel);
+        await Task.Delay(ShortTtl * 2 / 3, cancel);
+        var sent = statistics.Elapsed;
+        validFrom = await client.RenewLeaseAsync(id, null, cancel) is null ? validFrom : sent;
+        await Eventually.GetAsync(
+            $"{key} to expire", () => client.GetAsync(key, null, cancel), cancel, item => item is null);
+        if (statistics.Elapsed - validFrom is var lifetime && lifetime < ShortTtl)
+        {
+            throw new AnomalyException(
+                "lease", $"{key} expired after {lifetime.TotalSeconds:F2} s of its {ShortTtl.TotalSeconds} s TTL.");
+        }
+
+        statistics.Count(Coverage.LeaseExpiries);
+    }
+
+    /// <summary>Fencing tokens must increase, and nobody may write between two fenced writes of one holder.</summary>
+    private async Task ContendAsync()
+    {
+        await using var held = await new DistributedLock(client, "lock", ShortTtl).AcquireAsync(cancel);
+        var before = await SwapAsync();
+        await Task.Delay(Pause * 2, cancel);
+        var between = await SwapAsync();
+        if (before >= held.Token || between != held.Token)
+        {
+            throw new AnomalyException("lock", $"the holder of {held} read token {before} and then {between}.");
+        }
+
+        statistics.Count(Coverage.LockAcquisitions);
+
+        async Task<long> SwapAsync()
+        {
+            var swap = new Transaction().Then(Step.Get("token"), Step.Put("token", $"{held.Token}"));
+            var result = await held.CommitAsync(swap, null, cancel);
+            return long.Parse(result.Steps[0].Item?.Text ?? "0", CultureInfo.InvariantCulture);
+        }
+    }
+}

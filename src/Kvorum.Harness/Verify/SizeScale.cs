@@ -1,0 +1,49 @@
+using Kvorum.Kv;
+using Kvorum.Server;
+using Kvorum.Server.Rest;
+
+namespace Kvorum.Harness.Verify;
+
+/// <summary>Sizes of keys, values and responses for 'verify cluster' and for the tests, in bytes.</summary>
+internal static class SizeScale
+{
+    /// <summary>A key and a value that fit one request: as in etcd, the limit counts its other fields too.</summary>
+    public const int PayloadBytesMax = KvLimits.ValueBytesMax - 256;
+
+    /// <summary>Covers the fields around a value, so that a whole row or response meets a boundary too.</summary>
+    private const int EnvelopeBytesMax = 64;
+
+    /// <summary>
+    /// Every buffer size and limit up to the largest value. Most are powers of two, as are the steps of a varint's
+    /// length. SizeScaleTests fails if the code has a constant that is missing here.
+    /// </summary>
+    public static IReadOnlyList<int> Boundaries { get; } =
+    [
+        .. Enumerable.Range(1, 20).Select(power => 1 << power).Union(
+        [
+            KvLimits.KeyBytesMax, KvLimits.ValueBytesMax, ServerLimits.SliceBytes, ServerLimits.SocketBufferBytes,
+            MemoryCosts.ConnectionBytes, MemoryCosts.StreamBytes, RestLimits.RequestLineBytesMax, KeyText.SegmentBytes,
+            PayloadBytesMax,
+        ]).Order(),
+    ];
+
+    /// <summary>Each boundary and its two neighbors, as far as they are within the limits.</summary>
+    public static IEnumerable<int> Edges(int min, int max) => Boundaries
+        .SelectMany(boundary => Enumerable.Range(boundary - 1, 3)).Distinct().Where(size => size >= min && size <= max);
+
+    /// <summary>The size of a key that fits one request with this value, if any does.</summary>
+    public static int DrawKey(Random random, int valueBytes) =>
+        Draw(random, 1, Math.Clamp(PayloadBytesMax - valueBytes, 1, KvLimits.KeyBytesMax));
+
+    /// <summary>Half of the sizes are on a logarithmic scale, and half at or just below a boundary.</summary>
+    public static int Draw(Random random, int min, int max)
+    {
+        int[] edges = [.. Edges(min, max)];
+        if (edges.Length == 0 || random.Next(2) == 0)
+        {
+            return (int)Math.Min(max, min * Math.Pow((max + 1.0) / min, random.NextDouble()));
+        }
+
+        return Math.Max(min, edges[random.Next(edges.Length)] - (random.Next(2) * random.Next(EnvelopeBytesMax)));
+    }
+}
