@@ -1,0 +1,53 @@
+using Kvorum.Kv;
+using Kvorum.Node;
+
+namespace Kvorum.Server;
+
+// The settings that reach the node.
+public sealed partial class KvorumServer
+{
+    internal static NodeOptions NodeOptionsOf(ServerOptions options, MemberNote note)
+    {
+        var tick = ServerLimits.TickInterval;
+        return new NodeOptions
+        {
+            Name = options.Name,
+            Node = note.Node,
+            ClusterId = note.ClusterId,
+            Voters = note.IsJoined ? [] : [.. note.Members.Select(member => member.Node)],
+            InitialMembers =
+            [
+                .. note.Members.Select(member => new MemberAddress(
+                    member.Node, member.InitialName ?? member.Name, member.PeerUrl?.AbsoluteUri.TrimEnd('/') ?? "",
+                    [])),
+            ],
+            IsJoining = note.IsJoined,
+            DataPath = options.DataPath,
+            TickInterval = tick,
+            HeartbeatTicks = (int)(options.HeartbeatInterval / tick),
+            ElectionTicks = (int)(options.ElectionTimeout / tick),
+            MemoryBytesMax = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes,
+            SnapshotLogBytes = options.SnapshotLogBytes,
+            SnapshotEntries = options.SnapshotEntries,
+            TrailingEntries = options.TrailingEntries,
+            WalSegmentBytes = options.WalSegmentBytes,
+            SnapshotBytesPerSecond = options.SnapshotBytesPerSecond,
+            SlowSyncMax = options.SlowSyncMax,
+            LeaderPriority = options.LeaderPriority,
+            MovesLeaderForLatency = options.MovesLeaderForLatency,
+            OpenEngine = options.Engine is { } engine
+                ? () => engine.Open(new EngineOwner(options.DataPath, note.ClusterId, note.Node))
+                : MemoryEngine.Create,
+            EngineBytesMax = options.EngineBytesMax
+                ?? (options.Engine is null ? ServerLimits.EngineBytesDefault : long.MaxValue),
+            ReducesQuota = options.Engine is null,
+            FreeDiskBytes = () => DataDisk.FreeBytes(options.DataPath),
+            KeepsAllHistory = options.KeepsAllHistory,
+            KeepsSpaceAlarm = options.KeepsSpaceAlarm,
+            RoundTripInterval = ServerLimits.RoundTripInterval,
+            Limits = RequestLimits.Of(options).Commands,
+            HistoryAge = options.HistoryAge,
+            HistoryRevisions = options.HistoryRevisions,
+        };
+    }
+}
