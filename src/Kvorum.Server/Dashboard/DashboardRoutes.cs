@@ -10,16 +10,15 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
     private int _feeds;
     private int _recordings;
 
-    /// <returns>Null when the route is not one of these.</returns>
-    public Task? GetAsync(HttpContext http, RequestTarget target, RestRoute route) => route switch
-    {
-        _ when route == RestRoute.DashboardFile => GetFileAsync(http, target),
-        _ when route == RestRoute.Feed => GetFeedAsync(http, target),
-        _ when route == RestRoute.Stream => GetStreamAsync(http, target),
-        _ when route == RestRoute.Recording => GetRecordingAsync(http, target),
-        _ when route == RestRoute.About => GetInfoAsync(http, target),
-        _ => null,
-    };
+    public RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/dashboard", Access.Open, RedirectAsync),
+        new(Verbs.Read, "/dashboard/{*file}", Access.Open, GetFileAsync),
+        new(Verbs.Read, "/dashboard/feed", Access.User, GetFeedAsync),
+        new(Verbs.Read, "/dashboard/stream", Access.User, GetStreamAsync),
+        new(Verbs.Read, "/dashboard/recording", Access.User, GetRecordingAsync),
+        new(Verbs.Read, "/dashboard/info", Access.User, GetInfoAsync),
+    ];
 
     /// <summary>The page, where a browser asks for the root of the node.</summary>
     public Task GetPageAsync(HttpContext http)
@@ -28,16 +27,16 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         return Bundle.SendPageAsync(http);
     }
 
+    private static Task RedirectAsync(HttpContext http, RequestTarget target)
+    {
+        http.Response.Redirect("dashboard/"); // Relative links need the slash at the end.
+        return Task.CompletedTask;
+    }
+
     private Task GetFileAsync(HttpContext http, RequestTarget target)
     {
-        if (target.Path.Length < RestRoute.DashboardPrefix.Length)
-        {
-            http.Response.Redirect("dashboard/"); // Relative links need the slash at the end.
-            return Task.CompletedTask;
-        }
-
         Secure(http);
-        var name = target.Path[RestRoute.DashboardPrefix.Length..];
+        var name = target.Path["/dashboard/".Length..];
         return name is "cluster"
             ? GetClusterAsync(http)
             : Bundle.SendAsync(http, name.IsEmpty ? Bundle.PageName : name.ToString());

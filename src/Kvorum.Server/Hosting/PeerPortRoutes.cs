@@ -10,7 +10,9 @@ namespace Kvorum.Server;
 /// <summary>What the peer port serves over HTTP: the few reads that members need from each other.</summary>
 internal sealed class PeerPortRoutes(ServerContext context, OpenPages pages, ILoggerFactory loggers)
 {
-    private readonly Lazy<RestApi> _rest = new(() => new RestApi(context, pages, lab: null, loggers));
+    private readonly Lazy<RestApi> _rest =
+        new(() => new RestApi(context.Gate, RouteTable.RestRoutes(context, pages, lab: null), loggers));
+
     private readonly RequestDelegate _metrics = MetricsRoutes.Of(context).Answer;
 
     public Task HandleAsync(HttpContext http) => (http.Request.Method, PathOf(http)) switch

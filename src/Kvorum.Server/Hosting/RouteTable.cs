@@ -1,6 +1,9 @@
 using System.Collections.Frozen;
 using Kvorum.Node;
+using Kvorum.Server.Dashboard;
 using Kvorum.Server.Etcd;
+using Kvorum.Server.Lab;
+using Kvorum.Server.Mirror;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -22,14 +25,14 @@ internal static class RouteTable
     /// surroundings: there a route was chosen already, the one that led here.
     /// </summary>
     public static RequestDelegate Build(
-        IServiceProvider services, ServerContext context, Dashboard.OpenPages pages, Lab.FaultLab? lab)
+        IServiceProvider services, ServerContext context, OpenPages pages, FaultLab? lab)
     {
         var loggers = services.GetRequiredService<ILoggerFactory>();
         var app = new ApplicationBuilder(services);
         UseFirst(app, context, loggers.CreateLogger(typeof(RouteTable)));
         var fixedRoutes = FixedRoutes(context).ToFrozenDictionary(
             route => route.Path, route => route.Answer, StringComparer.OrdinalIgnoreCase);
-        var rest = new RestApi(context, pages, lab, loggers);
+        var rest = new RestApi(context.Gate, RestRoutes(context, pages, lab), loggers);
         app.Run(http => AnswerFixed(http) ?? rest.HandleAsync(http));
         var all = app.Build();
         return context.Options.ClientPort.MetricsUrls.Count == 0
@@ -44,6 +47,35 @@ internal static class RouteTable
                 : null;
     }
 
+    /// <summary>The rows of every feature. The key routes come first, because templates are tried in order.</summary>
+    public static RestRoute[] RestRoutes(ServerContext context, OpenPages pages, FaultLab? lab)
+    {
+        var dashboard = new DashboardRoutes(context, pages);
+        return
+        [
+            .. KeyRoutes.Routes(),
+            .. KeysRoutes.Routes(),
+            .. new ShortFormRoutes(context).Routes(),
+            .. ListRoute.Routes(),
+            .. TxnRoutes.Routes(),
+            .. AuthRoutes.Routes(),
+            .. new MembersRoutes(context).Routes(),
+            .. new LeaderRoutes(context).Routes(),
+            .. new AlarmRoutes(context).Routes(),
+            .. new UpgradeRoutes(context).Routes(),
+            .. new MigrationRoutes(context).Routes(),
+            .. new MirrorRoutes(context).Routes(),
+            .. new StatusRoutes(context).Routes(dashboard.GetPageAsync),
+            .. dashboard.Routes(),
+            .. OpenApiDocument.Routes(),
+            .. LabRoutes.Routes(lab is null ? null : new(lab, new Origins(context), context.NewMemberClient())),
+
+            // GET and HEAD are served earlier; these rows give the other methods their Allow header.
+            .. MonitoringRoutes(context).Select(
+                route => new RestRoute(Verbs.Read, route.Path, Access.Open, (http, _) => route.Answer(http))),
+        ];
+    }
+
     private static void UseFirst(ApplicationBuilder app, ServerContext context, ILogger logger)
     {
         app.Use(next => request => CountAsync(request, next, context.Gate.Requests));
@@ -53,8 +85,11 @@ internal static class RouteTable
         app.UseEtcd(context, logger);
     }
 
+    private static IEnumerable<FixedRoute> MonitoringRoutes(ServerContext context) =>
+        HealthRoutes.Of(context).Append(MetricsRoutes.Of(context));
+
     private static IEnumerable<FixedRoute> FixedRoutes(ServerContext context) =>
-        HealthRoutes.Of(context).Append(EtcdVersion.Route).Append(MetricsRoutes.Of(context))
+        MonitoringRoutes(context).Append(EtcdVersion.Route)
             .Select(route => route with { Answer = http => AdmitAsync(http, route.Answer, context.Gate) });
 
     private static async Task AdmitAsync(HttpContext http, RequestDelegate answer, RequestGate gate)

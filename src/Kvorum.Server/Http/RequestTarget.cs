@@ -1,3 +1,6 @@
+using System.Text;
+using System.Text.Unicode;
+
 namespace Kvorum.Server.Rest;
 
 /// <summary>
@@ -50,4 +53,16 @@ internal readonly struct RequestTarget
         target = new RequestTarget(raw, pathStart, question < 0 ? raw.Length : question);
         return true;
     }
+
+    /// <summary>A segment of the path, counted from 0 and still percent-encoded.</summary>
+    public string SegmentAt(int index) => Path.ToString().Split('/')[index + 1];
+
+    /// <summary>A segment of the path as text.</summary>
+    /// <exception cref="ProblemException">It is not percent-encoded UTF-8.</exception>
+    public string NameAt(int index, string what) =>
+        Percent.TryDecode(SegmentAt(index), out var bytes) && Utf8.IsValid(bytes)
+            ? Encoding.UTF8.GetString(bytes)
+            : throw new ProblemException(
+                Problem.BadTarget,
+                $"{what}: expected a percent-encoded name, found {Problem.Quote(SegmentAt(index))}.");
 }

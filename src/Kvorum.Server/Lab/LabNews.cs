@@ -17,6 +17,8 @@ internal sealed record NodeView(string Name, string? Url, int? Pid, bool IsUp, b
 /// </summary>
 internal sealed class LabNews : IDisposable
 {
+    public const string Route = "/lab/news";
+
     private readonly FaultLab _lab;
     private readonly HttpClient _http;
     private readonly ILogger _logger;
@@ -156,7 +158,7 @@ internal sealed class LabNews : IDisposable
 
     private async Task<NodeView?> AskAsync(string name, string url, byte[] body, TimeSpan max)
     {
-        if (await SendAsync(url + Rest.RestRoute.LabNews.Template, body, max).ConfigureAwait(false) is not { } answer)
+        if (await SendAsync(url + Route, body, max).ConfigureAwait(false) is not { } answer)
         {
             return null; // It is away; the one who asked is told so.
         }

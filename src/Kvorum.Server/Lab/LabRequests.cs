@@ -138,11 +138,7 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
         return (node, request);
     }
 
-    private static bool IsOfKey(string path)
-    {
-        var end = path.IndexOf('?');
-        var route = RestRoute.Match(end < 0 ? path : path.AsSpan(0, end));
-        return (route == RestRoute.Key || route == RestRoute.Keys)
-            && path.All(letter => letter is > ' ' and < '\u007f' and not '#');
-    }
+    private static bool IsOfKey(string path) =>
+        (path.StartsWith("/v1/kv/", StringComparison.Ordinal) || path.StartsWith("/keys/", StringComparison.Ordinal))
+        && path.All(letter => letter is > ' ' and < '\u007f' and not '#');
 }

@@ -17,7 +17,42 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     private readonly LabDoor _door = new(lab.Options, origins);
     private readonly LabRequests _requests = new(lab, members);
 
-    public async Task GetStatusAsync(HttpContext http, RequestTarget target)
+    /// <param name="routes">Null on a node without a lab, which says so in response to every method.</param>
+    public static RestRoute[] Routes(LabRoutes? routes)
+    {
+        return
+        [
+            Row(Verbs.Read, "/lab/status", Access.User, on => on.GetStatusAsync),
+            Row(Verbs.Post, "/lab/faults", Access.Root, on => on.PostFaultAsync),
+            Row(Verbs.Delete, "/lab/faults/{id}", Access.Root, on => on.DeleteFaultAsync) with
+            {
+                Matches = rest => !rest.IsEmpty,
+            },
+            Row(Verbs.Post, "/lab/partition", Access.Root, on => on.PostPartitionAsync),
+            Row(Verbs.Post, "/lab/heal", Access.Root, on => on.PostHealAsync),
+            Row(Verbs.Post, "/lab/requests", Access.Root, on => on.PostRequestAsync),
+            Row(Verbs.Post, "/lab/nodes", Access.Root, on => on.PostAddAsync),
+            Row(Verbs.Post, "/lab/nodes/{name}/{action}", Access.Root, on => on.PostNodeAsync) with
+            {
+                Matches = rest => rest.Count('/') == 1,
+            },
+            Row(Verbs.Post, LabNews.Route, Access.Member, on => on.PostNewsAsync),
+            Row(Verbs.Get | Verbs.Post, "/stop", Access.Root, on => on.StopAsync),
+            Row(Verbs.Get | Verbs.Post, "/start", Access.Root, on => on.StartAsync),
+        ];
+
+        RestRoute Row(Verbs verbs, string template, Access access, Func<LabRoutes, RestHandler> handler) =>
+            routes is null
+                ? new(verbs, template, access, RefuseDisabledAsync) { OtherMethods = RefuseDisabledAsync }
+                : new(verbs, template, access, handler(routes));
+    }
+
+    private static Task RefuseDisabledAsync(HttpContext http, RequestTarget target) => throw new ProblemException(
+        Problem.RouteNotFound,
+        "The lab is disabled: fault injection requires a node started with --lab. 'kvorum up --lab' starts "
+        + "such a cluster.");
+
+    private async Task GetStatusAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
         var others = await lab.News.TellAllAsync(LabLimits.AskMax).ConfigureAwait(false);
@@ -43,14 +78,14 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         }).ConfigureAwait(false);
     }
 
-    public async Task PostFaultAsync(HttpContext http, RequestTarget target)
+    private async Task PostFaultAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
         await BeginAsync(http, FaultWish.Read(document.RootElement, lab.Names, OwnerOf(http))).ConfigureAwait(false);
     }
 
-    public async Task PostPartitionAsync(HttpContext http, RequestTarget target)
+    private async Task PostPartitionAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
@@ -58,10 +93,10 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         await BeginAsync(http, wish).ConfigureAwait(false);
     }
 
-    public async Task DeleteFaultAsync(HttpContext http, RequestTarget target)
+    private async Task DeleteFaultAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
-        var id = RestRoute.FaultIdOf(target.Path);
+        var id = target.Path["/lab/faults/".Length..].ToString();
         if (!lab.Faults.Active.Any(fault => fault.Id == id))
         {
             var active = string.Join(", ", lab.Faults.Active.Select(fault => fault.Id));
@@ -75,7 +110,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         await AnswerEndedAsync(http, ended, others).ConfigureAwait(false);
     }
 
-    public async Task PostHealAsync(HttpContext http, RequestTarget target)
+    private async Task PostHealAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
         var (ended, others) = await lab.HealAsync().ConfigureAwait(false);
@@ -83,14 +118,14 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     }
 
     /// <summary>A page's request about a key, for another node.</summary>
-    public Task PostRequestAsync(HttpContext http, RequestTarget target)
+    private Task PostRequestAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
         return _requests.HandOnAsync(http);
     }
 
     /// <summary>One more node, which joins the cluster: its name is the first that is free.</summary>
-    public async Task PostAddAsync(HttpContext http, RequestTarget target)
+    private async Task PostAddAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
         using var document = await BodyOfAsync(http).ConfigureAwait(false);
@@ -108,10 +143,10 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     }
 
     /// <summary>What is done to one node: <c>/lab/nodes/{name}/{action}</c>.</summary>
-    public async Task PostNodeAsync(HttpContext http, RequestTarget target)
+    private async Task PostNodeAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
-        var (name, action) = RestRoute.NodeActionOf(target.Path);
+        var (name, action) = (target.NameAt(2, "Node"), target.SegmentAt(3));
         if (!lab.Names.Contains(name))
         {
             throw new ProblemException(
@@ -140,7 +175,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     }
 
     /// <summary><c>/stop</c>: Raft of this node.</summary>
-    public async Task StopAsync(HttpContext http, RequestTarget target)
+    private async Task StopAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
         var wish = FaultWish.ReadOn(lab.Name, FaultKind.Stop, root: null, OwnerOf(http));
@@ -149,7 +184,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     }
 
     /// <summary><c>/start</c>: the same node again.</summary>
-    public async Task StartAsync(HttpContext http, RequestTarget target)
+    private async Task StartAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
         await lab.ReleaseAsync(lab.Name, KeepsFromRunning).ConfigureAwait(false);
@@ -158,7 +193,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     }
 
     /// <summary>Another node tells what it knows, and hears what this one knows.</summary>
-    public async Task PostNewsAsync(HttpContext http, RequestTarget target)
+    private async Task PostNewsAsync(HttpContext http, RequestTarget target)
     {
         _door.CheckNode(http);
         QueryOptions.Parse(target.Query, QueryFields.None);

@@ -6,8 +6,10 @@ namespace Kvorum.Server.Mirror;
 /// <summary>Asks for a comparison of the mirror with its node: <c>POST /v1/mirror/compare</c>.</summary>
 internal sealed class MirrorRoutes(ServerContext context)
 {
+    public RestRoute[] Routes() => [new(Verbs.Post, "/v1/mirror/compare", Access.Root, PostAsync)];
+
     /// <summary>Answers at once; the status tells what came of it.</summary>
-    public async Task PostAsync(HttpContext http, RequestTarget target)
+    private async Task PostAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         if (context.Mirror is not { } mirror)

@@ -8,14 +8,20 @@ internal sealed class AlarmRoutes(ServerContext context)
 {
     private readonly MembershipView _view = new(context);
 
-    public async Task GetAsync(HttpContext http, RequestTarget target)
+    public RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/v1/alarms", Access.User, GetAsync),
+        new(Verbs.Post, "/v1/alarms/disarm", Access.Root, DisarmAsync),
+    ];
+
+    private async Task GetAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         await RespondAsync(http, await ClientRequest.Of(http).AlarmsAsync().ConfigureAwait(false))
             .ConfigureAwait(false);
     }
 
-    public async Task DisarmAsync(HttpContext http, RequestTarget target)
+    private async Task DisarmAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var request = ClientRequest.Of(http);

@@ -8,7 +8,14 @@ namespace Kvorum.Server.Rest;
 /// <summary>Login, logout and the caller's identity: <c>/v1/auth</c>. No route sets or reads cookies.</summary>
 internal static class AuthRoutes
 {
-    public static async Task GetAsync(HttpContext http, RequestTarget target)
+    public static RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/v1/auth", Access.Open, GetAsync),
+        new(Verbs.Post, "/v1/auth/login", Access.Open, LogInAsync),
+        new(Verbs.Post, "/v1/auth/logout", Access.User, LogOutAsync),
+    ];
+
+    private static async Task GetAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var request = ClientRequest.Of(http);
@@ -24,7 +31,7 @@ internal static class AuthRoutes
             .ConfigureAwait(false);
     }
 
-    public static async Task LogInAsync(HttpContext http, RequestTarget target)
+    private static async Task LogInAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         using var body = await JsonInput.ReadAsync(http).ConfigureAwait(false);
@@ -40,7 +47,7 @@ internal static class AuthRoutes
             Encoding.UTF8.GetString(JsonInput.BytesOf(JsonInput.Required(body.RootElement, name, "Body"), name));
     }
 
-    public static async Task LogOutAsync(HttpContext http, RequestTarget target)
+    private static async Task LogOutAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         http.Response.StatusCode = await ClientRequest.Of(http).LogOutAsync().ConfigureAwait(false)

@@ -13,7 +13,14 @@ internal static class KeyRoutes
 
     private const QueryFields ReadFields = QueryFields.Consistency | QueryFields.At | QueryFields.KeyEncoding;
 
-    public static async Task GetAsync(HttpContext http, RequestTarget target)
+    public static RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/v1/kv/{*key}", Access.User, GetAsync),
+        new(Verbs.Put, "/v1/kv/{*key}", Access.User, PutAsync),
+        new(Verbs.Delete, "/v1/kv/{*key}", Access.User, DeleteAsync),
+    ];
+
+    private static async Task GetAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, ReadFields);
         var query = new RangeQuery(KeyOf(target, options), default) { AtRevision = options.At };
@@ -43,7 +50,7 @@ internal static class KeyRoutes
         await ResponseBuffer.WriteAsync(http, row.Value).ConfigureAwait(false);
     }
 
-    public static async Task PutAsync(HttpContext http, RequestTarget target)
+    private static async Task PutAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.KeyEncoding | QueryFields.Ttl);
         var (key, request) = (KeyOf(target, options), ClientRequest.Of(http));
@@ -63,7 +70,7 @@ internal static class KeyRoutes
             modRevision: outcome.Revision);
     }
 
-    public static async Task DeleteAsync(HttpContext http, RequestTarget target)
+    private static async Task DeleteAsync(HttpContext http, RequestTarget target)
     {
         var key = KeyOf(target, QueryOptions.Parse(target.Query, QueryFields.KeyEncoding));
         var session = RequestHeaders.Session(http);
@@ -82,7 +89,7 @@ internal static class KeyRoutes
     }
 
     private static byte[] KeyOf(RequestTarget target, QueryOptions options) =>
-        KeyText.FromPath(target.Path[RestRoute.KeyPrefix.Length..], options.IsKeyBase64);
+        KeyText.FromPath(target.Path["/v1/kv/".Length..], options.IsKeyBase64);
 
     private static ProblemException NotFound() =>
         new(Problem.KeyNotFound, "The key does not exist.");

@@ -11,10 +11,16 @@ internal static class KeysRoutes
     private const string ValueNotValid = "The request value is not valid";
     private const string TypeNotCorrect = "The request type is not correct";
 
-    public static async Task GetAsync(HttpContext http, RequestTarget target)
+    public static RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/keys/{*key}", Access.User, GetAsync),
+        new(Verbs.Post, "/keys/{*key}", Access.User, PostAsync),
+    ];
+
+    private static async Task GetAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.Consistency);
-        var key = KeyText.FromPath(target.Path[RestRoute.KeysPrefix.Length..]);
+        var key = KeyText.FromPath(target.Path["/keys/".Length..]);
         var query = new RangeQuery(key, default);
         var found = await ClientRequest.Of(http).ReadAsync(query, options.Consistency).ConfigureAwait(false);
         if (found.Rows.Count == 0)
@@ -35,10 +41,10 @@ internal static class KeysRoutes
         await ResponseBuffer.WriteAsync(http, value).ConfigureAwait(false);
     }
 
-    public static async Task PostAsync(HttpContext http, RequestTarget target)
+    private static async Task PostAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        var key = KeyText.FromPath(target.Path[RestRoute.KeysPrefix.Length..]);
+        var key = KeyText.FromPath(target.Path["/keys/".Length..]);
         var session = RequestHeaders.Session(http);
         var body = JsonInput.IsJson(http.Request.ContentType)
             ? await RequestBody.ReadAsync(http).ConfigureAwait(false)

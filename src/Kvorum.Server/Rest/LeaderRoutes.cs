@@ -8,13 +8,19 @@ internal sealed class LeaderRoutes(ServerContext context)
 {
     private readonly MembershipView _view = new(context);
 
-    public Task GetAsync(HttpContext http, RequestTarget target)
+    public RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/v1/leader", Access.User, GetAsync),
+        new(Verbs.Post, "/v1/leader", Access.Root, PostAsync),
+    ];
+
+    private Task GetAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         return AnswerAsync(http);
     }
 
-    public async Task PostAsync(HttpContext http, RequestTarget target)
+    private async Task PostAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var to = await ReadTargetAsync(http).ConfigureAwait(false);

@@ -18,7 +18,9 @@ internal static class ListRoute
         | QueryFields.Sort | QueryFields.KeysOnly | QueryFields.CountOnly | QueryFields.Cursor
         | QueryFields.Delimiter | QueryFields.From;
 
-    public static async Task GetAsync(HttpContext http, RequestTarget target)
+    public static RestRoute[] Routes() => [new(Verbs.Read, "/v1/kv", Access.User, GetAsync)];
+
+    private static async Task GetAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, Fields);
         ClientRequest.Of(http).IsListing = true;

@@ -12,12 +12,15 @@ internal sealed class MembersRoutes(ServerContext context)
 {
     private readonly MembershipView _view = new(context);
 
-    public async Task GetAsync(HttpContext http, RequestTarget target)
-    {
-        var options = QueryOptions.Parse(target.Query, QueryFields.Consistency);
-        await ClientRequest.Of(http).CatchUpAsync(options.Consistency).ConfigureAwait(false);
-        await SendMembersAsync(http, context).ConfigureAwait(false);
-    }
+    public RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/v1/members", Access.Status, GetAsync),
+        new(Verbs.Post, "/v1/members", Access.Root, PostAsync),
+        new(Verbs.Delete, "/v1/members/{name}", Access.Root, DeleteAsync),
+        new(Verbs.Post, "/v1/members/{name}/promote", Access.Root, PromoteAsync),
+        new(Verbs.Post, "/v1/members/{name}/replace", Access.Root, ReplaceAsync),
+        new(Verbs.Post, "/v1/members/{name}/update", Access.Root, UpdateAsync),
+    ];
 
     public static async Task SendMembersAsync(HttpContext http, ServerContext context)
     {
@@ -33,8 +36,15 @@ internal sealed class MembersRoutes(ServerContext context)
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
 
+    private async Task GetAsync(HttpContext http, RequestTarget target)
+    {
+        var options = QueryOptions.Parse(target.Query, QueryFields.Consistency);
+        await ClientRequest.Of(http).CatchUpAsync(options.Consistency).ConfigureAwait(false);
+        await SendMembersAsync(http, context).ConfigureAwait(false);
+    }
+
     /// <summary>Adds a node: it joins as a learner and is promoted by itself once it is in sync.</summary>
-    public async Task PostAsync(HttpContext http, RequestTarget target)
+    private async Task PostAsync(HttpContext http, RequestTarget target)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
@@ -54,10 +64,10 @@ internal sealed class MembersRoutes(ServerContext context)
     }
 
     /// <summary>Makes a learner that is in sync a voter.</summary>
-    public async Task PromoteAsync(HttpContext http, RequestTarget target)
+    private async Task PromoteAsync(HttpContext http, RequestTarget target)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
-        var member = await RequireMemberAsync(http, RestRoute.MemberNameOf(target.Path)).ConfigureAwait(false);
+        var member = await RequireMemberAsync(http, target.NameAt(2, "Member")).ConfigureAwait(false);
         var members = context.Status.Members;
         if (members.Any(found => found is { IsVoter: true, IsLeaving: false } && found.Node == member.Node))
         {
@@ -70,25 +80,25 @@ internal sealed class MembersRoutes(ServerContext context)
     }
 
     /// <summary>Changes the URL at which peers reach a member.</summary>
-    public async Task UpdateAsync(HttpContext http, RequestTarget target)
+    private async Task UpdateAsync(HttpContext http, RequestTarget target)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
         var peerUrl = MembersJson.ReadPeerUrl(document.RootElement);
-        var member = await RequireMemberAsync(http, RestRoute.MemberNameOf(target.Path)).ConfigureAwait(false);
+        var member = await RequireMemberAsync(http, target.NameAt(2, "Member")).ConfigureAwait(false);
         RequireFree(peerUrl, except: member.Node);
         var change = new MemberChange(MemberChangeKind.Update, member.Node, member with { PeerUrl = peerUrl });
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status200OK).ConfigureAwait(false);
     }
 
     /// <summary>Puts a new node in the place of another one, in one step once the new one is in sync.</summary>
-    public async Task ReplaceAsync(HttpContext http, RequestTarget target)
+    private async Task ReplaceAsync(HttpContext http, RequestTarget target)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
         var wish = MembersJson.ReadWish(document.RootElement, mayStayLearner: false);
         await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
-        var name = RestRoute.MemberNameOf(target.Path);
+        var name = target.NameAt(2, "Member");
         if (_view.Find(wish.Name) is { } there)
         {
             RequireSame(wish, there);
@@ -151,10 +161,10 @@ internal sealed class MembersRoutes(ServerContext context)
             : $"{expected}{there.Name}, which is leaving. Choose another name.";
     }
 
-    public async Task DeleteAsync(HttpContext http, RequestTarget target)
+    private async Task DeleteAsync(HttpContext http, RequestTarget target)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
-        var member = await RequireMemberAsync(http, RestRoute.MemberNameOf(target.Path)).ConfigureAwait(false);
+        var member = await RequireMemberAsync(http, target.NameAt(2, "Member")).ConfigureAwait(false);
         var change = new MemberChange(MemberChangeKind.Remove, member.Node, New: null);
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status200OK).ConfigureAwait(false);
     }

@@ -7,14 +7,20 @@ namespace Kvorum.Server.Rest;
 /// <summary>Shows a migration into this cluster and takes its steps: <c>/v1/migration</c>.</summary>
 internal sealed class MigrationRoutes(ServerContext context)
 {
-    public async Task GetAsync(HttpContext http, RequestTarget target)
+    public RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/v1/migration", Access.Root, GetAsync),
+        new(Verbs.Post, "/v1/migration", Access.Root, PostAsync),
+    ];
+
+    private async Task GetAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
         await RespondAsync(http).ConfigureAwait(false);
     }
 
-    public async Task PostAsync(HttpContext http, RequestTarget target)
+    private async Task PostAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var limits = CommandLimits.Ceiling;

@@ -9,7 +9,9 @@ internal static class OpenApiDocument
 {
     private static readonly byte[] Json = Load();
 
-    public static async Task GetAsync(HttpContext http, RequestTarget target)
+    public static RestRoute[] Routes() => [new(Verbs.Read, "/openapi.json", Access.Open, GetAsync)];
+
+    private static async Task GetAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         http.Response.ContentType = "application/json";

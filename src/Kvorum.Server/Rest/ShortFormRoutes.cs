@@ -1,3 +1,4 @@
+using System.Collections.Frozen;
 using System.Text;
 using System.Text.Unicode;
 using Kvorum.Kv;
@@ -13,6 +14,11 @@ namespace Kvorum.Server.Rest;
 /// </summary>
 internal sealed class ShortFormRoutes(ServerContext context)
 {
+    /// <summary>Never keys of the short form. Such keys stay reachable under <c>/v1/kv/</c>.</summary>
+    private static readonly FrozenSet<string>.AlternateLookup<ReadOnlySpan<char>> Reserved = FrozenSet.Create(
+        StringComparer.Ordinal, "v1", "v3", "keys", "admin", "health", "livez", "readyz", "metrics", "openapi.json",
+        "start", "stop", "lab", "dashboard", "version").GetAlternateLookup<ReadOnlySpan<char>>();
+
     /// <summary>Usual paths of health probes, in lower case and without '-' and '_'.</summary>
     private static readonly string[] ProbeNames =
     [
@@ -21,9 +27,18 @@ internal sealed class ShortFormRoutes(ServerContext context)
         "probe", "status", "statusz", "up",
     ];
 
-    public Task GetAsync(HttpContext http, RequestTarget target) => GuardAsync(http, target, ReadAsync);
+    public RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/{key}", Access.User, GetAsync) { Matches = IsKey },
+        new(Verbs.Post, "/{key}", Access.User, PostAsync),
+    ];
 
-    public Task PostAsync(HttpContext http, RequestTarget target) => GuardAsync(http, target, WriteAsync);
+    private static bool IsKey(ReadOnlySpan<char> path) =>
+        !path.IsEmpty && !path.Contains('/') && !Reserved.Contains(path);
+
+    private Task GetAsync(HttpContext http, RequestTarget target) => GuardAsync(http, target, ReadAsync);
+
+    private Task PostAsync(HttpContext http, RequestTarget target) => GuardAsync(http, target, WriteAsync);
 
     private static bool IsProbeName(string key) =>
         ProbeNames.Contains(string.Concat(key.Split('-', '_')), StringComparer.OrdinalIgnoreCase);
@@ -78,7 +93,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
         try
         {
             var key = KeyOf(target);
-            if (RestRoute.IsReserved(key))
+            if (Reserved.Contains(key))
             {
                 throw new ProblemException(
                     Problem.RouteNotFound,

@@ -8,7 +8,13 @@ namespace Kvorum.Server.Rest;
 /// <summary>Transactions and compaction: <c>POST /v1/txn</c>, <c>POST /v1/compact</c>.</summary>
 internal static class TxnRoutes
 {
-    public static async Task PostTxnAsync(HttpContext http, RequestTarget target)
+    public static RestRoute[] Routes() =>
+    [
+        new(Verbs.Post, "/v1/txn", Access.User, PostTxnAsync),
+        new(Verbs.Post, "/v1/compact", Access.Root, PostCompactAsync),
+    ];
+
+    private static async Task PostTxnAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var session = RequestHeaders.Session(http);
@@ -41,7 +47,7 @@ internal static class TxnRoutes
         await SendAsync(http, body, result.Revision).ConfigureAwait(false);
     }
 
-    public static async Task PostCompactAsync(HttpContext http, RequestTarget target)
+    private static async Task PostCompactAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var session = RequestHeaders.Session(http);

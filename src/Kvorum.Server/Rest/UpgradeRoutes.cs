@@ -6,14 +6,20 @@ namespace Kvorum.Server.Rest;
 /// <summary>Shows and raises the cluster version: <c>/v1/upgrade</c>.</summary>
 internal sealed class UpgradeRoutes(ServerContext context)
 {
-    public async Task GetAsync(HttpContext http, RequestTarget target)
+    public RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/v1/upgrade", Access.User, GetAsync),
+        new(Verbs.Post, "/v1/upgrade/finalize", Access.Root, FinalizeAsync),
+    ];
+
+    private async Task GetAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.Consistency);
         await ClientRequest.Of(http).CatchUpAsync(options.Consistency).ConfigureAwait(false);
         await RespondAsync(http).ConfigureAwait(false);
     }
 
-    public async Task FinalizeAsync(HttpContext http, RequestTarget target)
+    private async Task FinalizeAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         await ClientRequest.Of(http).FinalizeUpgradeAsync().ConfigureAwait(false);

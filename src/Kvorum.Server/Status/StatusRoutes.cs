@@ -10,14 +10,15 @@ namespace Kvorum.Server.Rest;
 /// <summary>What the node is at the moment: <c>GET /</c> as JSON, <c>GET /admin/status</c> as text.</summary>
 internal sealed class StatusRoutes(ServerContext context)
 {
-    public async Task GetJsonAsync(HttpContext http, RequestTarget target)
-    {
-        QueryOptions.Parse(target.Query, QueryFields.None);
-        using var body = new ResponseBuffer();
-        Write(body, context.Health(), ClientRequest.Of(http).Check(new Need(Access.Root)) is Refusal.None);
-        http.Response.Headers.CacheControl = "no-store";
-        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
-    }
+    /// <param name="page">Responds to a browser that asks for the root.</param>
+    public RestRoute[] Routes(RequestDelegate page) =>
+    [
+        new(Verbs.Read, "/", Access.Status, (http, target) => GetRootAsync(http, target, page))
+        {
+            HtmlAccess = Access.Open,
+        },
+        new(Verbs.Read, "/admin/status", Access.Status, GetTextAsync),
+    ];
 
     /// <summary>The status as any user would get it, without the network: an embedded node may have no port.</summary>
     public static NodeReport OwnReport(ServerContext context, SelfReport health)
@@ -28,7 +29,22 @@ internal sealed class StatusRoutes(ServerContext context)
         return NodeReport.Parse(url, body.ToArray(), context.Time.GetUtcNow());
     }
 
-    public async Task GetTextAsync(HttpContext http, RequestTarget target)
+    private Task GetRootAsync(HttpContext http, RequestTarget target, RequestDelegate page)
+    {
+        http.Response.Headers.Vary = "Accept";
+        return RequestHeaders.PrefersHtml(http.Request) ? page(http) : GetJsonAsync(http, target);
+    }
+
+    private async Task GetJsonAsync(HttpContext http, RequestTarget target)
+    {
+        QueryOptions.Parse(target.Query, QueryFields.None);
+        using var body = new ResponseBuffer();
+        Write(body, context.Health(), ClientRequest.Of(http).Check(new Need(Access.Root)) is Refusal.None);
+        http.Response.Headers.CacheControl = "no-store";
+        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+    }
+
+    private async Task GetTextAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var text = PythonStatus.Of(context, context.Status);

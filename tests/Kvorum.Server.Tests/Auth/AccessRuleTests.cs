@@ -1,9 +1,8 @@
-using System.Reflection;
 using System.Text.RegularExpressions;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Etcd;
-using Kvorum.Server.Rest;
 using Kvorum.Server.Tests.Etcd;
+using Kvorum.Server.Tests.Rest;
 using Microsoft.Extensions.Logging.Abstractions;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 using V3 = Kvorum.Protocol.Etcd;
@@ -16,7 +15,9 @@ public sealed class AccessRuleTests
     private const string Rules = """
         anybody: GET /openapi.json, GET /dashboard/x, GET /health, GET /livez, GET /readyz, GET /metrics
         anybody: GET /v1/auth, POST /v1/auth/login, Health/Check, Health/Watch, ServerReflection/ServerReflectionInfo
-        anybody: Auth/AuthStatus, Auth/Authenticate, Watch/Watch
+        anybody: Auth/AuthStatus, Auth/Authenticate, Watch/Watch, GET /dashboard, GET /livez/serializable_read
+        anybody: GET /readyz/data_corruption, GET /readyz/serializable_read, GET /readyz/linearizable_read
+        anybody: GET /readyz/non_learner
         user: GET /, GET /admin/status, GET /v1/members, GET /v1/leader, GET /v1/upgrade, POST /v1/auth/logout
         user: GET /v1/kv, GET /v1/kv/x, PUT /v1/kv/x, DELETE /v1/kv/x, POST /v1/txn, GET /keys/x, POST /keys/x
         user: GET /x, POST /x, GET /dashboard/feed, GET /dashboard/stream, GET /dashboard/recording
@@ -43,18 +44,15 @@ public sealed class AccessRuleTests
         await using var cluster = await StartAsync();
         await cluster.GrantAsync("READWRITE", "x");
         var observed = new SortedSet<string>(StringComparer.Ordinal);
-        foreach (var line in
-            from route in typeof(RestRoute).GetFields(BindingFlags.Public | BindingFlags.Static)
-                .Select(field => field.GetValue(null)).OfType<RestRoute>()
-            from path in Regex.Replace(route.Template, "{.*?}", "x").Split(", ")
-            from method in route.Allow.Split(", ").Except(["HEAD", "OPTIONS"])
-            select $"{method} {path}")
+        var context = cluster.Nodes.Servers[0].Context;
+        foreach (var line in RouteTable.RestRoutes(context, new(context), lab: null).SelectMany(RestHost.OperationsOf)
+            .Select(operation => Regex.Replace(operation, "{.*?}", "x")))
         {
             observed.Add($"{await RuleOfAsync(caller => cluster.StatusAsync(caller, line))}: {line}");
         }
 
         using var grpc = new GrpcClient(cluster.Nodes.Url(1, "/"));
-        foreach (var method in EtcdApi.Methods(cluster.Nodes.Servers[0].Context, NullLogger.Instance))
+        foreach (var method in EtcdApi.Methods(context, NullLogger.Instance))
         {
             var rule = await RuleOfAsync(async caller =>
             {

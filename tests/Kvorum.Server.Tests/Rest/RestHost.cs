@@ -58,6 +58,10 @@ internal sealed class RestHost : IAsyncDisposable
         return new RestHost(app, context, kvorum, new Uri(app.Urls.Single())) { Pages = pages };
     }
 
+    /// <summary>"METHOD path" for each method of a route, except HEAD.</summary>
+    public static IEnumerable<string> OperationsOf(RestRoute route) =>
+        $"{route.Verbs & ~Verbs.Head}".ToUpperInvariant().Split(", ").Select(method => $"{method} {route.Name}");
+
     /// <summary>Sends a request whose target is not touched on the way.</summary>
     public async Task<HttpResponseMessage> SendAsync(
         string method, string target, byte[]? body = null, params (string Name, string Value)[] headers)

@@ -1,19 +1,12 @@
 using System.Net;
 using System.Text.Json;
-using Kvorum.Server.Rest;
+using Kvorum.Server.Lab;
 
 namespace Kvorum.Server.Tests.Rest;
 
 /// <summary><c>GET /openapi.json</c> says what is there, all of it, and nothing else.</summary>
 public sealed class RestOpenApiTests
 {
-    /// <summary>Described there, answered by the host's own endpoints.</summary>
-    private static readonly string[] HostPaths =
-    [
-        "/health", "/livez", "/livez/serializable_read", "/metrics", "/readyz", "/readyz/data_corruption",
-        "/readyz/linearizable_read", "/readyz/non_learner", "/readyz/serializable_read",
-    ];
-
     /// <summary>Their answers have no end.</summary>
     private static readonly string[] Streams = ["/dashboard/feed", "/dashboard/stream"];
 
@@ -32,14 +25,11 @@ public sealed class RestOpenApiTests
     [Fact]
     public async Task Every_route_and_method_is_described_and_every_described_one_is_served()
     {
-        var described = Operations(await LoadAsync())
-            .Where(operation => !HostPaths.Contains(operation.Path))
-            .Select(operation => $"{operation.Method} {operation.Path}")
+        await using var host = await RestHost.StartAsync();
+        var described = Operations(await LoadAsync()).Select(operation => $"{operation.Method} {operation.Path}")
             .Order(StringComparer.Ordinal);
-        var served = RestRoute.All
-            .SelectMany(route => route.Allow.Split(", ").Select(method => $"{method} {route.Template}"))
-            .Where(operation => !operation.StartsWith("HEAD ", StringComparison.Ordinal)
-                && !operation.StartsWith("OPTIONS ", StringComparison.Ordinal))
+        var served = RouteTable.RestRoutes(host.Context, host.Pages, lab: null).SelectMany(RestHost.OperationsOf)
+            .Except(["GET /dashboard", "POST /lab/news"]) // A redirect, and a route for other nodes.
             .Order(StringComparer.Ordinal);
         Assert.Equal(served, described);
     }
@@ -48,9 +38,9 @@ public sealed class RestOpenApiTests
     public async Task Every_described_operation_answers_as_its_route()
     {
         await using var host = await RestHost.StartAsync();
-        var ofLab = RestRoute.OfLab.Select(route => route.Template).ToArray(); // This node has none.
+        var ofLab = LabRoutes.Routes(null).Select(route => route.Name).ToArray(); // This node has none.
         foreach (var (path, method, _) in Operations(await LoadAsync())
-            .Where(operation => !HostPaths.Contains(operation.Path) && !ofLab.Contains(operation.Path)))
+            .Where(operation => !ofLab.Contains(operation.Path)))
         {
             using var answer = await host.SendAsync(Streams.Contains(path) ? "HEAD" : method, PathOf(path));
             Assert.NotEqual(HttpStatusCode.MethodNotAllowed, answer.StatusCode);
