@@ -30,7 +30,7 @@ internal static class EventStream
         }
 
         using var end = CancellationTokenSource.CreateLinkedTokenSource(
-            http.RequestAborted, context.Draining, ClientRequest.Of(http).Revoked);
+            http.RequestAborted, context.Draining, ClientRequest.Of(http).Caller.Revoked);
         using var timer = new PeriodicTimer(DashboardLimits.FlushInterval, context.Time);
         var quiet = DashboardLimits.QuietMax; // The first comment at once: it carries the headers.
         try
@@ -59,7 +59,7 @@ internal static class EventStream
     {
         foreach (var text in events)
         {
-            var readable = KeyRedaction.Apply(text, ClientRequest.Of(http), context);
+            var readable = KeyRedaction.Apply(text, ClientRequest.Of(http).Caller, context);
             var flush = http.Response.BodyWriter.WriteAsync(readable, cancel); // One chunk: no event is split.
             if (!flush.IsCompletedSuccessfully)
             {

@@ -22,11 +22,11 @@ internal static class KeyRedaction
     private static ReadOnlySpan<byte> LogField => "\"log\":["u8;
 
     /// <param name="events">Whole events, as JSON lines or server-sent events.</param>
-    public static ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> events, ClientRequest request, ServerContext context)
+    public static ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> events, Caller caller, ServerContext context)
     {
         // Without a user, either authentication is off, the caller is a member, or its credentials were revoked.
-        var seesAll = request.User?.IsRoot ?? request.MayRead([0], [0]);
-        return seesAll ? events : Apply(events, context.Status.AppliedIndex, request.MayRead);
+        var seesAll = caller.User?.IsRoot ?? caller.MayRead([0], [0]);
+        return seesAll ? events : Apply(events, context.Status.AppliedIndex, caller.MayRead);
     }
 
     /// <param name="applied">Keys of later entries are hidden: this node may have missed a revocation.</param>

@@ -23,7 +23,7 @@ internal sealed class RecordingFile(ServerContext context)
             return;
         }
 
-        using var revocation = ClientRequest.Of(http).Revoked.Register(http.Abort);
+        using var revocation = ClientRequest.Of(http).Caller.Revoked.Register(http.Abort);
         using var client = context.NewMemberClient();
         var sources = new List<Source> { new(context.Self.Name, RecordedLines.OfAsync(context.Recording), null) };
         try
@@ -64,7 +64,7 @@ internal sealed class RecordingFile(ServerContext context)
     private async Task MergeAsync(HttpContext http, List<Source> sources)
     {
         var output = http.Response.BodyWriter;
-        var request = ClientRequest.Of(http);
+        var caller = ClientRequest.Of(http).Caller;
         var open = new List<RecordedLines>();
         try
         {
@@ -82,7 +82,7 @@ internal sealed class RecordingFile(ServerContext context)
             var unread = 0;
             while (open.MinBy(lines => lines.Time) is { } next)
             {
-                output.Write(KeyRedaction.Apply(next.Line, request, context).Span);
+                output.Write(KeyRedaction.Apply(next.Line, caller, context).Span);
                 unread += next.Line.Length;
                 if (!await next.MoveNextAsync().ConfigureAwait(false))
                 {

@@ -70,13 +70,14 @@ internal sealed class AuthService(EtcdNode node)
 
     private async ValueTask<V3.AuthStatusResponse> StatusAsync(V3.AuthStatusRequest request, GrpcCall call)
     {
-        await call.CatchUpAuthAsync().ConfigureAwait(false);
-        var state = call.Auth;
+        await call.Caller.CatchUpAuthAsync().ConfigureAwait(false);
+        var state = call.Caller.Auth;
         return new V3.AuthStatusResponse { Header = Header, Enabled = state.IsEnabled, AuthRevision = state.Revision };
     }
 
     private async ValueTask<V3.AuthenticateResponse> AuthenticateAsync(V3.AuthenticateRequest request, GrpcCall call) =>
-        await call.LogInAsync(request.Name, request.Password, isRevocable: false).ConfigureAwait(false) is { } token
+        await call.Login.LogInAsync(request.Name, request.Password, isRevocable: false).ConfigureAwait(false)
+            is { } token
             ? new V3.AuthenticateResponse { Header = Header, Token = token }
             : throw EtcdErrors.Of(CommandStatus.AuthNotEnabled);
 
@@ -132,11 +133,11 @@ internal sealed class AuthService(EtcdNode node)
     /// <summary>A linearizable read, for root and for a user who asks about their own account.</summary>
     private static async Task<AuthState> ReadAsync(GrpcCall call, Func<AuthUser, bool> isOwn)
     {
-        await call.CatchUpAuthAsync().ConfigureAwait(false);
-        var state = call.Auth;
-        await call.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
-        await call.RequireAsync(new Need(call.User is { } user && isOwn(user) ? Access.User : Access.Root))
-            .ConfigureAwait(false);
+        await call.Caller.CatchUpAuthAsync().ConfigureAwait(false);
+        var state = call.Caller.Auth;
+        await call.Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        var rule = call.Caller.User is { } user && isOwn(user) ? Access.User : Access.Root;
+        await call.Caller.RequireAsync(new Need(rule)).ConfigureAwait(false);
         return state;
     }
 
@@ -148,7 +149,7 @@ internal sealed class AuthService(EtcdNode node)
     {
         if (password.Length > 0)
         {
-            return call.HashPasswordAsync(password);
+            return call.Login.HashPasswordAsync(password);
         }
 
         if (hashed.Length == 0)

@@ -17,7 +17,7 @@ internal sealed class KeyChanges : IDisposable
     {
         (_call, _need) = (call, Need.Read(options.Key, options.RangeEnd));
         _watcher = call.Watch(options, _ => _ready.Release());
-        _authChanges = call.OnAuthChanged(() => _ready.Release());
+        _authChanges = call.Caller.OnAuthChanged(() => _ready.Release());
     }
 
     /// <summary>The next events, at least one; none when what was asked for is compacted.</summary>
@@ -28,7 +28,7 @@ internal sealed class KeyChanges : IDisposable
         {
             await _ready.WaitAsync(cancel).ConfigureAwait(false);
             var progress = _watcher.Take(_events);
-            await _call.RequireAsync(_need).ConfigureAwait(false);
+            await _call.Caller.RequireAsync(_need).ConfigureAwait(false);
             if (_events.Count > 0 || progress.CompactedRevision > 0)
             {
                 return _events;

@@ -69,7 +69,7 @@ internal sealed class WatchStream : IDisposable
     public async Task RunAsync(MessageReader<V3.WatchRequest> requests)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_call.Cancel);
-        using var authChanges = _call.OnAuthChanged(OnAuthChanged);
+        using var authChanges = _call.Caller.OnAuthChanged(OnAuthChanged);
         var reading = ReadAsync(requests, stop.Token);
         try
         {
@@ -211,9 +211,10 @@ internal sealed class WatchStream : IDisposable
     {
         var key = create.Key.IsEmpty ? new byte[] { 0 } : create.Key.Memory;
         var end = create.RangeEnd.Memory;
-        if (await _call.CheckAsync(Need.Read(key, end)).ConfigureAwait(false) is not Refusal.None and var refusal)
+        var need = Need.Read(key, end);
+        if (await _call.Caller.CheckAsync(need).ConfigureAwait(false) is not Refusal.None and var refusal)
         {
-            Refuse(EtcdErrors.CancelReasonOf(_call.Refuse(refusal, Need.Read(key, end))));
+            Refuse(EtcdErrors.CancelReasonOf(_call.Caller.Refuse(refusal, need)));
             return;
         }
 
@@ -343,9 +344,9 @@ internal sealed class WatchStream : IDisposable
             return; // It was cancelled meanwhile.
         }
 
-        if (!_call.IsAuthKnown)
+        if (!_call.Caller.IsAuthKnown)
         {
-            await _call.LearnRulesAsync().ConfigureAwait(false); // The stream is older than the first leader.
+            await _call.Caller.LearnRulesAsync().ConfigureAwait(false); // The stream is older than the first leader.
         }
 
         while (TakeEvents(watcher) is > 0 and var neededBytes)
@@ -447,9 +448,9 @@ internal sealed class WatchStream : IDisposable
     /// <summary>Other users' logins change the state often, and do not wake the stream.</summary>
     private void OnAuthChanged()
     {
-        var revision = _call.Auth is { IsEnabled: true } state ? state.Revision : 0;
+        var revision = _call.Caller.Auth is { IsEnabled: true } state ? state.Revision : 0;
         if (!_isAuthMarkQueued
-            && (revision != _checkedAuthRevision || _call.Check(new Need(Access.User)) is not Refusal.None))
+            && (revision != _checkedAuthRevision || _call.Caller.Check(new Need(Access.User)) is not Refusal.None))
         {
             (_isAuthMarkQueued, _checkedAuthRevision) = (true, revision);
             _work.Writer.TryWrite(AuthMark);
@@ -459,14 +460,14 @@ internal sealed class WatchStream : IDisposable
     private bool EndIfRefused(StreamWatcher watcher)
     {
         var need = Need.Read(watcher.Watcher.Options.Key, watcher.Watcher.Options.RangeEnd);
-        var refusal = _call.IsAuthKnown ? _call.Check(need) : throw new AuthUnknownException();
+        var refusal = _call.Caller.IsAuthKnown ? _call.Caller.Check(need) : throw new AuthUnknownException();
         if (refusal is Refusal.None)
         {
             return false;
         }
 
         // Clients take a cancelled watcher as final, but log in again and resume after a broken stream.
-        var refused = _call.Refuse(refusal, need);
+        var refused = _call.Caller.Refuse(refusal, need);
         End(watcher, compactedRevision: 0, refusal is Refusal.PermissionDenied
             ? EtcdErrors.CancelReasonOf(refused)
             : throw new GrpcException(GrpcStatusCode.Unavailable, EtcdErrors.StatusOf(refused).Detail));

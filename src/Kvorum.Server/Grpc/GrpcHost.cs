@@ -72,7 +72,7 @@ internal sealed class GrpcHost
                 http, GrpcCall.TimeoutOf(request), isJson: false,
                 method.MayLast ? http.Features.Get<InProcessCaller>()?.Closing ?? _context.NodeStreamsEnd : null,
                 _context, method.Use);
-            await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
+            await call.Caller.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             await method.RunAsync(http, call, new FramePipe(http, call) { Counters = counters }).ConfigureAwait(false);
             call.Succeeded = true;
             Trailers(http)[GrpcText.StatusHeader] = OkStatus;

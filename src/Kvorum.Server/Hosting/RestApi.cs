@@ -97,7 +97,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
 
         var route = resource.RouteOf(method);
         var rule = route.HtmlAccess is { } forHtml && RequestHeaders.PrefersHtml(http.Request) ? forHtml : route.Access;
-        var authorization = request.AuthorizeAsync(rule, route.Name);
+        var authorization = request.Caller.AuthorizeAsync(rule, route.Name);
         return authorization.IsCompletedSuccessfully
             ? route.Handler(http, target)
             : RunAfterAsync(authorization, http, target, route);

@@ -1,20 +1,303 @@
 using System.Net;
+using Kvorum.Kv;
+using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-internal enum FrontEnd
+/// <summary>
+/// Authenticates the sender of one request and decides what it may do. Reads are decided here, before and after they
+/// run. Writes are screened here and decided when they are applied.
+/// </summary>
+internal sealed class Caller : IDisposable
 {
-    Grpc,
+    private readonly RequestGate _gate;
+    private readonly IRequestDeadline _deadline;
+    private readonly Credentials _credentials;
+    private readonly FrontEnd _frontEnd;
+    private readonly string _method;
+    private string _action = "";
+    private string? _claimedUser;
+    private bool _hasCaughtUp;
 
-    /// <summary>etcd's JSON gateway, also over WebSockets.</summary>
-    Json,
+    /// <summary>The rules by which a status request or login is judged while the current ones are unknown.</summary>
+    private AuthState? _loggedAuth;
+    private CancellationTokenSource? _revoked;
+    private IDisposable? _subscription;
 
-    /// <summary>REST, <c>/keys</c>, the short form, the dashboard and the lab.</summary>
-    Http,
+    /// <param name="method">The HTTP method, for which a member's token is valid.</param>
+    public Caller(
+        RequestGate gate, IRequestDeadline deadline, Credentials credentials, FrontEnd frontEnd, string method,
+        IPAddress? address)
+    {
+        (_gate, _deadline, _credentials) = (gate, deadline, credentials);
+        (_frontEnd, _method, Address) = (frontEnd, method, address);
+        Audit = gate.Audit is { } log ? new RequestAudit(log, gate.AuditsWrites, this) : null;
+    }
 
-    /// <summary>Health, version and metrics.</summary>
-    Monitoring,
+    public IPAddress? Address { get; }
+
+    /// <summary>Null until credentials have been verified.</summary>
+    public Principal? Principal { get; private set; }
+
+    /// <summary>The rule that admitted the request.</summary>
+    public Access Rule { get; private set; }
+
+    /// <summary>The gRPC method, or the HTTP method and route.</summary>
+    public string Action => _frontEnd is FrontEnd.Http ? $"{_method} {_action}" : _action;
+
+    /// <summary>After a wrong password, the user whose password it was meant to be.</summary>
+    public string? AuditName => Principal?.AuditName ?? _claimedUser;
+
+    /// <summary>Null on a node without an audit log.</summary>
+    public RequestAudit? Audit { get; }
+
+    /// <summary>Users and roles as far as this node has applied them.</summary>
+    public AuthState Auth => _loggedAuth ?? _gate.Auth;
+
+    /// <summary>It can turn false once, when a node that started behind first hears from a leader.</summary>
+    public bool IsAuthKnown => _gate.IsAuthKnown || _hasCaughtUp;
+
+    /// <summary>Null with authentication off, for members, and without valid credentials.</summary>
+    public AuthUser? User => Auth is { IsEnabled: true } state ? Principal?.UserIn(state, _gate.Budget.Time) : null;
+
+    /// <inheritdoc cref="RequestGate.AwaitsAuth"/>
+    public bool AwaitsAuth => _gate.AwaitsAuth;
+
+    /// <summary>Fires when the caller stops satisfying the rule that admitted it.</summary>
+    public CancellationToken Revoked
+    {
+        get
+        {
+            if (_revoked is null)
+            {
+                _revoked = new CancellationTokenSource();
+                _subscription = OnAuthChanged(Recheck);
+                Recheck();
+            }
+
+            return _revoked.Token;
+
+            void Recheck() => _ = Check(new Need(Rule)) is Refusal.None ? null : _revoked.CancelAsync();
+        }
+    }
+
+    /// <summary>Every front end calls this before it reads the request body.</summary>
+    /// <param name="action">The gRPC method or the route, for the audit log.</param>
+    /// <exception cref="CallerRefusedException">The caller does not satisfy the rule.</exception>
+    public ValueTask AuthorizeAsync(Access rule, string action)
+    {
+        (Rule, _action) = (rule, action);
+        return rule is Access.Open ? default : RequireAsync(new Need(rule));
+    }
+
+    /// <exception cref="CallerRefusedException">The caller lacks it.</exception>
+    public ValueTask RequireAsync(in Need need)
+    {
+        return IsAuthKnown && Check(need) is Refusal.None ? default : RequireSlowlyAsync(need);
+
+        async ValueTask RequireSlowlyAsync(Need need)
+        {
+            if (await CheckAsync(need).ConfigureAwait(false) is not Refusal.None and var refusal)
+            {
+                throw Refuse(refusal, need);
+            }
+        }
+    }
+
+    /// <summary>Catches up before it refuses: the token or permission may have been created a moment ago.</summary>
+    public async ValueTask<Refusal> CheckAsync(Need need)
+    {
+        if (!IsAuthKnown && !(need.Rule is Access.Status && await TryUseLoggedAuthAsync().ConfigureAwait(false)))
+        {
+            await LearnRulesAsync().ConfigureAwait(false);
+        }
+
+        var wasEnabled = Auth.IsEnabled;
+        if (Principal is null && _credentials.IsBasic && wasEnabled)
+        {
+            var (name, password) = _credentials.DecodeBasic();
+            Principal = await VerifyPasswordAsync(name, password).ConfigureAwait(false);
+        }
+
+        if (Check(need) is not (Refusal.None or Refusal.WrongPassword))
+        {
+            await CatchUpWithLeaderAsync().ConfigureAwait(false);
+        }
+
+        // If authentication was enabled meanwhile, the password has not been verified yet.
+        var refusal = Check(need);
+        return refusal is Refusal.WrongPassword && !wasEnabled ? await CheckAsync(need).ConfigureAwait(false) : refusal;
+    }
+
+    /// <summary>Waits until <see cref="IsAuthKnown"/>.</summary>
+    /// <exception cref="AuthUnknownException">The node did not catch up in time.</exception>
+    public async Task LearnRulesAsync()
+    {
+        await CatchUpOrAsync(() => new AuthUnknownException()).ConfigureAwait(false);
+        (_hasCaughtUp, _loggedAuth) = (true, null);
+    }
+
+    /// <summary>Decides on the state that this node has. Any thread.</summary>
+    public Refusal Check(in Need need)
+    {
+        if (Auth is not { IsEnabled: true } state)
+        {
+            return _gate.AwaitsAuth && !_credentials.IsApplication && !_gate.Tokens.IsRecovery(_credentials)
+                ? Refusal.AuthRequired
+                : Refusal.None;
+        }
+
+        if ((Principal ?? Identify(state)) is not { } principal)
+        {
+            return _credentials.Header is null ? Refusal.NoCredentials
+                : _credentials.IsBasic ? Refusal.WrongPassword
+                : Refusal.InvalidToken;
+        }
+
+        if (principal == Principal.Member)
+        {
+            var isAllowed = need is { Rule: not Access.Root, Range: null, Command: null };
+            return isAllowed ? Refusal.None : Refusal.PermissionDenied;
+        }
+
+        if (principal.UserIn(state, _gate.Budget.Time) is not { } user)
+        {
+            return _credentials.Header is null ? Refusal.PermissionDenied : Refusal.InvalidToken;
+        }
+
+        var isPermitted = user.IsRoot || (need.Rule <= Access.User
+            && (need.Range is not var (key, end) || user.Permits(KeyAccess.Read, key.Span, end.Span))
+            && (need.Command is null || user.Permits(need.Command)));
+        return isPermitted ? Refusal.None : Refusal.PermissionDenied;
+    }
+
+    /// <summary>For log views and events. Members see all of them, and filter them for their own callers.</summary>
+    public bool MayRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
+        Principal == Principal.Member
+        || (IsAuthKnown && (Auth.IsEnabled
+            ? User?.Permits(KeyAccess.Read, key, end) == true
+            : !AwaitsAuth || _credentials.IsApplication));
+
+    /// <inheritdoc cref="AuthMonitor.Subscribe"/>
+    public IDisposable OnAuthChanged(Action changed) => _gate.Monitor.Subscribe(changed);
+
+    /// <summary>Repeats the admission, because a wiped node admits anybody until it meets a leader.</summary>
+    public ValueTask RecheckRuleAsync()
+    {
+        _loggedAuth = null;
+        return Rule is Access.Open ? default : RequireAsync(new Need(Rule));
+    }
+
+    /// <summary>
+    /// Membership changes bypass the state machine's check, and a node that lags or has just joined may not know that
+    /// authentication is on.
+    /// </summary>
+    public async Task ConfirmRuleAsync()
+    {
+        if (_gate.Status.Role is not NodeRole.Leader || Auth.FindUser("root") is not null)
+        {
+            await CatchUpOrAsync(() => new NoLeaderException()).ConfigureAwait(false);
+        }
+
+        await RequireAsync(new Need(Rule is Access.Member ? Access.Member : Access.Root)).ConfigureAwait(false);
+    }
+
+    /// <summary>Only waits, and also under a CORRUPT alarm, which root must log in to clear.</summary>
+    public async Task CatchUpAuthAsync()
+    {
+        try
+        {
+            await _gate.CatchUpAsync(Consistency.Linearizable, _deadline).ConfigureAwait(false);
+        }
+        catch (ClusterCorruptException)
+        {
+            await _gate.RunningNode.AlarmsAsync(_deadline.Remaining, _deadline.Cancel).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Makes the named user the caller.</summary>
+    /// <param name="loggedAuth">Replaces the current rules, on a node that cannot learn them.</param>
+    /// <exception cref="CallerRefusedException">The password is wrong, or there were too many attempts.</exception>
+    public async Task<Principal> AuthenticateAsync(string name, string password, AuthState? loggedAuth = null)
+    {
+        _loggedAuth = loggedAuth ?? _loggedAuth;
+        Principal = await VerifyPasswordAsync(name, password).ConfigureAwait(false);
+        return Principal ?? throw Refuse(Refusal.WrongPassword);
+    }
+
+    /// <summary>Records a refusal and returns its exception.</summary>
+    public CallerRefusedException Refuse(Refusal refusal, in Need need = default)
+    {
+        Audit?.Add(refusal.ToString(), need, isRefusal: true);
+        return new CallerRefusedException(refusal);
+    }
+
+    public void Dispose() => _subscription?.Dispose();
+
+    private Principal? Identify(AuthState state)
+    {
+        var found = _credentials.CommonName is { Length: > 0 } name ? new(new AuthIdentity(name, ulong.MaxValue))
+            : _credentials.IsApplication ? Principal.OfApplication()
+            : _credentials.IsBasic ? null
+            : _gate.Tokens.Verify(_credentials, state, _method);
+        return found is null ? null : Principal = found;
+    }
+
+    /// <summary>Needs no quorum. A failure is checked again if catching up brings a new password.</summary>
+    private async Task<Principal?> VerifyPasswordAsync(string name, string password)
+    {
+        while (true)
+        {
+            var state = Auth;
+            var user = state.FindUser(name);
+            _claimedUser = user?.Name; // An unknown name may be a password typed into the wrong field.
+            try
+            {
+                if (await _gate.Passwords.VerifyAsync(name, user?.PasswordHash, password, Address)
+                    .WaitAsync(_deadline.Cancel).ConfigureAwait(false))
+                {
+                    return new Principal(new AuthIdentity(name, state.Revision));
+                }
+            }
+            catch (CallerRefusedException e)
+            {
+                throw Refuse(e.Refusal);
+            }
+
+            await CatchUpWithLeaderAsync().ConfigureAwait(false);
+            if (Auth.FindUser(name)?.PasswordHash == user?.PasswordHash)
+            {
+                return null;
+            }
+        }
+    }
+
+    /// <summary>Waits briefly for the current rules, unless the log already has some and there is no leader.</summary>
+    /// <returns>False if there are no rules to go by.</returns>
+    private async Task<bool> TryUseLoggedAuthAsync()
+    {
+        if (_gate.Status.Leader is not null || _gate.LoggedAuth is not { IsEnabled: true })
+        {
+            await _gate.TryCatchUpAsync(_deadline).ConfigureAwait(false);
+        }
+
+        _loggedAuth = _gate.IsAuthKnown ? null : _gate.LoggedAuth;
+        return _loggedAuth is not null || _gate.IsAuthKnown;
+    }
+
+    private async Task CatchUpOrAsync(Func<KvorumException> failure)
+    {
+        try
+        {
+            await CatchUpAuthAsync().ConfigureAwait(false);
+        }
+        catch (ReadTimeoutException)
+        {
+            throw failure();
+        }
+    }
+
+    /// <summary>A node that lags times out rather than refuse. Without a leader, it waits only briefly.</summary>
+    private Task CatchUpWithLeaderAsync() =>
+        _gate.Status.Leader is null ? _gate.TryCatchUpAsync(_deadline) : CatchUpAuthAsync();
 }
-
-/// <summary>Who sent a request.</summary>
-internal readonly record struct Caller(FrontEnd FrontEnd, IPAddress? Address);

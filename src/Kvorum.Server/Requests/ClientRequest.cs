@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Microsoft.AspNetCore.Http;
@@ -9,33 +10,28 @@ namespace Kvorum.Server;
 /// A network request that the <see cref="RequestGate"/> has admitted, and all that a front end can ask of the node.
 /// Each operation applies the caller's identity, memory reservation, timeout and cancellation.
 /// </summary>
-internal partial class ClientRequest : IDisposable
+internal class ClientRequest : IRequestDeadline, IDisposable
 {
     /// <summary>Tries of a read whose result grows while it waits for memory.</summary>
     private const int TriesMax = 4;
 
-    /// <summary>How long a response waits so that it shows its own membership change.</summary>
-    private static readonly TimeSpan CatchUpMax = TimeSpan.FromSeconds(1);
-
-    private static readonly RangeQuery AnyKey = new(new byte[] { 0 }, default) { CountOnly = true };
-
     private readonly RequestGate _gate;
-    private readonly Caller _caller;
-    private readonly TimeSpan? _callerTimeout;
+    private RequestTiming _timing;
 
     /// <param name="timeout">The caller's own, for the whole request; it can only shorten the gate's.</param>
     /// <exception cref="KvorumException">The memory budget does not admit it.</exception>
     public ClientRequest(RequestGate gate, HttpContext http, FrontEnd frontEnd, MemoryUse use, TimeSpan? timeout = null)
     {
-        (_gate, Http, _callerTimeout) = (gate, http, timeout);
-        _caller = new Caller(frontEnd, http.Connection.RemoteIpAddress);
-        _startedAt = timeout is null ? Environment.TickCount64 : gate.Budget.Time.GetTimestamp();
-        _isTimed = use is MemoryUse.Requests;
-        _arrivedAt = _isTimed ? gate.Timer?.Arrive() ?? 0 : 0;
-        _credentials = Credentials.Of(http, isGateway: frontEnd is FrontEnd.Json, gate.TrustsCertificates);
-        _method = http.Request.Method;
+        (_gate, Http) = (gate, http);
+        _timing = new RequestTiming(gate, timeout, isTimed: use is MemoryUse.Requests);
+        var credentials = Credentials.Of(http, isGateway: frontEnd is FrontEnd.Json, gate.TrustsCertificates);
+        Caller = new Caller(gate, this, credentials, frontEnd, http.Request.Method, http.Connection.RemoteIpAddress);
         Memory = new RequestMemory(gate.Budget, http, use);
     }
+
+    public Caller Caller { get; }
+
+    public Login Login => new(_gate, Caller, this);
 
     public RequestMemory Memory { get; }
 
@@ -46,6 +42,17 @@ internal partial class ClientRequest : IDisposable
     public Migration? Migration => Node.Migration;
 
     public virtual CancellationToken Cancel => Http.RequestAborted;
+
+    public TimeSpan Remaining => _timing.Remaining;
+
+    /// <inheritdoc cref="RequestTiming.Duration"/>
+    public TimeSpan Duration => _timing.Duration;
+
+    /// <summary>Range reads skip the keys that the caller may not read, instead of failing.</summary>
+    public bool IsListing { get; set; }
+
+    /// <summary>Set by the front end once the request has ended without an error.</summary>
+    public bool Succeeded { get; set; }
 
     /// <summary>A command was applied, so the request had an effect whatever fails afterwards.</summary>
     public bool IsApplied { get; private set; }
@@ -58,11 +65,10 @@ internal partial class ClientRequest : IDisposable
 
     public virtual void Dispose()
     {
-        _subscription?.Dispose();
+        Caller.Dispose();
         Memory.Dispose();
-        AuditAdministration();
-        ReportIfSlow();
-        EndTimeline();
+        Caller.Audit?.End(Succeeded);
+        _timing.End(Caller, Succeeded);
     }
 
     /// <param name="copies">How many times their size the returned rows occupy until they are sent.</param>
@@ -72,49 +78,49 @@ internal partial class ClientRequest : IDisposable
         // A small put costs the log little, so it is checked only there too.
         var need = new Need(Access.User, command);
         var isScreened = command is { Session: null } and not Put { ReturnPrevious: false, Value.Length: <= 1_024 };
-        await RequireAsync(isScreened ? need : new Need(Access.User)).ConfigureAwait(false);
-        if (command.Session is null || await CheckAsync(need).ConfigureAwait(false) is Refusal.None)
+        await Caller.RequireAsync(isScreened ? need : new Need(Access.User)).ConfigureAwait(false);
+        if (command.Session is null || await Caller.CheckAsync(need).ConfigureAwait(false) is Refusal.None)
         {
             await ReserveResponseAsync(command, copies).ConfigureAwait(false); // Its size reveals what compares find.
         }
 
-        var identity = _principal?.Identity;
-        var auditBytes = IsAudited(command) ? ReserveAudit(need) : 0;
+        var (identity, audit) = (Caller.Principal?.Identity, Caller.Audit);
+        var auditBytes = audit?.Reserve(command) ?? 0;
         CommandResult result;
         try
         {
             result = await WriteSpans.ProposeAsync(
-                Node, identity is null ? command : command with { Identity = identity }, EnterNode(KeyOf(command)),
-                Cancel, StartTimeline()).ConfigureAwait(false);
+                Node, identity is null ? command : command with { Identity = identity },
+                _timing.EnterNode(KeyOf(command)), Cancel, _timing.StartTimeline()).ConfigureAwait(false);
         }
-        catch (Exception e) when (auditBytes > 0)
+        catch (Exception e) when (audit is not null && auditBytes > 0)
         {
             var outcome = e is KvorumException { IsSafeToRetry: true } or ArgumentException ? "error" : "unknown";
-            await RecordAsync(outcome, need, auditBytes).ConfigureAwait(false);
+            await audit.RecordAsync(outcome, need, auditBytes).ConfigureAwait(false);
             throw;
         }
 
         if (result.Status is CommandStatus.UserEmpty or CommandStatus.PermissionDenied or CommandStatus.AuthRevisionOld)
         {
-            _gate.Audit?.Release(auditBytes);
+            audit?.Release(auditBytes);
         }
 
         switch (result.Status)
         {
-            case CommandStatus.UserEmpty when identity is null && Auth.IsEnabled:
+            case CommandStatus.UserEmpty when identity is null && Caller.Auth.IsEnabled:
                 return await ProposeAsync(command, copies).ConfigureAwait(false); // It was enabled in the meantime.
-            case CommandStatus.UserEmpty: throw Refuse(Refusal.NoCredentials, need);
-            case CommandStatus.PermissionDenied: throw Refuse(Refusal.PermissionDenied, need);
-            case CommandStatus.AuthRevisionOld: throw Refuse(Refusal.CredentialsChanged, need);
+            case CommandStatus.UserEmpty: throw Caller.Refuse(Refusal.NoCredentials, need);
+            case CommandStatus.PermissionDenied: throw Caller.Refuse(Refusal.PermissionDenied, need);
+            case CommandStatus.AuthRevisionOld: throw Caller.Refuse(Refusal.CredentialsChanged, need);
             default: break;
         }
 
-        if (auditBytes > 0)
+        if (audit is not null && auditBytes > 0)
         {
-            await RecordAsync(result.Status.ToString(), need, auditBytes).ConfigureAwait(false);
+            await audit.RecordAsync(result.Status.ToString(), need, auditBytes).ConfigureAwait(false);
         }
 
-        LeaveNode();
+        _timing.LeaveNode(Memory.HoldsResponse);
         Memory.MustRespond = IsApplied = true;
         return result;
     }
@@ -128,22 +134,18 @@ internal partial class ClientRequest : IDisposable
             return;
         }
 
-        if (IsAudited(command))
-        {
-            // Without a reservation, so that it is never refused: the caller cannot retry it.
-            _ = _gate.Audit?.RecordAsync(EventOf("clean-up", new Need(Access.User, command)), reservedBytes: 0);
-        }
-
+        Caller.Audit?.RecordCleanUp(command);
         await _gate.ForServer().ProposeAsync(command, _gate.Timeout, CancellationToken.None).ConfigureAwait(false);
     }
 
     public async Task<CommandResult> ReadAsync(Txn txn, Consistency consistency, int copies = 1)
     {
-        await RequireAsync(new Need(Access.User, txn)).ConfigureAwait(false);
+        await Caller.RequireAsync(new Need(Access.User, txn)).ConfigureAwait(false);
         await ReserveResponseAsync(txn, copies).ConfigureAwait(false);
-        var result = await Node.ReadAsync(txn, consistency, EnterNode(KeyOf(txn)), Cancel).ConfigureAwait(false);
-        LeaveNode();
-        await RequireAsync(new Need(Access.User, txn)).ConfigureAwait(false);
+        var result = await Node.ReadAsync(txn, consistency, _timing.EnterNode(KeyOf(txn)), Cancel)
+            .ConfigureAwait(false);
+        _timing.LeaveNode(Memory.HoldsResponse);
+        await Caller.RequireAsync(new Need(Access.User, txn)).ConfigureAwait(false);
         return result;
     }
 
@@ -166,11 +168,11 @@ internal partial class ClientRequest : IDisposable
         {
             // A local read does not wait, and the web server allocates a token only when asked for one.
             var cancel = consistency is Consistency.Local ? CancellationToken.None : Cancel;
-            var result = await ReadPermittedAsync(query, consistency, EnterNode(query.Key), cancel)
+            var result = await ReadPermittedAsync(query, consistency, _timing.EnterNode(query.Key), cancel)
                 .ConfigureAwait(false);
             if (missingBytes == 0)
             {
-                LeaveNode();
+                _timing.LeaveNode(Memory.HoldsResponse);
                 return result;
             }
 
@@ -189,41 +191,19 @@ internal partial class ClientRequest : IDisposable
     public Task<RangeResult> ReadStepAsync(RangeQuery query, Consistency consistency) =>
         ReadPermittedAsync(query, consistency, _gate.Timeout, Cancel).AsTask();
 
-    /// <summary>Waits until this node has applied every change acknowledged anywhere (thesis §6.4).</summary>
-    /// <exception cref="CallerRefusedException">Those changes do not admit the caller.</exception>
+    /// <inheritdoc cref="RequestGate.CatchUpAsync"/>
+    /// <exception cref="CallerRefusedException">The current rules do not admit the caller.</exception>
     public async Task CatchUpAsync(Consistency consistency = Consistency.Linearizable)
     {
         if (consistency is not Consistency.Local)
         {
-            await Node.ReadAsync(AnyKey, consistency, Remaining, Cancel).ConfigureAwait(false);
-            await RecheckRuleAsync().ConfigureAwait(false);
+            await _gate.CatchUpAsync(consistency, this).ConfigureAwait(false);
+            await Caller.RecheckRuleAsync().ConfigureAwait(false);
         }
     }
 
-    /// <summary>Only waits, and also under a CORRUPT alarm, which root must log in to clear.</summary>
-    public async Task CatchUpAuthAsync()
-    {
-        try
-        {
-            await Node.ReadAsync(AnyKey, Consistency.Linearizable, Remaining, Cancel).ConfigureAwait(false);
-        }
-        catch (ClusterCorruptException)
-        {
-            await Node.AlarmsAsync(Remaining, Cancel).ConfigureAwait(false);
-        }
-    }
-
-    public async Task TryCatchUpAsync()
-    {
-        try
-        {
-            await Node.ReadAsync(AnyKey, Consistency.Linearizable, CatchUpMax, Cancel).ConfigureAwait(false);
-        }
-        catch (KvorumException)
-        {
-            // The change is made; the response shows what this node knows.
-        }
-    }
+    /// <summary>Waits briefly, so that a response shows its own membership change.</summary>
+    public Task TryCatchUpAsync() => _gate.TryCatchUpAsync(this);
 
     /// <summary>The front end checks the range before it watches, and again after each batch that it takes.</summary>
     public Watcher Watch(WatchOptions options, Action<Watcher> onReady) => Node.Watch(options, onReady);
@@ -233,33 +213,33 @@ internal partial class ClientRequest : IDisposable
     public async Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys)
     {
         var lease = await Node.FindLeaseAsync(id, withKeys, Remaining, Cancel).ConfigureAwait(false);
-        await RequireAsync(new Need(Access.User)).ConfigureAwait(false);
-        return lease?.Keys.FirstOrDefault(key => !MayRead(key, default)) is { } hidden
-            ? throw Refuse(Refusal.PermissionDenied, Need.Read(hidden, default))
+        await Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        return lease?.Keys.FirstOrDefault(key => !Caller.MayRead(key, default)) is { } hidden
+            ? throw Caller.Refuse(Refusal.PermissionDenied, Need.Read(hidden, default))
             : lease;
     }
 
     public async Task<IReadOnlyList<long>> LeasesAsync()
     {
         var ids = await Node.LeasesAsync(Remaining, Cancel).ConfigureAwait(false);
-        await RequireAsync(new Need(Access.User)).ConfigureAwait(false);
-        return !Auth.IsEnabled
-            || (User is { } user && await Node.AreLeasedKeysReadableAsync(user, Cancel).ConfigureAwait(false))
+        await Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        return !Caller.Auth.IsEnabled
+            || (Caller.User is { } user && await Node.AreLeasedKeysReadableAsync(user, Cancel).ConfigureAwait(false))
                 ? ids
-                : throw Refuse(Refusal.PermissionDenied);
+                : throw Caller.Refuse(Refusal.PermissionDenied);
     }
 
     public async Task<IReadOnlyList<Alarm>> AlarmsAsync()
     {
         var alarms = await Node.AlarmsAsync(Remaining, Cancel).ConfigureAwait(false);
-        await RecheckRuleAsync().ConfigureAwait(false);
+        await Caller.RecheckRuleAsync().ConfigureAwait(false);
         return alarms;
     }
 
     public async Task<HashResult> HashAsync(long revision)
     {
         var hash = await Node.HashAsync(new HashQuery(revision), Cancel).ConfigureAwait(false);
-        await RecheckRuleAsync().ConfigureAwait(false);
+        await Caller.RecheckRuleAsync().ConfigureAwait(false);
         return hash;
     }
 
@@ -269,8 +249,8 @@ internal partial class ClientRequest : IDisposable
         try
         {
             // Catching up now would not help: a restore of the older capture could be open.
-            var refusal = IsAuthKnown ? Check(new Need(Access.Root)) : throw new AuthUnknownException();
-            return refusal is Refusal.None ? capture : throw Refuse(refusal);
+            var refusal = Caller.IsAuthKnown ? Caller.Check(new Need(Access.Root)) : throw new AuthUnknownException();
+            return refusal is Refusal.None ? capture : throw Caller.Refuse(refusal);
         }
         catch
         {
@@ -281,25 +261,62 @@ internal partial class ClientRequest : IDisposable
 
     public async Task<MemberChangePlan> ChangeMembersAsync(MemberChange change, bool isDryRun)
     {
-        _target ??= (NameOf(change.Node) ?? change.New?.Name) + (isDryRun ? " (dry run)" : "");
-        await ConfirmRuleAsync().ConfigureAwait(false);
-        _administrationBytes += isDryRun ? 0 : ReserveAudit();
+        Caller.Audit?.Target ??= (NameOf(change.Node) ?? change.New?.Name) + (isDryRun ? " (dry run)" : "");
+        await Caller.ConfirmRuleAsync().ConfigureAwait(false);
+        if (!isDryRun)
+        {
+            Caller.Audit?.ReserveAdministration();
+        }
+
         return await Node.ChangeMembersAsync(change, isDryRun, Remaining, Cancel).ConfigureAwait(false);
     }
 
     public async Task TransferLeadershipAsync(ulong? to)
     {
-        _target = NameOf(to);
-        await ConfirmRuleAsync().ConfigureAwait(false);
-        _administrationBytes += ReserveAudit();
+        Caller.Audit?.Target = NameOf(to);
+        await Caller.ConfirmRuleAsync().ConfigureAwait(false);
+        Caller.Audit?.ReserveAdministration();
         await Node.TransferLeadershipAsync(to, Remaining, Cancel).ConfigureAwait(false);
     }
 
     public async Task FinalizeUpgradeAsync()
     {
-        await ConfirmRuleAsync().ConfigureAwait(false);
-        _administrationBytes += ReserveAudit();
+        await Caller.ConfirmRuleAsync().ConfigureAwait(false);
+        Caller.Audit?.ReserveAdministration();
         await Node.FinalizeUpgradeAsync(Remaining, Cancel).ConfigureAwait(false);
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<RangeResult> ReadPermittedAsync(
+        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
+    {
+        var need = Need.Read(query.Key, query.RangeEnd);
+        if (IsListing && !query.RangeEnd.IsEmpty && Caller.Check(need) is Refusal.PermissionDenied)
+        {
+            return await ListReadableAsync(query, consistency).ConfigureAwait(false);
+        }
+
+        var checkedIn = Caller.Auth;
+        await Caller.RequireAsync(need).ConfigureAwait(false);
+        var result = await Node.ReadAsync(query, consistency, timeout, cancel).ConfigureAwait(false);
+        if (!Caller.IsAuthKnown || Caller.Auth != checkedIn)
+        {
+            await Caller.RequireAsync(need).ConfigureAwait(false);
+        }
+
+        return result;
+    }
+
+    private async Task<RangeResult> ListReadableAsync(RangeQuery query, Consistency consistency)
+    {
+        await CatchUpAsync(consistency).ConfigureAwait(false);
+        await Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        var readable = query with { Within = Caller.Auth.IsEnabled ? Caller.User?.Readable ?? [] : null };
+        var result = await Node.ReadAsync(readable, Consistency.Local, Remaining, Cancel).ConfigureAwait(false);
+        await Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        return result.Rows.All(row => Caller.MayRead(row.Key, default))
+            ? result
+            : throw Caller.Refuse(Refusal.PermissionDenied, Need.Read(query.Key, query.RangeEnd));
     }
 
     /// <summary>
@@ -334,6 +351,19 @@ internal partial class ClientRequest : IDisposable
             return 0; // The state cannot be read; the call that follows waits for it or reports why.
         }
     }
+
+    private string? NameOf(ulong? node) => _gate.Status.Members.Where(member => member.Node == node)
+        .Select(member => member.Address is { Name.Length: > 0 } known ? known.Name : $"{node:x}").FirstOrDefault();
+
+    private static ReadOnlyMemory<byte> KeyOf(Command? command) => command switch
+    {
+        Put put => put.Key,
+        DeleteRange delete => delete.Key,
+        Append append => append.Key,
+        Txn { Compares: [var compare, ..] } => compare.Key,
+        Txn { Then: [var first, ..] } => first.Range?.Key ?? KeyOf(first.Put ?? (Command?)first.DeleteRange),
+        _ => default,
+    };
 
     private static int OperationsOf(Txn? txn) => txn is null
         ? 0

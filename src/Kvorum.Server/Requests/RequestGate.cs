@@ -9,6 +9,10 @@ namespace Kvorum.Server;
 /// </summary>
 internal sealed class RequestGate
 {
+    private static readonly TimeSpan BriefCatchUpMax = TimeSpan.FromSeconds(1);
+
+    private static readonly RangeQuery AnyKey = new(new byte[] { 0 }, default) { CountOnly = true };
+
     private readonly bool _requiresAuth;
     private volatile IKvorum _node;
     private volatile string? _closedBecause;
@@ -89,6 +93,24 @@ internal sealed class RequestGate
         (_authBeforeRestart, _node, _closedBecause) = (IsAuthKnown ? Auth : null, restarted, null);
 
     public void OnAuthEnabled() => _awaitsAuth = false;
+
+    /// <summary>Waits until this node has applied every change acknowledged anywhere (thesis §6.4).</summary>
+    public Task CatchUpAsync(Consistency consistency, IRequestDeadline deadline) =>
+        RunningNode.ReadAsync(AnyKey, consistency, deadline.Remaining, deadline.Cancel);
+
+    /// <summary>Catches up if that takes no more than a second.</summary>
+    public async Task TryCatchUpAsync(IRequestDeadline deadline)
+    {
+        try
+        {
+            await RunningNode.ReadAsync(AnyKey, Consistency.Linearizable, BriefCatchUpMax, deadline.Cancel)
+                .ConfigureAwait(false);
+        }
+        catch (KvorumException)
+        {
+            // The request goes on with what this node knows.
+        }
+    }
 
     public IKvorum ForServer() => new GatedKvorum(() => this, hasSpans: false);
 }

@@ -18,16 +18,16 @@ internal static class AuthRoutes
     private static async Task GetAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        var request = ClientRequest.Of(http);
-        if (await request.CheckAsync(new Need(Access.User)).ConfigureAwait(false) is Refusal.WrongPassword)
+        var caller = ClientRequest.Of(http).Caller;
+        if (await caller.CheckAsync(new Need(Access.User)).ConfigureAwait(false) is Refusal.WrongPassword)
         {
-            _ = request.Refuse(Refusal.WrongPassword); // Audited like any failed login.
+            _ = caller.Refuse(Refusal.WrongPassword); // Audited like any failed login.
         }
 
-        var user = request.User;
+        var user = caller.User;
         await SendAsync(
             http,
-            new() { ["enabled"] = request.Auth.IsEnabled, ["user"] = user?.Name, ["root"] = user?.IsRoot == true })
+            new() { ["enabled"] = caller.Auth.IsEnabled, ["user"] = user?.Name, ["root"] = user?.IsRoot == true })
             .ConfigureAwait(false);
     }
 
@@ -36,11 +36,12 @@ internal static class AuthRoutes
         QueryOptions.Parse(target.Query, QueryFields.None);
         using var body = await JsonInput.ReadAsync(http).ConfigureAwait(false);
         JsonInput.CheckObject(body.RootElement, "Body", "name", "password");
-        var token = await ClientRequest.Of(http).LogInAsync(Text("name"), Text("password"), isRevocable: true)
+        var request = ClientRequest.Of(http);
+        var token = await request.Login.LogInAsync(Text("name"), Text("password"), isRevocable: true)
             .ConfigureAwait(false)
             ?? throw new ProblemException(
                 Problem.AuthDisabled,
-                ClientRequest.Of(http).AwaitsAuth ? KvorumMetadata.AuthRequired : "Requests need no credentials.");
+                request.Caller.AwaitsAuth ? KvorumMetadata.AuthRequired : "Requests need no credentials.");
         await SendAsync(http, new() { ["token"] = token }).ConfigureAwait(false);
 
         string Text(string name) =>
@@ -50,7 +51,7 @@ internal static class AuthRoutes
     private static async Task LogOutAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        http.Response.StatusCode = await ClientRequest.Of(http).LogOutAsync().ConfigureAwait(false)
+        http.Response.StatusCode = await ClientRequest.Of(http).Login.LogOutAsync().ConfigureAwait(false)
             ? StatusCodes.Status204NoContent
             : throw new ProblemException(
                 Problem.BadHeader,

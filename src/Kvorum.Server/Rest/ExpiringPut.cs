@@ -21,7 +21,7 @@ internal static class ExpiringPut
             // Older members know only a grant and a put.
         }
 
-        await request.RequireAsync(new Need(Access.User, put)).ConfigureAwait(false);
+        await request.Caller.RequireAsync(new Need(Access.User, put)).ConfigureAwait(false);
         var lease = LeaseOf(put, session);
         var grant = await request.ProposeAsync(new LeaseGrant(lease, put.TtlSeconds)).ConfigureAwait(false);
         if (grant.Status is not CommandStatus.LeaseExists)

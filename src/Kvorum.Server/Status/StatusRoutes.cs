@@ -39,7 +39,7 @@ internal sealed class StatusRoutes(ServerContext context)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         using var body = new ResponseBuffer();
-        Write(body, context.Health(), ClientRequest.Of(http).Check(new Need(Access.Root)) is Refusal.None);
+        Write(body, context.Health(), ClientRequest.Of(http).Caller.Check(new Need(Access.Root)) is Refusal.None);
         http.Response.Headers.CacheControl = "no-store";
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }

@@ -125,8 +125,8 @@ public sealed class UnknownRulesTests
         var http = new DefaultHttpContext { Request = { Headers = { Authorization = Root } } };
         using var request = new ClientRequest(gate, http, FrontEnd.Http, MemoryUse.Requests);
 
-        Assert.Equal(Refusal.None, await request.CheckAsync(new Need(Access.Root)));
-        Assert.Equal("root", request.User?.Name);
+        Assert.Equal(Refusal.None, await request.Caller.CheckAsync(new Need(Access.Root)));
+        Assert.Equal("root", request.Caller.User?.Name);
     }
 
     private static ServerOptions Patient(ServerOptions options) =>

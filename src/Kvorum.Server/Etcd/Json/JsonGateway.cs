@@ -129,7 +129,7 @@ internal sealed class JsonGateway
             call = new GrpcCall(
                 http, GrpcCall.TimeoutOf(http.Request), isJson: true, method.MayLast ? _context.NodeStreamsEnd : null,
                 _context, method.Use);
-            await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
+            await call.Caller.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             var pipe = new JsonPipe(http, call, method.IsStreaming) { Counters = counters };
             await method.RunAsync(http, call, pipe).ConfigureAwait(false);
             call.Succeeded = true;
@@ -173,7 +173,7 @@ internal sealed class JsonGateway
             var protocol = http.WebSockets.WebSocketRequestedProtocols.Contains(TokenProtocol) ? TokenProtocol : null;
             var socket = await http.WebSockets.AcceptWebSocketAsync(protocol).ConfigureAwait(false);
             pipe = new SocketPipe(socket, call, method.IsStreaming) { Counters = counters };
-            await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
+            await call.Caller.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             await method.RunAsync(http, call, pipe).ConfigureAwait(false);
             call.Succeeded = true;
         }

@@ -1,14 +1,13 @@
-using Kvorum.Kv;
 using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-// How long a request took, and in which phase.
-internal partial class ClientRequest
+/// <summary>A request's deadline and phase durations. A mutable struct saves an allocation; never copy it.</summary>
+internal struct RequestTiming
 {
+    private readonly RequestGate _gate;
+    private readonly TimeSpan? _timeout;
     private readonly long _startedAt;
-
-    /// <summary>Streams and calls that wait by design are never reported as slow.</summary>
     private readonly bool _isTimed;
 
     /// <summary>For the <see cref="RequestTimer"/>; 0 if the request is not timed.</summary>
@@ -21,33 +20,27 @@ internal partial class ClientRequest
     private ReadOnlyMemory<byte> _firstKey;
     private NodeWork _workBefore;
 
+    /// <param name="isTimed">False for streams and calls that wait by design, which are never reported as slow.</param>
+    public RequestTiming(RequestGate gate, TimeSpan? timeout, bool isTimed)
+    {
+        (_gate, _timeout, _isTimed) = (gate, timeout, isTimed);
+        _startedAt = timeout is null ? Environment.TickCount64 : gate.Budget.Time.GetTimestamp();
+        _arrivedAt = isTimed ? gate.Timer?.Arrive() ?? 0 : 0;
+    }
+
     /// <summary>From admission to the first time that this is read, which is when the request has ended.</summary>
     public TimeSpan Duration => _duration ??= Elapsed;
 
+    public readonly TimeSpan Remaining => RemainingAfter(Elapsed);
+
     /// <summary>Only a deadline needs the precise clock; the coarse one, good to a few ms, costs far less.</summary>
-    private TimeSpan Elapsed => _callerTimeout is null
+    private readonly TimeSpan Elapsed => _timeout is null
         ? TimeSpan.FromMilliseconds(Environment.TickCount64 - _startedAt)
         : _gate.Budget.Time.GetElapsedTime(_startedAt);
 
-    private TimeSpan Remaining => RemainingAfter(Elapsed);
-
-    private static ReadOnlyMemory<byte> KeyOf(Command? command) => command switch
-    {
-        Put put => put.Key,
-        DeleteRange delete => delete.Key,
-        Append append => append.Key,
-        Txn { Compares: [var compare, ..] } => compare.Key,
-        Txn { Then: [var first, ..] } => first.Range?.Key ?? KeyOf(first.Put ?? (Command?)first.DeleteRange),
-        _ => default,
-    };
-
-    private TimeSpan RemainingAfter(TimeSpan elapsed) => _callerTimeout is { } timeout
-        ? new(Math.Clamp((timeout - elapsed).Ticks, 0, _gate.Timeout.Ticks))
-        : _gate.Timeout;
-
     /// <summary>Notes that a read or write reaches the node.</summary>
     /// <returns>The time that it has left.</returns>
-    private TimeSpan EnterNode(ReadOnlyMemory<byte> key)
+    public TimeSpan EnterNode(ReadOnlyMemory<byte> key)
     {
         var elapsed = Elapsed;
         if (_isTimed && _enteredAfter is null && _gate.SlowRequests is { } log)
@@ -59,31 +52,34 @@ internal partial class ClientRequest
     }
 
     /// <summary>Only a large response can wait for its reader, so a small one costs no clock read.</summary>
-    private void LeaveNode() => _leftAfter = Memory.HoldsResponse ? Elapsed : null;
+    public void LeaveNode(bool isResponseLarge) => _leftAfter = isResponseLarge ? Elapsed : null;
 
     /// <summary>A request with several writes belongs to no single entry.</summary>
-    private ProposalTimeline? StartTimeline()
+    public ProposalTimeline? StartTimeline()
     {
         _timeline = _arrivedAt != 0 && _timeline is null ? _gate.Timer?.Start(_arrivedAt) : null;
         _arrivedAt = _timeline is null ? 0 : _arrivedAt;
         return _timeline;
     }
 
-    private void EndTimeline()
+    /// <summary>Logs a slow request and records a sampled write.</summary>
+    public void End(Caller caller, bool succeeded)
     {
+        if (_enteredAfter is { } entered && _gate.SlowRequests is { } log && Duration >= log.Threshold)
+        {
+            var left = _leftAfter ?? Duration;
+            log.Add(new SlowRequest(
+                caller.Action, _firstKey, caller.Address, succeeded, entered, left - entered, Duration - left,
+                _workBefore));
+        }
+
         if (_timeline is { } timeline)
         {
             _gate.Timer?.End(_arrivedAt, timeline);
         }
     }
 
-    private void ReportIfSlow()
-    {
-        if (_enteredAfter is { } entered && _gate.SlowRequests is { } log && Duration >= log.Threshold)
-        {
-            var left = _leftAfter ?? Duration;
-            log.Add(new SlowRequest(
-                Action, _firstKey, _caller.Address, Succeeded, entered, left - entered, Duration - left, _workBefore));
-        }
-    }
+    private readonly TimeSpan RemainingAfter(TimeSpan elapsed) => _timeout is { } timeout
+        ? new(Math.Clamp((timeout - elapsed).Ticks, 0, _gate.Timeout.Ticks))
+        : _gate.Timeout;
 }

@@ -1,0 +1,12 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Server;
+
+/// <summary>What an operation needs: a rule, and the permission to read a range or to run a command.</summary>
+internal readonly record struct Need(Access Rule, Command? Command = null)
+{
+    public (ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> End)? Range { get; private init; }
+
+    public static Need Read(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end) =>
+        new(Access.User) { Range = (key, end) };
+}

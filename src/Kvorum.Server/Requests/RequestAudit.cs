@@ -1,0 +1,71 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Server;
+
+/// <summary>What one request contributes to the audit log.</summary>
+/// <remarks>Room is reserved before a change, because it can be refused only then.</remarks>
+internal sealed class RequestAudit(AuditLog log, bool auditsWrites, Caller caller)
+{
+    private bool _isAudited;
+    private long _administrationBytes;
+
+    /// <summary>The member that an administrative request concerns.</summary>
+    public string? Target { get; set; }
+
+    /// <returns>The bytes for <see cref="RecordAsync"/>; 0 if such commands are not audited.</returns>
+    /// <exception cref="Kvorum.Node.OverloadedException">The command could not be recorded.</exception>
+    public long Reserve(Command command) => Covers(command) ? Reserve(new Need(Access.User, command)) : 0;
+
+    /// <summary>For a change that is not a command. <see cref="End"/> records it.</summary>
+    /// <exception cref="Kvorum.Node.OverloadedException">The change could not be recorded.</exception>
+    public void ReserveAdministration() => _administrationBytes += Reserve(default(Need));
+
+    public void Release(long reservedBytes) => log.Release(reservedBytes);
+
+    public Task RecordAsync(string result, in Need need, long reservedBytes)
+    {
+        _isAudited = true;
+        return log.RecordAsync(EventOf(result, need), reservedBytes);
+    }
+
+    /// <summary>Without a reservation, so that it is never refused: the caller cannot retry it.</summary>
+    public void RecordCleanUp(Command command)
+    {
+        if (Covers(command))
+        {
+            _ = log.RecordAsync(EventOf("clean-up", new Need(Access.User, command)), reservedBytes: 0);
+        }
+    }
+
+    public void Add(string result, in Need need = default, bool isRefusal = false)
+    {
+        _isAudited = true;
+        log.Add(EventOf(result, need) with { IsRefusal = isRefusal });
+    }
+
+    /// <summary>Records administration without a command of its own, such as a backup or a membership change.</summary>
+    public void End(bool succeeded)
+    {
+        if (_administrationBytes > 0)
+        {
+            _ = RecordAsync(succeeded ? "ok" : "error", default, Interlocked.Exchange(ref _administrationBytes, 0));
+        }
+        else if (!_isAudited && (caller.Rule is Access.Root || Target is not null))
+        {
+            Add(succeeded ? "ok" : "error");
+        }
+    }
+
+    private bool Covers(Command command) => command is AuthChange or Compact or SetAlarm
+        || (auditsWrites && command is not (LeaseRenew or Txn { IsReadOnly: true }));
+
+    private long Reserve(in Need need) => log.Reserve(EventOf("", need), needsFile: auditsWrites);
+
+    private AuditEvent EventOf(string result, in Need need) =>
+        new(caller.AuditName, caller.Address, caller.Action, result, Target)
+        {
+            Key = need.Range?.Key ?? default,
+            RangeEnd = need.Range?.End ?? default,
+            Command = need.Command,
+        };
+}
