@@ -3,7 +3,7 @@ namespace Kvorum.Raft;
 /// <summary>Log replication: thesis §3.5 and §3.6; writing to the leader's disk in parallel §10.2.1.</summary>
 public sealed partial class RaftNode
 {
-    /// <summary>Old entries for a lagging peer are read this many messages at a time.</summary>
+    /// <summary>Old entries for a lagging peer are read at most this many messages at a time.</summary>
     private const int FetchedMessages = 16;
 
     private void AppendOwn(EntryKind kind, ReadOnlyMemory<byte> payload)
@@ -143,8 +143,12 @@ public sealed partial class RaftNode
     private void Fetch(PeerProgress peer)
     {
         var messages = peer.State == ProgressState.Probe ? 1 : FetchedMessages;
+
+        // What the window cannot take would be read again. The floor keeps reads from becoming ever smaller.
+        var room = Math.Max(peer.Inflight.RoomBytes, LinkWindow.BytesMin);
+        var bytes = (int)Math.Min(messages * _options.AppendBytesMax, room);
         peer.IsFetching = true;
-        _effects.AddFetch(new FetchEntries(peer.Node, peer.Next, messages * _options.AppendBytesMax));
+        _effects.AddFetch(new FetchEntries(peer.Node, peer.Next, bytes));
     }
 
     private void OnFetched(Fetched fetched)

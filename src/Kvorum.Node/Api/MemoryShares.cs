@@ -21,7 +21,7 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     public long UnappliedBytes => Share(12, 64 * MiB);
 
     /// <summary>Applied log entries, cached for peers that lag a little.</summary>
-    public long LogCacheBytes => Share(128, 8 * MiB);
+    public long LogCacheBytes => Share(128, 24 * MiB);
 
     /// <summary>Entries sent to one peer and not acknowledged yet.</summary>
     public int InflightBytes => (int)Share(96, 16 * MiB);

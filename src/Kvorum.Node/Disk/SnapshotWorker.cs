@@ -8,7 +8,7 @@ namespace Kvorum.Node;
 /// <summary>
 /// The slow file work beside the hot path: writing a Raft snapshot from a capture while writes go on, reading old
 /// entries and chunks for peers that lag, storing chunks of an incoming snapshot, preparing log segments. One job at a
-/// time, in order.
+/// time, in order, except that old entries are also read while a large snapshot is written.
 /// </summary>
 /// <remarks>
 /// The queue is bounded by what asks: the core has one fetch and a window of chunks per peer under way, the compactor
@@ -18,6 +18,9 @@ internal sealed class SnapshotWorker(
     GroupId group, NodeRecovery files, SnapshotPace pace, LogRoom room, NodeMetrics metrics, Action<Input> post,
     Action<SnapshotDescriptor> install, LogCompactor compactor, TimeProvider time, ILogger logger)
 {
+    /// <summary>A read of old entries waits for at most this much of a snapshot, which can take minutes.</summary>
+    private const int FetchDelayBytesMax = 1024 * 1024;
+
     /// <summary>How long to wait before asking a full disk for room again.</summary>
     private static readonly TimeSpan RoomRetry = TimeSpan.FromSeconds(2);
 
@@ -31,6 +34,7 @@ internal sealed class SnapshotWorker(
 
     private readonly Lock _lock = new();
     private readonly Queue<Action> _jobs = new();
+    private readonly Queue<FetchEntries> _fetches = new();
     private readonly List<ReadChunk> _deferred = [];
     private volatile bool _hasDeferred;
     private bool _isSegmentQueued;
@@ -56,22 +60,15 @@ internal sealed class SnapshotWorker(
     /// <summary>Called when the engine may drop what a snapshot was written from.</summary>
     public Action CaptureReleased { get; set; } = static () => { };
 
-    public void Fetch(FetchEntries fetch) => Add(() =>
+    public void Fetch(FetchEntries fetch)
     {
-        IReadOnlyList<LogEntry> entries;
-        try
+        lock (_lock)
         {
-            entries = files.Wal.Read(group, fetch.From, fetch.BytesMax);
-        }
-        catch (WalCorruptException e)
-        {
-            // Never served, and remembered: what is damaged could look like a torn tail at the next start.
-            files.Directory.RememberDamage();
-            throw new IOException($"{e.Message} The next start repairs the log.", e);
+            _fetches.Enqueue(fetch);
         }
 
-        post(new Fetched(fetch.Peer, entries as LogEntry[] ?? [.. entries], fetch.Before));
-    });
+        Add(FetchNext);
+    }
 
     public void Read(ReadChunk read) => Add(() =>
     {
@@ -174,6 +171,32 @@ internal sealed class SnapshotWorker(
         _hasDeferred = _deferred.Count > 0;
     }
 
+    private void FetchNext()
+    {
+        FetchEntries fetch;
+        lock (_lock)
+        {
+            if (!_fetches.TryDequeue(out fetch))
+            {
+                return;
+            }
+        }
+
+        IReadOnlyList<LogEntry> entries;
+        try
+        {
+            entries = files.Wal.Read(group, fetch.From, fetch.BytesMax);
+        }
+        catch (WalCorruptException e)
+        {
+            // Never served, and remembered: what is damaged could look like a torn tail at the next start.
+            files.Directory.RememberDamage();
+            throw new IOException($"{e.Message} The next start repairs the log.", e);
+        }
+
+        post(new Fetched(fetch.Peer, entries as LogEntry[] ?? [.. entries], fetch.Before));
+    }
+
     private void Send(ReadChunk read)
     {
         byte[] data;
@@ -270,7 +293,14 @@ internal sealed class SnapshotWorker(
     {
         _isBodyOnItsWay = false;
         using var writer = files.Snapshots.Create(lastIncluded, membership);
-        capture.WriteTo(writer.Write);
+        capture.WriteTo(bytes =>
+        {
+            writer.Write(bytes);
+            if (writer.BodyBytes > FetchDelayBytesMax)
+            {
+                FetchNext();
+            }
+        });
         return writer.Publish();
     }
 

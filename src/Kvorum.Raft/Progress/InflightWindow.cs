@@ -22,7 +22,10 @@ internal sealed class InflightWindow(int messagesMax, long bytesMax, int heartbe
 
     public int OldestBytes => Count > 0 ? _ring[_head].Bytes : 0;
 
-    public bool IsFull => Count == _ring.Length || Bytes >= _link.Bytes;
+    /// <summary>What may still leave before the window is full; negative after a message that overfilled it.</summary>
+    public long RoomBytes => _link.Bytes - Bytes;
+
+    public bool IsFull => Count == _ring.Length || RoomBytes <= 0;
 
     /// <summary>A message that ends at <paramref name="last"/> left.</summary>
     public void Add(LogIndex last, int bytes, ulong now = 0)

@@ -334,6 +334,35 @@ public sealed class LeaderReplicationTests
         Assert.Equal((Id(1, 1), 2), (append.Previous, append.Entries.Length)); // Two entries fill the message.
     }
 
+    [Fact]
+    public void A_lagging_peer_costs_one_read_of_each_entry()
+    {
+        const int EntryBytes = 600_000, Count = 20;
+        var node = SettledLeader(options: Options() with { CacheBytesMax = 4, LogBlockBits = 2 });
+        for (var i = 0; i < Count; i++)
+        {
+            node.Step(new Persisted(node.Step(Propose(new string('x', EntryBytes))).Write));
+            node.Step(new Receive(Messages.Accept(2, 1, node.LastEntry.Index.Value)));
+        }
+
+        node.Step(new Applied(node.CommitIndex));
+        var effects = node.Step(new Receive(Messages.Accept(3, 1, 2)));
+
+        for (var reads = 0; reads < 3; reads++)
+        {
+            var fetch = Assert.Single(effects.Fetches);
+            LogEntry[] entries =
+            [
+                .. Enumerable.Range((int)fetch.From.Value, Math.Clamp(fetch.BytesMax / EntryBytes, 1, Count / 2))
+                    .Select(index => new LogEntry(Id(1, (ulong)index), EntryKind.Command, new byte[EntryBytes])),
+            ];
+            var sent = node.Step(new Fetched(new NodeId(3), entries)).Send.OfType<AppendEntries>().ToArray();
+            Assert.Equal(entries.Length, sent.Sum(append => append.Entries.Length));
+            Assert.InRange(fetch.BytesMax, 1, LinkWindow.InitialBytes);
+            effects = node.Step(new Receive(Messages.Accept(3, 1, entries[^1].Index.Value)));
+        }
+    }
+
     /// <summary>The disk may still hold a tail that was replaced in memory and is being rewritten.</summary>
     [Fact]
     public void Fetched_entries_beyond_the_log_or_of_another_term_are_not_sent()
