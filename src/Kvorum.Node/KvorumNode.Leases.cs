@@ -64,8 +64,8 @@ public sealed partial class KvorumNode
         }
 
         var pending = new ApplierQuestion<NodeCapture>(
-            machine => new NodeCapture(running.Parts.Applier.LastTerm, machine.Capture()));
-        running.Parts.Applier.Ask(pending);
+            machine => new NodeCapture(running.Applier.LastTerm, machine.Capture()));
+        running.Applier.Ask(pending);
         _applierWorker.Wake();
         try
         {
@@ -138,14 +138,14 @@ public sealed partial class KvorumNode
         }
 
         var pending = new ApplierQuestion<T>(question);
-        running.Parts.Applier.Ask(pending);
+        running.Applier.Ask(pending);
         _applierWorker.Wake();
         return pending.Task.WaitAsync(cancel);
     }
 
     private Task<RangeResult> ReadAsync(PendingRead pending, CancellationToken cancel)
     {
-        if (_judge.Refusal(isWrite: false, pending.DeadlineTick - (_running?.Now ?? 0)) is { } refusal)
+        if (_judge.Refusal(isWrite: false, pending.DeadlineTick - (_running?.Replica.Now ?? 0)) is { } refusal)
         {
             return Task.FromException<RangeResult>(refusal);
         }

@@ -49,7 +49,7 @@ public sealed partial class KvorumNode
 
     private void TurnFence()
     {
-        if (_running is { } running && _fence.Turn(running.Parts.Raft, _ledger.Reachable, running.Now) is { } command)
+        if (_running is { } running && _fence.Turn(running.Raft, _ledger.Reachable, running.Replica.Now) is { } command)
         {
             _proposals.Add(command);
         }

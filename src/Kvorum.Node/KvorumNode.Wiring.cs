@@ -104,9 +104,9 @@ public sealed partial class KvorumNode
 
         // Each worker's turn is guarded: what it throws ends the node, never just the turn.
         _replicaWorker = executor.Attach($"{options.Name} replica", Guarded(ReplicaTurn), options.TickInterval);
-        _writerWorker = executor.Attach($"{options.Name} log", Guarded(() => _running?.Parts.Writer.Turn()));
+        _writerWorker = executor.Attach($"{options.Name} log", Guarded(() => _running?.Log.Writer.Turn()));
         _applierWorker = executor.Attach($"{options.Name} apply", Guarded(ApplierTurn));
-        _snapshotWorker = executor.Attach($"{options.Name} snapshot", Guarded(() => _running?.Parts.Snapshots.Turn()));
+        _snapshotWorker = executor.Attach($"{options.Name} snapshot", Guarded(() => _running?.Log.Snapshots.Turn()));
         _watches = new WatchHub(
             recovery.Machine.Engine, _readable, options.WatchRecentEventsMax, options.Memory.WatchBytes)
         {
@@ -179,14 +179,15 @@ public sealed partial class KvorumNode
             Readable = _readable,
             Auth = _auth,
             Memory = _options.Memory,
-            IsStateCaptured = () => _running?.Parts.Snapshots.HoldsState == true,
+            IsStateCaptured = () => _running?.Log.Snapshots.HoldsState == true,
             Observer = _options.Observer,
         };
         var snapshots = new SnapshotWorker(
             NodeRecovery.Group, _recovery, new SnapshotPace(_time, _options.SnapshotBytesPerSecond), _room, Metrics,
             Post, Install, compactor, _time, _logger);
-        var running = new Replica(PartsOf(raft, writer, applier, snapshots, compactor, now));
-        snapshots.RequestSnapshot = running.RequestSnapshot;
+        var log = new ReplicaLog(writer, _writerWorker, snapshots, _snapshotWorker, compactor, _room, _syncs);
+        var replica = NewReplica(raft, log, applier, now);
+        snapshots.RequestSnapshot = replica.RequestSnapshot;
         snapshots.CaptureReleased = () =>
         {
             if (applier.IsShortOfMemory)
@@ -199,62 +200,18 @@ public sealed partial class KvorumNode
             state.HardState.Term.Value, state.LogStart.ToString(), raft.LastEntry.ToString(), state.Applied.Value);
         _options.Observer?.Started(raft, _recovery.Machine, state);
         _events?.Started(raft);
-        _running = running;
+        _running = new Running(replica, raft, log, applier);
         _mending = null;
         PrepareSegment();
-        running.Publish();
+        replica.Publish();
     }
 
-    private ReplicaParts PartsOf(
-        RaftNode raft, LogWriter writer, Applier applier, SnapshotWorker snapshots, LogCompactor compactor, long now) =>
-        new()
-        {
-            Raft = raft,
-            Inbox = _inbox,
-            Outbox = new Outbox(_transport, _fence.Withholds),
-            Writer = writer,
-            WriterWorker = _writerWorker,
-            Applier = applier,
-            ApplierWorker = _applierWorker,
-            Snapshots = snapshots,
-            SnapshotsWorker = _snapshotWorker,
-            Proposals = _proposals,
-            Reads = _reads,
-            Compactor = compactor,
-            Room = _room,
-            Syncs = _syncs,
-            Options = _options,
-            Ledger = _ledger,
-            Fitness = _fitness,
-            Fence = _fence,
-            Admin = _admin,
-            Transport = _transport,
-            Contacts =
-            [
-                .. _options.Initial.Where(member => member.Node != _options.Node)
-                    .Select(member => member.ToRecord()),
-            ],
-            Clock = _clock,
-            Now = now,
-            MetAs = _mending?.MetAs ?? _ledger.Identity.Incarnation,
-            Leases = _leases,
-            Checkpoints = _checkpoints,
-            Machine = _recovery.Machine,
-            Sessions = new SessionClock((long)(_options.SessionIdleMax.TotalSeconds * _ticksPerSecond)),
-            RoundTrips = _options.RoundTripInterval is { } interval
-                ? new RoundTrips(
-                    _time, Metrics, Math.Max(1, interval.Ticks / _options.TickInterval.Ticks))
-                : null,
-            Judge = _judge,
-            Gate = _proposalGate,
-            Relay = _relay,
-            Board = _board,
-            Recorder = _recorder,
-            Metrics = Metrics,
-            Logger = _logger,
-            Observer = _options.Observer,
-            EventRecorder = _events,
-        };
+    private Replica NewReplica(RaftNode raft, ReplicaLog log, Applier applier, long now) => new(
+        _options, raft, _time, _clock, now, _mending?.MetAs ?? _ledger.Identity.Incarnation, log,
+        new ReplicaState(_recovery.Machine, applier, _applierWorker, _leases, _checkpoints),
+        new ReplicaRequests(_inbox, _proposals, _proposalGate, _reads, _admin, _relay),
+        new ReplicaPeers(_transport, _ledger, _fitness, _fence),
+        new ReplicaDiagnostics(_logger, Metrics, _board, _judge, _recorder, _events));
 
     private Completions NewCompletions() => new(_executor, _readable, _time, Metrics);
 

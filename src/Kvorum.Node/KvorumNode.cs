@@ -50,7 +50,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private readonly long _ticksPerSecond;
     private volatile bool _isStarted;
     private volatile Mending? _mending;
-    private volatile Replica? _running;
+    private volatile Running? _running;
     private Exception? _failure;
     private int _isStopping;
 
@@ -100,8 +100,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             return Task.FromException(new NoLeaderException());
         }
 
-        var taken = running.Parts.Compactor.WaitForNext();
-        running.RequestSnapshot();
+        var taken = running.Log.Compactor.WaitForNext();
+        running.Replica.RequestSnapshot();
         return taken.WaitAsync(cancel);
     }
 
@@ -237,13 +237,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     private void PrepareSegment()
     {
-        _running?.Parts.Snapshots.PrepareSegment();
+        _running?.Log.Snapshots.PrepareSegment();
         _snapshotWorker.Wake();
     }
 
     private void Install(SnapshotDescriptor snapshot)
     {
-        _running?.Parts.Applier.Install(snapshot);
+        _running?.Applier.Install(snapshot);
         _applierWorker.Wake();
     }
 
@@ -260,9 +260,9 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         {
             TurnMending(mending);
         }
-        else if (_running is { } running && (running.Turn() || _admin.HasSettled))
+        else if (_running is { } running && (running.Replica.Turn() || _admin.HasSettled))
         {
-            running.Publish();
+            running.Replica.Publish();
         }
 
         _admin.Answer();
@@ -282,7 +282,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     private void ApplierTurn()
     {
-        if (_running?.Parts.Applier.Turn() == true)
+        if (_running?.Applier.Turn() == true)
         {
             _applierWorker.Wake();
         }
@@ -297,7 +297,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     private long DeadlineTick(TimeSpan timeout)
     {
-        var now = _running?.Now ?? _mending?.Now ?? 0;
+        var now = _running?.Replica.Now ?? _mending?.Now ?? 0;
         return now + _clock.Due + 1 + Math.Max(1, timeout.Ticks / _options.TickInterval.Ticks);
     }
 
@@ -394,7 +394,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _snapshotWorker.Stop();
         FailWaiters(_failure is null ? Asked : ByItself);
         _readable.Close();
-        _running?.Parts.Snapshots.Close();
+        _running?.Log.Snapshots.Close();
         try
         {
             _recovery.Dispose();
@@ -442,11 +442,14 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             _proposals.FailAll(reason);
             _relay.FailAll(reason);
             _reads.FailAll(stopped);
-            _running?.Parts.Applier.FailQuestions(stopped);
+            _running?.Applier.FailQuestions(stopped);
             _admin.FailAll(reason);
-            _running?.Parts.Compactor.Stop(stopped);
+            _running?.Log.Compactor.Stop(stopped);
         }
     }
+
+    /// <summary>What exists only once the log is complete.</summary>
+    private sealed record Running(Replica Replica, RaftNode Raft, ReplicaLog Log, Applier Applier);
 
     /// <summary>Runs off the workers' threads: waits for their turns to end, then tells everybody who waits.</summary>
     private sealed class AfterFailure(KvorumNode node) : IThreadPoolWorkItem

@@ -1,7 +1,9 @@
+using Kvorum.Kv;
+
 namespace Kvorum.Node;
 
 /// <summary>Divides the disk space that this node has or could take between its log and its data.</summary>
-internal sealed class DiskBudget(ReplicaParts parts)
+internal sealed class DiskBudget(NodeOptions options, KvMachine machine, ReplicaLog log)
 {
     /// <summary>Data is on disk in an old, a new and a sent snapshot, and in a log of that size.</summary>
     private const int CopiesMax = 4;
@@ -27,19 +29,19 @@ internal sealed class DiskBudget(ReplicaParts parts)
     /// <summary>As last measured: once a second while it can matter, on the snapshot worker's thread.</summary>
     public long DataBytesMax(long now)
     {
-        var engine = parts.Machine.Engine;
-        if (now >= _nextTick && !_isMeasuring && parts.Options.FreeDiskBytes is { } freeBytes
+        var engine = machine.Engine;
+        if (now >= _nextTick && !_isMeasuring && options.FreeDiskBytes is { } freeBytes
             && (engine.Applied.Value != _measuredIndex || engine.HistoryBytes > HistoryTrimmer.HistoryBytesMin))
         {
-            (_nextTick, _measuredIndex) = (now + parts.Options.TicksOf(TimeSpan.FromSeconds(1)), engine.Applied.Value);
+            (_nextTick, _measuredIndex) = (now + options.TicksOf(TimeSpan.FromSeconds(1)), engine.Applied.Value);
             _isMeasuring = true;
-            parts.Snapshots.WithFileBytes(fileBytes =>
+            log.Snapshots.WithFileBytes(fileBytes =>
             {
                 var limit = freeBytes() is { } free ? Follow(now, Divide(free, fileBytes), free) : long.MaxValue;
                 Volatile.Write(ref _dataBytesMax, limit);
                 _isMeasuring = false;
             });
-            parts.SnapshotsWorker.Wake();
+            log.SnapshotsWorker.Wake();
         }
 
         return Volatile.Read(ref _dataBytesMax);
@@ -52,7 +54,7 @@ internal sealed class DiskBudget(ReplicaParts parts)
     private long Follow(long now, long allowed, long free)
     {
         // Nothing is freed before a snapshot of the remaining data fits, or a merge's next file.
-        var needed = parts.Machine.Engine.KeepsRecords ? parts.Options.WalSegmentBytes : allowed;
+        var needed = machine.Engine.KeepsRecords ? options.WalSegmentBytes : allowed;
         if (allowed >= _dataBytesMax || needed > free)
         {
             _shortage = allowed >= _dataBytesMax ? null : _shortage;
@@ -61,24 +63,25 @@ internal sealed class DiskBudget(ReplicaParts parts)
 
         if (_dataBytesMax == long.MaxValue)
         {
-            return Math.Max(allowed, HistoryTrimmer.LimitThatKeeps(parts.Machine.BytesUsed));
+            return Math.Max(allowed, HistoryTrimmer.LimitThatKeeps(machine.BytesUsed));
         }
 
         var (since, most) = _shortage ?? (now, allowed);
         most = Math.Max(most, allowed);
-        var hasLasted = now - since >= parts.Options.TicksOf(parts.Options.DiskShortageMin);
+        var hasLasted = now - since >= options.TicksOf(options.DiskShortageMin);
         _shortage = hasLasted ? null : (since, most);
         return hasLasted ? most : _dataBytesMax;
     }
 
     private long Divide(long free, long fileBytes)
     {
-        var (engine, segment) = (parts.Machine.Engine, parts.Options.WalSegmentBytes);
+        var (engine, segment) = (machine.Engine, options.WalSegmentBytes);
         var space = free + fileBytes + (engine.KeepsRecords ? engine.BytesUsed : 0);
-        var log = Math.Min(parts.Options.SnapshotLogBytes, Math.Max(segment, space / ShareDivisor));
-        parts.Compactor.LimitLog(log);
-        var live = parts.Machine.BytesUsed - engine.HistoryBytes;
-        var share = (space - log - (ExtraSegments * segment)) / (engine.KeepsRecords ? EngineCopiesMax : CopiesMax);
+        var logBytes = Math.Min(options.SnapshotLogBytes, Math.Max(segment, space / ShareDivisor));
+        log.Compactor.LimitLog(logBytes);
+        var live = machine.BytesUsed - engine.HistoryBytes;
+        var share = (space - logBytes - (ExtraSegments * segment))
+            / (engine.KeepsRecords ? EngineCopiesMax : CopiesMax);
 
         // The snapshot that frees the old files must fit beside them.
         return Math.Max(

@@ -12,7 +12,8 @@ namespace Kvorum.Node;
 /// history, which watchers and paginated reads may need, goes only within one step of the limit, or for a write
 /// that waits at the <see cref="ProposalGate"/>.
 /// </remarks>
-internal sealed class HistoryTrimmer(ReplicaParts parts)
+internal sealed class HistoryTrimmer(
+    NodeOptions options, ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaDiagnostics diagnostics)
 {
     /// <summary>Dropping less history than this saves too little disk or memory.</summary>
     public const long HistoryBytesMin = 4 << 20;
@@ -22,10 +23,10 @@ internal sealed class HistoryTrimmer(ReplicaParts parts)
     private static readonly TimeSpan Recent = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(10);
 
-    private readonly IEngine _engine = parts.Machine.Engine;
-    private readonly long _second = parts.Options.TicksOf(TimeSpan.FromSeconds(1));
-    private readonly RevisionTimes _times = new(parts.Options.TicksOf(TimeSpan.FromSeconds(1)));
-    private readonly DiskBudget _disk = new(parts);
+    private readonly IEngine _engine = state.Machine.Engine;
+    private readonly long _second = options.TicksOf(TimeSpan.FromSeconds(1));
+    private readonly RevisionTimes _times = new(options.TicksOf(TimeSpan.FromSeconds(1)));
+    private readonly DiskBudget _disk = new(options, state.Machine, log);
 
     /// <summary>The engine's answer to where to compact.</summary>
     private Task<long>? _found;
@@ -46,20 +47,20 @@ internal sealed class HistoryTrimmer(ReplicaParts parts)
 
     public void OnTick(long now, RaftNode raft)
     {
-        _wantedBytes = _found is null ? parts.Gate.TakeWantedBytes() : _wantedBytes;
+        _wantedBytes = _found is null ? requests.Gate.TakeWantedBytes() : _wantedBytes;
         _packsUntil = _wantedBytes < long.MaxValue ? now + _second : _packsUntil;
-        if (parts.Applier.IsShortOfMemory || now < _packsUntil)
+        if (state.Applier.IsShortOfMemory || now < _packsUntil)
         {
-            parts.ApplierWorker.Wake(); // Writers wait, and nobody tells the engine when a reader lets go.
+            state.Worker.Wake(); // Writers wait, and nobody tells the engine when a reader lets go.
         }
 
         NoteAge(now, raft);
         var (limit, resource) = Limit(now);
         var step = limit / StepsPerLimit;
-        var shortfall = parts.Machine.BytesUsed - _wantedBytes;
-        var excess = Math.Max(parts.Machine.BytesUsed - limit, Math.Max(0, shortfall) - (2 * step));
-        if (excess <= -2 * step || raft.Leader is null || !parts.Options.TrimsHistory(parts.Machine)
-            || parts.Machine.IsCorrupt)
+        var shortfall = state.Machine.BytesUsed - _wantedBytes;
+        var excess = Math.Max(state.Machine.BytesUsed - limit, Math.Max(0, shortfall) - (2 * step));
+        if (excess <= -2 * step || raft.Leader is null || !options.TrimsHistory(state.Machine)
+            || state.Machine.IsCorrupt)
         {
             _found = null;
             return;
@@ -70,7 +71,7 @@ internal sealed class HistoryTrimmer(ReplicaParts parts)
         {
             var found = _found.IsCompletedSuccessfully ? _found.Result : 0;
             _found = null;
-            Trim(isUrgent ? found : Math.Min(found, _times.RevisionAt(now - parts.Options.TicksOf(Recent))));
+            Trim(isUrgent ? found : Math.Min(found, _times.RevisionAt(now - options.TicksOf(Recent))));
         }
         else if (_found is null && _engine.HistoryBytes > (excess > 0 || shortfall > 0 ? 0 : step / 4)
             && now - _last.Tick >= (isUrgent && _engine.CompactedRevision >= _last.Revision ? 1 : _second))
@@ -78,8 +79,8 @@ internal sealed class HistoryTrimmer(ReplicaParts parts)
             _last = (0, now);
             var question = new ApplierQuestion<long>(machine => machine.Engine.FindCompaction(excess + (3 * step)));
             _found = question.Task;
-            parts.Applier.Ask(question);
-            parts.ApplierWorker.Wake();
+            state.Applier.Ask(question);
+            state.Worker.Wake();
         }
 
         void Trim(long revision)
@@ -91,22 +92,22 @@ internal sealed class HistoryTrimmer(ReplicaParts parts)
 
             if (now >= _nextLog)
             {
-                _nextLog = now + parts.Options.TicksOf(LogInterval);
-                Log.TrimsHistory(parts.Logger, revision, resource, limit);
+                _nextLog = now + options.TicksOf(LogInterval);
+                Log.TrimsHistory(diagnostics.Logger, revision, resource, limit);
             }
 
             _last = (revision, now);
-            var sender = StateUpkeep.SenderOf(parts.Machine);
-            parts.Proposals.Add(new Compact(revision) { IsTrim = true, Identity = sender });
+            var sender = StateUpkeep.SenderOf(state.Machine);
+            requests.Proposals.Add(new Compact(revision) { IsTrim = true, Identity = sender });
         }
     }
 
     /// <summary>The most data that this node keeps, and what sets that limit. Tells the engine, too.</summary>
     private (long Bytes, string Resource) Limit(long now)
     {
-        var (quota, disk) = (parts.Options.QuotaOf(parts.Machine), _disk.DataBytesMax(now));
-        var shares = parts.Options.Memory;
-        var floor = parts.Machine.BytesUsed - _engine.HistoryBytes + Math.Min(HistoryBytesMin, shares.BytesMax / 16);
+        var (quota, disk) = (options.QuotaOf(state.Machine), _disk.DataBytesMax(now));
+        var shares = options.Memory;
+        var floor = state.Machine.BytesUsed - _engine.HistoryBytes + Math.Min(HistoryBytesMin, shares.BytesMax / 16);
         var memory = _engine.KeepsRecords || quota < long.MaxValue
             ? long.MaxValue
             : Math.Max(shares.DataBytes, LimitThatKeeps(floor));
@@ -120,13 +121,13 @@ internal sealed class HistoryTrimmer(ReplicaParts parts)
         // What a starting node replays was written earlier.
         var oldest = Math.Max(1, _engine.CompactedRevision);
         if (_times.Samples > 0 || (raft.Leader is not null && _engine.Applied >= raft.LastEntry.Index)
-            || now >= parts.Options.TicksOf(Recent))
+            || now >= options.TicksOf(Recent))
         {
             _times.Add(now, _engine.Revision, oldest);
         }
 
-        parts.Board.OldestRevisionAge = _times.TickOf(oldest, now) is { } tick
-            ? TimeSpan.FromTicks((now - tick) * parts.Options.TickInterval.Ticks)
+        diagnostics.Board.OldestRevisionAge = _times.TickOf(oldest, now) is { } tick
+            ? TimeSpan.FromTicks((now - tick) * options.TickInterval.Ticks)
             : null;
     }
 }

@@ -7,18 +7,18 @@ namespace Kvorum.Node;
 /// Reports this node's fitness to the other members, and on a leader carries out what <see cref="LeaderChoice"/>
 /// decides. Times are in microseconds. Replica's thread.
 /// </summary>
-internal sealed class LeaderUpkeep(ReplicaParts parts, Action<Input> step)
+internal sealed class LeaderUpkeep(
+    NodeOptions options, RaftNode raft, KvMachine machine, ReplicaLog log, ReplicaPeers peers,
+    ReplicaDiagnostics diagnostics, Action<Input> step)
 {
     /// <summary>With more unsettled bytes, round trips measure the leader's own queues.</summary>
     private const long BacklogBytesMax = 512 * 1024;
 
-    private readonly NodeOptions _options = parts.Options;
-    private readonly RaftNode _raft = parts.Raft;
-    private readonly FitnessBook _book = parts.Fitness;
-    private readonly StallMeter _meter = new(parts.Options.TickInterval.Ticks / TimeSpan.TicksPerMicrosecond);
+    private readonly FitnessBook _book = peers.Fitness;
+    private readonly StallMeter _meter = new(options.TickInterval.Ticks / TimeSpan.TicksPerMicrosecond);
     private readonly SortedDictionary<NodeId, AckTimer> _acks = [];
     private readonly LeaderChoice _choice = new(
-        parts.Options.Node, parts.Options.ElectionMicroseconds, parts.Options.MovesLeaderForLatency);
+        options.Node, options.ElectionMicroseconds, options.MovesLeaderForLatency);
 
     private (NodeId Node, int Rank)[] _ranks = [];
     private Term _ledTerm;
@@ -41,27 +41,27 @@ internal sealed class LeaderUpkeep(ReplicaParts parts, Action<Input> step)
         var isRound = now >= _roundAt;
         if (isRound)
         {
-            _roundAt = now + (_options.ElectionMicroseconds / 2);
+            _roundAt = now + (options.ElectionMicroseconds / 2);
             _meter.EndRound(now);
             Report(now);
         }
 
-        if (_raft.Role is not Role.Leader)
+        if (raft.Role is not Role.Leader)
         {
             return;
         }
 
-        if (_ledTerm != _raft.Term)
+        if (_ledTerm != raft.Term)
         {
-            (_ledTerm, _timedUpTo) = (_raft.Term, default);
+            (_ledTerm, _timedUpTo) = (raft.Term, default);
             _acks.Clear();
-            _choice.Begin(now, isByTransfer: _transferTerm == _raft.Term);
+            _choice.Begin(now, isByTransfer: _transferTerm == raft.Term);
         }
 
         TimeAcks(now);
-        _hasBacklog |= _raft.UnsettledBytes > BacklogBytesMax;
-        var isUrgent = tick % _options.HeartbeatTicks == 0
-            && (_options.LeaderPriority == 0 || parts.Room.IsFull || IsDiskSlow);
+        _hasBacklog |= raft.UnsettledBytes > BacklogBytesMax;
+        var isUrgent = tick % options.HeartbeatTicks == 0
+            && (options.LeaderPriority == 0 || log.Room.IsFull || IsDiskSlow);
         if (isRound || isUrgent)
         {
             Decide(now);
@@ -69,31 +69,31 @@ internal sealed class LeaderUpkeep(ReplicaParts parts, Action<Input> step)
         }
     }
 
-    private bool IsDiskSlow => parts.Syncs.IsSlowerThan(DiskUpkeep.SlowLimitOf(_options));
+    private bool IsDiskSlow => log.Syncs.IsSlowerThan(ReplicaLog.SlowLimitOf(options));
 
     private Fitness Own(Func<SampleWindow, long> statistic) =>
-        new(_options.LeaderPriority, parts.Syncs.Microseconds, statistic(_meter.Stalls), _book.RoundTrips(statistic))
+        new(options.LeaderPriority, log.Syncs.Microseconds, statistic(_meter.Stalls), _book.RoundTrips(statistic))
         {
-            IsDiskFull = parts.Room.IsFull,
+            IsDiskFull = log.Room.IsFull,
             IsDiskSlow = IsDiskSlow,
-            IsBehind = _raft.AppliedIndex < _reportedCommit,
+            IsBehind = raft.AppliedIndex < _reportedCommit,
         };
 
     private void Report(long now)
     {
-        if (parts.Machine.ClusterVersion < ClusterVersion.Unattended)
+        if (machine.ClusterVersion < ClusterVersion.Unattended)
         {
             return;
         }
 
         var own = Own(static window => window.High);
-        _reportedCommit = _raft.CommitIndex;
-        _book.Keep(node => _raft.Membership.Find(new NodeId(node)) is not null);
-        foreach (var node in parts.Ledger.Reachable)
+        _reportedCommit = raft.CommitIndex;
+        _book.Keep(node => raft.Membership.Find(new NodeId(node)) is not null);
+        foreach (var node in peers.Ledger.Reachable)
         {
-            if (parts.Fence.SupportedBy(node) >= ClusterVersion.Unattended)
+            if (peers.Fence.SupportedBy(node) >= ClusterVersion.Unattended)
             {
-                parts.Transport.Send(node, _book.NoticeTo(node, own).Encode());
+                peers.Transport.Send(node, _book.NoticeTo(node, own).Encode());
             }
         }
 
@@ -103,14 +103,14 @@ internal sealed class LeaderUpkeep(ReplicaParts parts, Action<Input> step)
     /// <summary>Needs no report, so it also shows whose disk is faster in a cluster with older builds.</summary>
     private void TimeAcks(long now)
     {
-        var last = _raft.LastEntry.Index;
+        var last = raft.LastEntry.Index;
         if (_timedUpTo == last)
         {
             return;
         }
 
         _timedUpTo = last;
-        foreach (var peer in _raft.Peers)
+        foreach (var peer in raft.Peers)
         {
             AcksOf(peer.Node).Follow(now, peer.Match, last);
             _timedUpTo = peer.Match < _timedUpTo && peer.IsActive ? peer.Match : _timedUpTo;
@@ -121,16 +121,16 @@ internal sealed class LeaderUpkeep(ReplicaParts parts, Action<Input> step)
 
     private Rival[] Rivals(long now)
     {
-        var peers = _raft.Peers;
-        return [.. _raft.Membership.Voters.ToArray().Where(node => node != _raft.Node).Select(RivalOf)];
+        var statuses = raft.Peers;
+        return [.. raft.Membership.Voters.ToArray().Where(node => node != raft.Node).Select(RivalOf)];
 
         Rival RivalOf(NodeId node)
         {
-            var peer = peers.FirstOrDefault(peer => peer.Node == node);
+            var peer = statuses.FirstOrDefault(peer => peer.Node == node);
             var acks = AcksOf(node);
-            acks.Follow(now, peer.Match, peer.IsActive ? _raft.LastEntry.Index : default);
+            acks.Follow(now, peer.Match, peer.IsActive ? raft.LastEntry.Index : default);
             var isCaughtUp = peer is { IsActive: true, MayVote: true, Match.Value: > 0 }
-                && (peer.Match >= _raft.CommitIndex || acks.Recent(now) < _options.ElectionMicroseconds / 2);
+                && (peer.Match >= raft.CommitIndex || acks.Recent(now) < options.ElectionMicroseconds / 2);
             return new Rival(node.Value, _book.Of(node.Value), isCaughtUp, acks.Usual(now));
         }
     }
@@ -144,16 +144,16 @@ internal sealed class LeaderUpkeep(ReplicaParts parts, Action<Input> step)
             step(new RankSuccessors(_ranks = ranks));
         }
 
-        if (_raft.IsTransferring || _choice.Decide(now, own, _hasBacklog || _meter.IsBusy, rivals) is not { } move)
+        if (raft.IsTransferring || _choice.Decide(now, own, _hasBacklog || _meter.IsBusy, rivals) is not { } move)
         {
             return;
         }
 
         step(new TransferLeadership(new NodeId(move.To)));
-        if (_raft.IsTransferring)
+        if (raft.IsTransferring)
         {
-            parts.Metrics.CountLeaderMove(move.Reason);
-            Explain(move, parts.Ledger.Names.NameOrId(move.To));
+            diagnostics.Metrics.CountLeaderMove(move.Reason);
+            Explain(move, peers.Ledger.Names.NameOrId(move.To));
         }
     }
 
@@ -162,13 +162,15 @@ internal sealed class LeaderUpkeep(ReplicaParts parts, Action<Input> step)
         var (own, other) = (move.Own / 1000, move.Other / 1000);
         switch (move.Reason)
         {
-            case LeaderMoveReason.Priority: Log.HandsOverForPriority(parts.Logger, name, move.Other, move.Own); break;
-            case LeaderMoveReason.Latency: Log.HandsOverForLatency(parts.Logger, name, other, own); break;
+            case LeaderMoveReason.Priority:
+                Log.HandsOverForPriority(diagnostics.Logger, name, move.Other, move.Own);
+                break;
+            case LeaderMoveReason.Latency: Log.HandsOverForLatency(diagnostics.Logger, name, other, own); break;
             default:
                 var reason = move.Reason is LeaderMoveReason.FullDisk
                     ? $"its disk is full, so {name} takes over"
                     : $"its disk takes {own} ms to sync, and {name} acknowledges entries in {other} ms";
-                Log.HandsOverForItsDisk(parts.Logger, reason);
+                Log.HandsOverForItsDisk(diagnostics.Logger, reason);
                 break;
         }
     }

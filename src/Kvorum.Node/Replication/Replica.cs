@@ -1,6 +1,5 @@
 using Kvorum.Kv;
 using Kvorum.Raft;
-using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Node;
 
@@ -16,36 +15,23 @@ internal sealed class Replica
     /// <summary>The room in the log below which renewals count as refused.</summary>
     private const int RenewalBytes = 256;
 
+    private readonly NodeOptions _options;
     private readonly RaftNode _raft;
-    private readonly ReplicaInbox _inbox;
-    private readonly Outbox _outbox;
-    private readonly LogWriter _writer;
-    private readonly IWorker _writerWorker;
-    private readonly Applier _applier;
-    private readonly IWorker _applierWorker;
-    private readonly SnapshotWorker _snapshots;
-    private readonly IWorker _snapshotWorker;
-    private readonly Proposals _proposals;
-    private readonly ReadDesk _reads;
-    private readonly LogCompactor _compactor;
-    private readonly LogRoom _room;
-    private readonly DiskUpkeep _upkeep;
-    private readonly LeaderUpkeep _placement;
-    private readonly PeerLedger _ledger;
-    private readonly AdminDesk _admin;
-    private readonly ITransport _transport;
-    private readonly IReadOnlyList<MemberRecord> _contacts;
     private readonly TickClock _clock;
+    private readonly ReplicaLog _log;
+    private readonly ReplicaState _state;
+    private readonly ReplicaRequests _requests;
+    private readonly ReplicaPeers _peers;
+    private readonly ReplicaDiagnostics _diagnostics;
+    private readonly Outbox _outbox;
+    private readonly LeaderUpkeep _placement;
+    private readonly StateUpkeep _upkeep;
     private readonly SessionClock _sessions;
-    private readonly StateUpkeep _state;
     private readonly RoundTrips? _roundTrips;
-    private readonly LeaseClock _leases;
     private readonly List<LeaseExpire> _expiredLeases = [];
-    private readonly FlightRecorder _recorder;
-    private readonly NodeMetrics _metrics;
-    private readonly ILogger _logger;
-    private readonly ReplicaObserver? _observer;
-    private readonly ReplicaRecorder? _events;
+
+    /// <summary>Whom a joining node talks to before it knows a member.</summary>
+    private readonly MemberRecord[] _contacts;
 
     /// <summary>No snapshot is begun while the log is replayed from disk, whose reads would wait behind it.</summary>
     private readonly LogIndex _replayEnd;
@@ -60,45 +46,27 @@ internal sealed class Replica
     private ulong _incarnation;
     private long _now;
 
-    public Replica(ReplicaParts parts)
+    /// <param name="now">The ticks that passed while the log was repaired.</param>
+    /// <param name="incarnation">The incarnation under which the peers met this node.</param>
+    public Replica(
+        NodeOptions options, RaftNode raft, TimeProvider time, TickClock clock, long now, ulong incarnation,
+        ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaPeers peers,
+        ReplicaDiagnostics diagnostics)
     {
-        Parts = parts;
-        _raft = parts.Raft;
-        _published = _raft.Membership;
-        _replayEnd = _raft.RecoveredLogBytes > parts.Options.Memory.LogCacheBytes ? _raft.LastEntry.Index : default;
-        _inbox = parts.Inbox;
-        _outbox = parts.Outbox;
-        _writer = parts.Writer;
-        _writerWorker = parts.WriterWorker;
-        _applier = parts.Applier;
-        _applierWorker = parts.ApplierWorker;
-        _snapshots = parts.Snapshots;
-        _snapshotWorker = parts.SnapshotsWorker;
-        _proposals = parts.Proposals;
-        _reads = parts.Reads;
-        _compactor = parts.Compactor;
-        _room = parts.Room;
-        _upkeep = new DiskUpkeep(parts, RequestSnapshot);
-        _placement = new LeaderUpkeep(parts, input => Step(input));
-        _ledger = parts.Ledger;
-        _incarnation = parts.MetAs;
-        _admin = parts.Admin;
-        _transport = parts.Transport;
-        _contacts = parts.Contacts;
-        _clock = parts.Clock;
-        _now = parts.Now;
-        _sessions = parts.Sessions;
-        _state = new StateUpkeep(parts);
-        _roundTrips = parts.RoundTrips;
-        _leases = parts.Leases;
-        _recorder = parts.Recorder;
-        _metrics = parts.Metrics;
-        _logger = parts.Logger;
-        _observer = parts.Observer;
-        _events = parts.EventRecorder;
+        (_options, _raft, _clock, _now, _incarnation) = (options, raft, clock, now, incarnation);
+        (_log, _state, _requests, _peers, _diagnostics) = (log, state, requests, peers, diagnostics);
+        _published = raft.Membership;
+        _replayEnd = raft.RecoveredLogBytes > options.Memory.LogCacheBytes ? raft.LastEntry.Index : default;
+        _outbox = new Outbox(peers.Transport, peers.Fence.Withholds);
+        _contacts = [.. options.Initial.Where(member => member.Node != options.Node).Select(peer => peer.ToRecord())];
+        var ticksPerSecond = Math.Max(1, TimeSpan.TicksPerSecond / options.TickInterval.Ticks);
+        _sessions = new SessionClock((long)(options.SessionIdleMax.TotalSeconds * ticksPerSecond));
+        _roundTrips = options.RoundTripInterval is { } interval
+            ? new RoundTrips(time, diagnostics.Metrics, Math.Max(1, interval.Ticks / options.TickInterval.Ticks))
+            : null;
+        _placement = new LeaderUpkeep(options, raft, state.Machine, log, peers, diagnostics, input => Step(input));
+        _upkeep = new StateUpkeep(options, log, state, requests, diagnostics);
     }
-
-    public ReplicaParts Parts { get; }
 
     /// <summary>Ticks since the start: the node's logical time. Any thread.</summary>
     public long Now => Volatile.Read(ref _now);
@@ -107,11 +75,11 @@ internal sealed class Replica
     public bool Turn()
     {
         _placement.BeginTurn();
-        _inbox.Drain(ref _inputs, ref _newReads);
+        _requests.Inbox.Drain(ref _inputs, ref _newReads);
         var ticks = _clock.TakeTicks();
         var role = _raft.Role;
         var leader = _raft.Leader;
-        if (Parts.Options.DefersCommitNotices && _raft.AwaitsCommits != Volatile.Read(ref _metrics.Watchers) > 0)
+        if (_options.DefersCommitNotices && _raft.AwaitsCommits != Volatile.Read(ref _diagnostics.Metrics.Watchers) > 0)
         {
             Step(new CommitInterest(!_raft.AwaitsCommits));
         }
@@ -121,16 +89,16 @@ internal sealed class Replica
         {
             if (input is Receive received)
             {
-                Parts.Judge.OnReceived(received.Message);
+                _diagnostics.Judge.OnReceived(received.Message);
             }
 
-            if (!_room.IsFull)
+            if (!_log.Room.IsFull)
             {
                 Step(input);
             }
             else if (!IsLost(input))
             {
-                Step(input is Receive { Message: ForwardProposals } forward && !_room.Admits(0)
+                Step(input is Receive { Message: ForwardProposals } forward && !_log.Room.Admits(0)
                     ? forward with { HasRoom = false }
                     : input);
             }
@@ -141,19 +109,19 @@ internal sealed class Replica
             OnTick();
         }
 
-        _proposals.TakeSubmitted();
-        _reads.Add(_newReads);
-        _admin.Add(_inbox.DrainAdmins());
+        _requests.Proposals.TakeSubmitted();
+        _requests.Reads.Add(_newReads);
+        _requests.Admin.Add(_requests.Inbox.DrainAdmins());
         SubmitProposals();
         SubmitReads();
-        while (_admin.Next(_raft, _now) is { } wish)
+        while (_requests.Admin.Next(_raft, _now) is { } wish)
         {
             Step(wish);
         }
 
-        _admin.Check(_raft);
+        _requests.Admin.Check(_raft);
         FollowMembers();
-        _inbox.HoldReads(_reads.Count);
+        _requests.Inbox.HoldReads(_requests.Reads.Count);
         _placement.EndTurn();
         return IsStatusDue(ticks, role != _raft.Role || leader != _raft.Leader);
     }
@@ -163,7 +131,7 @@ internal sealed class Replica
     {
         _published = _raft.Membership;
         FollowMembers();
-        Parts.Board.Update(_raft, _applier.StateHash);
+        _diagnostics.Board.Update(_raft, _state.Applier.StateHash);
     }
 
     /// <summary>
@@ -187,22 +155,22 @@ internal sealed class Replica
         if (input is Receive { Message: var message })
         {
             _roundTrips?.OnReceived(message);
-            _applier.Auth.OnReceived(message, _raft);
-            _ledger.Promises.Note(message, _raft);
+            _state.Applier.Auth.OnReceived(message, _raft);
+            _peers.Ledger.Promises.Note(message, _raft);
             if (message is RequestVote { Candidate.PeerUrl: var url })
             {
-                _transport.SuggestPeerUrl(message.From.Value, url); // A member that moved hears no leader.
+                _peers.Transport.SuggestPeerUrl(message.From.Value, url); // A member that moved hears no leader.
             }
         }
         else if (input is Standing standing && standing.Peer != _raft.Node)
         {
-            _ledger.Promises.Begin(standing.Peer, standing.Incarnation);
+            _peers.Ledger.Promises.Begin(standing.Peer, standing.Incarnation);
         }
         else if (input is Standing own && own.Incarnation != _incarnation)
         {
             _incarnation = own.Incarnation;
             _reachable = null; // The peers must see the new incarnation.
-            _transport.SetPeers([]);
+            _peers.Transport.SetPeers([]);
         }
     }
 
@@ -214,19 +182,19 @@ internal sealed class Replica
             _reachable = _raft.Reachable;
             MemberRecord[] peers = _raft.Membership.Members.Count > 0 ? [.. _reachable]
                 : [.. _reachable, .. _contacts.Where(contact => _reachable.All(peer => peer.Node != contact.Node))];
-            _ledger.SetMembership(_raft.Membership, peers);
-            _transport.SetPeers([.. peers.Select(MemberAddress.Of)]);
+            _peers.Ledger.SetMembership(_raft.Membership, peers);
+            _peers.Transport.SetPeers([.. peers.Select(MemberAddress.Of)]);
         }
 
-        _ledger.HasLeader = _raft.Leader is not null;
+        _peers.Ledger.HasLeader = _raft.Leader is not null;
         if (_raft.Role is Role.Leader)
         {
-            _applier.Auth.OnLeading(_raft.Term);
+            _state.Applier.Auth.OnLeading(_raft.Term);
         }
 
-        if (_ledger.Awaited.Count > 0 && _raft.LastEntry.Term != NodeRecovery.InitialTerm)
+        if (_peers.Ledger.Awaited.Count > 0 && _raft.LastEntry.Term != NodeRecovery.InitialTerm)
         {
-            _ledger.NoteBegun();
+            _peers.Ledger.NoteBegun();
         }
     }
 
@@ -234,22 +202,27 @@ internal sealed class Replica
     {
         Volatile.Write(ref _now, _now + 1);
         Step(Tick.Instance);
-        _upkeep.OnTick();
+        _log.OnTick();
+        if (_log.Compactor.IsRetryDue())
+        {
+            RequestSnapshot();
+        }
+
         _placement.OnTick(_now);
         JudgeImpairment();
-        _proposals.Expire(_now);
-        _reads.Expire(_now);
-        _admin.Expire(_now);
-        if (_sessions.Tick(_now, _raft.Role is Role.Leader, _applier.StateHash) is { } expire)
+        _requests.Proposals.Expire(_now);
+        _requests.Reads.Expire(_now);
+        _requests.Admin.Expire(_now);
+        if (_sessions.Tick(_now, _raft.Role is Role.Leader, _state.Applier.StateHash) is { } expire)
         {
-            _proposals.Add(expire);
+            _requests.Proposals.Add(expire);
         }
 
         TimeLeases();
-        _state.OnTick(_now, _raft);
+        _upkeep.OnTick(_now, _raft);
         if (_roundTrips is not null && _raft.Role is Role.Leader && _roundTrips.IsProbeDue(_now))
         {
-            Step(_reads.Probe());
+            Step(_requests.Reads.Probe());
         }
     }
 
@@ -257,59 +230,60 @@ internal sealed class Replica
     {
         // A follower cannot see how much room the leader has left, but disks tend to fill up together.
         var isLeader = _raft.Role is Role.Leader;
-        var isRenewable = isLeader ? _room.Admits(RenewalBytes) : _raft.Leader is not null && !_room.IsFull;
+        var isRenewable = isLeader ? _log.Room.Admits(RenewalBytes) : _raft.Leader is not null && !_log.Room.IsFull;
         if (isRenewable)
         {
-            _leases.NoteRenewable();
+            _state.Leases.NoteRenewable();
         }
 
         _expiredLeases.Clear();
         var term = isLeader && isRenewable ? _raft.Term.Value : 0;
-        _leases.Tick(term, _expiredLeases);
+        _state.Leases.Tick(term, _expiredLeases);
         foreach (var expired in _expiredLeases)
         {
-            _proposals.Add(expired);
+            _requests.Proposals.Add(expired);
         }
 
-        if (Parts.Checkpoints.Tick(_now, term) is { } checkpoint)
+        if (_state.Checkpoints.Tick(_now, term) is { } checkpoint)
         {
-            _proposals.Add(checkpoint);
+            _requests.Proposals.Add(checkpoint);
         }
     }
 
     private void JudgeImpairment()
     {
         var vitals = new Vitals(
-            _raft.LastEntry.Index, _raft.DurableIndex, _raft.CommitIndex, _raft.AppliedIndex, Parts.Syncs.Age,
-            _room.IsRefusing, _raft.Leader is not null, _raft.Role is Role.Leader, _raft.Membership.Members.Count == 1);
-        var judge = Parts.Judge;
+            _raft.LastEntry.Index, _raft.DurableIndex, _raft.CommitIndex, _raft.AppliedIndex, _log.Syncs.Age,
+            _log.Room.IsRefusing, _raft.Leader is not null, _raft.Role is Role.Leader,
+            _raft.Membership.Members.Count == 1);
+        var judge = _diagnostics.Judge;
         var hasChanged = judge.Tick(_now, vitals);
         _hasNews |= hasChanged;
-        Parts.Relay.Tick(_now, _raft.Leader?.Value, judge.IsLagging);
+        _requests.Relay.Tick(_now, _raft.Leader?.Value, judge.IsLagging);
 
         // Writes that wait for a slow state machine are committed: their results are worth the wait.
-        if (judge.IsRefusing && (hasChanged || _now % Parts.Options.ElectionTicks == 0))
+        if (judge.IsRefusing && (hasChanged || _now % _options.ElectionTicks == 0))
         {
-            _reads.Expire(_now + judge.PatienceTicks, new NodeImpairedException(judge.Impairment));
+            _requests.Reads.Expire(_now + judge.PatienceTicks, new NodeImpairedException(judge.Impairment));
             if (judge.Impairment is not Impairment.ApplyStalled)
             {
-                _proposals.Refuse(_now + judge.PatienceTicks, judge.Impairment);
+                _requests.Proposals.Refuse(_now + judge.PatienceTicks, judge.Impairment);
             }
         }
     }
 
     private void SubmitProposals()
     {
-        while (_proposals.Next(_raft.Leader is not null) is { } propose)
+        while (_requests.Proposals.Next(_raft.Leader is not null) is { } propose)
         {
-            if (_raft.Role is Role.Leader && !_room.Admits(_proposals.NextBytes))
+            if (_raft.Role is Role.Leader && !_log.Room.Admits(_requests.Proposals.NextBytes))
             {
-                _proposals.RefuseNext(new DiskFullException());
+                _requests.Proposals.RefuseNext(new DiskFullException());
                 continue;
             }
 
             var outcome = Step(propose);
-            if (!_proposals.OnProposed(propose, outcome ?? default))
+            if (!_requests.Proposals.OnProposed(propose, outcome ?? default))
             {
                 return;
             }
@@ -322,7 +296,7 @@ internal sealed class Replica
     /// </summary>
     private bool IsLost(Input input) =>
         input is Receive { Message: AppendEntries { Entries.IsEmpty: false } append }
-        && !_room.Admits(BytesOf(append.Entries.Span));
+        && !_log.Room.Admits(BytesOf(append.Entries.Span));
 
     private static long BytesOf(ReadOnlySpan<LogEntry> entries)
     {
@@ -337,7 +311,7 @@ internal sealed class Replica
 
     private void SubmitReads()
     {
-        while (_reads.Next(_raft.Leader is not null) is { } barrier)
+        while (_requests.Reads.Next(_raft.Leader is not null) is { } barrier)
         {
             Step(barrier);
         }
@@ -347,30 +321,30 @@ internal sealed class Replica
     private ProposeOutcome? Step(Input input)
     {
         _hasNews |= input is not Tick;
-        _recorder.Record(_now, input);
+        _diagnostics.Recorder.Record(_now, input);
         FollowDirectories(input);
         var effects = _raft.Step(input);
-        _observer?.Stepped(_raft, input, effects);
-        _events?.Stepped(_raft, input, effects);
-        _proposals.Stepped(_raft, input, effects);
+        _options.Observer?.Stepped(_raft, input, effects);
+        _diagnostics.Events?.Stepped(_raft, input, effects);
+        _requests.Proposals.Stepped(_raft, input, effects);
         GiveUpVote(effects);
         _outbox.Send(effects.Send);
         _roundTrips?.OnSent(effects.Send);
         if (effects.Write != WriteId.None || effects.SendAfterSync.Count > 0)
         {
-            Write(effects);
+            _log.Write(effects, _raft.Role);
         }
 
         // Who waits for an entry is known before the entry can be applied.
         var proposed = effects.Proposed;
         if (proposed is { Result: ProposeResult.Appended } appended)
         {
-            _proposals.OnAppended(appended.First);
+            _requests.Proposals.OnAppended(appended.First);
         }
 
         for (var i = 0; i < effects.Forwarded.Count; i++)
         {
-            _proposals.OnForwarded(effects.Forwarded[i]);
+            _requests.Proposals.OnForwarded(effects.Forwarded[i]);
         }
 
         // Before the entry can be applied, so that the status after a linearizable read has the current members.
@@ -381,26 +355,26 @@ internal sealed class Replica
 
         if (input is SnapshotInstalled installed)
         {
-            _reads.OnInstalled(installed.Snapshot.LastIncluded.Index);
+            _requests.Reads.OnInstalled(installed.Snapshot.LastIncluded.Index);
         }
 
         if (effects.Apply.Count > 0)
         {
-            _applier.Add(effects.Apply);
-            _applierWorker.Wake(Handoff.AfterTurn);
+            _state.Applier.Add(effects.Apply);
+            _state.Worker.Wake(Handoff.AfterTurn);
         }
 
         for (var i = 0; i < effects.Reads.Count; i++)
         {
-            _reads.OnOutcome(effects.Reads[i]);
+            _requests.Reads.OnOutcome(effects.Reads[i]);
         }
 
         for (var i = 0; i < effects.Admin.Count; i++)
         {
-            _admin.OnOutcome(effects.Admin[i], _now);
+            _requests.Admin.OnOutcome(effects.Admin[i], _now);
         }
 
-        RunFileWork(effects);
+        _log.RunFileWork(effects);
         for (var i = 0; i < effects.Events.Count; i++)
         {
             OnEvent(effects.Events[i], input);
@@ -408,20 +382,6 @@ internal sealed class Replica
 
         Compact(input, effects);
         return proposed;
-    }
-
-    /// <summary>A follower syncs on the thread that received the entries; a leader's readers keep reading.</summary>
-    private void Write(Effects effects)
-    {
-        _writer.Add(effects);
-        if (_raft.Role is Role.Leader)
-        {
-            _writerWorker.Wake();
-        }
-        else
-        {
-            _writerWorker.Wake(Handoff.AfterTurn);
-        }
     }
 
     /// <summary>
@@ -434,37 +394,12 @@ internal sealed class Replica
         {
             if (effects.Events[i] is TailLost lost)
             {
-                Log.TailLost(_logger, lost.Acknowledged.Value, lost.Last.ToString());
-                _ledger.GiveUpVote(
+                Log.TailLost(_diagnostics.Logger, lost.Acknowledged.Value, lost.Last.ToString());
+                _peers.Ledger.GiveUpVote(
                     $"the log ended at {lost.Last}, before entry {lost.Acknowledged}, which had been acknowledged: the "
                     + "disk lost entries, or an older copy of the directory was put back.");
             }
         }
-    }
-
-    private void RunFileWork(Effects effects)
-    {
-        if (effects.Fetches.Count + effects.ChunkReads.Count + effects.ChunkWrites.Count == 0)
-        {
-            return;
-        }
-
-        for (var i = 0; i < effects.Fetches.Count; i++)
-        {
-            _snapshots.Fetch(effects.Fetches[i]);
-        }
-
-        for (var i = 0; i < effects.ChunkReads.Count; i++)
-        {
-            _snapshots.Read(effects.ChunkReads[i]);
-        }
-
-        for (var i = 0; i < effects.ChunkWrites.Count; i++)
-        {
-            _snapshots.Write(effects.ChunkWrites[i]);
-        }
-
-        _snapshotWorker.Wake();
     }
 
     private void Compact(Input input, Effects effects)
@@ -473,85 +408,79 @@ internal sealed class Replica
         {
             case SnapshotTaken or SnapshotInstalled:
                 // The core has decided how much of the log to keep; the files follow.
-                _writer.Cut(_raft.LogStart);
-                _writerWorker.Wake();
+                _log.Writer.Cut(_raft.LogStart);
+                _log.WriterWorker.Wake();
                 break;
             default:
                 if (effects.Append.Count > 0 && _raft.AppliedIndex >= _replayEnd
-                    && _compactor.OnAppended(effects.Append))
+                    && _log.Compactor.OnAppended(effects.Append))
                 {
-                    _applier.RequestCapture(TakeSnapshot);
-                    _applierWorker.Wake();
+                    RequestSnapshot();
                 }
 
                 break;
         }
     }
 
-    /// <summary>Begins a snapshot of what is published. Applier's thread.</summary>
-    private void TakeSnapshot(EntryId lastIncluded, Membership membership)
-    {
-        _snapshots.Take(lastIncluded, membership);
-        _snapshotWorker.Wake();
-    }
-
     /// <summary>Asks for a snapshot now, whatever the log's size. Any thread.</summary>
     public void RequestSnapshot()
     {
-        _applier.RequestCapture(TakeSnapshot);
-        _applierWorker.Wake();
+        _state.Applier.RequestCapture(_log.TakeSnapshot);
+        _state.Worker.Wake();
     }
 
     private void FollowLeader(LeaderChanged changed, Input input)
     {
         // Given up by this node's own clock it has fallen silent: what was sent there may still be on its way.
         if (input is Tick && _leader is { } silent && silent != _raft.Node
-            && (_proposals.AwaitsLeader || _admin.AwaitsLeader))
+            && (_requests.Proposals.AwaitsLeader || _requests.Admin.AwaitsLeader))
         {
-            _transport.Reset(silent.Value);
+            _peers.Transport.Reset(silent.Value);
         }
 
         _leader = changed.Leader;
         if (input is Receive { Message: TimeoutNow or RequestVote { IsTransfer: true } or ForwardReply })
         {
-            _proposals.OnHandOver(_now + Parts.Options.ElectionTicks);
+            _requests.Proposals.OnHandOver(_now + _options.ElectionTicks);
         }
 
-        _proposals.OnLeaderChanged();
-        _admin.OnLeaderChanged(changed.Leader);
+        _requests.Proposals.OnLeaderChanged();
+        _requests.Admin.OnLeaderChanged(changed.Leader);
     }
 
     private void OnEvent(RaftEvent raftEvent, Input input)
     {
+        var (logger, names) = (_diagnostics.Logger, _peers.Ledger.Names);
         switch (raftEvent)
         {
             case LeaderChanged changed:
-                _metrics.LeaderChanges++;
+                _diagnostics.Metrics.LeaderChanges++;
                 FollowLeader(changed, input);
-                var leader = changed.Leader is { } id ? _ledger.Names.NameOrId(id.Value) : "none";
-                Log.LeaderChanged(_logger, leader, changed.Term.Value);
+                var leader = changed.Leader is { } id ? names.NameOrId(id.Value) : "none";
+                Log.LeaderChanged(logger, leader, changed.Term.Value);
                 break;
-            case RoleChanged changed: Log.RoleChanged(_logger, changed.Role, changed.Term.Value); break;
+            case RoleChanged changed: Log.RoleChanged(logger, changed.Role, changed.Term.Value); break;
             case CampaignStarted campaign:
                 _placement.OnCampaign(campaign);
-                Log.CampaignStarted(_logger, campaign.IsPreVote ? "pre-vote" : "vote", campaign.Term.Value, campaign.Reason);
+                Log.CampaignStarted(
+                    logger, campaign.IsPreVote ? "pre-vote" : "vote", campaign.Term.Value, campaign.Reason);
                 break;
-            case QuorumLost lost: Log.QuorumLost(_logger, lost.Term.Value); break;
-            case TailReplaced replaced: Log.TailReplaced(_logger, replaced.From.Value, replaced.OldLast.Value); break;
+            case QuorumLost lost: Log.QuorumLost(logger, lost.Term.Value); break;
+            case TailReplaced replaced: Log.TailReplaced(logger, replaced.From.Value, replaced.OldLast.Value); break;
             case TailLost: break; // Done before the messages left.
             case PeerTailLost lost:
-                _ledger.DistrustVotes(lost.Peer, lost.Incarnation);
+                _peers.Ledger.DistrustVotes(lost.Peer, lost.Incarnation);
                 break;
             case MembershipChanged changed:
-                Log.MembershipInForce(_logger, changed.Index.Value, _ledger.Names.Describe(changed.Membership));
+                Log.MembershipInForce(logger, changed.Index.Value, names.Describe(changed.Membership));
                 break;
             case MembershipCommitted committed:
-                Log.MembershipCommitted(_logger, committed.Index.Value, _ledger.Names.Describe(committed.Membership));
+                Log.MembershipCommitted(logger, committed.Index.Value, names.Describe(committed.Membership));
                 break;
-            case RemovedFromCluster: Log.Removed(_logger); break;
+            case RemovedFromCluster: Log.Removed(logger); break;
             case SnapshotTransfer transfer:
                 Log.SnapshotTransfer(
-                    _logger, transfer.IsSending ? "to" : "from", _ledger.Names.NameOrId(transfer.Peer.Value),
+                    logger, transfer.IsSending ? "to" : "from", names.NameOrId(transfer.Peer.Value),
                     transfer.LastIncluded.ToString(), transfer.IsDone ? "done" : "begins");
                 break;
             default: break;

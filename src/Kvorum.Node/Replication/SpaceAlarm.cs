@@ -11,7 +11,8 @@ namespace Kvorum.Node;
 /// A node that restarted, or was away, applies what happened long ago. So a state counts only after all that is
 /// committed was applied here.
 /// </remarks>
-internal sealed class SpaceAlarm(ReplicaParts parts)
+internal sealed class SpaceAlarm(
+    NodeOptions options, ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaDiagnostics diagnostics)
 {
     /// <summary>The alarm is lifted when this part of the quota is free, so that it does not flap.</summary>
     private const int FreeDivisor = 32;
@@ -19,8 +20,8 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
     private static readonly TimeSpan RoomMin = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan AbsenceMin = TimeSpan.FromSeconds(5);
 
-    private readonly IEngine _engine = parts.Machine.Engine;
-    private readonly Alarm _own = new(parts.Options.Node, AlarmKind.SpaceExceeded);
+    private readonly IEngine _engine = state.Machine.Engine;
+    private readonly Alarm _own = new(options.Node, AlarmKind.SpaceExceeded);
 
     /// <summary>What this node would propose if nothing changed.</summary>
     private SetAlarm? _wanted;
@@ -34,14 +35,14 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
     /// <summary>The least that the engine held since then, in bytes, and the revision it was at.</summary>
     private (long Bytes, long Revision) _least;
 
-    private bool MayGiveBack => parts.Applier.HasMaintenance || parts.Snapshots.HoldsState;
+    private bool MayGiveBack => state.Applier.HasMaintenance || log.Snapshots.HoldsState;
 
     public void OnTick(long now, RaftNode raft)
     {
-        var quota = parts.Options.QuotaOf(parts.Machine);
-        var bytes = parts.Machine.BytesUsed - (parts.Options.TrimsHistory(parts.Machine) ? _engine.HistoryBytes : 0);
+        var quota = options.QuotaOf(state.Machine);
+        var bytes = state.Machine.BytesUsed - (options.TrimsHistory(state.Machine) ? _engine.HistoryBytes : 0);
         var wanted = raft.Leader is null ? null
-            : bytes > quota && !parts.Machine.Alarms.Contains(_own) ? new SetAlarm(_own, IsRaised: true)
+            : bytes > quota && !state.Machine.Alarms.Contains(_own) ? new SetAlarm(_own, IsRaised: true)
             : Obsolete(raft, hasRoom: bytes <= quota - (quota / FreeDivisor));
         if (wanted != _wanted)
         {
@@ -53,7 +54,7 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
             return;
         }
 
-        parts.ApplierWorker.Wake(); // A reader may have let go of old rows: nobody else tells the engine.
+        state.Worker.Wake(); // A reader may have let go of old rows: nobody else tells the engine.
         if (_since is null)
         {
             ConfirmFirst(now);
@@ -63,8 +64,8 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
         {
             (_since, _least) = (now, (bytes, _engine.Revision)); // The engine is still giving memory back.
         }
-        else if (now - _since >= (wanted.IsRaised ? parts.Options.ElectionTicks
-            : parts.Options.TicksOf(IsAway(wanted.Alarm.Node) ? AbsenceMin : RoomMin)))
+        else if (now - _since >= (wanted.IsRaised ? options.ElectionTicks
+            : options.TicksOf(IsAway(wanted.Alarm.Node) ? AbsenceMin : RoomMin)))
         {
             _since = null; // Should the proposal come to nothing, all this begins again.
             Propose(wanted, bytes);
@@ -77,13 +78,13 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
     /// </summary>
     private SetAlarm? Obsolete(RaftNode raft, bool hasRoom)
     {
-        if (parts.Machine is { Alarms.Count: 0 } or { ClusterVersion: < ClusterVersion.Unattended }
-            || parts.Options.KeepsSpaceAlarm)
+        if (state.Machine is { Alarms.Count: 0 } or { ClusterVersion: < ClusterVersion.Unattended }
+            || options.KeepsSpaceAlarm)
         {
             return null;
         }
 
-        return parts.Machine.Alarms
+        return state.Machine.Alarms
             .Where(alarm => alarm == _own
                 ? hasRoom
                 : alarm is { Kind: AlarmKind.SpaceExceeded, Node: not 0 } && raft.Role is Role.Leader
@@ -94,20 +95,21 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
     }
 
     private bool IsAway(ulong node) =>
-        parts.Board.Current.Members.Any(member => member.Node == node && !member.IsConnected);
+        diagnostics.Board.Current.Members.Any(member => member.Node == node && !member.IsConnected);
 
     private void Propose(SetAlarm change, long bytes)
     {
         if (change.IsRaised)
         {
-            Log.SpaceExceeded(parts.Logger, bytes, parts.Options.QuotaOf(parts.Machine));
+            Log.SpaceExceeded(diagnostics.Logger, bytes, options.QuotaOf(state.Machine));
         }
         else
         {
-            Log.LiftsSpaceAlarm(parts.Logger, change.Alarm == _own ? "this node has room again" : "its member is gone");
+            Log.LiftsSpaceAlarm(
+                diagnostics.Logger, change.Alarm == _own ? "this node has room again" : "its member is gone");
         }
 
-        parts.Proposals.Add(change with { Identity = StateUpkeep.SenderOf(parts.Machine) });
+        requests.Proposals.Add(change with { Identity = StateUpkeep.SenderOf(state.Machine) });
     }
 
     private void ConfirmFirst(long now)
@@ -124,7 +126,7 @@ internal sealed class SpaceAlarm(ReplicaParts parts)
             return;
         }
 
-        _confirmation = PendingRead.Confirmation(now + parts.Options.ElectionTicks);
-        parts.Reads.Add([_confirmation]);
+        _confirmation = PendingRead.Confirmation(now + options.ElectionTicks);
+        requests.Reads.Add([_confirmation]);
     }
 }

@@ -1,0 +1,82 @@
+using Kvorum.Raft;
+
+namespace Kvorum.Node;
+
+/// <summary>A replica's log and snapshot files, and the workers that write them.</summary>
+internal sealed record ReplicaLog(
+    LogWriter Writer, IWorker WriterWorker, SnapshotWorker Snapshots, IWorker SnapshotsWorker, LogCompactor Compactor,
+    LogRoom Room, SyncClock Syncs)
+{
+    /// <summary>The longest a sync may take on a leader: never less than half an election timeout.</summary>
+    public static TimeSpan SlowLimitOf(NodeOptions options)
+    {
+        var half = options.TickInterval * options.ElectionTicks / 2;
+        return half > options.SlowSyncMax ? half : options.SlowSyncMax;
+    }
+
+    /// <summary>Resumes deferred file work, and the work that waits for disk space.</summary>
+    public void OnTick()
+    {
+        if (Snapshots.HasDeferred)
+        {
+            SnapshotsWorker.Wake();
+        }
+
+        if (Room.IsFull)
+        {
+            Snapshots.PrepareSegment();
+            SnapshotsWorker.Wake();
+        }
+
+        if (Room.IsBlocked)
+        {
+            WriterWorker.Wake();
+        }
+    }
+
+    /// <summary>A follower syncs on the thread that received the entries; a leader's readers keep reading.</summary>
+    public void Write(Effects effects, Role role)
+    {
+        Writer.Add(effects);
+        if (role is Role.Leader)
+        {
+            WriterWorker.Wake();
+        }
+        else
+        {
+            WriterWorker.Wake(Handoff.AfterTurn);
+        }
+    }
+
+    public void RunFileWork(Effects effects)
+    {
+        if (effects.Fetches.Count + effects.ChunkReads.Count + effects.ChunkWrites.Count == 0)
+        {
+            return;
+        }
+
+        for (var i = 0; i < effects.Fetches.Count; i++)
+        {
+            Snapshots.Fetch(effects.Fetches[i]);
+        }
+
+        for (var i = 0; i < effects.ChunkReads.Count; i++)
+        {
+            Snapshots.Read(effects.ChunkReads[i]);
+        }
+
+        for (var i = 0; i < effects.ChunkWrites.Count; i++)
+        {
+            Snapshots.Write(effects.ChunkWrites[i]);
+        }
+
+        SnapshotsWorker.Wake();
+    }
+
+    /// <summary>Begins a snapshot of what is published. Applier's thread.</summary>
+    public void TakeSnapshot(EntryId lastIncluded, Membership membership)
+    {
+        Snapshots.Take(lastIncluded, membership);
+        SnapshotsWorker.Wake();
+    }
+}
