@@ -137,7 +137,7 @@ public sealed class EmbeddedNodeTests
         await using var app = builder.Build();
         await programs.StartAsync(1, app);
 
-        var context = app.Services.GetRequiredKeyedService<EmbeddedNode>("").Context!; // It has started.
+        var context = app.Services.GetRequiredKeyedService<EmbeddedNode>("").Server!.Context; // It has started.
         Assert.Equal("configured", context.Options.Name);
         Assert.Equal(programs.PeerUrl(1), Assert.Single(context.Options.InitialCluster).PeerUrl);
         Assert.Equal(new Uri("http://127.0.0.1:0"), Assert.Single(context.Options.ListenClientUrls));

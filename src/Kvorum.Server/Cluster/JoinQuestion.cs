@@ -1,8 +1,6 @@
 using System.Globalization;
 using System.Net.Http.Headers;
-using System.Net.Sockets;
 using System.Text.Json;
-using Kvorum.Protocol.Sockets;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -21,7 +19,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
     {
         var own = MemberUrl.OwnPeerUrl(options);
         var body = BodyOf(own);
-        using var http = NewClient(NewHandler(tls), options.Auth);
+        using var http = MemberClient.Create(MemberClient.NewHandler(tls), options.Auth);
         var asked = time.GetTimestamp();
         while (true)
         {
@@ -91,74 +89,6 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
         }
     }
 
-    /// <summary>For client ports.</summary>
-    public static SocketsHttpHandler NewHandler(ServerTls tls) => new()
-    {
-        AllowAutoRedirect = false,
-        UseProxy = false,
-        UseCookies = false,
-        SslOptions = TlsClient.OptionsFor(tls.Questions),
-        ConnectCallback = ConnectAsync,
-    };
-
-    /// <param name="login">Its join user is sent with every request, if there is a password.</param>
-    public static HttpClient NewClient(HttpMessageHandler handler, AuthOptions? login = null)
-    {
-        var http = new HttpClient(handler)
-        {
-            Timeout = ServerLimits.JoinAttemptTimeout,
-            MaxResponseContentBufferSize = ServerLimits.JoinAnswerBytesMax,
-        };
-        if (login?.JoinPassword is { } password)
-        {
-            var pair = System.Text.Encoding.UTF8.GetBytes($"{login.JoinUser}:{password}");
-            http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String(pair));
-        }
-
-        return http;
-    }
-
-    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancel)
-    {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(context.DnsEndPoint, cancel).ConfigureAwait(false);
-            _ = socket.RemoteEndPoint; // Fails after a reset. The handler reads it too, but does not wrap that error.
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
-    }
-
-    /// <summary>Why there was no answer: of a failed handshake, its reason.</summary>
-    public static string ProblemOf(Exception error) => error switch
-    {
-        { InnerException: PeerHttpException cause } => cause.Message,
-        HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } =>
-            error.GetBaseException().Message,
-        _ => SocketText.Of(error),
-    };
-
-    /// <summary>The words of a refusal, or its status.</summary>
-    public static string DetailOf(string answer, int status)
-    {
-        try
-        {
-            using var document = JsonDocument.Parse(answer);
-            return document.RootElement.TryGetProperty("detail", out var detail) && detail.GetString() is { } text
-                ? text
-                : $"HTTP status {status}";
-        }
-        catch (Exception error) when (error is JsonException or InvalidOperationException)
-        {
-            return $"HTTP status {status}";
-        }
-    }
-
     private static ulong IdOf(JsonElement element) => Number(element, "id");
 
     private static ulong Number(JsonElement element, string name) =>
@@ -182,7 +112,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
                 return (Read(answer, options.Name, own), "");
             }
 
-            var detail = DetailOf(answer, status)
+            var detail = MemberClient.DetailOf(answer, status)
                 + (status is 401 or 403 ? " Joining needs root: set --join-user and --join-password-file." : "");
             var isRefused = answer.Contains("change-refused", StringComparison.Ordinal); // Not now; perhaps soon.
             return isRefused || status is 429 or 500 or 503
@@ -191,7 +121,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
         }
         catch (Exception error) when (error is HttpRequestException or FormatException)
         {
-            return (null, ProblemOf(error));
+            return (null, MemberClient.ProblemOf(error));
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {

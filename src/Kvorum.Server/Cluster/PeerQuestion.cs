@@ -37,7 +37,7 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
                 {
                     problem = error is OperationCanceledException
                         ? "no response in time"
-                        : JoinQuestion.ProblemOf(error);
+                        : MemberClient.ProblemOf(error);
                     if (_failures.IsWorthLogging(problem))
                     {
                         logger.JoinFailed(peer.PeerUrl, problem);
@@ -63,7 +63,7 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
         var status = (int)response.StatusCode;
         return response.IsSuccessStatusCode
             ? answer
-            : throw new FormatException(JoinQuestion.DetailOf(answer, status)
+            : throw new FormatException(MemberClient.DetailOf(answer, status)
                 + (status is 401 ? " A peer of release 0.2 needs --join-user and --join-password-file." : ""));
     }
 
@@ -74,14 +74,14 @@ internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger
     {
         try
         {
-            using var http = JoinQuestion.NewClient(MemberCalls.NewPeerHandler(
+            using var http = MemberClient.Create(MemberClient.NewPeerHandler(
                 (_, connecting) => PeerHttp.ConnectAsync(peer, tls.Peers, _ => true, connecting)));
-            return await GetAsync(http, $"http://any{ServerContext.MemberDomain}", cancel).ConfigureAwait(false);
+            return await GetAsync(http, $"http://any{MemberDirectory.MemberDomain}", cancel).ConfigureAwait(false);
         }
         catch (HttpRequestException error) when (error.InnerException is PeerHttpException { ClientUrl: { } clientUrl })
         {
             // Releases 0.1 and 0.2 serve the membership only on the client port.
-            using var http = JoinQuestion.NewClient(JoinQuestion.NewHandler(tls), options.Auth);
+            using var http = MemberClient.Create(MemberClient.NewHandler(tls), options.Auth);
             return await GetAsync(http, clientUrl, cancel).ConfigureAwait(false);
         }
     }

@@ -24,7 +24,7 @@ internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer
             {
                 await Task.Delay(2 * context.Options.ElectionTimeout, context.Time, stop).ConfigureAwait(false);
                 var status = context.Status;
-                if (status.Leader is not null || context.PeerUrlOf(status.Node) == _own || !hasOldPeer())
+                if (status.Leader is not null || context.Members.PeerUrlOf(status.Node) == _own || !hasOldPeer())
                 {
                     continue;
                 }
@@ -32,7 +32,7 @@ internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer
                 string[] others =
                 [
                     .. status.Members.Where(member => member.Node != status.Node)
-                        .Select(member => context.ClientUrlBetweenNodes(member.Node)).OfType<string>(),
+                        .Select(member => context.Members.ClientUrlBetweenNodes(member.Node)).OfType<string>(),
                 ];
                 var problem = others.Length == 0
                     ? "no other member's client URL is known"
@@ -84,7 +84,7 @@ internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer
         catch (Exception error) when (error is HttpRequestException or FormatException
             || (error is OperationCanceledException && !stop.IsCancellationRequested))
         {
-            return $"{clientUrl}: {JoinQuestion.ProblemOf(error).TrimEnd('.')}";
+            return $"{clientUrl}: {MemberClient.ProblemOf(error).TrimEnd('.')}";
         }
     }
 }

@@ -15,13 +15,13 @@ internal sealed class ClusterWatch : IAsyncDisposable
         _pages = pages;
     }
 
-    public static ClusterWatch Start(ServerContext context, OpenPages pages)
+    public static ClusterWatch Start(ServerContext context, OpenPages pages, FindingsWatch findings)
     {
         var watch = new ClusterWatch(context, pages);
         watch._watching = Task.WhenAll(
             Task.Run(() => watch.UntilStoppedAsync(watch.FollowOwnAsync)),
             Task.Run(() => watch.UntilStoppedAsync(watch.FollowMembersAsync)),
-            Task.Run(() => watch.UntilStoppedAsync(watch.TellFindingsAsync)));
+            Task.Run(() => watch.UntilStoppedAsync(stop => watch.TellFindingsAsync(findings, stop))));
         return watch;
     }
 
@@ -58,15 +58,14 @@ internal sealed class ClusterWatch : IAsyncDisposable
         {
             if (own.Take() is { Length: > 0 } events)
             {
-                _pages.Add(this, _context.Self.Name, events);
+                _pages.Add(this, _context.Members.Self.Name, events);
             }
         }
         while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false));
     }
 
-    private async Task TellFindingsAsync(CancellationToken stop)
+    private async Task TellFindingsAsync(FindingsWatch findings, CancellationToken stop)
     {
-        var findings = new FindingsWatch(_context);
         using var timer = new PeriodicTimer(DashboardLimits.FindingsInterval, _context.Time);
         do
         {
@@ -78,14 +77,15 @@ internal sealed class ClusterWatch : IAsyncDisposable
     /// <summary>Members come, go and move while a page is open.</summary>
     private async Task FollowMembersAsync(CancellationToken stop)
     {
+        var directory = _context.Members;
         using var timer = new PeriodicTimer(DashboardLimits.MembersInterval, _context.Time);
         do
         {
-            var others = _context.Status.Members
-                .Where(member => member.Node != _context.Self.Node)
+            var others = directory.Status.Members
+                .Where(member => member.Node != directory.Self.Node)
                 .ToDictionary(
                     member => member.Node,
-                    member => (Name: _context.NameOf(member.Node), Url: _context.MemberUrlOf(member.Node)));
+                    member => (Name: directory.NameOf(member.Node), Url: directory.MemberUrlOf(member.Node)));
             foreach (var (node, follower) in _followers.ToArray())
             {
                 if (!others.TryGetValue(node, out var now) || now != (follower.Name, follower.Url))

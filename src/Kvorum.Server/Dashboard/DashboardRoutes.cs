@@ -49,7 +49,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         using (var json = body.OpenJson())
         {
             json.WriteStartObject();
-            json.WriteString("node"u8, context.Self.Name);
+            json.WriteString("node"u8, context.Members.Self.Name);
             json.WriteString("cluster"u8, $"{context.Status.ClusterId:x16}");
             json.WriteEndObject();
         }
@@ -121,22 +121,22 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         using (var json = body.OpenJson())
         {
             json.WriteStartObject();
-            json.WriteString("node"u8, context.Self.Name);
+            json.WriteString("node"u8, context.Members.Self.Name);
             json.WriteString("cluster"u8, $"{context.Status.ClusterId:x16}");
-            json.WriteString("version"u8, context.Version);
+            json.WriteString("version"u8, ServerVersion.Text);
             json.WriteBoolean("lab"u8, context.Options.Lab is not null);
             json.WriteStartArray("nodes"u8);
             foreach (var member in context.Status.Members)
             {
                 json.WriteStartObject();
-                json.WriteString("name"u8, context.NameOf(member.Node));
-                json.WriteString("url"u8, context.ClientUrlOf(member.Node));
+                json.WriteString("name"u8, context.Members.NameOf(member.Node));
+                json.WriteString("url"u8, context.Members.ClientUrlOf(member.Node));
                 json.WriteEndObject();
             }
 
             json.WriteEndArray();
             json.WriteStartArray("failover"u8);
-            foreach (var url in MemberOrigins.Of(context, http.Request))
+            foreach (var url in MemberOrigins.Of(context.Members, http.Request))
             {
                 json.WriteStringValue(url.AbsoluteUri);
             }
@@ -153,7 +153,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
     private void Secure(HttpContext http)
     {
         // The policy's grammar has no other host characters, and so no IPv6 addresses.
-        var members = string.Concat(MemberOrigins.Of(context, http.Request)
+        var members = string.Concat(MemberOrigins.Of(context.Members, http.Request)
             .Where(url => url.Host.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-'))
             .Select(url => $" {url.Scheme}://{url.Authority}"));
         var headers = http.Response.Headers;

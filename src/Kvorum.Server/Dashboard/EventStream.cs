@@ -30,7 +30,7 @@ internal static class EventStream
         }
 
         using var end = CancellationTokenSource.CreateLinkedTokenSource(
-            http.RequestAborted, context.Draining, ClientRequest.Of(http).Caller.Revoked);
+            http.RequestAborted, context.Lifetime.Draining, ClientRequest.Of(http).Caller.Revoked);
         using var timer = new PeriodicTimer(DashboardLimits.FlushInterval, context.Time);
         var quiet = DashboardLimits.QuietMax; // The first comment at once: it carries the headers.
         try

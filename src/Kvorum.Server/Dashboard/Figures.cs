@@ -7,7 +7,7 @@ namespace Kvorum.Server.Dashboard;
 /// Writes the node's figures into its recording once a second (docs/formats.md, "metrics"): from the same counters as
 /// /metrics. What only rises is told as it stands; a reader makes rates of it.
 /// </summary>
-internal sealed class Figures(ServerContext context)
+internal sealed class Figures(ServerContext context, StatusSources sources)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
@@ -25,7 +25,7 @@ internal sealed class Figures(ServerContext context)
         {
             while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
             {
-                context.DiskFreeBytes = DataDisk.FreeBytes(context.Options.DataPath);
+                sources.MeasureDisk();
                 context.Recording.Add("metrics", Write);
             }
         }
@@ -50,7 +50,7 @@ internal sealed class Figures(ServerContext context)
         json.WriteNumber("reads"u8, Volatile.Read(ref metrics.ReadsConfirmed));
         json.WriteNumber("reads_failed"u8, Volatile.Read(ref metrics.ReadsFailed));
         json.WriteNumber("leader_changes"u8, Volatile.Read(ref metrics.LeaderChanges));
-        json.WriteNumber("sent_bytes"u8, context.BytesSent());
+        json.WriteNumber("sent_bytes"u8, sources.BytesSent());
         _writes = WriteDurations(json, "write_ms"u8, metrics.Writes, _writes);
         _reads = WriteDurations(json, "read_ms"u8, metrics.Reads, _reads);
         _syncs = WriteDurations(json, "sync_ms"u8, metrics.Sync, _syncs);
@@ -62,9 +62,9 @@ internal sealed class Figures(ServerContext context)
         json.WriteNumber("cluster_version"u8, status.ClusterVersion);
         json.WriteNumber("supported_version"u8, status.SupportedVersion);
         json.WriteNumber("required_version"u8, status.RequiredVersion);
-        json.WriteString("version"u8, context.Version.Split('+')[0]);
-        json.WriteNumber("uptime_seconds"u8, Rest.StatusRoutes.UptimeSeconds(context));
-        if (context.DiskFreeBytes is { } free)
+        json.WriteString("version"u8, ServerVersion.Text.Split('+')[0]);
+        json.WriteNumber("uptime_seconds"u8, context.Lifetime.UptimeSeconds);
+        if (sources.DiskFreeBytes is { } free)
         {
             json.WriteNumber("disk_free_bytes"u8, free);
         }

@@ -11,7 +11,7 @@ namespace Kvorum.Server.Dashboard;
 /// <remarks>
 /// But for one question: whether a node is ready. That takes a read, which would stand in the figures as somebody's.
 /// </remarks>
-internal sealed class FindingsWatch(ServerContext context)
+internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownReport)
 {
     private NodeLook[] _before = [];
     private long _lookedAt;
@@ -21,7 +21,7 @@ internal sealed class FindingsWatch(ServerContext context)
     {
         using var http = context.NewMemberClient();
         http.Timeout = DashboardLimits.SilenceMax;
-        var others = context.Status.Members.Where(member => member.Node != context.Self.Node)
+        var others = context.Status.Members.Where(member => member.Node != context.Members.Self.Node)
             .Select(member => LookAsync(http, member.Node, cancel));
         NodeLook[] looks =
         [
@@ -32,7 +32,8 @@ internal sealed class FindingsWatch(ServerContext context)
         var seconds = context.Time.GetElapsedTime(_lookedAt, now).TotalSeconds;
         var checkup = Checkup.Of(_before, looks, OwnMembership(), seconds);
         (_before, _lookedAt) = (looks, now);
-        return EventText.Of(context.Self.Name, "findings", context.Time.GetUtcNow(), json => Write(json, checkup));
+        return EventText.Of(
+            context.Members.Self.Name, "findings", context.Time.GetUtcNow(), json => Write(json, checkup));
     }
 
     private static void Write(Utf8JsonWriter json, Checkup checkup)
@@ -72,7 +73,7 @@ internal sealed class FindingsWatch(ServerContext context)
     private static string LevelOf(Severity severity) => severity is Severity.Broken ? "error" : "warning";
 
     private NodeLook LookAtOwn() =>
-        new(StatusRoutes.OwnReport(context, context.Health()), SyncTimes.Of(context.Metrics.Sync), NotReady: null);
+        new(ownReport(), SyncTimes.Of(context.Metrics.Sync), NotReady: null);
 
     private MembersReport OwnMembership()
     {
@@ -80,7 +81,7 @@ internal sealed class FindingsWatch(ServerContext context)
         using (var json = members.OpenJson())
         {
             json.WriteStartObject();
-            MembersJson.WriteCluster(json, context, context.Status);
+            MembersJson.WriteCluster(json, context.Members, context.Status);
             json.WriteEndObject();
         }
 
@@ -91,13 +92,13 @@ internal sealed class FindingsWatch(ServerContext context)
     {
         var known = new NodeReport
         {
-            Endpoint = context.ClientUrlBetweenNodes(node) is { } text ? new Uri(text) : null,
-            Name = context.NameOf(node),
+            Endpoint = context.Members.ClientUrlBetweenNodes(node) is { } text ? new Uri(text) : null,
+            Name = context.Members.NameOf(node),
             NodeId = MembersJson.IdText(node),
         };
         try
         {
-            var root = context.MemberUrlOf(node);
+            var root = context.Members.MemberUrlOf(node);
             var clock = Stopwatch.StartNew();
             var status = await http.GetByteArrayAsync(new Uri($"{root}/"), cancel).ConfigureAwait(false);
             var report = NodeReport.Parse(known.Endpoint, status, context.Time.GetUtcNow(), clock.Elapsed);
@@ -112,7 +113,7 @@ internal sealed class FindingsWatch(ServerContext context)
         }
         catch (HttpRequestException error)
         {
-            return new NodeLook(known with { Problem = JoinQuestion.ProblemOf(error) }, null, null);
+            return new NodeLook(known with { Problem = MemberClient.ProblemOf(error) }, null, null);
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {

@@ -96,7 +96,7 @@ internal sealed class NodeFollower : IAsyncDisposable
         }
         catch (HttpRequestException error)
         {
-            return JoinQuestion.ProblemOf(error);
+            return MemberClient.ProblemOf(error);
         }
         catch (IOException)
         {

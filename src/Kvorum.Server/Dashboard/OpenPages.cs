@@ -1,3 +1,4 @@
+using Kvorum.Server.Doctor;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Dashboard;
@@ -6,7 +7,7 @@ namespace Kvorum.Server.Dashboard;
 /// The pages that are open on this node. With the first one it begins to watch the cluster, once for all of them; with
 /// the last one that ends. One per server; thread-safe.
 /// </summary>
-internal sealed class OpenPages(ServerContext context)
+internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownReport)
 {
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, Backlog> _backlogs = new(StringComparer.Ordinal);
@@ -112,7 +113,7 @@ internal sealed class OpenPages(ServerContext context)
             page.Begin(_backlogs.Values.SelectMany(backlog => backlog.Events));
             page.Begin(_latest.Values);
             _pages = [.. _pages, page];
-            _watch ??= ClusterWatch.Start(context, this);
+            _watch ??= ClusterWatch.Start(context, this, new FindingsWatch(context, ownReport));
         }
     }
 

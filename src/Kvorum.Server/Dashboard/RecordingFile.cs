@@ -25,7 +25,7 @@ internal sealed class RecordingFile(ServerContext context)
 
         using var revocation = ClientRequest.Of(http).Caller.Revoked.Register(http.Abort);
         using var client = context.NewMemberClient();
-        var sources = new List<Source> { new(context.Self.Name, RecordedLines.OfAsync(context.Recording), null) };
+        List<Source> sources = [new(context.Members.Self.Name, RecordedLines.OfAsync(context.Recording), null)];
         try
         {
             if (!isOwnOnly)
@@ -108,8 +108,9 @@ internal sealed class RecordingFile(ServerContext context)
 
     private IEnumerable<Task<Source?>> OthersOf(HttpClient client, CancellationToken cancel) =>
         from member in context.Status.Members
-        where member.Node != context.Self.Node
-        select TryAskAsync(client, context.NameOf(member.Node), context.MemberUrlOf(member.Node), cancel);
+        where member.Node != context.Members.Self.Node
+        select TryAskAsync(
+            client, context.Members.NameOf(member.Node), context.Members.MemberUrlOf(member.Node), cancel);
 
     /// <returns>Null when it does not answer.</returns>
     private static async Task<Source?> TryAskAsync(HttpClient client, string name, string url, CancellationToken cancel)

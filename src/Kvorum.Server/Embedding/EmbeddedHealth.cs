@@ -12,12 +12,12 @@ internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
         HealthCheckContext context, CancellationToken cancellationToken = default)
     {
         var stopped = context.Registration.FailureStatus;
-        if (node.Context is not { } server)
+        if (node.Server is not { } server)
         {
             return new HealthCheckResult(stopped, "the node has not started");
         }
 
-        var readiness = new Readiness(server);
+        var readiness = new Readiness(server.Context);
         if (readiness.Live().Failure is { } ended)
         {
             return new HealthCheckResult(stopped, ended);
@@ -25,7 +25,7 @@ internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
 
         var checks = await readiness.ReadyAsync(cancellationToken).ConfigureAwait(false);
         string[] failures = [.. checks.Select(check => check.Failure).OfType<string>().Distinct()];
-        failures = failures.Length > 0 ? failures : [.. server.Health().Failures];
+        failures = failures.Length > 0 ? failures : [.. server.SelfCheck.Report().Failures];
         return failures.Length == 0
             ? HealthCheckResult.Healthy()
             : HealthCheckResult.Degraded(string.Join("; ", failures));

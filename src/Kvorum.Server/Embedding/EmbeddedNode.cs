@@ -49,7 +49,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         _logger = _loggers.CreateLogger<EmbeddedNode>();
         _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         Kvorum = new GatedKvorum(
-            () => Context?.Gate ?? throw new NodeNotStartedException(key.Length > 0 ? key : "of this program"));
+            () => _server?.Context.Gate ?? throw new NodeNotStartedException(key.Length > 0 ? key : "of this program"));
         _opening = new(() => Task.Run(OpenAsync, _abandon.Token));
         ClientOptions = InProcessListener.ClientOptions(ConnectAsync) with
         {
@@ -65,8 +65,8 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     /// <summary>An in-process client has connected.</summary>
     public bool HasClient => _hasClient;
 
-    /// <summary>What routes and checks need of the node; null until it has started.</summary>
-    public ServerContext? Context => _server?.Context;
+    /// <summary>Null until the node has started.</summary>
+    public KvorumServer? Server => _server;
 
     /// <summary>Opens the node; a leader may not be known yet, because the other members may start later.</summary>
     /// <exception cref="OptionsValidationException">An option, or a file it names, is wrong.</exception>

@@ -1,7 +1,6 @@
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Grpc;
-using Kvorum.Server.Rest;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
@@ -13,8 +12,6 @@ namespace Kvorum.Server.Etcd;
 internal sealed class ClusterService(EtcdNode node)
 {
     private const string Name = "etcdserverpb.Cluster";
-
-    private readonly MembershipView _view = new(node.Context);
 
     public IEnumerable<GrpcMethod> Methods() =>
     [
@@ -48,7 +45,7 @@ internal sealed class ClusterService(EtcdNode node)
         }
 
         // The node tells its name itself when it starts.
-        var added = new MemberAddress(MembershipView.DrawNodeId(), "", url, []);
+        var added = new MemberAddress(MemberDirectory.DrawNodeId(), "", url, []);
         var change = new MemberChange(MemberChangeKind.Add, added.Node, added, StaysLearner: request.IsLearner);
         await ChangeAsync(change, EtcdErrors.QuorumInDanger(), call).ConfigureAwait(false);
         var response = new V3.MemberAddResponse
@@ -80,7 +77,7 @@ internal sealed class ClusterService(EtcdNode node)
         var url = PeerUrlOf(request.PeerURLs);
         var member = await RequireMemberAsync(request.ID, call).ConfigureAwait(false);
         RequireFree(url, except: request.ID);
-        var known = node.Context.AddressOf(member);
+        var known = node.Context.Members.AddressOf(member);
         var moved = known with { Name = NameOf(member), PeerUrl = url };
         var change = new MemberChange(MemberChangeKind.Update, request.ID, moved);
         await ChangeAsync(change, EtcdErrors.QuorumInDanger(), call).ConfigureAwait(false);
@@ -137,7 +134,7 @@ internal sealed class ClusterService(EtcdNode node)
 
     private void RequireFree(string peerUrl, ulong except)
     {
-        if (_view.FindByPeerUrl(peerUrl) is { } holder && holder.Node != except)
+        if (node.Context.Members.FindByPeerUrl(peerUrl) is { } holder && holder.Node != except)
         {
             throw EtcdErrors.Failed("etcdserver: Peer URLs already exists");
         }
@@ -147,7 +144,7 @@ internal sealed class ClusterService(EtcdNode node)
     {
         foreach (var member in node.Status.Members)
         {
-            var address = node.Context.AddressOf(member);
+            var address = node.Context.Members.AddressOf(member);
             yield return new V3.Member
             {
                 ID = member.Node,
@@ -161,7 +158,7 @@ internal sealed class ClusterService(EtcdNode node)
 
     /// <summary>Empty for a member that has not started yet.</summary>
     private string NameOf(in MemberStatus member) =>
-        member.Address is { Name: "", PeerUrl.Length: > 0 } ? "" : node.Context.NameOf(member.Node);
+        member.Address is { Name: "", PeerUrl.Length: > 0 } ? "" : node.Context.Members.NameOf(member.Node);
 
     /// <summary>The one address: a scheme, a host and a port, nothing behind them.</summary>
     private static string PeerUrlOf(Google.Protobuf.Collections.RepeatedField<string> urls)

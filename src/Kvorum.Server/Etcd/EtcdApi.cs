@@ -1,3 +1,4 @@
+using Kvorum.Server.Doctor;
 using Kvorum.Server.Etcd.Json;
 using Kvorum.Server.Etcd.Snapshots;
 using Kvorum.Server.Grpc;
@@ -10,10 +11,11 @@ namespace Kvorum.Server.Etcd;
 internal static class EtcdApi
 {
     /// <summary>Takes gRPC calls and those of the JSON gateway out of the pipeline; all else goes on.</summary>
-    public static void UseEtcd(this IApplicationBuilder app, ServerContext context, ILogger logger)
+    public static void UseEtcd(
+        this IApplicationBuilder app, ServerContext context, Func<SelfReport> health, ILogger logger)
     {
         var counters = context.Gate.GrpcCalls;
-        var methods = Methods(context, logger).ConvertAll(
+        var methods = Methods(context, health, logger).ConvertAll(
             method => new CountedMethod(method, counters.Of(method.Service, method.Name, method.Kind)));
         var host = new GrpcHost(methods, context, logger);
         var gateway = new JsonGateway(methods, context, logger);
@@ -30,7 +32,7 @@ internal static class EtcdApi
             : next(http));
     }
 
-    public static List<GrpcMethod> Methods(ServerContext context, ILogger logger)
+    public static List<GrpcMethod> Methods(ServerContext context, Func<SelfReport> health, ILogger logger)
     {
         var node = new EtcdNode(context);
         List<GrpcMethod> methods =
@@ -39,7 +41,7 @@ internal static class EtcdApi
             .. new LeaseService(node).Methods(),
             .. new WatchService(node).Methods(),
             .. new ClusterService(node).Methods(),
-            .. new MaintenanceService(node).Methods(),
+            .. new MaintenanceService(node, health).Methods(),
             .. new SnapshotService(node, logger).Methods(),
             .. new AuthService(node).Methods(),
             .. new LockService(node).Methods(),

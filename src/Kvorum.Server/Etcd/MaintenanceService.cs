@@ -1,13 +1,14 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Doctor;
 using Kvorum.Server.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
 /// <summary>etcd's Maintenance service: how a member is, and what an operator does to it.</summary>
-internal sealed class MaintenanceService(EtcdNode node)
+internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
 {
     private const string Name = "etcdserverpb.Maintenance";
 
@@ -47,7 +48,7 @@ internal sealed class MaintenanceService(EtcdNode node)
         response.Errors.Add(status.Alarms.Select(TextOf));
         if (response.Errors.Count == 0)
         {
-            response.Errors.Add(node.Context.Health().Failures);
+            response.Errors.Add(health().Failures);
         }
 
         return new ValueTask<V3.StatusResponse>(response);

@@ -70,7 +70,9 @@ internal sealed class GrpcHost
             LiftBodyLimits(http, method.IsStreaming, _context.Gate.Limits);
             call = new GrpcCall(
                 http, GrpcCall.TimeoutOf(request), isJson: false,
-                method.MayLast ? http.Features.Get<InProcessCaller>()?.Closing ?? _context.NodeStreamsEnd : null,
+                method.MayLast
+                    ? http.Features.Get<InProcessCaller>()?.Closing ?? _context.Lifetime.NodeStreamsEnd
+                    : null,
                 _context, method.Use);
             await call.Caller.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             await method.RunAsync(http, call, new FramePipe(http, call) { Counters = counters }).ConfigureAwait(false);
@@ -165,7 +167,7 @@ internal sealed class GrpcHost
         }
 
         http.Response.OnStarting(_addMigration, http.Response);
-        if (status.Leader is { } leader && leader != status.Node && _context.ClientUrlOf(leader) is { } url)
+        if (status.Leader is { } leader && leader != status.Node && _context.Members.ClientUrlOf(leader) is { } url)
         {
             http.Response.Headers[KvorumMetadata.Leader] = url;
         }

@@ -41,5 +41,5 @@ internal sealed class HealthService(ServerContext context, IReadOnlySet<string> 
     private bool IsKnown(string service) => service.Length == 0 || services.Contains(service);
 
     private Status Current() =>
-        _readiness.Live().Holds && !context.IsDraining ? Status.Serving : Status.NotServing;
+        _readiness.Live().Holds && !context.Lifetime.IsDraining ? Status.Serving : Status.NotServing;
 }

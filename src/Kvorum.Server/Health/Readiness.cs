@@ -56,7 +56,7 @@ internal sealed class Readiness(ServerContext context)
 
     /// <summary>Whether this node answers local reads: alive and not stopping.</summary>
     public HealthCheck[] Serving() =>
-        [Live(), new("serving", context.IsDraining ? "the server is stopping" : null)];
+        [Live(), new("serving", context.Lifetime.IsDraining ? "the server is stopping" : null)];
 
     /// <summary>
     /// Whether the process should be left running, in etcd's checks: it has not stopped, and a read of what it has is
@@ -98,7 +98,7 @@ internal sealed class Readiness(ServerContext context)
     {
         { AwaitedVoters.Count: > 0 } =>
             "no leader is known: a new cluster elects one only after all initial members have connected, and this node "
-                + $"is waiting for {string.Join(", ", status.AwaitedVoters.Select(context.NameOf))}",
+                + $"is waiting for {string.Join(", ", status.AwaitedVoters.Select(context.Members.NameOf))}",
         { Mending: { } mending } => $"the node is not serving yet: {mending}",
         { MayVote: true } => "no leader is known",
         { Damage: not null } =>

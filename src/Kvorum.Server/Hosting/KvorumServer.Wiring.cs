@@ -99,15 +99,11 @@ public sealed partial class KvorumServer
             throw;
         }
 
-        var context = NewContext(options, note, host, tls, recording, time);
-        context.Gate.Audit = audit;
+        var context = NewContext(options, note, host, tls, recording, audit, loggers, time);
         lab?.Begin(context, new LabNode(lab, host, context, logger));
-        var mirror = RedisMirror.Of(context, loggers);
-        context.Mirror = mirror?.Board;
-        var backups = BackupSchedule.Of(context, logger);
-        context.Backup = () => backups?.Status();
-        var selfCheck = new SelfCheck(context, [tls.Clients, tls.Peers], logger);
-        context.Health = selfCheck.Report;
+        var (mirror, backups) = (RedisMirror.Of(context, loggers), BackupSchedule.Of(context, logger));
+        var sources = NewSources(options, host, tls, mirror, backups);
+        var selfCheck = new SelfCheck(context, sources, [tls.Clients, tls.Peers], logger);
         var watch = new MembershipWatch(
             context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time);
         watch.Follow(host.Node);
@@ -115,10 +111,10 @@ public sealed partial class KvorumServer
             ? null
             : Listeners.BuildClients(
                 options.ListenClientUrls, tls.Clients, context.Connections, loggers, options.ClientPort);
-        var server = new KvorumServer(host, context, clients, watch, tls, loggers);
+        var server = new KvorumServer(host, context, sources, selfCheck, clients, watch, tls, loggers);
         try
         {
-            host.MemberRoutes = new PeerPortRoutes(context, server._pages, loggers).HandleAsync;
+            host.MemberRoutes = new PeerPortRoutes(context, server.Routes, loggers).HandleAsync;
             await host.ListenAsync(cancel).ConfigureAwait(false);
             if (clients is not null)
             {
@@ -129,11 +125,11 @@ public sealed partial class KvorumServer
 
             var stop = server._watchStop.Token;
             server._watching = Task.WhenAll(
-                watch.RunAsync(stop), new Figures(context).RunAsync(stop), context.Gate.Monitor.RunAsync(stop),
+                new Figures(context, sources).RunAsync(stop), context.Gate.Monitor.RunAsync(stop),
                 new PeerUrlUpdate(context, () => host.Transport.HasOldPeer(), logger).RunAsync(stop),
                 audit?.RunAsync(stop) ?? Task.CompletedTask, RestoreRecord.MoveBesideAsync(context, logger, stop),
                 backups?.RunAsync(stop) ?? Task.CompletedTask, mirror?.RunAsync(stop) ?? Task.CompletedTask,
-                selfCheck.RunAsync(stop));
+                selfCheck.RunAsync(stop), watch.RunAsync(stop));
             server.LogUrls(options);
             return server;
         }
@@ -145,24 +141,31 @@ public sealed partial class KvorumServer
     }
 
     private static ServerContext NewContext(
-        ServerOptions options, MemberNote note, NodeHost host, ServerTls tls, Recording recording, TimeProvider time)
+        ServerOptions options, MemberNote note, NodeHost host, ServerTls tls, Recording recording, AuditLog? audit,
+        ILoggerFactory loggers, TimeProvider time)
     {
-        var context = new ServerContext(
-            host.Node, host.Node.Metrics, options, note.Members,
-            node => host.Transport.ClientUrlOf(node), time, () => host.Transport.FramesDropped)
+        var gate = new RequestGate(
+            host.Node, host.Node.Metrics, options, recording, audit, loggers.CreateLogger<RouteTable>(), time);
+        var members = new MemberDirectory(gate, options, note.Members, node => host.Transport.ClientUrlOf(node));
+        return new ServerContext(options, gate, members, recording, NewMemberClient, time);
+
+        HttpClient NewMemberClient() => MemberClient.Create(new MemberToken(() => gate.Auth, time)
         {
-            Recording = recording,
-            DiskFreeBytes = DataDisk.FreeBytes(options.DataPath),
+            InnerHandler = new MemberCalls(members, tls, node => host.Transport.PeerUrlOf(node)),
+        });
+    }
+
+    private static StatusSources NewSources(
+        ServerOptions options, NodeHost host, ServerTls tls, RedisMirror? mirror, BackupSchedule? backups) =>
+        new(() => DataDisk.FreeBytes(options.DataPath))
+        {
             SharesCaWithPeers = tls.SharesCa,
             BytesSent = () => host.Transport.BytesSent,
+            OutgoingFramesDropped = () => host.Transport.FramesDropped,
             PeerTraffic = () => host.Transport.Traffic,
+            Mirror = mirror?.Board,
+            Backup = () => backups?.Status(),
         };
-        context.NewMemberClient = () => JoinQuestion.NewClient(new MemberToken(() => context.Gate.Auth, time)
-        {
-            InnerHandler = new MemberCalls(context, tls, node => host.Transport.PeerUrlOf(node)),
-        });
-        return context;
-    }
 
     /// <summary>Blocks while the directory is recovered. A lab calls it again to restart the node.</summary>
     private static NodeHost.Parts OpenNode(

@@ -1,6 +1,8 @@
 using Kvorum.Node;
 using Kvorum.Server.Dashboard;
 using Kvorum.Server.Lab;
+using Kvorum.Server.Monitoring;
+using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
@@ -11,7 +13,6 @@ namespace Kvorum.Server;
 public sealed partial class KvorumServer : IAsyncDisposable
 {
     private readonly NodeHost _host;
-    private readonly OpenPages _pages;
     private readonly ServerContext _context;
     private readonly WebApplication? _clients;
     private readonly MembershipWatch _watch;
@@ -24,16 +25,18 @@ public sealed partial class KvorumServer : IAsyncDisposable
     private IDisposable? _walLock;
 
     private KvorumServer(
-        NodeHost host, ServerContext context, WebApplication? clients, MembershipWatch watch, ServerTls tls,
-        ILoggerFactory loggers)
+        NodeHost host, ServerContext context, StatusSources sources, SelfCheck selfCheck, WebApplication? clients,
+        MembershipWatch watch, ServerTls tls, ILoggerFactory loggers)
     {
         _host = host;
-        _pages = new OpenPages(context);
         _context = context;
         _clients = clients;
         _watch = watch;
         _tls = tls;
         _logger = loggers.CreateLogger<KvorumServer>();
+        (Sources, SelfCheck) = (sources, selfCheck);
+        var pages = new OpenPages(context, () => StatusRoutes.OwnReport(context, sources, selfCheck.Report()));
+        Routes = new RouteTable(context, sources, selfCheck.Report, pages);
         InProcess = new InProcessListener(context, BuildRoutes, loggers);
     }
 
@@ -47,6 +50,12 @@ public sealed partial class KvorumServer : IAsyncDisposable
     internal IReadOnlyList<Uri> PeerUrls => _host.PeerUrls;
 
     internal InProcessListener InProcess { get; }
+
+    internal StatusSources Sources { get; }
+
+    internal SelfCheck SelfCheck { get; }
+
+    internal RouteTable Routes { get; }
 
     internal FaultLab? Lab => _host.Lab;
 
@@ -86,7 +95,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
         {
             if (_stopping is null)
             {
-                _context.BeginDraining();
+                _context.Lifetime.BeginDraining();
             }
         }
     }
@@ -95,13 +104,12 @@ public sealed partial class KvorumServer : IAsyncDisposable
     internal IReadOnlyList<Uri> BoundUrls(IReadOnlyList<Uri> urls) =>
         _clients is null ? [] : Listeners.UrlsOf(_clients, urls);
 
-    internal RequestDelegate BuildRoutes(IServiceProvider services) =>
-        RouteTable.Build(services, _context, _pages, Lab);
+    internal RequestDelegate BuildRoutes(IServiceProvider services) => Routes.Build(services, Lab);
 
     private async Task StopOnceAsync()
     {
         _logger.Draining(_context.Options.Name);
-        _context.BeginDraining();
+        _context.Lifetime.BeginDraining();
         await _watchStop.CancelAsync().ConfigureAwait(false);
         await _watching.ConfigureAwait(false);
         if (_clients is not null)

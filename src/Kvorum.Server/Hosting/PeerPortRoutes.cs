@@ -1,5 +1,4 @@
 using Kvorum.Node;
-using Kvorum.Server.Dashboard;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -8,12 +7,10 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>What the peer port serves over HTTP: the few reads that members need from each other.</summary>
-internal sealed class PeerPortRoutes(ServerContext context, OpenPages pages, ILoggerFactory loggers)
+internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, ILoggerFactory loggers)
 {
-    private readonly Lazy<RestApi> _rest =
-        new(() => new RestApi(context.Gate, RouteTable.RestRoutes(context, pages, lab: null), loggers));
-
-    private readonly RequestDelegate _metrics = MetricsRoutes.Of(context).Answer;
+    private readonly Lazy<RestApi> _rest = new(() => new(context.Gate, routes.RestRoutes(lab: null), loggers));
+    private readonly RequestDelegate _metrics = routes.MetricsRoute().Answer;
 
     public Task HandleAsync(HttpContext http) => (http.Request.Method, PathOf(http)) switch
     {
@@ -41,6 +38,6 @@ internal sealed class PeerPortRoutes(ServerContext context, OpenPages pages, ILo
             return;
         }
 
-        await MembersRoutes.SendMembersAsync(http, context).ConfigureAwait(false);
+        await MembersRoutes.SendMembersAsync(http, context.Members).ConfigureAwait(false);
     }
 }

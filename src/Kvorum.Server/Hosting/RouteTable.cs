@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using Kvorum.Node;
 using Kvorum.Server.Dashboard;
+using Kvorum.Server.Doctor;
 using Kvorum.Server.Etcd;
 using Kvorum.Server.Lab;
 using Kvorum.Server.Mirror;
@@ -15,7 +16,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>The one list of everything a node answers to clients, on a port of its own or in another program.</summary>
-internal static class RouteTable
+/// <param name="health">Runs the node's self-check.</param>
+internal sealed class RouteTable(ServerContext context, StatusSources sources, Func<SelfReport> health, OpenPages pages)
 {
     /// <summary>An HTTP/1.1 caller that takes its answer more slowly is cut off.</summary>
     private static readonly MinDataRate SlowestReader = new(bytesPerSecond: 240, TimeSpan.FromSeconds(5));
@@ -24,15 +26,16 @@ internal static class RouteTable
     /// Every route as one function of a request whose path begins at the node's root. It uses no routing of its
     /// surroundings: there a route was chosen already, the one that led here.
     /// </summary>
-    public static RequestDelegate Build(
-        IServiceProvider services, ServerContext context, OpenPages pages, FaultLab? lab)
+    public RequestDelegate Build(IServiceProvider services, FaultLab? lab)
     {
         var loggers = services.GetRequiredService<ILoggerFactory>();
         var app = new ApplicationBuilder(services);
-        UseFirst(app, context, loggers.CreateLogger(typeof(RouteTable)));
-        var fixedRoutes = FixedRoutes(context).ToFrozenDictionary(
+        app.Use(next => request => CountAsync(request, next, context.Gate.Requests));
+        new Origins(context).Use(app);
+        app.UseEtcd(context, health, loggers.CreateLogger<RouteTable>());
+        var fixedRoutes = MonitoringRoutes().Append(EtcdVersion.Route).ToFrozenDictionary(
             route => route.Path, route => route.Answer, StringComparer.OrdinalIgnoreCase);
-        var rest = new RestApi(context.Gate, RestRoutes(context, pages, lab), loggers);
+        var rest = new RestApi(context.Gate, RestRoutes(lab), loggers);
         app.Run(http => AnswerFixed(http) ?? rest.HandleAsync(http));
         var all = app.Build();
         return context.Options.ClientPort.MetricsUrls.Count == 0
@@ -43,12 +46,12 @@ internal static class RouteTable
 
         Task? AnswerFixed(HttpContext http) => IsFixedMethod(http.Request.Method)
             && fixedRoutes.TryGetValue(WithoutSlash(http.Request.Path.Value ?? ""), out var answer)
-                ? answer(http)
+                ? AdmitAsync(http, answer, context.Gate)
                 : null;
     }
 
     /// <summary>The rows of every feature. The key routes come first, because templates are tried in order.</summary>
-    public static RestRoute[] RestRoutes(ServerContext context, OpenPages pages, FaultLab? lab)
+    public RestRoute[] RestRoutes(FaultLab? lab)
     {
         var dashboard = new DashboardRoutes(context, pages);
         return
@@ -59,38 +62,26 @@ internal static class RouteTable
             .. ListRoute.Routes(),
             .. TxnRoutes.Routes(),
             .. AuthRoutes.Routes(),
-            .. new MembersRoutes(context).Routes(),
-            .. new LeaderRoutes(context).Routes(),
-            .. new AlarmRoutes(context).Routes(),
-            .. new UpgradeRoutes(context).Routes(),
+            .. new MembersRoutes(context.Members).Routes(),
+            .. new LeaderRoutes(context.Members).Routes(),
+            .. new AlarmRoutes(context.Members).Routes(),
+            .. new UpgradeRoutes(context.Members).Routes(),
             .. new MigrationRoutes(context).Routes(),
-            .. new MirrorRoutes(context).Routes(),
-            .. new StatusRoutes(context).Routes(dashboard.GetPageAsync),
+            .. new MirrorRoutes(sources.Mirror).Routes(),
+            .. new StatusRoutes(context, sources, health).Routes(dashboard.GetPageAsync),
             .. dashboard.Routes(),
             .. OpenApiDocument.Routes(),
             .. LabRoutes.Routes(lab is null ? null : new(lab, new Origins(context), context.NewMemberClient())),
 
             // GET and HEAD are served earlier; these rows give the other methods their Allow header.
-            .. MonitoringRoutes(context).Select(
+            .. MonitoringRoutes().Select(
                 route => new RestRoute(Verbs.Read, route.Path, Access.Open, (http, _) => route.Answer(http))),
         ];
     }
 
-    private static void UseFirst(ApplicationBuilder app, ServerContext context, ILogger logger)
-    {
-        app.Use(next => request => CountAsync(request, next, context.Gate.Requests));
-        context.Gate.SlowRequests ??= new SlowRequestLog(context, logger);
-        context.Gate.Timer ??= new RequestTimer(context.Recording);
-        new Origins(context).Use(app);
-        app.UseEtcd(context, logger);
-    }
+    public FixedRoute MetricsRoute() => MetricsRoutes.Of(context, sources, health);
 
-    private static IEnumerable<FixedRoute> MonitoringRoutes(ServerContext context) =>
-        HealthRoutes.Of(context).Append(MetricsRoutes.Of(context));
-
-    private static IEnumerable<FixedRoute> FixedRoutes(ServerContext context) =>
-        MonitoringRoutes(context).Append(EtcdVersion.Route)
-            .Select(route => route with { Answer = http => AdmitAsync(http, route.Answer, context.Gate) });
+    private IEnumerable<FixedRoute> MonitoringRoutes() => HealthRoutes.Of(context).Append(MetricsRoute());
 
     private static async Task AdmitAsync(HttpContext http, RequestDelegate answer, RequestGate gate)
     {

@@ -6,22 +6,22 @@ namespace Kvorum.Server;
 internal static class MemberOrigins
 {
     /// <summary>The other members' advertised client URLs that mean the same host to the caller's browser.</summary>
-    public static IEnumerable<Uri> Of(ServerContext context, HttpRequest request)
+    public static IEnumerable<Uri> Of(MemberDirectory directory, HttpRequest request)
     {
         // For a remote browser, a loopback URL is some other program on its own machine.
         var isLocal = Uri.TryCreate($"http://{request.Host}", UriKind.Absolute, out var own)
             && OptionCheck.IsLoopback(own);
-        return context.Status.Members.Where(member => member.Node != context.Self.Node)
-            .SelectMany(member => context.AddressOf(member).ClientUrls)
+        return directory.Status.Members.Where(member => member.Node != directory.Self.Node)
+            .SelectMany(member => directory.AddressOf(member).ClientUrls)
             .Select(text => Uri.TryCreate(text, UriKind.Absolute, out var url) ? url : null).OfType<Uri>()
             .Where(url => url.Scheme == Uri.UriSchemeHttps || (url.Scheme == Uri.UriSchemeHttp && !request.IsHttps))
             .Where(url => isLocal || !(OptionCheck.IsLoopback(url) || url.Host is "0.0.0.0" or "[::]"));
     }
 
     /// <summary>Whether the request comes from a page that another member served.</summary>
-    public static bool Include(ServerContext context, HttpRequest request) =>
+    public static bool Include(MemberDirectory directory, HttpRequest request) =>
         Uri.TryCreate(request.Headers.Origin, UriKind.Absolute, out var page)
-        && Of(context, request).Any(
+        && Of(directory, request).Any(
             url => url.Scheme == page.Scheme && url.Port == page.Port && HostOf(url) == HostOf(page));
 
     private static string HostOf(Uri url) => url.Host == "localhost" ? "127.0.0.1" : url.Host;

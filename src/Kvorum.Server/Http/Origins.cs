@@ -38,7 +38,7 @@ internal sealed class Origins(ServerContext context)
         && LeadsHere(request.Host);
 
     /// <summary>The page is another member's dashboard that has failed over to this node.</summary>
-    public bool IsOfMember(HttpRequest request) => MemberOrigins.Include(context, request);
+    public bool IsOfMember(HttpRequest request) => MemberOrigins.Include(context.Members, request);
 
     /// <summary>Whether a name, as the caller calls this node, is one of its own or of those in the options.</summary>
     public bool LeadsHere(HostString name) =>

@@ -63,8 +63,8 @@ internal sealed class FaultLab : IDisposable
             var context = Context;
             var members = context.Status.Members;
             return members.Count == 0
-                ? [.. context.Members.Select(member => member.Name).Order(StringComparer.Ordinal)]
-                : [.. members.Select(member => context.NameOf(member.Node)).Order(StringComparer.Ordinal)];
+                ? [.. context.Members.Initial.Select(member => member.Name).Order(StringComparer.Ordinal)]
+                : [.. members.Select(member => context.Members.NameOf(member.Node)).Order(StringComparer.Ordinal)];
         }
     }
 
@@ -95,7 +95,7 @@ internal sealed class FaultLab : IDisposable
         {
             json.WriteStartObject();
             json.WriteString("name"u8, Name);
-            json.WriteNumber("pid"u8, Context.ProcessId);
+            json.WriteNumber("pid"u8, Environment.ProcessId);
             json.WriteBoolean("running"u8, IsRunning);
             FaultJson.WriteBook(json, Faults.All, _time.GetUtcNow());
             json.WriteEndObject();
@@ -109,13 +109,13 @@ internal sealed class FaultLab : IDisposable
     public bool Merge(JsonElement book) => Faults.Merge(FaultJson.ReadBook(book, _time.GetUtcNow()));
 
     public NodeView Self() =>
-        new(Name, Context.ClientUrlOf(Context.Self.Node), Context.ProcessId, IsUp: true, IsRunning);
+        new(Name, Context.Members.ClientUrlOf(Context.Members.Self.Node), Environment.ProcessId, IsUp: true, IsRunning);
 
     /// <summary>Where this node reaches the client port of another one; null when nobody has told.</summary>
-    public string? UrlOf(string name) => NodeOf(name) is { } node ? Context.ClientUrlBetweenNodes(node) : null;
+    public string? UrlOf(string name) => NodeOf(name) is { } node ? Context.Members.ClientUrlBetweenNodes(node) : null;
 
     /// <summary>Where people reach it.</summary>
-    public string? ShownUrlOf(string name) => NodeOf(name) is { } node ? Context.ClientUrlOf(node) : null;
+    public string? ShownUrlOf(string name) => NodeOf(name) is { } node ? Context.Members.ClientUrlOf(node) : null;
 
     /// <summary>
     /// Ends the faults that the condition names, and lets the owner of the processes undo what it did for them.
@@ -187,7 +187,7 @@ internal sealed class FaultLab : IDisposable
             return (LinkRule.Free, LinkRule.Free); // Nothing is known yet.
         }
 
-        var peer = context.NameOf(node);
+        var peer = context.Members.NameOf(node);
         return (LinkRule.Of(Faults.Active, Name, peer), LinkRule.Of(Faults.Active, peer, Name));
     }
 
@@ -209,13 +209,13 @@ internal sealed class FaultLab : IDisposable
         var context = Context;
         foreach (var member in context.Status.Members)
         {
-            if (context.NameOf(member.Node) == name)
+            if (context.Members.NameOf(member.Node) == name)
             {
                 return member.Node;
             }
         }
 
-        return context.Members.FirstOrDefault(member => member.Name == name)?.Node;
+        return context.Members.Initial.FirstOrDefault(member => member.Name == name)?.Node;
     }
 
     private IEnumerable<Fault> OfThisNode() => Faults.Active.Where(fault => fault.Nodes.Contains(Name));
@@ -284,7 +284,7 @@ internal sealed class FaultLab : IDisposable
 
         foreach (var (node, to, from) in transport.TakeLost())
         {
-            var peer = context.NameOf(node);
+            var peer = context.Members.NameOf(node);
             _notes.TellLost(Name, peer, to);
             _notes.TellLost(peer, Name, from);
         }

@@ -213,7 +213,7 @@ internal sealed class LabNews : IDisposable
     }
 
     private static string DetailOf((int Status, byte[] Body) answer) =>
-        JoinQuestion.DetailOf(System.Text.Encoding.UTF8.GetString(answer.Body), answer.Status);
+        MemberClient.DetailOf(System.Text.Encoding.UTF8.GetString(answer.Body), answer.Status);
 
     private void Refused(string name, string reason)
     {

@@ -78,7 +78,7 @@ internal sealed class LabNode : IDisposable
         IsRunning = false;
         Problem = null;
         _context.Gate.Close("the lab stopped it");
-        _context.EndNodeStreams();
+        _context.Lifetime.EndNodeStreams();
         try
         {
             await _host.CloseAsync(TimeSpan.Zero).ConfigureAwait(false); // The others must notice by themselves.
@@ -115,7 +115,6 @@ internal sealed class LabNode : IDisposable
         }
 
         IsRunning = true;
-        _context.Metrics = _host.Node.Metrics;
         _context.Gate.Open(_host.Node);
         _ = WatchAsync(_host.Node);
     }

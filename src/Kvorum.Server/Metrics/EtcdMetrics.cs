@@ -8,9 +8,9 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class EtcdMetrics
 {
-    public static void Write(PrometheusWriter page, NodeStatus status, ServerContext context)
+    public static void Write(PrometheusWriter page, NodeStatus status, RequestGate gate, StatusSources sources)
     {
-        var metrics = context.Metrics;
+        var metrics = gate.Metrics;
         page.Gauge("etcd_server_has_leader", "1 while a leader is known.", status.Leader is null ? 0 : 1);
         page.Gauge(
             "etcd_server_is_leader", "1 while this node is the leader.", status.Role is NodeRole.Leader ? 1 : 0);
@@ -23,7 +23,7 @@ internal static class EtcdMetrics
         page.Gauge("etcd_server_proposals_pending", "Pending proposals on this node.",
             Volatile.Read(ref metrics.ProposalsPending));
         WriteRoundTrips(page, metrics);
-        WritePeerTraffic(page, context.PeerTraffic());
+        WritePeerTraffic(page, sources.PeerTraffic());
         page.Histogram("etcd_disk_wal_fsync_duration_seconds", "Latency of a log write and sync.", metrics.Sync);
         page.Histogram("etcd_disk_backend_commit_duration_seconds",
             "Latency of applying a batch of entries.", metrics.Apply);
@@ -42,7 +42,7 @@ internal static class EtcdMetrics
         page.Counter("etcd_mvcc_delete_total", "Keys deleted by applied entries.",
             Volatile.Read(ref metrics.KeysDeleted));
         WriteVersions(page);
-        GrpcMetrics.Write(page, context.Gate.GrpcCalls.All());
+        GrpcMetrics.Write(page, gate.GrpcCalls.All());
     }
 
     private static void WriteVersions(PrometheusWriter page)

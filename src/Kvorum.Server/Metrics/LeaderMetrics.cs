@@ -11,13 +11,13 @@ internal static class LeaderMetrics
         (LeaderMoveReason.Priority, "priority"), (LeaderMoveReason.Latency, "latency"),
     ];
 
-    public static void Write(PrometheusWriter page, NodeStatus status, ServerContext context)
+    public static void Write(PrometheusWriter page, NodeStatus status, NodeMetrics metrics)
     {
         const string Moves = "kvorum_leader_moves_total";
         page.Header(Moves, "Leadership transfers that this node began by itself.", "counter");
         foreach (var (reason, label) in Reasons)
         {
-            page.Sample(Moves, context.Metrics.LeaderMovesFor(reason), ("reason", label));
+            page.Sample(Moves, metrics.LeaderMovesFor(reason), ("reason", label));
         }
 
         page.Gauge("kvorum_leader_priority", "This node's leader priority.", status.LeaderPriority);

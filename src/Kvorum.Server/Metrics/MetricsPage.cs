@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 
@@ -7,22 +8,22 @@ internal static class MetricsPage
 {
     private static readonly NodeRole[] Roles = Enum.GetValues<NodeRole>();
 
-    public static void Write(PrometheusWriter page, ServerContext context)
+    public static void Write(PrometheusWriter page, ServerContext context, StatusSources sources, SelfReport health)
     {
         var status = context.Status;
         WriteRaft(page, status, context);
-        HealthMetrics.Write(page, status, context.Health());
+        HealthMetrics.Write(page, status, health);
         WriteStore(page, status);
         WriteWork(page, context.Metrics);
-        WritePeers(page, status, context);
+        WritePeers(page, status, context, sources);
         WriteRequests(page, context.Gate.Requests);
         WriteBudget(page, context);
-        Mirror.MirrorMetrics.Write(page, context.Mirror?.Current, status.Revision);
-        VersionMetrics.Write(page, status, context);
-        LeaderMetrics.Write(page, status, context);
-        EtcdMetrics.Write(page, status, context);
-        BackupMetrics.Write(page, context.Backup());
-        ProcessMetrics.Write(page, context.StartedAt);
+        Mirror.MirrorMetrics.Write(page, sources.Mirror?.Current, status.Revision);
+        VersionMetrics.Write(page, status, context.Members);
+        LeaderMetrics.Write(page, status, context.Metrics);
+        EtcdMetrics.Write(page, status, context.Gate, sources);
+        BackupMetrics.Write(page, sources.Backup());
+        ProcessMetrics.Write(page, context.Lifetime.StartedAt);
     }
 
     private static void WriteRaft(PrometheusWriter page, NodeStatus status, ServerContext context)
@@ -32,7 +33,7 @@ internal static class MetricsPage
             ("name", status.Name),
             ("node", status.Node.ToString("x16", null)),
             ("cluster", status.ClusterId.ToString("x16", null)),
-            ("version", context.Version));
+            ("version", ServerVersion.Text));
         page.Header("kvorum_raft_state", "1 for the role this node has, 0 for the others.", "gauge");
         foreach (var role in Roles)
         {
@@ -87,7 +88,8 @@ internal static class MetricsPage
         page.Histogram("kvorum_apply_duration_seconds", "Latency of applying a batch of entries.", metrics.Apply);
     }
 
-    private static void WritePeers(PrometheusWriter page, NodeStatus status, ServerContext context)
+    private static void WritePeers(
+        PrometheusWriter page, NodeStatus status, ServerContext context, StatusSources sources)
     {
         var peers = status.Members.Where(member => member.Node != status.Node).ToArray();
         page.Gauge("kvorum_peers_connected", "Peers with a working connection in both directions.",
@@ -95,18 +97,18 @@ internal static class MetricsPage
         page.Header("kvorum_peer_connected", "1 while the connection to the peer works in both directions.", "gauge");
         foreach (var peer in peers)
         {
-            page.Sample("kvorum_peer_connected", peer.IsConnected ? 1 : 0, ("peer", context.NameOf(peer.Node)));
+            page.Sample("kvorum_peer_connected", peer.IsConnected ? 1 : 0, ("peer", context.Members.NameOf(peer.Node)));
         }
 
         page.Header("kvorum_peer_match_index", "Leader only: last log index known to be durable at the peer.", "gauge");
         foreach (var peer in peers.Where(_ => status.Role is NodeRole.Leader))
         {
-            page.Sample("kvorum_peer_match_index", peer.Match, ("peer", context.NameOf(peer.Node)));
+            page.Sample("kvorum_peer_match_index", peer.Match, ("peer", context.Members.NameOf(peer.Node)));
         }
 
         const string Dropped = "kvorum_peer_frames_dropped_total";
         page.Header(Dropped, "Dropped incoming and outgoing frames, by reason.", "counter");
-        page.Sample(Dropped, context.OutgoingFramesDropped, ("reason", "outgoing"));
+        page.Sample(Dropped, sources.OutgoingFramesDropped(), ("reason", "outgoing"));
         page.Sample(Dropped, Volatile.Read(ref context.Metrics.FramesDropped), ("reason", "inbox"));
     }
 

@@ -1,3 +1,4 @@
+using Kvorum.Server.Doctor;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
@@ -5,13 +6,15 @@ namespace Kvorum.Server;
 /// <summary>/metrics for Prometheus.</summary>
 internal static class MetricsRoutes
 {
-    public static FixedRoute Of(ServerContext context) => new("/metrics", request => AnswerAsync(request, context));
+    public static FixedRoute Of(ServerContext context, StatusSources sources, Func<SelfReport> health) =>
+        new("/metrics", request => AnswerAsync(request, context, sources, health()));
 
-    private static async Task AnswerAsync(HttpContext request, ServerContext context)
+    private static async Task AnswerAsync(
+        HttpContext request, ServerContext context, StatusSources sources, SelfReport health)
     {
         request.Response.ContentType = PrometheusWriter.ContentType;
         request.Response.Headers.CacheControl = "no-store";
-        MetricsPage.Write(new PrometheusWriter(request.Response.BodyWriter), context);
+        MetricsPage.Write(new PrometheusWriter(request.Response.BodyWriter), context, sources, health);
         await request.Response.BodyWriter.FlushAsync(request.RequestAborted).ConfigureAwait(false);
     }
 }

@@ -5,7 +5,7 @@ namespace Kvorum.Server;
 /// <summary>The cluster version and what each member supports.</summary>
 internal static class VersionMetrics
 {
-    public static void Write(PrometheusWriter page, NodeStatus status, ServerContext context)
+    public static void Write(PrometheusWriter page, NodeStatus status, MemberDirectory directory)
     {
         page.Gauge("kvorum_cluster_version", "The cluster version that this node has applied.", status.ClusterVersion);
         page.Gauge(
@@ -15,7 +15,7 @@ internal static class VersionMetrics
         page.Header(Supported, "The highest cluster version that a member supports; 0 if unknown.", "gauge");
         foreach (var member in status.Members)
         {
-            page.Sample(Supported, member.SupportedVersion ?? 0, ("member", context.NameOf(member.Node)));
+            page.Sample(Supported, member.SupportedVersion ?? 0, ("member", directory.NameOf(member.Node)));
         }
     }
 }

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>Asks for a comparison of the mirror with its node: <c>POST /v1/mirror/compare</c>.</summary>
-internal sealed class MirrorRoutes(ServerContext context)
+internal sealed class MirrorRoutes(MirrorBoard? mirror)
 {
     public RestRoute[] Routes() => [new(Verbs.Post, "/v1/mirror/compare", Access.Root, PostAsync)];
 
@@ -12,7 +12,7 @@ internal sealed class MirrorRoutes(ServerContext context)
     private async Task PostAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        if (context.Mirror is not { } mirror)
+        if (mirror is null)
         {
             throw new ProblemException(
                 Problem.MirrorNotFound, "This node was started without --mirror.");

@@ -30,7 +30,8 @@ internal sealed class RedisMirror(
     public static RedisMirror? Of(ServerContext context, ILoggerFactory loggers) => context.Options.Mirror is { } url
         ? new RedisMirror(
             MirrorTarget.Parse(url), context.Gate.ForServer(), context.Options.MirrorCompareInterval,
-            () => context.NodeStreamsEnd, context.Options.DataPath, loggers.CreateLogger<RedisMirror>(), context.Time)
+            () => context.Lifetime.NodeStreamsEnd, context.Options.DataPath, loggers.CreateLogger<RedisMirror>(),
+            context.Time)
         : null;
 
     /// <summary>Comes back when asked to stop; what stands in Redis stays there.</summary>

@@ -8,7 +8,8 @@ namespace Kvorum.Server.Monitoring;
 /// Diagnoses this node once a second and logs what changes. The status, the metrics and the health checks show the same
 /// report, and 'kvorum doctor' and the dashboard include it in their findings.
 /// </summary>
-internal sealed partial class SelfCheck(ServerContext context, LiveCredentials[] ports, ILogger logger)
+internal sealed partial class SelfCheck(
+    ServerContext context, StatusSources sources, LiveCredentials[] ports, ILogger logger)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
@@ -26,7 +27,7 @@ internal sealed partial class SelfCheck(ServerContext context, LiveCredentials[]
     /// <summary>Includes the present moment, so a problem is gone as soon as its cause is. Thread-safe.</summary>
     public SelfReport Report()
     {
-        var own = StatusRoutes.OwnReport(context, _forecasts);
+        var own = StatusRoutes.OwnReport(context, sources, _forecasts);
         return Report(_window, Sample.Of(context, own), own);
     }
 
@@ -50,7 +51,7 @@ internal sealed partial class SelfCheck(ServerContext context, LiveCredentials[]
     {
         try
         {
-            var own = StatusRoutes.OwnReport(context, _forecasts);
+            var own = StatusRoutes.OwnReport(context, sources, _forecasts);
             var (window, sample) = (_window, Sample.Of(context, own));
             _window = [.. window.TakeLast(_windowSamples - 1), sample];
             _forecasts = Forecast(sample, own);
@@ -68,7 +69,7 @@ internal sealed partial class SelfCheck(ServerContext context, LiveCredentials[]
     {
         var lasting = window.Length < _windowSamples
             ? []
-            : new LastingProblems([.. window, now], context.NameOf, own.ElectionTimeoutMs).Find();
+            : new LastingProblems([.. window, now], context.Members.NameOf, own.ElectionTimeoutMs).Find();
         var problems = Diagnosis.OfOneNode(own).Concat(lasting)
             .Concat(ports.SelectMany(port => CertificateExpiry.Of(port, own.Name, context.Time.GetUtcNow())));
         return _forecasts with { Problems = [.. problems.OrderBy(problem => problem.Severity)] };

@@ -1,5 +1,6 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
@@ -15,15 +16,19 @@ internal sealed class RequestGate
 
     private readonly bool _requiresAuth;
     private volatile IKvorum _node;
+    private volatile NodeMetrics _metrics;
     private volatile string? _closedBecause;
     private volatile bool _awaitsAuth;
 
     /// <summary>What the node knew before a lab restarted it, for as long as its successor knows less.</summary>
     private volatile AuthState? _authBeforeRestart;
 
-    public RequestGate(IKvorum node, ServerOptions options, TimeProvider time)
+    /// <param name="logger">For slow requests.</param>
+    public RequestGate(
+        IKvorum node, NodeMetrics metrics, ServerOptions options, Recording recording, AuditLog? audit, ILogger logger,
+        TimeProvider time)
     {
-        (_node, Timeout) = (node, options.RequestTimeout);
+        (_node, _metrics, Audit, Timeout) = (node, metrics, audit, options.RequestTimeout);
         (TrustsCertificates, AuditsWrites) = (options.ClientTls.DemandsCertificate, options.Auth.AuditsWrites);
         (_requiresAuth, _awaitsAuth) = (options.Auth.IsRequired, options.Auth.IsAwaited);
         Budget = new MemoryBudget(
@@ -34,6 +39,8 @@ internal sealed class RequestGate
         Passwords = new Passwords(options.Auth.BcryptCost, time);
         Tokens = new Tokens(() => RunningNode, () => Status.ClusterId, options, time);
         Monitor = new AuthMonitor(this, time);
+        SlowRequests = new SlowRequestLog(this, options.ElectionTimeout, logger, time);
+        Timer = new RequestTimer(recording);
     }
 
     /// <summary>How long an operation may wait for a leader or a quorum.</summary>
@@ -66,19 +73,22 @@ internal sealed class RequestGate
     /// <summary>The common name of a client certificate names a user.</summary>
     public bool TrustsCertificates { get; }
 
-    public AuditLog? Audit { get; set; }
+    public AuditLog? Audit { get; }
 
     public bool AuditsWrites { get; }
 
-    public SlowRequestLog? SlowRequests { get; set; }
+    public SlowRequestLog SlowRequests { get; }
 
-    public RequestTimer? Timer { get; set; }
+    public RequestTimer Timer { get; }
 
     public RequestCounters Requests { get; } = new();
 
     public Grpc.GrpcCounters GrpcCalls { get; } = new();
 
     public NodeStatus Status => _node.Status;
+
+    /// <summary>Those of the current node; they start again when a lab restarts it.</summary>
+    public NodeMetrics Metrics => _metrics;
 
     public Migration? Migration => _node.Migration;
 
@@ -89,8 +99,8 @@ internal sealed class RequestGate
     /// <summary>Operations fail with this reason until <see cref="Open"/>; the status stays readable.</summary>
     public void Close(string reason) => _closedBecause = reason;
 
-    public void Open(IKvorum restarted) =>
-        (_authBeforeRestart, _node, _closedBecause) = (IsAuthKnown ? Auth : null, restarted, null);
+    public void Open(KvorumNode restarted) => (_metrics, _authBeforeRestart, _node, _closedBecause) =
+        (restarted.Metrics, IsAuthKnown ? Auth : null, restarted, null);
 
     public void OnAuthEnabled() => _awaitsAuth = false;
 

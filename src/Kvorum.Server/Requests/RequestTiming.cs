@@ -25,7 +25,7 @@ internal struct RequestTiming
     {
         (_gate, _timeout, _isTimed) = (gate, timeout, isTimed);
         _startedAt = timeout is null ? Environment.TickCount64 : gate.Budget.Time.GetTimestamp();
-        _arrivedAt = isTimed ? gate.Timer?.Arrive() ?? 0 : 0;
+        _arrivedAt = isTimed ? gate.Timer.Arrive() : 0;
     }
 
     /// <summary>From admission to the first time that this is read, which is when the request has ended.</summary>
@@ -43,9 +43,9 @@ internal struct RequestTiming
     public TimeSpan EnterNode(ReadOnlyMemory<byte> key)
     {
         var elapsed = Elapsed;
-        if (_isTimed && _enteredAfter is null && _gate.SlowRequests is { } log)
+        if (_isTimed && _enteredAfter is null)
         {
-            (_enteredAfter, _firstKey, _workBefore) = (elapsed, key, log.Work);
+            (_enteredAfter, _firstKey, _workBefore) = (elapsed, key, _gate.SlowRequests.Work);
         }
 
         return RemainingAfter(elapsed);
@@ -57,7 +57,7 @@ internal struct RequestTiming
     /// <summary>A request with several writes belongs to no single entry.</summary>
     public ProposalTimeline? StartTimeline()
     {
-        _timeline = _arrivedAt != 0 && _timeline is null ? _gate.Timer?.Start(_arrivedAt) : null;
+        _timeline = _arrivedAt != 0 && _timeline is null ? _gate.Timer.Start(_arrivedAt) : null;
         _arrivedAt = _timeline is null ? 0 : _arrivedAt;
         return _timeline;
     }
@@ -65,17 +65,17 @@ internal struct RequestTiming
     /// <summary>Logs a slow request and records a sampled write.</summary>
     public void End(Caller caller, bool succeeded)
     {
-        if (_enteredAfter is { } entered && _gate.SlowRequests is { } log && Duration >= log.Threshold)
+        if (_enteredAfter is { } entered && Duration >= _gate.SlowRequests.Threshold)
         {
             var left = _leftAfter ?? Duration;
-            log.Add(new SlowRequest(
+            _gate.SlowRequests.Add(new SlowRequest(
                 caller.Action, _firstKey, caller.Address, succeeded, entered, left - entered, Duration - left,
                 _workBefore));
         }
 
         if (_timeline is { } timeline)
         {
-            _gate.Timer?.End(_arrivedAt, timeline);
+            _gate.Timer.End(_arrivedAt, timeline);
         }
     }
 

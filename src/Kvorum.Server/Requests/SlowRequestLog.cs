@@ -16,7 +16,7 @@ internal sealed record SlowRequest(
     TimeSpan After, NodeWork WorkBefore);
 
 /// <summary>Logs one line for each slow read or write, up to a limit per second. Thread-safe.</summary>
-internal sealed class SlowRequestLog(ServerContext context, ILogger logger)
+internal sealed class SlowRequestLog(RequestGate gate, TimeSpan electionTimeout, ILogger logger, TimeProvider time)
 {
     /// <summary>One stalled sync delays every request in flight, and their lines would all say the same.</summary>
     public const int LinesPerSecondMax = 5;
@@ -29,12 +29,11 @@ internal sealed class SlowRequestLog(ServerContext context, ILogger logger)
     private long _omitted;
 
     /// <summary>etcd's 300 ms. It grows with the election timeout, which is raised for long round trips.</summary>
-    public TimeSpan Threshold { get; } =
-        TimeSpan.FromMilliseconds(300) * Math.Max(1, context.Options.ElectionTimeout.TotalSeconds);
+    public TimeSpan Threshold { get; } = TimeSpan.FromMilliseconds(300) * Math.Max(1, electionTimeout.TotalSeconds);
 
     public NodeWork Work => new(
-        context.Metrics.Sync.SumMicroseconds, context.Metrics.Apply.SumMicroseconds,
-        Volatile.Read(ref context.Metrics.LeaderChanges));
+        gate.Metrics.Sync.SumMicroseconds, gate.Metrics.Apply.SumMicroseconds,
+        Volatile.Read(ref gate.Metrics.LeaderChanges));
 
     public void Add(SlowRequest request)
     {
@@ -59,9 +58,9 @@ internal sealed class SlowRequestLog(ServerContext context, ILogger logger)
     {
         lock (_lock)
         {
-            if (_lines == 0 || context.Time.GetElapsedTime(_secondBeganAt) >= TimeSpan.FromSeconds(1))
+            if (_lines == 0 || time.GetElapsedTime(_secondBeganAt) >= TimeSpan.FromSeconds(1))
             {
-                (_secondBeganAt, _lines) = (context.Time.GetTimestamp(), 0);
+                (_secondBeganAt, _lines) = (time.GetTimestamp(), 0);
             }
 
             var isTaken = ++_lines <= LinesPerSecondMax;

@@ -4,10 +4,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>Lists and clears alarms: <c>/v1/alarms</c>.</summary>
-internal sealed class AlarmRoutes(ServerContext context)
+internal sealed class AlarmRoutes(MemberDirectory directory)
 {
-    private readonly MembershipView _view = new(context);
-
     public RestRoute[] Routes() =>
     [
         new(Verbs.Read, "/v1/alarms", Access.User, GetAsync),
@@ -46,7 +44,7 @@ internal sealed class AlarmRoutes(ServerContext context)
             {
                 json.WriteStartObject();
                 json.WriteString("alarm"u8, HealthRoutes.NameOf(alarm.Kind));
-                json.WriteString("name"u8, _view.Find(alarm.Node)?.Name);
+                json.WriteString("name"u8, directory.Find(alarm.Node)?.Name);
                 json.WriteString("id"u8, MembersJson.IdText(alarm.Node));
                 json.WriteEndObject();
             }

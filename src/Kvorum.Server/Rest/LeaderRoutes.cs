@@ -4,10 +4,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>Who leads, and another one shall: <c>/v1/leader</c>.</summary>
-internal sealed class LeaderRoutes(ServerContext context)
+internal sealed class LeaderRoutes(MemberDirectory directory)
 {
-    private readonly MembershipView _view = new(context);
-
     public RestRoute[] Routes() =>
     [
         new(Verbs.Read, "/v1/leader", Access.User, GetAsync),
@@ -24,7 +22,7 @@ internal sealed class LeaderRoutes(ServerContext context)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var to = await ReadTargetAsync(http).ConfigureAwait(false);
-        if (to is null || to != context.Status.Leader)
+        if (to is null || to != directory.Status.Leader)
         {
             await TransferAsync(to, http).ConfigureAwait(false);
             await ClientRequest.Of(http).TryCatchUpAsync().ConfigureAwait(false); // So that the answer names it.
@@ -35,12 +33,12 @@ internal sealed class LeaderRoutes(ServerContext context)
 
     private async Task TransferAsync(ulong? to, HttpContext http)
     {
-        var before = context.Status.Leader;
+        var before = directory.Status.Leader;
         try
         {
             await ClientRequest.Of(http).TransferLeadershipAsync(to).ConfigureAwait(false);
         }
-        catch (OutcomeUnknownException) when (context.Status.Leader is { } leader)
+        catch (OutcomeUnknownException) when (directory.Status.Leader is { } leader)
         {
             // Nothing is lost when leadership stays, so it is told as it is now.
             if (to is null ? leader == before : leader != to)
@@ -52,7 +50,7 @@ internal sealed class LeaderRoutes(ServerContext context)
 
     private string WhoLeads(ulong? to, ulong leader, bool goesOn)
     {
-        var status = context.Status;
+        var status = directory.Status;
         var behind = "";
         foreach (var member in status.Members)
         {
@@ -62,8 +60,8 @@ internal sealed class LeaderRoutes(ServerContext context)
             }
         }
 
-        return $"{(to is { } node ? context.NameOf(node) : "Another voter")} did not take over in time{behind}. "
-            + $"{context.NameOf(leader)} {(goesOn ? "remains the leader" : "became leader instead")}.";
+        return $"{(to is { } node ? directory.NameOf(node) : "Another voter")} did not take over in time{behind}. "
+            + $"{directory.NameOf(leader)} {(goesOn ? "remains the leader" : "became leader instead")}.";
     }
 
     /// <summary>The node named by <c>{"to": "n2"}</c>; null when the body names nobody or is missing.</summary>
@@ -86,7 +84,7 @@ internal sealed class LeaderRoutes(ServerContext context)
             ? System.Text.Encoding.UTF8.GetString(JsonInput.BytesOf(property, "to"))
             : throw JsonInput.Wrong("to", "the name of a voter, or null");
         await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
-        return _view.Find(name)?.Node ?? throw new ProblemException(
+        return directory.Find(name)?.Node ?? throw new ProblemException(
             Problem.MemberNotFound, $"to: expected the name of a member, found {Problem.Quote(name)}.");
     }
 
@@ -101,17 +99,17 @@ internal sealed class LeaderRoutes(ServerContext context)
 
     private async Task AnswerAsync(HttpContext http)
     {
-        var status = context.Status;
+        var status = directory.Status;
         using var body = new ResponseBuffer();
         using (var json = body.OpenJson())
         {
             json.WriteStartObject();
-            json.WriteString("leader"u8, status.Leader is { } leader ? context.NameOf(leader) : null);
+            json.WriteString("leader"u8, status.Leader is { } leader ? directory.NameOf(leader) : null);
             json.WriteNumber("term"u8, status.Term);
-            json.WriteString("clientUrl"u8, status.Leader is { } found ? context.ClientUrlOf(found) : null);
+            json.WriteString("clientUrl"u8, status.Leader is { } found ? directory.ClientUrlOf(found) : null);
             if (Preferred(status) is { } preferred)
             {
-                json.WriteString("preferred"u8, context.NameOf(preferred));
+                json.WriteString("preferred"u8, directory.NameOf(preferred));
             }
 
             json.WriteEndObject();

@@ -8,10 +8,8 @@ namespace Kvorum.Server.Rest;
 /// Every change is asked for by names and may be repeated: what is so already is answered with success, so that a
 /// caller whose connection broke asks again.
 /// </remarks>
-internal sealed class MembersRoutes(ServerContext context)
+internal sealed class MembersRoutes(MemberDirectory directory)
 {
-    private readonly MembershipView _view = new(context);
-
     public RestRoute[] Routes() =>
     [
         new(Verbs.Read, "/v1/members", Access.Status, GetAsync),
@@ -22,13 +20,13 @@ internal sealed class MembersRoutes(ServerContext context)
         new(Verbs.Post, "/v1/members/{name}/update", Access.Root, UpdateAsync),
     ];
 
-    public static async Task SendMembersAsync(HttpContext http, ServerContext context)
+    public static async Task SendMembersAsync(HttpContext http, MemberDirectory directory)
     {
         using var body = new ResponseBuffer();
         using (var json = body.OpenJson())
         {
             json.WriteStartObject();
-            MembersJson.WriteCluster(json, context, context.Status);
+            MembersJson.WriteCluster(json, directory, directory.Status);
             json.WriteEndObject();
         }
 
@@ -40,7 +38,7 @@ internal sealed class MembersRoutes(ServerContext context)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.Consistency);
         await ClientRequest.Of(http).CatchUpAsync(options.Consistency).ConfigureAwait(false);
-        await SendMembersAsync(http, context).ConfigureAwait(false);
+        await SendMembersAsync(http, directory).ConfigureAwait(false);
     }
 
     /// <summary>Adds a node: it joins as a learner and is promoted by itself once it is in sync.</summary>
@@ -50,7 +48,7 @@ internal sealed class MembersRoutes(ServerContext context)
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
         var wish = MembersJson.ReadWish(document.RootElement, mayStayLearner: true);
         await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
-        if (_view.Find(wish.Name) is { } there)
+        if (directory.Find(wish.Name) is { } there)
         {
             RequireSame(wish, there);
             await AnswerAsync(http, isDryRun, there, Unchanged(Voters())).ConfigureAwait(false);
@@ -58,7 +56,7 @@ internal sealed class MembersRoutes(ServerContext context)
         }
 
         RequireFree(wish.PeerUrl);
-        var added = wish.ToAddress(MembershipView.DrawNodeId());
+        var added = wish.ToAddress(MemberDirectory.DrawNodeId());
         var change = new MemberChange(MemberChangeKind.Add, added.Node, added, wish.StaysLearner);
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status201Created).ConfigureAwait(false);
     }
@@ -68,7 +66,7 @@ internal sealed class MembersRoutes(ServerContext context)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
         var member = await RequireMemberAsync(http, target.NameAt(2, "Member")).ConfigureAwait(false);
-        var members = context.Status.Members;
+        var members = directory.Status.Members;
         if (members.Any(found => found is { IsVoter: true, IsLeaving: false } && found.Node == member.Node))
         {
             await AnswerAsync(http, isDryRun, member, Unchanged(Voters())).ConfigureAwait(false);
@@ -99,16 +97,16 @@ internal sealed class MembersRoutes(ServerContext context)
         var wish = MembersJson.ReadWish(document.RootElement, mayStayLearner: false);
         await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
         var name = target.NameAt(2, "Member");
-        if (_view.Find(wish.Name) is { } there)
+        if (directory.Find(wish.Name) is { } there)
         {
             RequireSame(wish, there);
             await ReplaceByMemberAsync(http, name, there, isDryRun).ConfigureAwait(false);
             return;
         }
 
-        var old = _view.Find(name) ?? throw Missing(name);
+        var old = directory.Find(name) ?? throw Missing(name);
         RequireFree(wish.PeerUrl, except: old.Node);
-        var added = wish.ToAddress(MembershipView.DrawNodeId());
+        var added = wish.ToAddress(MemberDirectory.DrawNodeId());
         var change = new MemberChange(MemberChangeKind.Replace, old.Node, added);
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status201Created).ConfigureAwait(false);
     }
@@ -119,7 +117,7 @@ internal sealed class MembersRoutes(ServerContext context)
     /// </summary>
     private async Task ReplaceByMemberAsync(HttpContext http, string oldName, MemberAddress there, bool isDryRun)
     {
-        var old = _view.Find(oldName);
+        var old = directory.Find(oldName);
         var member = StatusOf(there.Node);
         var isDone = member is { IsVoter: true, IsLeaving: false }
             && (old is null || StatusOf(old.Node) is null or { IsLeaving: true });
@@ -188,7 +186,7 @@ internal sealed class MembersRoutes(ServerContext context)
 
     private MemberStatus? StatusOf(ulong node)
     {
-        foreach (var member in context.Status.Members)
+        foreach (var member in directory.Status.Members)
         {
             if (member.Node == node)
             {
@@ -200,11 +198,11 @@ internal sealed class MembersRoutes(ServerContext context)
     }
 
     private ulong[] Voters() =>
-        [.. context.Status.Members.Where(member => member.IsVoter).Select(member => member.Node)];
+        [.. directory.Status.Members.Where(member => member.IsVoter).Select(member => member.Node)];
 
     private void RequireFree(string peerUrl, ulong except = 0)
     {
-        if (_view.FindByPeerUrl(peerUrl) is { } holder && holder.Node != except)
+        if (directory.FindByPeerUrl(peerUrl) is { } holder && holder.Node != except)
         {
             throw new ProblemException(
                 Problem.MemberExists,
@@ -215,12 +213,12 @@ internal sealed class MembersRoutes(ServerContext context)
     private async Task<MemberAddress> RequireMemberAsync(HttpContext http, string name)
     {
         await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
-        return _view.Find(name) ?? throw Missing(name);
+        return directory.Find(name) ?? throw Missing(name);
     }
 
     private async Task ChangeAsync(HttpContext http, MemberChange change, bool isDryRun, int status)
     {
-        var member = change.New ?? _view.Find(change.Node);
+        var member = change.New ?? directory.Find(change.Node);
         MemberChangePlan plan;
         try
         {
@@ -256,7 +254,7 @@ internal sealed class MembersRoutes(ServerContext context)
     private ProblemException Refusal(string why, MemberChangePlan? plan, MemberAddress? added) =>
         new(Problem.ChangeRefused, why)
         {
-            More = plan is null ? null : json => MembersJson.WritePlan(json, _view, plan, added),
+            More = plan is null ? null : json => MembersJson.WritePlan(json, directory, plan, added),
         };
 
     private async Task AnswerAsync(HttpContext http, bool isDryRun, MemberAddress? member, MemberChangePlan plan)
@@ -275,8 +273,8 @@ internal sealed class MembersRoutes(ServerContext context)
             json.WriteBoolean("dryRun"u8, isDryRun);
             json.WriteBoolean("allowed"u8, plan.Refusal is null);
             json.WriteString("refusal"u8, plan.Refusal);
-            MembersJson.WritePlan(json, _view, plan, member);
-            MembersJson.WriteCluster(json, context, context.Status);
+            MembersJson.WritePlan(json, directory, plan, member);
+            MembersJson.WriteCluster(json, directory, directory.Status);
             json.WriteEndObject();
         }
 

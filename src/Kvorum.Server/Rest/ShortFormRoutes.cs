@@ -153,7 +153,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
     /// <summary>Never to itself: a node that has just lost its leadership knows no leader.</summary>
     private async Task RedirectAsync(HttpContext http, RequestTarget target, NodeStatus status)
     {
-        var url = status.Leader is { } leader && leader != status.Node ? context.ClientUrlOf(leader) : null;
+        var url = status.Leader is { } leader && leader != status.Node ? context.Members.ClientUrlOf(leader) : null;
         if (url is null || IsOwn(url))
         {
             await AnswerNoLeaderAsync(http).ConfigureAwait(false);

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>Shows and raises the cluster version: <c>/v1/upgrade</c>.</summary>
-internal sealed class UpgradeRoutes(ServerContext context)
+internal sealed class UpgradeRoutes(MemberDirectory directory)
 {
     public RestRoute[] Routes() =>
     [
@@ -28,7 +28,7 @@ internal sealed class UpgradeRoutes(ServerContext context)
 
     private async Task RespondAsync(HttpContext http)
     {
-        var status = context.Status;
+        var status = directory.Status;
         var isCurrent = status.ClusterVersion >= status.SupportedVersion;
         using var body = new ResponseBuffer();
         using (var json = body.OpenJson())
@@ -39,10 +39,10 @@ internal sealed class UpgradeRoutes(ServerContext context)
             json.WriteBoolean("rollbackPossible"u8, status.IsRollbackPossible);
             json.WriteString("advice"u8, isCurrent ? null : status.UpgradeAdvice(status.SupportedVersion));
             json.WriteStartArray("members"u8);
-            foreach (var member in status.Members.OrderBy(one => context.NameOf(one.Node), StringComparer.Ordinal))
+            foreach (var member in status.Members.OrderBy(one => directory.NameOf(one.Node), StringComparer.Ordinal))
             {
                 json.WriteStartObject();
-                json.WriteString("name"u8, context.NameOf(member.Node));
+                json.WriteString("name"u8, directory.NameOf(member.Node));
                 json.WriteString("id"u8, MembersJson.IdText(member.Node));
                 if (member.SupportedVersion is { } version)
                 {

@@ -6,7 +6,7 @@ namespace Kvorum.Server.Rest;
 /// <summary>The status field that lists ways around authentication. It is absent while authentication is off.</summary>
 internal static class AuthWarnings
 {
-    public static void Write(Utf8JsonWriter json, ServerContext context)
+    public static void Write(Utf8JsonWriter json, ServerContext context, StatusSources sources)
     {
         if (!context.Gate.Auth.IsEnabled)
         {
@@ -18,7 +18,7 @@ internal static class AuthWarnings
         [
             ("peer-port-open", options.PeerTls.TrustedCaPath is null || options.ListenPeerUrls.Any(IsClearText)),
             ("peer-ca-shared", options.PeerTls is { AllowedCommonName: null, AllowedHostnames: [] }
-                && context.SharesCaWithPeers()),
+                && sources.SharesCaWithPeers()),
             ("mirror-open",
                 options.Mirror is { } mirror
                 && MirrorTarget.Parse(mirror) is { Password: null or "", CertificatePath: null }),

@@ -54,28 +54,29 @@ internal static class MembersJson
     }
 
     /// <summary>Cluster, leader, quorum and every member; into an object that is open.</summary>
-    public static void WriteCluster(Utf8JsonWriter json, ServerContext context, NodeStatus status)
+    public static void WriteCluster(Utf8JsonWriter json, MemberDirectory directory, NodeStatus status)
     {
         var voters = status.Members.Count(member => member.IsVoter);
         json.WriteString("clusterId"u8, IdText(status.ClusterId));
         json.WriteString("node"u8, status.Name);
-        json.WriteString("leader"u8, status.Leader is { } leader ? context.NameOf(leader) : null);
+        json.WriteString("leader"u8, status.Leader is { } leader ? directory.NameOf(leader) : null);
         json.WriteNumber("term"u8, status.Term);
         json.WriteNumber("quorum"u8, QuorumOf(voters));
         json.WriteNumber("failuresTolerated"u8, ToleratedOf(voters));
         json.WriteStartArray("members"u8);
-        foreach (var member in status.Members.OrderBy(member => context.NameOf(member.Node), StringComparer.Ordinal))
+        foreach (var member in status.Members.OrderBy(member => directory.NameOf(member.Node), StringComparer.Ordinal))
         {
-            WriteMember(json, context, status, member);
+            WriteMember(json, directory, status, member);
         }
 
         json.WriteEndArray();
     }
 
-    public static void WritePlan(Utf8JsonWriter json, MembershipView view, MemberChangePlan plan, MemberAddress? added)
+    public static void WritePlan(
+        Utf8JsonWriter json, MemberDirectory directory, MemberChangePlan plan, MemberAddress? added)
     {
-        WriteNames(json, "votersBefore", view, plan.VotersBefore, added);
-        WriteNames(json, "votersAfter", view, plan.VotersAfter, added);
+        WriteNames(json, "votersBefore", directory, plan.VotersBefore, added);
+        WriteNames(json, "votersAfter", directory, plan.VotersAfter, added);
         json.WriteNumber("quorumAfter"u8, plan.QuorumAfter);
         json.WriteNumber("failuresToleratedAfter"u8, plan.FailuresToleratedAfter);
     }
@@ -89,9 +90,10 @@ internal static class MembersJson
         _ => "learner",
     };
 
-    private static void WriteMember(Utf8JsonWriter json, ServerContext context, NodeStatus status, MemberStatus member)
+    private static void WriteMember(
+        Utf8JsonWriter json, MemberDirectory directory, NodeStatus status, MemberStatus member)
     {
-        var address = context.AddressOf(member);
+        var address = directory.AddressOf(member);
         json.WriteStartObject();
         json.WriteString("name"u8, address.Name);
         json.WriteString("id"u8, IdText(member.Node));
@@ -114,7 +116,7 @@ internal static class MembersJson
 
         if (member.Replaces is { } replaced)
         {
-            json.WriteString("replaces"u8, context.NameOf(replaced));
+            json.WriteString("replaces"u8, directory.NameOf(replaced));
         }
 
         if (status.Role is NodeRole.Leader)
@@ -127,10 +129,10 @@ internal static class MembersJson
     }
 
     private static void WriteNames(
-        Utf8JsonWriter json, string name, MembershipView view, IReadOnlyList<ulong> nodes, MemberAddress? added)
+        Utf8JsonWriter json, string name, MemberDirectory directory, IReadOnlyList<ulong> nodes, MemberAddress? added)
     {
         json.WriteStartArray(name);
-        foreach (var text in nodes.Select(node => view.NameOf(node, added)).Order(StringComparer.Ordinal))
+        foreach (var text in nodes.Select(node => directory.NameOf(node, added)).Order(StringComparer.Ordinal))
         {
             json.WriteStringValue(text);
         }

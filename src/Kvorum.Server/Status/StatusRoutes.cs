@@ -8,7 +8,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>What the node is at the moment: <c>GET /</c> as JSON, <c>GET /admin/status</c> as text.</summary>
-internal sealed class StatusRoutes(ServerContext context)
+internal sealed class StatusRoutes(ServerContext context, StatusSources sources, Func<SelfReport> selfCheck)
 {
     /// <param name="page">Responds to a browser that asks for the root.</param>
     public RestRoute[] Routes(RequestDelegate page) =>
@@ -21,11 +21,11 @@ internal sealed class StatusRoutes(ServerContext context)
     ];
 
     /// <summary>The status as any user would get it, without the network: an embedded node may have no port.</summary>
-    public static NodeReport OwnReport(ServerContext context, SelfReport health)
+    public static NodeReport OwnReport(ServerContext context, StatusSources sources, SelfReport health)
     {
         using var body = new ResponseBuffer();
-        new StatusRoutes(context).Write(body, health, isForRoot: !context.Gate.Auth.IsEnabled);
-        var url = context.ClientUrlOf(context.Self.Node) is { } text ? new Uri(text) : null;
+        new StatusRoutes(context, sources, () => health).Write(body, health, isForRoot: !context.Gate.Auth.IsEnabled);
+        var url = context.Members.ClientUrlOf(context.Members.Self.Node) is { } text ? new Uri(text) : null;
         return NodeReport.Parse(url, body.ToArray(), context.Time.GetUtcNow());
     }
 
@@ -39,7 +39,7 @@ internal sealed class StatusRoutes(ServerContext context)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         using var body = new ResponseBuffer();
-        Write(body, context.Health(), ClientRequest.Of(http).Caller.Check(new Need(Access.Root)) is Refusal.None);
+        Write(body, selfCheck(), ClientRequest.Of(http).Caller.Check(new Need(Access.Root)) is Refusal.None);
         http.Response.Headers.CacheControl = "no-store";
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
@@ -47,7 +47,7 @@ internal sealed class StatusRoutes(ServerContext context)
     private async Task GetTextAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        var text = PythonStatus.Of(context, context.Status);
+        var text = PythonStatus.Of(context.Members, context.Status, context.Lifetime.UptimeSeconds);
         using var body = new ResponseBuffer();
         body.Advance(Encoding.UTF8.GetBytes(text, body.GetSpan(Encoding.UTF8.GetMaxByteCount(text.Length))));
         http.Response.Headers.CacheControl = "no-store";
@@ -63,7 +63,7 @@ internal sealed class StatusRoutes(ServerContext context)
         json.WriteBoolean("ok"u8, true);
         json.WriteStartObject("status"u8);
         json.WriteString("id"u8, status.Name);
-        json.WriteString("leader"u8, status.Leader is { } leader ? context.NameOf(leader) : null);
+        json.WriteString("leader"u8, status.Leader is { } leader ? context.Members.NameOf(leader) : null);
         json.WriteBoolean("is_leader"u8, isLeader);
         json.WriteString("state"u8, StateOf(status.Role));
         json.WriteBoolean("up"u8, status.Role is not NodeRole.Stopped);
@@ -78,7 +78,7 @@ internal sealed class StatusRoutes(ServerContext context)
         WriteOwn(json, status, isForRoot);
         WriteHistory(json, status);
         WriteLatency(json, status);
-        AuthWarnings.Write(json, context);
+        AuthWarnings.Write(json, context, sources);
         health.Write(json);
         json.WriteEndObject();
         json.WriteEndObject();
@@ -87,8 +87,8 @@ internal sealed class StatusRoutes(ServerContext context)
     /// <summary>What the shape above does not have: members of our own.</summary>
     private void WriteOwn(Utf8JsonWriter json, NodeStatus status, bool isForRoot)
     {
-        json.WriteNumber("pid"u8, context.ProcessId);
-        json.WriteString("version"u8, context.Version);
+        json.WriteNumber("pid"u8, Environment.ProcessId);
+        json.WriteString("version"u8, ServerVersion.Text);
         json.WriteString("node_id"u8, Hexadecimal(status.Node));
         json.WriteString("cluster_id"u8, Hexadecimal(status.ClusterId));
         json.WriteNumber("revision"u8, status.Revision);
@@ -101,7 +101,7 @@ internal sealed class StatusRoutes(ServerContext context)
         WriteNumberOrNull(json, "engine_bytes_max"u8, engineBytesMax);
         json.WriteNumber("wal_bytes"u8, status.WalBytes);
         json.WriteNumber("wal_segment_bytes"u8, context.Options.WalSegmentBytes);
-        WriteNumberOrNull(json, "disk_free_bytes"u8, context.DiskFreeBytes);
+        WriteNumberOrNull(json, "disk_free_bytes"u8, sources.DiskFreeBytes);
         json.WriteNumber("sessions"u8, status.SessionCount);
         json.WriteNumber("leader_priority"u8, status.LeaderPriority);
 
@@ -121,10 +121,10 @@ internal sealed class StatusRoutes(ServerContext context)
         }
 
         json.WriteEndArray();
-        MirrorJson.Write(json, context.Mirror?.Current, status.Revision, isForRoot);
-        context.Backup()?.Write(json);
+        MirrorJson.Write(json, sources.Mirror?.Current, status.Revision, isForRoot);
+        sources.Backup()?.Write(json);
         json.WriteString("time"u8, context.Time.GetUtcNow());
-        json.WriteNumber("uptime_seconds"u8, UptimeSeconds(context));
+        json.WriteNumber("uptime_seconds"u8, context.Lifetime.UptimeSeconds);
         json.WriteStartArray("client_urls"u8);
         foreach (var url in context.Options.AdvertiseClientUrls)
         {
@@ -135,14 +135,14 @@ internal sealed class StatusRoutes(ServerContext context)
         json.WriteStartObject("connected"u8);
         foreach (var member in InOrderOfNames(status))
         {
-            json.WriteBoolean(context.NameOf(member.Node), member.IsConnected);
+            json.WriteBoolean(context.Members.NameOf(member.Node), member.IsConnected);
         }
 
         json.WriteEndObject();
         json.WriteStartObject("member_kinds"u8);
         foreach (var member in InOrderOfNames(status))
         {
-            json.WriteString(context.NameOf(member.Node), MembersJson.KindOf(member));
+            json.WriteString(context.Members.NameOf(member.Node), MembersJson.KindOf(member));
         }
 
         json.WriteEndObject();
@@ -165,7 +165,7 @@ internal sealed class StatusRoutes(ServerContext context)
         {
             if (member.IsConnected && context.Metrics.RecentRoundTripOf(member.Node) is { } time)
             {
-                json.WriteNumber(context.NameOf(member.Node), (long)time.TotalMilliseconds);
+                json.WriteNumber(context.Members.NameOf(member.Node), (long)time.TotalMilliseconds);
             }
         }
 
@@ -183,7 +183,7 @@ internal sealed class StatusRoutes(ServerContext context)
         _ => "its directory is new or lost data; see its log output",
     };
 
-    private string NamesOf(IEnumerable<ulong> nodes) => string.Join(", ", nodes.Select(context.NameOf));
+    private string NamesOf(IEnumerable<ulong> nodes) => string.Join(", ", nodes.Select(context.Members.NameOf));
 
     private static void WriteNumberOrNull(Utf8JsonWriter json, ReadOnlySpan<byte> name, long? number)
     {
@@ -197,11 +197,8 @@ internal sealed class StatusRoutes(ServerContext context)
         }
     }
 
-    public static long UptimeSeconds(ServerContext context) =>
-        (long)(context.Time.GetUtcNow() - context.StartedAt).TotalSeconds;
-
     private IEnumerable<MemberStatus> InOrderOfNames(NodeStatus status) =>
-        status.Members.OrderBy(member => context.NameOf(member.Node), StringComparer.Ordinal);
+        status.Members.OrderBy(member => context.Members.NameOf(member.Node), StringComparer.Ordinal);
 
     private static string Hexadecimal(ulong number) => number.ToString("x16", null);
 
@@ -221,7 +218,7 @@ internal sealed class StatusRoutes(ServerContext context)
         {
             if (status.Role is NodeRole.Leader && member.Node != status.Node)
             {
-                json.WriteNumber(context.NameOf(member.Node), indexOf(member));
+                json.WriteNumber(context.Members.NameOf(member.Node), indexOf(member));
             }
         }
 
@@ -236,9 +233,9 @@ internal sealed class StatusRoutes(ServerContext context)
         json.WriteStartObject("members"u8);
         foreach (var member in InOrderOfNames(status))
         {
-            json.WriteStartArray(context.NameOf(member.Node));
-            WriteAddress(json, context.PeerUrlOf(member.Node));
-            WriteAddress(json, context.ClientUrlOf(member.Node) is { } text ? new Uri(text) : null);
+            json.WriteStartArray(context.Members.NameOf(member.Node));
+            WriteAddress(json, context.Members.PeerUrlOf(member.Node));
+            WriteAddress(json, context.Members.ClientUrlOf(member.Node) is { } text ? new Uri(text) : null);
             json.WriteEndArray();
         }
 

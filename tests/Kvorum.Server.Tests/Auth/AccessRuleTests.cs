@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Doctor;
 using Kvorum.Server.Etcd;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Rest;
@@ -44,15 +45,15 @@ public sealed class AccessRuleTests
         await using var cluster = await StartAsync();
         await cluster.GrantAsync("READWRITE", "x");
         var observed = new SortedSet<string>(StringComparer.Ordinal);
-        var context = cluster.Nodes.Servers[0].Context;
-        foreach (var line in RouteTable.RestRoutes(context, new(context), lab: null).SelectMany(RestHost.OperationsOf)
+        var server = cluster.Nodes.Servers[0];
+        foreach (var line in server.Routes.RestRoutes(lab: null).SelectMany(RestHost.OperationsOf)
             .Select(operation => Regex.Replace(operation, "{.*?}", "x")))
         {
             observed.Add($"{await RuleOfAsync(caller => cluster.StatusAsync(caller, line))}: {line}");
         }
 
         using var grpc = new GrpcClient(cluster.Nodes.Url(1, "/"));
-        foreach (var method in EtcdApi.Methods(context, NullLogger.Instance))
+        foreach (var method in EtcdApi.Methods(server.Context, () => SelfReport.Empty, NullLogger.Instance))
         {
             var rule = await RuleOfAsync(async caller =>
             {

@@ -1,7 +1,6 @@
 using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Lab;
-using Microsoft.AspNetCore.Http;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
 namespace Kvorum.Server.Tests.Auth;
@@ -120,15 +119,16 @@ public sealed class UnknownRulesTests
     {
         await using var cluster = await StartAsync();
         var lagging = new FakeKvorum { UnappliedAuth = cluster.Nodes.Servers[0].Node.Auth };
-        var gate = new RequestGate(
-            lagging, FakeKvorum.Options with { Auth = new AuthOptions { IsRequired = true } }, TimeProvider.System);
-        var http = new DefaultHttpContext { Request = { Headers = { Authorization = Root } } };
-        using var request = new ClientRequest(gate, http, FrontEnd.Http, MemoryUse.Requests);
+        using var context = FakeKvorum.Context(
+            lagging, options: FakeKvorum.Options with { Auth = new AuthOptions { IsRequired = true } });
+        using var caller = new Caller(context.Gate, new Deadline(), new(Root, null), FrontEnd.Http, "GET", null);
 
-        Assert.Equal(Refusal.None, await request.Caller.CheckAsync(new Need(Access.Root)));
-        Assert.Equal("root", request.Caller.User?.Name);
+        Assert.Equal(Refusal.None, await caller.CheckAsync(new Need(Access.Root)));
+        Assert.Equal("root", caller.User?.Name);
     }
 
     private static ServerOptions Patient(ServerOptions options) =>
         options with { RequestTimeout = TimeSpan.FromSeconds(30) };
+
+    private sealed record Deadline(TimeSpan Remaining = default, CancellationToken Cancel = default) : IRequestDeadline;
 }

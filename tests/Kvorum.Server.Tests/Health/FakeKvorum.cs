@@ -1,5 +1,6 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Server.Tests.Health;
 
@@ -60,20 +61,21 @@ internal sealed class FakeKvorum : IKvorum
     /// <summary>Becomes <see cref="Auth"/> with the next read, as on a node that lags.</summary>
     public AuthState? UnappliedAuth { get; init; }
 
-    public static ServerContext Context(IKvorum kvorum, NodeMetrics? metrics = null, TimeProvider? time = null) => new(
-        kvorum,
-        metrics ?? new NodeMetrics(),
-        Options,
-        [
-            new ServerMember("n1", 1, new Uri("http://127.0.0.1:2")),
-            new ServerMember("n\"2\\\n", 2, new Uri("http://127.0.0.1:3")), // A name that needs escaping.
-        ],
-        node => node == 2 ? "http://127.0.0.1:9" : null,
-        time ?? TimeProvider.System,
-        () => 4)
+    public static ServerContext Context(
+        IKvorum kvorum, NodeMetrics? metrics = null, TimeProvider? time = null, ServerOptions? options = null,
+        ServerMember[]? members = null, Func<ulong, string?>? clientUrlOf = null)
     {
-        Recording = new Recording("n1", TimeProvider.System),
-    };
+        (time, options) = (time ?? TimeProvider.System, options ?? Options);
+        members ??=
+        [
+            new("n1", 1, new Uri("http://127.0.0.1:2")),
+            new("n\"2\\\n", 2, new Uri("http://127.0.0.1:3")), // A name that needs escaping.
+        ];
+        clientUrlOf ??= node => node == 2 ? "http://127.0.0.1:9" : null;
+        var recording = new Recording("n1", time);
+        var gate = new RequestGate(kvorum, metrics ?? new(), options, recording, null, NullLogger.Instance, time);
+        return new(options, gate, new(gate, options, members, clientUrlOf), recording, () => new HttpClient(), time);
+    }
 
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
         throw new InvalidOperationException("Health and metrics never write.");

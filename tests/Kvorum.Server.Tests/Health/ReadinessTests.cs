@@ -42,7 +42,7 @@ public sealed class ReadinessTests
     [Fact]
     public async Task A_server_that_stops_is_alive_but_not_ready()
     {
-        _context.BeginDraining();
+        _context.Lifetime.BeginDraining();
 
         Assert.True(_readiness.Live().Holds);
         await AssertFailuresAsync("the server is stopping");

@@ -32,7 +32,7 @@ public sealed class SelfCheckTests
         await cluster.HealAsync();
         await cluster.Logs.WaitForAsync($"Problem disk-hung of n{sick} has ended");
         await LabCluster.WaitAsync(
-            "no problem", () => cluster.Servers.All(server => server.Context.Health().Problems.Count == 0));
+            "no problem", () => cluster.Servers.All(server => server.SelfCheck.Report().Problems.Count == 0));
     }
 
     [Fact]
@@ -47,7 +47,7 @@ public sealed class SelfCheckTests
 
         Assert.Contains("""kvorum_proposals_total{result="failed"} 1""", await GetAsync(cluster, first, "/metrics"));
         await LabCluster.WaitAsync(
-            "reports of failure", () => cluster.Servers.All(server => server.Context.Health().Failures.Any()));
+            "reports of failure", () => cluster.Servers.All(server => server.SelfCheck.Report().Failures.Any()));
         await cluster.HealAsync();
     }
 

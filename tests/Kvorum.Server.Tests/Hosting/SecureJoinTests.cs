@@ -47,7 +47,7 @@ public sealed class SecureJoinTests
         var recording = await second.GetUntilAsync(2, "/dashboard/recording", 200);
         Assert.Equal("n2, n1", $"{JsonNode.Parse(recording.Split('\n')[0])?["title"]}");
         using var member = joined.Context.NewMemberClient();
-        var first = joined.Context.MemberUrlOf(cluster.Nodes.Servers[0].Node.Status.Node);
+        var first = joined.Context.Members.MemberUrlOf(cluster.Nodes.Servers[0].Node.Status.Node);
         Assert.Contains("\"n1\"", await member.GetStringAsync(new Uri($"{first}/"), Cancel), StringComparison.Ordinal);
         Assert.Contains(
             "kvorum_", await member.GetStringAsync(new Uri($"{first}/metrics"), Cancel), StringComparison.Ordinal);
@@ -84,7 +84,7 @@ public sealed class SecureJoinTests
         using var peer = new LiveCredentials(
             certificates.Issue("root"), TlsFlags.Peers, NullLogger.Instance, TimeProvider.System);
         var url = cluster.Nodes.Servers[0].PeerUrls[0];
-        using var http = new HttpClient(MemberCalls.NewPeerHandler(
+        using var http = new HttpClient(MemberClient.NewPeerHandler(
             (_, cancel) => PeerHttp.ConnectAsync(url, peer, _ => true, cancel)));
         (string Path, int Status)[] expected =
         [

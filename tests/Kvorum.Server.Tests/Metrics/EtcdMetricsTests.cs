@@ -87,7 +87,7 @@ public sealed class EtcdMetricsTests
         var time = new SteppedTime();
         using var logs = new Peers.RecordingLoggers();
         using var context = Health.FakeKvorum.Context(new Health.FakeKvorum(), time: time);
-        var log = new SlowRequestLog(context, logs);
+        var log = new SlowRequestLog(context.Gate, context.Options.ElectionTimeout, logs, time);
         var request = new SlowRequest("Put", new byte[65_535], null, true, default, log.Threshold, default, default);
 
         for (var i = 0; i < SlowRequestLog.LinesPerSecondMax + 7; i++)

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using Kvorum.Node;
+using Kvorum.Server.Doctor;
 using Kvorum.Server.Tests.Health;
 using Microsoft.AspNetCore.Http;
 
@@ -121,7 +122,8 @@ public sealed partial class MetricsPageTests
         var output = new ArrayBufferWriter<byte>();
         var context = FakeKvorum.Context(kvorum, metrics);
         context.Gate.Requests.Count(new PathString("/keys/a"), 204);
-        MetricsPage.Write(new PrometheusWriter(output), context);
+        var sources = new StatusSources(() => null) { OutgoingFramesDropped = () => 4 };
+        MetricsPage.Write(new PrometheusWriter(output), context, sources, SelfReport.Empty);
         return Encoding.UTF8.GetString(output.WrittenSpan);
     }
 

@@ -4,6 +4,8 @@ using System.Text;
 using System.Text.Json;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Dashboard;
+using Kvorum.Server.Doctor;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -31,7 +33,9 @@ internal sealed class RestHost : IAsyncDisposable
 
     public Uri Url { get; }
 
-    public required Server.Dashboard.OpenPages Pages { get; init; }
+    public required OpenPages Pages { get; init; }
+
+    public required RouteTable Routes { get; init; }
 
     /// <summary>Follows no redirects.</summary>
     public HttpClient Client { get; }
@@ -52,10 +56,12 @@ internal sealed class RestHost : IAsyncDisposable
         var kvorum = new MachineKvorum();
         var app = builder.Build();
         var context = ContextOf(kvorum, leaderUrl);
-        var pages = new Server.Dashboard.OpenPages(context);
-        app.Run(RouteTable.Build(app.Services, context, pages, lab: null));
+        var sources = new StatusSources(() => null);
+        var pages = new OpenPages(context, () => StatusRoutes.OwnReport(context, sources, SelfReport.Empty));
+        var routes = new RouteTable(context, sources, () => SelfReport.Empty, pages);
+        app.Run(routes.Build(app.Services, lab: null));
         await app.StartAsync(Cancel);
-        return new RestHost(app, context, kvorum, new Uri(app.Urls.Single())) { Pages = pages };
+        return new RestHost(app, context, kvorum, new Uri(app.Urls.Single())) { Pages = pages, Routes = routes };
     }
 
     /// <summary>"METHOD path" for each method of a route, except HEAD.</summary>
@@ -140,7 +146,7 @@ internal sealed class RestHost : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Client.Dispose();
-        Context.BeginDraining(); // Streams have no other end.
+        Context.Lifetime.BeginDraining(); // Streams have no other end.
         await _app.DisposeAsync();
         Context.Dispose();
         Kvorum.Dispose();
@@ -166,10 +172,7 @@ internal sealed class RestHost : IAsyncDisposable
         };
         var members = cluster.Select(
             (member, i) => new ServerMember(member.Name, (ulong)i + 1, member.PeerUrl)).ToArray();
-        return new ServerContext(kvorum, new NodeMetrics(), options, members, _ => leaderUrl, TimeProvider.System)
-        {
-            Recording = new Recording("n1", TimeProvider.System),
-        };
+        return Health.FakeKvorum.Context(kvorum, options: options, members: members, clientUrlOf: _ => leaderUrl);
     }
 }
 

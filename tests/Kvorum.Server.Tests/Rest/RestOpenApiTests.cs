@@ -28,7 +28,7 @@ public sealed class RestOpenApiTests
         await using var host = await RestHost.StartAsync();
         var described = Operations(await LoadAsync()).Select(operation => $"{operation.Method} {operation.Path}")
             .Order(StringComparer.Ordinal);
-        var served = RouteTable.RestRoutes(host.Context, host.Pages, lab: null).SelectMany(RestHost.OperationsOf)
+        var served = host.Routes.RestRoutes(lab: null).SelectMany(RestHost.OperationsOf)
             .Except(["GET /dashboard", "POST /lab/news"]) // A redirect, and a route for other nodes.
             .Order(StringComparer.Ordinal);
         Assert.Equal(served, described);
@@ -46,6 +46,22 @@ public sealed class RestOpenApiTests
             Assert.NotEqual(HttpStatusCode.MethodNotAllowed, answer.StatusCode);
             Assert.DoesNotContain("route-not-found", await answer.TextAsync(), StringComparison.Ordinal);
         }
+    }
+
+    [Theory]
+    [InlineData("/v1/kv/", "GET, HEAD, PUT, DELETE, OPTIONS")]
+    [InlineData("/v1/members/a/promote", "POST, OPTIONS")]
+    [InlineData("/lab/faults/a/b", "DELETE, OPTIONS")]
+    [InlineData("/stop", "GET, POST, OPTIONS")]
+    [InlineData("/v1/members/", null)]
+    [InlineData("/v1/members//promote", null)]
+    [InlineData("/v1/members/a/promote/", null)]
+    [InlineData("/admin", null)]
+    public async Task A_path_allows_the_methods_of_the_template_that_it_matches(string path, string? allow)
+    {
+        await using var host = await RestHost.StartAsync();
+        using var options = await host.SendAsync("OPTIONS", path);
+        Assert.Equal((allow is null ? 404 : 204, allow), ((int)options.StatusCode, options.Header("Allow")));
     }
 
     [Theory]

@@ -27,7 +27,7 @@ public sealed class PeerTlsMigrationTests
                 cluster, HttpMethod.Post, node, "/v3/cluster/member/update",
                 $$"""{"ID":"{{id}}","peerURLs":["{{MemberUrl.WithPort(url)}}"]}""");
             await AssertHealthyAsync(cluster, servers, $"{node}-{scheme}-updated");
-            Assert.All(servers, server => Assert.Equal(url, server.Context.PeerUrlOf(id)));
+            Assert.All(servers, server => Assert.Equal(url, server.Context.Members.PeerUrlOf(id)));
 
             await servers[node - 1].StopAsync();
             servers[node - 1] = await cluster.StartAsync(cluster.Options(node) with

@@ -50,7 +50,7 @@ public sealed class WordingTests(CommandFixture kvorum)
     public void A_failing_name_server_is_named()
     {
         var cause = new SocketException((int)SocketError.TryAgain);
-        Assert.Contains("name server", JoinQuestion.ProblemOf(new HttpRequestException(cause.Message, cause)));
+        Assert.Contains("name server", MemberClient.ProblemOf(new HttpRequestException(cause.Message, cause)));
     }
 
     [Fact]

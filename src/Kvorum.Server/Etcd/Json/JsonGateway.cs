@@ -127,8 +127,8 @@ internal sealed class JsonGateway
             }
 
             call = new GrpcCall(
-                http, GrpcCall.TimeoutOf(http.Request), isJson: true, method.MayLast ? _context.NodeStreamsEnd : null,
-                _context, method.Use);
+                http, GrpcCall.TimeoutOf(http.Request), isJson: true,
+                method.MayLast ? _context.Lifetime.NodeStreamsEnd : null, _context, method.Use);
             await call.Caller.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             var pipe = new JsonPipe(http, call, method.IsStreaming) { Counters = counters };
             await method.RunAsync(http, call, pipe).ConfigureAwait(false);
@@ -168,7 +168,7 @@ internal sealed class JsonGateway
         {
             GrpcHost.LiftBodyLimits(http);
             call = new GrpcCall(
-                http, GrpcCall.TimeoutOf(http.Request), isJson: true, _context.NodeStreamsEnd, _context,
+                http, GrpcCall.TimeoutOf(http.Request), isJson: true, _context.Lifetime.NodeStreamsEnd, _context,
                 method.Use is MemoryUse.Renewals ? MemoryUse.Renewals : MemoryUse.Streams);
             var protocol = http.WebSockets.WebSocketRequestedProtocols.Contains(TokenProtocol) ? TokenProtocol : null;
             var socket = await http.WebSockets.AcceptWebSocketAsync(protocol).ConfigureAwait(false);

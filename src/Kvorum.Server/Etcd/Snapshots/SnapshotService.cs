@@ -75,7 +75,7 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
         {
             MemberStatus[] members =
             [
-                .. context.Status.Members.Select(member => member with { Address = context.AddressOf(member) }),
+                .. context.Status.Members.Select(member => member with { Address = context.Members.AddressOf(member) }),
             ];
             var expansionBytesMax = SnapshotFile.ExpansionBytesFor(context.Status);
             var capture = await captureAsync().ConfigureAwait(false);

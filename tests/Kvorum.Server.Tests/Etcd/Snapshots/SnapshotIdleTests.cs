@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Kvorum.Node;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Etcd;
@@ -28,11 +27,7 @@ public sealed class SnapshotIdleTests : IDisposable
     {
         var time = new OneTimer();
         var options = FakeKvorum.Options with { DataPath = _directory.FullName };
-        using var context = new ServerContext(
-            _kvorum, new NodeMetrics(), options, [new ServerMember("n1", 1, null)], _ => null, time)
-        {
-            Recording = new Recording("n1", time),
-        };
+        using var context = FakeKvorum.Context(_kvorum, time: time, options: options);
         using var call = new GrpcCall(new DefaultHttpContext(), null, isJson: false, CancellationToken.None, context);
         var caller = new StuckCaller();
         var method = Assert.Single(new SnapshotService(new EtcdNode(context), NullLogger.Instance).Methods());

@@ -1,0 +1,47 @@
+namespace Kvorum.Server;
+
+/// <summary>When the server started, and the signals that end its streams.</summary>
+internal sealed class ServerLifetime : IDisposable
+{
+    private readonly TimeProvider _time;
+    private readonly CancellationTokenSource _draining = new();
+    private CancellationTokenSource _nodeStreams;
+
+    public ServerLifetime(TimeProvider time)
+    {
+        (_time, StartedAt, Draining) = (time, time.GetUtcNow(), _draining.Token);
+        _nodeStreams = CancellationTokenSource.CreateLinkedTokenSource(Draining);
+        NodeStreamsEnd = _nodeStreams.Token;
+    }
+
+    public DateTimeOffset StartedAt { get; }
+
+    public long UptimeSeconds => (long)(_time.GetUtcNow() - StartedAt).TotalSeconds;
+
+    /// <summary>True once the server stops: it is no longer ready and takes no new work.</summary>
+    public bool IsDraining => _draining.IsCancellationRequested;
+
+    /// <summary>Fires once the server stops. It stays valid after disposal.</summary>
+    public CancellationToken Draining { get; }
+
+    /// <summary>Also fires when a lab stops the node: for streams that follow what the node applies.</summary>
+    public CancellationToken NodeStreamsEnd { get; private set; }
+
+    public void BeginDraining() => _draining.Cancel();
+
+    /// <summary>Ends the streams of a node that will be restarted.</summary>
+    public void EndNodeStreams()
+    {
+        var ended = _nodeStreams;
+        _nodeStreams = CancellationTokenSource.CreateLinkedTokenSource(Draining);
+        NodeStreamsEnd = _nodeStreams.Token;
+        ended.Cancel();
+        ended.Dispose();
+    }
+
+    public void Dispose()
+    {
+        _nodeStreams.Dispose();
+        _draining.Dispose();
+    }
+}

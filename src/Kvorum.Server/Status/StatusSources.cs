@@ -1,0 +1,32 @@
+using Kvorum.Server.Mirror;
+
+namespace Kvorum.Server;
+
+/// <summary>What the status and the metrics report about the parts around the node. Thread-safe.</summary>
+/// <param name="measureDisk">Returns the free bytes, or null if they are unknown.</param>
+internal sealed class StatusSources(Func<long?> measureDisk)
+{
+    private readonly Func<long?> _measureDisk = measureDisk;
+    private long _diskFreeBytes = measureDisk() ?? -1;
+
+    /// <summary>Whether a CA for client certificates also vouches for peers.</summary>
+    public Func<bool> SharesCaWithPeers { get; init; } = () => false;
+
+    /// <summary>Bytes sent to peers since the process started.</summary>
+    public Func<long> BytesSent { get; init; } = () => 0;
+
+    public Func<long> OutgoingFramesDropped { get; init; } = () => 0;
+
+    public Func<(ulong Peer, PeerTraffic Traffic)[]> PeerTraffic { get; init; } = () => [];
+
+    /// <summary>Null on a node without a mirror.</summary>
+    public MirrorBoard? Mirror { get; init; }
+
+    /// <summary>Returns null on a node without scheduled backups.</summary>
+    public Func<BackupStatus?> Backup { get; init; } = () => null;
+
+    /// <summary>As last measured, because measuring can block on a network file system.</summary>
+    public long? DiskFreeBytes => Volatile.Read(ref _diskFreeBytes) is >= 0 and var bytes ? bytes : null;
+
+    public void MeasureDisk() => Volatile.Write(ref _diskFreeBytes, _measureDisk() ?? -1);
+}
