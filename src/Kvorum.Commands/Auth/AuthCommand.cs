@@ -1,7 +1,6 @@
 using System.CommandLine;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
-using Kvorum.Commands.Up;
 using Kvorum.Server;
 
 namespace Kvorum.Commands.Auth;
@@ -61,11 +60,11 @@ internal static class AuthCommand
         command.SetAction(async (parsed, cancel) =>
         {
             var path = PathArgument.Read(dataDir.Name, parsed.GetRequiredValue(dataDir));
-            if (!File.Exists(Path.Combine(path, LocalNode.MemberFile)))
+            if (!File.Exists(Path.Combine(path, DataPathCheck.MemberFileName)))
             {
                 throw new UsageException(
                     "--data-dir: expected the directory of one node, such as kvorum-data/n1, found no accessible "
-                    + $"{LocalNode.MemberFile} in {TypedText.Quote(path)}.");
+                    + $"{DataPathCheck.MemberFileName} in {TypedText.Quote(path)}.");
             }
 
             using var cluster = client.Open(parsed);

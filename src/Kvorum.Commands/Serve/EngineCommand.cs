@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
-using Kvorum.Commands.Up;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.RocksDb;
@@ -65,7 +64,7 @@ internal static class EngineCommand
     private static ConversionResult Convert(string dataDir, EngineKind to)
     {
         EngineChoice.DemandInstalled(EngineKind.RocksDb);
-        if (!File.Exists(Path.Combine(dataDir, LocalNode.MemberFile)))
+        if (!File.Exists(Path.Combine(dataDir, DataPathCheck.MemberFileName)))
         {
             throw new UsageException($"--data-dir: expected the directory of a node, found '{dataDir}'.");
         }

@@ -66,10 +66,10 @@ public sealed class UnknownRulesTests
         await cluster.StartAllAsync(3);
         await cluster.Nodes.Servers[2].StopAsync();
         await cluster.Nodes.GetUntilAsync(1, "/v1/leader", leader => !leader.Contains("n3", StringComparison.Ordinal));
-        await cluster.OkAsync(null, "PUT /v1/kv/watched", 1);
+        await PutAsync("watched", "1");
         for (var i = 0; i < 12; i++)
         {
-            await cluster.OkAsync(null, "PUT /v1/kv/filler", new string('v', 700_000));
+            await PutAsync("filler", new string('v', 700_000));
         }
 
         // The watch begins before n1, which has kept its commit index, is elected again.
@@ -81,6 +81,17 @@ public sealed class UnknownRulesTests
         using var lines = new StreamReader(await watch.Content.ReadAsStreamAsync(Cancel));
         Assert.Contains("\"created\":true", await lines.ReadLineAsync(Cancel), StringComparison.Ordinal);
         Assert.Contains(Base64("watched"), await lines.ReadLineAsync(Cancel), StringComparison.Ordinal);
+
+        // With two of three nodes running, a stall of either costs the leader and the write in flight.
+        async Task PutAsync(string key, string value)
+        {
+            var asked = TimeProvider.System.GetTimestamp();
+            while (await cluster.StatusAsync(null, $"PUT /v1/kv/{key}", value) is >= 300 and var status)
+            {
+                Assert.Equal(503, status);
+                Assert.True(TimeProvider.System.GetElapsedTime(asked) < Peers.TestNode.Patience);
+            }
+        }
     }
 
     [Fact]

@@ -107,7 +107,9 @@ internal sealed class InterfaceProbe : IDisposable
 
     private IEnumerable<string> Constants(string assembly, string type)
     {
-        var context = _client == KvorumProcess.Binary ? AssemblyLoadContext.Default : new FolderContext(_client);
+        var isCurrent = _client == KvorumProcess.Binary;
+        var context = isCurrent ? AssemblyLoadContext.Default : new FolderContext(_client);
+        assembly = isCurrent && assembly == "kvorum" ? "Kvorum.Commands" : assembly; // The releases had one project.
         return InterfaceNames.OfConstants(context.LoadFromAssemblyName(new(assembly)), type);
     }
 
