@@ -81,7 +81,7 @@ internal sealed class RestoreRun
         var warnings = new List<string>();
         var settings = _settings.Read(parsed, warnings);
         warnings.ForEach(Console.Error.WriteLine);
-        if (settings.Join.Count > 0 || settings.InitialClusterState is ClusterState.Existing)
+        if (settings.Server.JoinUrls.Count > 0 || settings.Server.IsExistingCluster)
         {
             throw new UsageException(
                 $"{_name}: expected a new cluster, found --join or --initial-cluster-state existing. A snapshot cannot "

@@ -102,7 +102,7 @@ internal static class EtcdEnvironment
     {
         "force-new-cluster" => true,
         "wal-dir" => !File.Exists(Path.Combine(PathOf(merged), WalDirectory.NoteName)),
-        "initial-cluster" => merged.InitialCluster?.All(member => member.Name != merged.Name) == true,
+        "initial-cluster" => merged.Server.InitialCluster is [_, ..] all && all.All(one => one.Name != merged.Name),
         _ => false,
     };
 
@@ -132,5 +132,5 @@ internal static class EtcdEnvironment
     private static MemberNote? NoteOf(ServeSettings settings) => MemberNote.Load(PathOf(settings));
 
     private static bool Opens(ServeSettings settings, MemberNote note) =>
-        note.Name == settings.Name && (note.IsJoined || note.Token == settings.InitialClusterToken);
+        note.Name == settings.Name && (note.IsJoined || note.Token == settings.Server.InitialClusterToken);
 }

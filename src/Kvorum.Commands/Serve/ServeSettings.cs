@@ -1,4 +1,3 @@
-using System.Net.Security;
 using System.Security.Authentication;
 using Kvorum.Commands.Client;
 using Kvorum.RocksDb;
@@ -32,66 +31,26 @@ internal enum ClusterState
 }
 
 /// <summary>
-/// Everything 'serve' can be told, typed. What follows from other settings is null until <see cref="Complete"/>.
+/// The settings of 'serve': the server's options, and the settings that have no property there or that an option is
+/// derived from. Derived values are empty until <see cref="Complete"/>.
 /// </summary>
 internal sealed record ServeSettings
 {
-    public string Name { get; init; } = "default";
+    /// <summary><see cref="ToServerOptions"/> adds the data path, the engine, the TLS versions and the lab.</summary>
+    public ServerOptions Server { get; init; } = ServerOptions.Defaults with
+    {
+        Name = "default",
+        ListenClientUrls = [new("http://127.0.0.1:2379")],
+        ListenPeerUrls = [new("http://127.0.0.1:2380")],
+    };
+
+    public string Name => Server.Name;
 
     public string? DataDir { get; init; }
 
     public string DefaultDataDir => $"{Name}.kvorum";
 
-    public string? WalDir { get; init; }
-
-    public bool ForcesNewCluster { get; init; }
-
-    public IReadOnlyList<Uri> ListenClientUrls { get; init; } = [new("http://127.0.0.1:2379")];
-
-    public IReadOnlyList<Uri>? AdvertiseClientUrls { get; init; }
-
-    public ClientPortOptions ClientPort { get; init; } = new();
-
-    /// <summary>Zero: the server's default.</summary>
-    public TimeSpan WatchProgressInterval { get; init; }
-
-    public IReadOnlyList<Uri> ListenPeerUrls { get; init; } = [new("http://127.0.0.1:2380")];
-
     public IReadOnlyList<Uri>? InitialAdvertisePeerUrls { get; init; }
-
-    public IReadOnlyList<ClusterMember>? InitialCluster { get; init; }
-
-    public ClusterState InitialClusterState { get; init; } = ClusterState.New;
-
-    public IReadOnlyList<Uri> Join { get; init; } = [];
-
-    public string InitialClusterToken { get; init; } = "kvorum-cluster";
-
-    public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
-
-    public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromMilliseconds(1000);
-
-    public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(5);
-
-    public long SnapshotLogBytes { get; init; } = 256L * 1024 * 1024;
-
-    public long SnapshotCount { get; init; }
-
-    public long RequestBytesMax { get; init; } = Kv.KvLimits.ValueBytesMax;
-
-    public long TxnOperationsMax { get; init; } = Kv.Txn.OperationsMax;
-
-    public ulong TrailingEntries { get; init; } = 10_000;
-
-    public long WalSegmentBytes { get; init; } = 64L * 1024 * 1024;
-
-    public long SnapshotBytesPerSecond { get; init; } = 64L * 1024 * 1024;
-
-    public TimeSpan SlowSyncMax { get; init; } = TimeSpan.FromMilliseconds(500);
-
-    public int LeaderPriority { get; init; } = Node.NodeOptions.LeaderPriorityDefault;
-
-    public bool MovesLeaderForLatency { get; init; } = true;
 
     /// <summary>Null: as the directory has it, or in memory.</summary>
     public EngineKind? Engine { get; init; }
@@ -102,38 +61,14 @@ internal sealed record ServeSettings
     /// <summary>What it gathers in memory before it writes a file.</summary>
     public long EngineBufferBytes { get; init; } = new RocksOptions().WriteBufferBytes;
 
-    /// <summary>Null: half of the memory, or any on disk; <see cref="long.MaxValue"/>: any.</summary>
-    public long? QuotaBackendBytes { get; init; }
-
     public CompactionMode AutoCompactionMode { get; init; } = CompactionMode.Periodic;
 
     /// <summary>As given: what it means depends on the mode. Null: as much history as fits.</summary>
     public string? AutoCompactionRetention { get; init; }
 
-    public bool KeepsSpaceAlarm { get; private init; }
-
-    /// <summary>History older than this is compacted; null until <see cref="Complete"/>, and for never.</summary>
-    public TimeSpan? HistoryAge { get; private init; }
-
-    /// <summary>So many revisions are kept; null until <see cref="Complete"/>, and for all.</summary>
-    public long? HistoryRevisions { get; private init; }
-
-    /// <summary>Whose pages may use the client port from a browser.</summary>
-    public IReadOnlyList<string> Cors { get; init; } = [];
-
-    public TlsFiles ClientTls { get; init; } = new();
-
-    public TlsFiles PeerTls { get; init; } = new();
-
     public SslProtocols TlsMinVersion { get; init; } = SslProtocols.Tls12;
 
     public SslProtocols TlsMaxVersion { get; init; } = SslProtocols.Tls13;
-
-    public IReadOnlyList<TlsCipherSuite> CipherSuites { get; init; } = [];
-
-    public int SelfSignedYears { get; init; } = 1;
-
-    public bool AllowInsecure { get; init; }
 
     /// <summary>People may break this node on purpose.</summary>
     public bool HasLab { get; init; }
@@ -141,33 +76,11 @@ internal sealed record ServeSettings
     /// <summary>From other machines, too.</summary>
     public bool IsLabRemote { get; init; }
 
-    /// <summary>The URL of a Redis server that is kept equal to this node.</summary>
-    public string? Mirror { get; init; }
-
-    public TimeSpan MirrorCompareInterval { get; init; } = TimeSpan.FromMinutes(10);
-
-    public string? BackupDir { get; init; }
-
-    public TimeSpan? BackupInterval { get; init; }
-
-    public int? BackupKeep { get; init; }
-
-    public AuthOptions Auth { get; init; } = new();
-
     public LogFormat LogFormat { get; init; } = LogFormat.Text;
 
     public LogLevel LogLevel { get; init; } = LogLevel.Information;
 
     public IReadOnlyList<string> LogOutputs { get; init; } = [Serve.LogOutputs.StandardError];
-
-    public ServeSettings WithClientPort(Func<ClientPortOptions, ClientPortOptions> change) =>
-        this with { ClientPort = change(ClientPort) };
-
-    public ServeSettings WithClientTls(Func<TlsFiles, TlsFiles> change) => this with { ClientTls = change(ClientTls) };
-
-    public ServeSettings WithAuth(Func<AuthOptions, AuthOptions> change) => this with { Auth = change(Auth) };
-
-    public ServeSettings WithPeerTls(Func<TlsFiles, TlsFiles> change) => this with { PeerTls = change(PeerTls) };
 
     /// <summary>
     /// etcd serves plaintext on any address, and has other defaults for its log, history, peer URL and data
@@ -175,24 +88,27 @@ internal sealed record ServeSettings
     /// </summary>
     public ServeSettings WithEtcdDefaults(Func<string, bool> isGiven) => this with
     {
-        AllowInsecure = AllowInsecure || !isGiven("allow-insecure"),
+        Server = Server with
+        {
+            AllowInsecure = Server.AllowInsecure || !isGiven("allow-insecure"),
+            KeepsSpaceAlarm = true,
+            MovesLeaderForLatency = Server.MovesLeaderForLatency && isGiven("leader-latency-moves"),
+        },
         AutoCompactionRetention = AutoCompactionRetention ?? "0",
-        KeepsSpaceAlarm = true,
         LogFormat = isGiven("log-format") ? LogFormat : LogFormat.Json,
-        MovesLeaderForLatency = MovesLeaderForLatency && isGiven("leader-latency-moves"),
         DataDir = DataDir
             ?? (Directory.Exists($"{Name}.etcd") && !DataPathCheck.HoldsNode(DefaultDataDir) ? $"{Name}.etcd" : null),
         InitialAdvertisePeerUrls = InitialAdvertisePeerUrls
-            ?? (InitialCluster?.FirstOrDefault(member => member.Name == Name) is { } self ? [self.PeerUrl] : null),
+            ?? (Server.InitialCluster.FirstOrDefault(one => one.Name == Name) is { } self ? [self.PeerUrl] : null),
     };
 
     /// <summary>Fills in what follows from other settings, and says what does not fit together.</summary>
     public ServeSettings Complete(ICollection<string> errors)
     {
-        var advertisedPeers = InitialAdvertisePeerUrls ?? ListenPeerUrls;
-        var cluster = InitialCluster is null
+        var advertisedPeers = InitialAdvertisePeerUrls ?? Server.ListenPeerUrls;
+        var cluster = Server.InitialCluster.Count == 0
             ? [new ClusterMember(Name, advertisedPeers[0])]
-            : UpdateOwnEntry(InitialCluster, advertisedPeers);
+            : UpdateOwnEntry(Server.InitialCluster, advertisedPeers);
 
         var self = cluster.FirstOrDefault(member => member.Name == Name);
         if (self is null)
@@ -211,24 +127,24 @@ internal sealed record ServeSettings
                     : ""));
         }
 
-        if (Join.Count > 0 && (InitialCluster is { Count: > 1 } || InitialClusterState is ClusterState.Existing))
+        if (Server.JoinUrls.Count > 0 && (Server.InitialCluster.Count > 1 || Server.IsExistingCluster))
         {
-            errors.Add(
-                "--join: cannot be combined with --initial-cluster or --initial-cluster-state existing");
+            errors.Add("--join: cannot be combined with --initial-cluster or --initial-cluster-state existing");
         }
 
-        if (ListenClientUrls.Intersect(ListenPeerUrls).FirstOrDefault(url => url.Port != 0) is { } both)
+        if (Server.ListenClientUrls.Intersect(Server.ListenPeerUrls).FirstOrDefault(url => url.Port != 0) is { } both)
         {
             errors.Add(
                 $"--listen-peer-urls: expected ports that differ from --listen-client-urls, found {UrlText(both)} in "
                 + "both");
         }
 
-        if (ElectionTimeout < 5 * HeartbeatInterval)
+        var (election, heartbeat) = (Server.ElectionTimeout, Server.HeartbeatInterval);
+        if (election < 5 * heartbeat)
         {
             errors.Add(
                 "--election-timeout: expected at least 5 times --heartbeat-interval "
-                + $"({HeartbeatInterval.TotalMilliseconds} ms), found {ElectionTimeout.TotalMilliseconds} ms");
+                + $"({heartbeat.TotalMilliseconds} ms), found {election.TotalMilliseconds} ms");
         }
 
         if (IsLabRemote && !HasLab)
@@ -244,12 +160,16 @@ internal sealed record ServeSettings
         var (age, revisions) = Retention(errors);
         return this with
         {
-            HistoryAge = age,
-            HistoryRevisions = revisions,
+            Server = Server with
+            {
+                HistoryAge = age,
+                HistoryRevisions = revisions,
+                KeepsAllHistory = AutoCompactionRetention is not null,
+                AdvertiseClientUrls = Server.AdvertiseClientUrls is [_, ..] urls ? urls : Server.ListenClientUrls,
+                InitialCluster = cluster,
+            },
             DataDir = DataDir ?? DefaultDataDir,
-            AdvertiseClientUrls = AdvertiseClientUrls ?? ListenClientUrls,
             InitialAdvertisePeerUrls = advertisedPeers,
-            InitialCluster = cluster,
         };
     }
 
@@ -257,60 +177,24 @@ internal sealed record ServeSettings
     /// <param name="askOwner">
     /// Takes a line for whoever started this process and can kill, pause and restart others; null for nobody.
     /// </param>
-    public ServerOptions ToServerOptions(Action<string>? askOwner = null) => new()
+    public ServerOptions ToServerOptions(Action<string>? askOwner = null)
     {
-        Name = Name,
-        DataPath = Path.GetFullPath(Required(DataDir)),
-        WalPath = WalDir,
-        ForcesNewCluster = ForcesNewCluster,
-        ListenClientUrls = ListenClientUrls,
-        ClientPort = ClientPort,
-        WatchProgressInterval =
-            WatchProgressInterval > TimeSpan.Zero ? WatchProgressInterval : ServerLimits.WatchProgressIntervalDefault,
-        AdvertiseClientUrls = Required(AdvertiseClientUrls),
-        ListenPeerUrls = ListenPeerUrls,
-        InitialCluster = Required(InitialCluster),
-        InitialClusterToken = InitialClusterToken,
-        JoinUrls = Join,
-        IsExistingCluster = InitialClusterState is ClusterState.Existing,
-        HeartbeatInterval = HeartbeatInterval,
-        ElectionTimeout = ElectionTimeout,
-        RequestTimeout = RequestTimeout,
-        SnapshotLogBytes = SnapshotLogBytes,
-        RequestBytesMax = RequestBytesMax,
-        TxnOperationsMax = TxnOperationsMax,
-        SnapshotEntries = SnapshotCount > 0 ? SnapshotCount : null,
-        TrailingEntries = TrailingEntries,
-        WalSegmentBytes = WalSegmentBytes,
-        SnapshotBytesPerSecond = SnapshotBytesPerSecond,
-        SlowSyncMax = SlowSyncMax,
-        LeaderPriority = LeaderPriority,
-        MovesLeaderForLatency = MovesLeaderForLatency,
-        Engine = EngineChoice.Of(
-            Engine, Path.GetFullPath(Required(DataDir)),
-            new RocksOptions
-            {
-                BlockCacheBytes = EngineCacheBytes,
-                WriteBufferBytes = EngineBufferBytes,
-                ReclaimAboveBytes = QuotaBackendBytes ?? long.MaxValue,
-            }),
-        EngineBytesMax = QuotaBackendBytes,
-        HistoryAge = HistoryAge,
-        HistoryRevisions = HistoryRevisions,
-        KeepsAllHistory = AutoCompactionRetention is not null,
-        KeepsSpaceAlarm = KeepsSpaceAlarm,
-        AllowedOrigins = Cors,
-        ClientTls = WithSharedTls(ClientTls),
-        PeerTls = WithSharedTls(PeerTls),
-        AllowInsecure = AllowInsecure,
-        BackupPath = BackupDir,
-        BackupInterval = BackupInterval,
-        BackupsKept = BackupKeep,
-        Auth = Auth,
-        Mirror = Mirror,
-        MirrorCompareInterval = MirrorCompareInterval,
-        Lab = HasLab ? new LabOptions { IsOpenToRemote = IsLabRemote, AskOwner = askOwner } : null,
-    };
+        var path = Path.GetFullPath(DataDir ?? throw new InvalidOperationException("The settings were not completed."));
+        var rocks = new RocksOptions
+        {
+            BlockCacheBytes = EngineCacheBytes,
+            WriteBufferBytes = EngineBufferBytes,
+            ReclaimAboveBytes = Server.EngineBytesMax ?? long.MaxValue,
+        };
+        return Server with
+        {
+            DataPath = path,
+            Engine = EngineChoice.Of(Engine, path, rocks),
+            ClientTls = Server.ClientTls with { Versions = TlsMinVersion | TlsMaxVersion },
+            PeerTls = Server.PeerTls with { Versions = TlsMinVersion | TlsMaxVersion },
+            Lab = HasLab ? new LabOptions { IsOpenToRemote = IsLabRemote, AskOwner = askOwner } : null,
+        };
+    }
 
     /// <summary>A URL as people write it: without the slash at the end.</summary>
     public static string UrlText(Uri url) =>
@@ -338,13 +222,6 @@ internal sealed record ServeSettings
             url => !SocketUrl.IsUnix(url) && (url.Host, url.Port) == (member.PeerUrl.Host, member.PeerUrl.Port));
     }
 
-    private TlsFiles WithSharedTls(TlsFiles files) => files with
-    {
-        Versions = TlsMinVersion | TlsMaxVersion,
-        CipherSuites = CipherSuites,
-        SelfSignedYears = SelfSignedYears,
-    };
-
     private (TimeSpan? Age, long? Revisions) Retention(ICollection<string> errors)
     {
         try
@@ -360,8 +237,4 @@ internal sealed record ServeSettings
             return default;
         }
     }
-
-    private static T Required<T>(T? value)
-        where T : class =>
-        value ?? throw new InvalidOperationException("The settings were not completed.");
 }

@@ -71,10 +71,10 @@ internal static class ServeSettingsReader
         }
 
         JudgeOtherFlags(given, settings, isEtcd, warnings, errors);
-        if (settings.InitialClusterToken != TypedText.Clean(settings.InitialClusterToken))
+        if (settings.Server.InitialClusterToken is var token && token != TypedText.Clean(token))
         {
             warnings.Add(
-                $"--initial-cluster-token {TypedText.Quote(settings.InitialClusterToken)} includes quotes or white "
+                $"--initial-cluster-token {TypedText.Quote(token)} includes quotes or white "
                 + "space; nodes that have the token without them belong to another cluster");
         }
 

@@ -34,58 +34,59 @@ internal static class ServeSettingsTable
 {
     public const string ConfigFile = "config-file";
 
+    private static readonly ServerOptions Defaults = new ServeSettings().Server;
+
     public static IReadOnlyList<Setting> All { get; } =
     [
-        new("name", "NAME", "This node's name in the cluster.", "default",
-            (settings, text) => settings with { Name = SettingText.Name(text) }),
+        OfServer("name", "NAME", "This node's name in the cluster.", Defaults.Name,
+            (options, text) => options with { Name = SettingText.Name(text) }),
         new("data-dir", "DIR", "Data directory; created if missing.", "NAME.kvorum",
             (settings, text) => settings with { DataDir = SettingText.DataDirectory(text) })
         { IsVerbatim = true },
-        new("wal-dir", "DIR", "Separate directory for the log; set at the first start.", "none",
-            (settings, text) => settings with { WalDir = SettingText.File(text) }),
-        new("listen-client-urls", "URLS", "URLs to listen on for clients.", "http://127.0.0.1:2379",
-            (settings, text) => settings with { ListenClientUrls = SettingText.OwnUrls(text) }),
-        new("advertise-client-urls", "URLS", "Client URLs to advertise.", "the listen URLs",
-            (settings, text) => settings with { AdvertiseClientUrls = SettingText.OwnUrls(text) }),
-        new("listen-peer-urls", "URLS", "URLs to listen on for peers.", "http://127.0.0.1:2380",
-            (settings, text) => settings with { ListenPeerUrls = SettingText.OwnUrls(text) }),
+        OfServer("wal-dir", "DIR", "Separate directory for the log; set at the first start.", "none",
+            (options, text) => options with { WalPath = SettingText.File(text) }),
+        OfServer("listen-client-urls", "URLS", "URLs to listen on for clients.",
+            ServeSettings.UrlText(Defaults.ListenClientUrls[0]),
+            (options, text) => options with { ListenClientUrls = SettingText.OwnUrls(text) }),
+        OfServer("advertise-client-urls", "URLS", "Client URLs to advertise.", "the listen URLs",
+            (options, text) => options with { AdvertiseClientUrls = SettingText.OwnUrls(text) }),
+        OfServer("listen-peer-urls", "URLS", "URLs to listen on for peers.",
+            ServeSettings.UrlText(Defaults.ListenPeerUrls[0]),
+            (options, text) => options with { ListenPeerUrls = SettingText.OwnUrls(text) }),
         new("initial-advertise-peer-urls", "URLS", "Peer URLs to advertise.", "the listen URLs",
             (settings, text) => settings with { InitialAdvertisePeerUrls = SettingText.OwnUrls(text) }),
-        new("initial-cluster", "N1=URL,N2=URL", "All nodes of a new cluster and their peer URLs.", "this node alone",
-            (settings, text) => settings with { InitialCluster = SettingText.Members(text) }),
-        new("join", "URLS", "Client URLs of a cluster to join; needed only at first start.", "none",
-            (settings, text) =>
-                settings with { Join = SettingText.Endpoints(text, settings.ListenClientUrls[0].Scheme == "https") }),
-        new("initial-cluster-state", "new|existing", "'existing' if this node was added to a running cluster.", "new",
-            (settings, text) => settings with { InitialClusterState = SettingText.OneOf<ClusterState>(text) }),
-        new("initial-cluster-token", "TOKEN", "Distinguishes clusters with the same members.", "kvorum-cluster",
-            (settings, text) => settings with { InitialClusterToken = SettingText.NotEmpty(text, "a token") })
+        OfServer("initial-cluster", "N1=URL,N2=URL", "All nodes of a new cluster and their peer URLs.",
+            "this node alone",
+            (options, text) => options with { InitialCluster = SettingText.Members(text) }),
+        OfServer("join", "URLS", "Client URLs of a cluster to join; needed only at first start.", "none",
+            (options, text) =>
+                options with { JoinUrls = SettingText.Endpoints(text, options.ListenClientUrls[0].Scheme == "https") }),
+        OfServer("initial-cluster-state", "new|existing", "'existing' if this node was added to a running cluster.",
+            "new",
+            (options, text) =>
+                options with { IsExistingCluster = SettingText.OneOf<ClusterState>(text) is ClusterState.Existing }),
+        OfServer("initial-cluster-token", "TOKEN", "Distinguishes clusters with the same members.",
+            Defaults.InitialClusterToken,
+            (options, text) => options with { InitialClusterToken = SettingText.NotEmpty(text, "a token") }) with
         { IsVerbatim = true },
         Switch("force-new-cluster", "Make this node's data a new cluster of one.",
-            (settings, isOn) => settings with { ForcesNewCluster = isOn }),
+            (options, isOn) => options with { ForcesNewCluster = isOn }),
         .. ClientPort(),
-        new("heartbeat-interval", "MS", "Time between a leader's heartbeats.", "100",
-            (settings, text) => settings with { HeartbeatInterval = Amount.Duration(text, 10, 10_000) }),
-        new("election-timeout", "MS", "Time without a heartbeat before an election starts.", "1000",
-            (settings, text) => settings with { ElectionTimeout = Amount.Duration(text, 50, 50_000) }),
-        new("request-timeout", "MS", "How long a request may wait for a leader or a quorum.", "5000",
-            (settings, text) => settings with { RequestTimeout = Amount.Duration(text, 10, 300_000) }),
-        .. RaftLog(),
+        .. ScalarSettings.Raft.Select(Scalar),
         .. Engine(),
-        new("quota-backend-bytes", "BYTES", "Data size above which puts fail; -1: no limit.",
+        OfServer("quota-backend-bytes", "BYTES", "Data size above which puts fail; -1: no limit.",
             "half the memory; none on RocksDB",
-            (settings, text) => settings with { QuotaBackendBytes = Amount.Quota(text) }),
+            (options, text) => options with { EngineBytesMax = Amount.Quota(text) }),
         new("auto-compaction-mode", "periodic|revision", "Unit of --auto-compaction-retention.", "periodic",
             (settings, text) => settings with { AutoCompactionMode = SettingText.OneOf<CompactionMode>(text) }),
         new("auto-compaction-retention", "TIME|COUNT", "History to keep: hours, 1h30m or revisions; 0: all.",
             "what fits; 0 as etcd",
             (settings, text) => settings with { AutoCompactionRetention = text }),
-        new("cors", "ORIGINS", "Origins allowed to make browser requests, or *.", "none",
-            (settings, text) => settings with { Cors = SettingText.Origins(text) }),
+        OfServer("cors", "ORIGINS", "Origins allowed to make browser requests, or *.", "none",
+            (options, text) => options with { AllowedOrigins = SettingText.Origins(text) }),
         .. TlsSettings.All,
-        new("allow-insecure", "true|false", "Allow plaintext on non-loopback addresses.", "false",
-            (settings, text) => settings with { AllowInsecure = SettingText.Boolean(text) })
-        { IsSwitch = true },
+        Switch("allow-insecure", "Allow plaintext on non-loopback addresses.",
+            (options, isOn) => options with { AllowInsecure = isOn }),
         .. Backup(),
         .. Mirror(),
         .. Auth(),
@@ -101,66 +102,70 @@ internal static class ServeSettingsTable
 
     public static Setting? Find(string name) => All.FirstOrDefault(setting => setting.Name == name);
 
-    public static Setting Switch(string name, string summary, Func<ServeSettings, bool, ServeSettings> read) =>
-        new(name, "true|false", summary, "false", (settings, text) => read(settings, SettingText.Boolean(text)))
+    /// <summary>A setting that is a property of <see cref="ServerOptions"/>.</summary>
+    public static Setting OfServer(
+        string name, string value, string summary, string byDefault, Func<ServerOptions, string, ServerOptions> read) =>
+        new(name, value, summary, byDefault,
+            (settings, text) => settings with { Server = read(settings.Server, text) });
+
+    public static Setting Switch(string name, string summary, Func<ServerOptions, bool, ServerOptions> set) =>
+        OfServer(name, "true|false", summary, "false", (options, text) => set(options, SettingText.Boolean(text))) with
+        { IsSwitch = true };
+
+    private static Setting OfPort(
+        string name, string value, string summary, string byDefault,
+        Func<ClientPortOptions, string, ClientPortOptions> read) => OfServer(
+        name, value, summary, byDefault,
+        (options, text) => options with { ClientPort = read(options.ClientPort, text) });
+
+    private static Setting OfAuth(
+        string name, string value, string summary, string byDefault, Func<AuthOptions, string, AuthOptions> read) =>
+        OfServer(name, value, summary, byDefault, (options, text) => options with { Auth = read(options.Auth, text) });
+
+    private static Setting Scalar(ScalarSetting row)
+    {
+        var value = row.Get(Defaults);
+        return row.Kind switch
         {
-            IsSwitch = true,
+            ScalarKind.Count => Of("COUNT", $"{value}", text => Amount.Count(text, row.Min, row.Max)),
+            ScalarKind.Bytes => Of("BYTES", SizeText(value), text => Amount.Bytes(text, row.Min, row.Max)),
+            ScalarKind.Duration => Of(
+                "MS", $"{value / TimeSpan.TicksPerMillisecond}", text => Amount.Duration(text, row.Min, row.Max).Ticks),
+            _ => Of("true|false", value == 1 ? "true" : "false", text => SettingText.Boolean(text) ? 1 : 0) with
+            { IsSwitch = true },
         };
+
+        Setting Of(string valueName, string byDefault, Func<string, long> parse) => OfServer(
+            row.Name, row.ValueName ?? valueName, row.Summary, byDefault,
+            (options, text) => row.Set(options, parse(text)));
+    }
+
+    private static string SizeText(long bytes) =>
+        bytes % (1 << 20) == 0 ? $"{bytes >> 20}MiB" : bytes % (1 << 10) == 0 ? $"{bytes >> 10}KiB" : $"{bytes}";
 
     private static Setting[] ClientPort() =>
     [
-        new("listen-client-http-urls", "URLS", "More client URLs, which serve no gRPC.", "none",
-            (settings, text) => settings.WithClientPort(port => port with { HttpUrls = SettingText.OwnUrls(text) })),
-        new("listen-metrics-urls", "URLS", "URLs that serve only metrics and health checks.", "none",
-            (settings, text) => settings.WithClientPort(port => port with { MetricsUrls = SettingText.OwnUrls(text) })),
-        new("host-whitelist", "HOSTS", "Host headers allowed in plaintext HTTP requests.", "*",
-            (settings, text) => settings.WithClientPort(port => port with { AllowedHosts = SettingText.Words(text) })),
+        OfPort("listen-client-http-urls", "URLS", "More client URLs, which serve no gRPC.", "none",
+            (port, text) => port with { HttpUrls = SettingText.OwnUrls(text) }),
+        OfPort("listen-metrics-urls", "URLS", "URLs that serve only metrics and health checks.", "none",
+            (port, text) => port with { MetricsUrls = SettingText.OwnUrls(text) }),
+        OfPort("host-whitelist", "HOSTS", "Host headers allowed in plaintext HTTP requests.", "*",
+            (port, text) => port with { AllowedHosts = SettingText.Words(text) }),
         Switch("enable-grpc-gateway", "Serve etcd's JSON gateway under /v3/.",
-            (settings, isOn) => settings.WithClientPort(port => port with { HasGateway = isOn })) with
-        {
-            DefaultText = "true",
-        },
-        new("max-request-bytes", "BYTES", "The largest request, up to 32MiB.", "1536KiB",
-            (settings, text) => settings with { RequestBytesMax = Amount.Bytes(text, 1, long.MaxValue) }),
-        new("max-txn-ops", "COUNT", "Operations in a transaction's branch, up to 65535.", "128",
-            (settings, text) => settings with { TxnOperationsMax = Amount.Count(text, 1, long.MaxValue) }),
-        new("max-concurrent-streams", "COUNT", "HTTP/2 streams per connection; 0: as memory allows.", "0",
-            (settings, text) =>
-                settings.WithClientPort(port => port with { StreamsMax = Amount.Count(text, 0, uint.MaxValue) })),
-        new("grpc-keepalive-interval", "TIME", "Silence before a client is pinged; 0: never.", "4m",
-            (settings, text) => settings.WithClientPort(
-                port => port with { PingDelay = Amount.GoDuration(text, TimeSpan.FromSeconds(1)) })),
-        new("grpc-keepalive-timeout", "TIME", "How long the client may take to respond; 0: no pings.", "1m",
-            (settings, text) => settings.WithClientPort(
-                port => port with { PingTimeout = Amount.GoDuration(text, TimeSpan.FromSeconds(1)) })),
-        new("watch-progress-notify-interval", "TIME", "Time between progress notifications of an idle watch.", "10m",
-            (settings, text) =>
-                settings with { WatchProgressInterval = Amount.GoDuration(text, TimeSpan.FromMilliseconds(100)) }),
-    ];
-
-    private static Setting[] RaftLog() =>
-    [
-        new("snapshot-log-bytes", "BYTES", "Log bytes after which a snapshot is taken.", "256MiB",
-            (settings, text) => settings with { SnapshotLogBytes = Amount.Bytes(text, 4 << 10, 1L << 40) }),
-        new("snapshot-count", "COUNT", "Log entries after which a snapshot is taken; 0: by bytes only.", "0",
-            (settings, text) => settings with { SnapshotCount = Amount.Count(text, 0, long.MaxValue) }),
-        new("trailing-entries", "COUNT", "Applied entries kept in the log before a snapshot.", "10000",
-            (settings, text) => settings with { TrailingEntries = (ulong)Amount.Count(text, 0, 100_000_000) }),
-        new("wal-segment-bytes", "BYTES", "Largest size of a log segment; the first has 1 MiB.", "64MiB",
-            (settings, text) => settings with { WalSegmentBytes = Amount.Bytes(text, 64 << 10, 1L << 30) }),
-        new("snapshot-bytes-per-second", "BYTES", "Total rate limit for sending snapshots to peers.", "64MiB",
-            (settings, text) => settings with
-            {
-                SnapshotBytesPerSecond = Amount.Bytes(text, 64 << 10, 1L << 40),
-            }),
-        new("slow-sync-max", "MS", "Sync latency above which a leader yields to a faster voter.", "500",
-            (settings, text) => settings with { SlowSyncMax = Amount.Duration(text, 10, 300_000) }),
-        new("leader-priority", "0..100", "The healthy voter with the highest leads; 0: only if no other can.", "1",
-            (settings, text) =>
-                settings with { LeaderPriority = (int)Amount.Count(text, 0, Node.NodeOptions.LeaderPriorityMax) }),
-        new("leader-latency-moves", "true|false", "Yield leadership to a voter that would commit much faster.", "true",
-            (settings, text) => settings with { MovesLeaderForLatency = SettingText.Boolean(text) })
-        { IsSwitch = true },
+            (options, isOn) => options with { ClientPort = options.ClientPort with { HasGateway = isOn } }) with
+        { DefaultText = "true" },
+        .. ScalarSettings.Requests.Select(Scalar),
+        OfPort("max-concurrent-streams", "COUNT", "HTTP/2 streams per connection; 0: as memory allows.", "0",
+            (port, text) => port with { StreamsMax = Amount.Count(text, 0, uint.MaxValue) }),
+        OfPort("grpc-keepalive-interval", "TIME", "Silence before a client is pinged; 0: never.", "4m",
+            (port, text) => port with { PingDelay = Amount.GoDuration(text, TimeSpan.FromSeconds(1)) }),
+        OfPort("grpc-keepalive-timeout", "TIME", "How long the client may take to respond; 0: no pings.", "1m",
+            (port, text) => port with { PingTimeout = Amount.GoDuration(text, TimeSpan.FromSeconds(1)) }),
+        OfServer("watch-progress-notify-interval", "TIME", "Time between progress notifications of an idle watch.",
+            "10m",
+            (options, text) => Amount.GoDuration(text, TimeSpan.FromMilliseconds(100)) is { Ticks: > 0 } interval
+                ? options with { WatchProgressInterval = interval }
+                : options),
     ];
 
     private static Setting[] Engine() =>
@@ -177,52 +182,47 @@ internal static class ServeSettingsTable
 
     private static Setting[] Backup() =>
     [
-        new("backup-dir", "DIR", "Directory for scheduled backups; created if missing.", "none",
-            (settings, text) => settings with { BackupDir = SettingText.NotEmpty(text, "a directory") }),
-        new("backup-interval", "TIME", "Time between backups, such as 30m or 24h.", "1h",
-            (settings, text) => settings with { BackupInterval = Amount.Interval(text) }),
-        new("backup-keep", "COUNT", "How many of its backups this node keeps.", "24",
-            (settings, text) => settings with { BackupKeep = (int)Amount.Count(text, 1, BackupSettings.KeptMax) }),
+        OfServer("backup-dir", "DIR", "Directory for scheduled backups; created if missing.", "none",
+            (options, text) => options with { BackupPath = SettingText.NotEmpty(text, "a directory") }),
+        OfServer("backup-interval", "TIME", "Time between backups, such as 30m or 24h.", "1h",
+            (options, text) => options with { BackupInterval = Amount.Interval(text) }),
+        OfServer("backup-keep", "COUNT", "How many of its backups this node keeps.", "24",
+            (options, text) => options with { BackupsKept = (int)Amount.Count(text, 1, BackupSettings.KeptMax) }),
     ];
 
     private static Setting[] Mirror() =>
     [
-        new("mirror", "redis://HOST:PORT", "Redis server that mirrors this node's data.", "none",
-            (settings, text) => settings with { Mirror = SettingText.Mirror(text) }),
-        new("mirror-compare-interval", "MS", "Interval between full comparisons of the mirror.", "10m",
-            (settings, text) =>
-                settings with { MirrorCompareInterval = Amount.Duration(text, 1_000, 86_400_000) }),
+        OfServer("mirror", "redis://HOST:PORT", "Redis server that mirrors this node's data.", "none",
+            (options, text) => options with { Mirror = SettingText.Mirror(text) }),
+        OfServer("mirror-compare-interval", "MS", "Interval between full comparisons of the mirror.", "10m",
+            (options, text) => options with { MirrorCompareInterval = Amount.Duration(text, 1_000, 86_400_000) }),
     ];
 
     private static Setting[] Auth() =>
     [
-        new("auth-token", "simple|jwt,...", "Token type; jwt takes sign-method, priv-key, pub-key and ttl.", "simple",
-            (settings, text) => settings.WithAuth(auth => auth with { Token = text })),
-        new("auth-token-ttl", "SECONDS", "Lifetime of a simple token after its last use.", "300",
-            (settings, text) => settings.WithAuth(
-                auth => auth with { TokenTtl = TimeSpan.FromSeconds(Amount.Seconds(text, 1, int.MaxValue)) })),
-        new("bcrypt-cost", "COST", "bcrypt cost of new passwords.", "10",
-            (settings, text) => settings.WithAuth(
-                auth => auth with { BcryptCost = (int)Amount.Count(text, 4, 31) })),
-        new("audit-log", "FILE", "Record administration, logins and refusals as JSON lines.", "none",
-            (settings, text) => settings.WithAuth(auth => auth with { AuditLogPath = text })),
-        new("audit-writes", "true|false", "Also record writes in the audit log.", "false",
-            (settings, text) => settings.WithAuth(auth => auth with { AuditsWrites = SettingText.Boolean(text) }))
-        { IsSwitch = true },
-        new("require-auth", "true|false", "Refuse clients while authentication is off.", "false",
-            (settings, text) => settings.WithAuth(auth => auth with { IsRequired = SettingText.Boolean(text) }))
-        { IsSwitch = true },
-        new("await-auth", "true|false", "Refuse clients until authentication is first enabled.", "false",
-            (settings, text) => settings.WithAuth(auth => auth with { IsAwaited = SettingText.Boolean(text) }))
-        { IsSwitch = true },
-        new("join-user", "NAME", "User with the root role, for --join.", "root",
-            (settings, text) => settings.WithAuth(auth => auth with { JoinUser = text })),
-        new("join-password", "PASSWORD", "That user's password; prefer the variable or a file.", "none",
-            (settings, text) => settings.WithAuth(auth => auth with { JoinPassword = text.TrimEnd('\r', '\n') }))
+        OfAuth("auth-token", "simple|jwt,...", "Token type; jwt takes sign-method, priv-key, pub-key and ttl.",
+            "simple",
+            (auth, text) => auth with { Token = text }),
+        OfAuth("auth-token-ttl", "SECONDS", "Lifetime of a simple token after its last use.", "300",
+            (auth, text) => auth with { TokenTtl = TimeSpan.FromSeconds(Amount.Seconds(text, 1, int.MaxValue)) }),
+        OfAuth("bcrypt-cost", "COST", "bcrypt cost of new passwords.", "10",
+            (auth, text) => auth with { BcryptCost = (int)Amount.Count(text, 4, 31) }),
+        OfAuth("audit-log", "FILE", "Record administration, logins and refusals as JSON lines.", "none",
+            (auth, text) => auth with { AuditLogPath = text }),
+        Switch("audit-writes", "Also record writes in the audit log.",
+            (options, isOn) => options with { Auth = options.Auth with { AuditsWrites = isOn } }),
+        Switch("require-auth", "Refuse clients while authentication is off.",
+            (options, isOn) => options with { Auth = options.Auth with { IsRequired = isOn } }),
+        Switch("await-auth", "Refuse clients until authentication is first enabled.",
+            (options, isOn) => options with { Auth = options.Auth with { IsAwaited = isOn } }),
+        OfAuth("join-user", "NAME", "User with the root role, for --join.", "root",
+            (auth, text) => auth with { JoinUser = text }),
+        OfAuth("join-password", "PASSWORD", "That user's password; prefer the variable or a file.", "none",
+            (auth, text) => auth with { JoinPassword = text.TrimEnd('\r', '\n') }) with
         { IsVerbatim = true },
-        new("join-password-file", "FILE", "File with that password; overrides --join-password.", "none",
-            (settings, text) => settings.WithAuth(auth =>
-                auth with { JoinPassword = PasswordFile.Read("--join-password-file", SettingText.File(text)) })),
+        OfAuth("join-password-file", "FILE", "File with that password; overrides --join-password.", "none",
+            (auth, text) =>
+                auth with { JoinPassword = PasswordFile.Read("--join-password-file", SettingText.File(text)) }),
     ];
 
     private static Setting[] Lab() =>

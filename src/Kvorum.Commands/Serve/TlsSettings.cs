@@ -9,16 +9,17 @@ namespace Kvorum.Commands.Serve;
 /// <summary>The TLS rows of <see cref="ServeSettingsTable"/>.</summary>
 internal static partial class TlsSettings
 {
-    private delegate ServeSettings Change(ServeSettings settings, Func<TlsFiles, TlsFiles> change);
+    private delegate ServerOptions Change(ServerOptions options, Func<TlsFiles, TlsFiles> change);
 
     public static IEnumerable<Setting> All =>
     [
-        .. OfPort(TlsFlags.Clients, "client", "none", (settings, change) => settings.WithClientTls(change)),
-        .. OfPort(TlsFlags.Peers, "peer", "system CAs", (settings, change) => settings.WithPeerTls(change)),
-        new("self-signed-cert-validity", "YEARS", "Lifetime of generated certificates.", "1",
-            (settings, text) => settings with { SelfSignedYears = (int)Amount.Count(text, 1, 1000) }),
-        new("cipher-suites", "NAMES", "Cipher suites allowed with TLS 1.2.", "the system's",
-            (settings, text) => settings with { CipherSuites = [.. SettingText.Words(text).Select(CipherSuite)] }),
+        .. OfPort(TlsFlags.Clients, "client", "none", OnClientPort),
+        .. OfPort(TlsFlags.Peers, "peer", "system CAs", OnPeerPort),
+        ServeSettingsTable.OfServer("self-signed-cert-validity", "YEARS", "Lifetime of generated certificates.", "1",
+            (options, text) => OnBoth(options, tls => tls with { SelfSignedYears = (int)Amount.Count(text, 1, 1000) })),
+        ServeSettingsTable.OfServer("cipher-suites", "NAMES", "Cipher suites allowed with TLS 1.2.", "the system's",
+            (options, text) =>
+                OnBoth(options, tls => tls with { CipherSuites = [.. SettingText.Words(text).Select(CipherSuite)] })),
         new("tls-min-version", "TLS1.2|TLS1.3", "Oldest TLS version allowed.", "TLS1.2",
             (settings, text) => settings with { TlsMinVersion = Version(text) }),
         new("tls-max-version", "TLS1.2|TLS1.3", "Newest TLS version allowed.", "TLS1.3",
@@ -34,27 +35,39 @@ internal static partial class TlsSettings
             File(flags.Key, "The certificate's unencrypted private key (PEM).",
                 (tls, path) => tls with { KeyPath = path }),
             ServeSettingsTable.Switch(flags.Auto, $"Generate a self-signed certificate for {who} URLs.",
-                (settings, isOn) => change(settings, tls => tls with { IsSelfSigned = isOn })),
+                (options, isOn) => change(options, tls => tls with { IsSelfSigned = isOn })),
             File(flags.ClientCertificate, $"Certificate for connecting to other members' {who} URLs.",
                 (tls, path) => tls with { ClientCertificatePath = path }, $"--{flags.Certificate}"),
             File(flags.ClientKey, "That certificate's key.", (tls, path) => tls with { ClientKeyPath = path }),
             File(flags.TrustedCa, $"CAs for {who} certificates; makes them mandatory.",
                 (tls, path) => tls with { TrustedCaPath = path }, defaultCa),
             ServeSettingsTable.Switch(flags.Demand, $"Require {who} certificates; needs --{flags.TrustedCa}.",
-                (settings, isOn) => change(settings, tls => tls with { DemandsCertificate = isOn })),
+                (options, isOn) => change(options, tls => tls with { DemandsCertificate = isOn })),
             File(flags.Revocations, $"Revoked {who} certificates (CRL, PEM or DER).",
                 (tls, path) => tls with { RevocationsPath = path }),
-            new(flags.AllowedCommonName, "NAMES", $"Common names allowed in {who} certificates.", "any",
-                (settings, text) =>
-                    change(settings, tls => tls with { AllowedCommonName = SettingText.NotEmpty(text, "a name") })),
-            new(flags.AllowedHostname, "HOSTS", $"A {who} certificate must be valid for one of them.", "any",
-                (settings, text) => change(settings, tls => tls with { AllowedHostnames = SettingText.Words(text) })),
+            Text(flags.AllowedCommonName, "NAMES", $"Common names allowed in {who} certificates.", "any",
+                (tls, text) => tls with { AllowedCommonName = SettingText.NotEmpty(text, "a name") }),
+            Text(flags.AllowedHostname, "HOSTS", $"A {who} certificate must be valid for one of them.", "any",
+                (tls, text) => tls with { AllowedHostnames = SettingText.Words(text) }),
         ];
 
         Setting File(string name, string summary, Func<TlsFiles, string, TlsFiles> set, string byDefault = "none") =>
-            new(name, "FILE", summary, byDefault,
-                (settings, text) => change(settings, tls => set(tls, SettingText.File(text))));
+            Text(name, "FILE", summary, byDefault, (tls, text) => set(tls, SettingText.File(text)));
+
+        Setting Text(
+            string name, string value, string summary, string byDefault, Func<TlsFiles, string, TlsFiles> read) =>
+            ServeSettingsTable.OfServer(
+                name, value, summary, byDefault, (options, text) => change(options, tls => read(tls, text)));
     }
+
+    private static ServerOptions OnClientPort(ServerOptions options, Func<TlsFiles, TlsFiles> change) =>
+        options with { ClientTls = change(options.ClientTls) };
+
+    private static ServerOptions OnPeerPort(ServerOptions options, Func<TlsFiles, TlsFiles> change) =>
+        options with { PeerTls = change(options.PeerTls) };
+
+    private static ServerOptions OnBoth(ServerOptions options, Func<TlsFiles, TlsFiles> change) =>
+        OnPeerPort(OnClientPort(options, change), change);
 
     private static SslProtocols Version(string text) => text.ToUpperInvariant() switch
     {

@@ -48,13 +48,11 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
                 + "package Kvorum.RocksDb and call options.UseRocksDb().");
         }
 
-        return new ServerOptions
+        return options.ToServerOptions() with
         {
             IsEmbedded = true,
             Name = name,
             DataPath = dataPath,
-            Engine = options.Engine,
-            ListenClientUrls = [.. options.ClientUrls],
             AdvertiseClientUrls =
                 [.. options.AdvertiseClientUrls.Count > 0 ? options.AdvertiseClientUrls : options.ClientUrls],
             ListenPeerUrls = [options.PeerListenUrl ?? peerUrl],
@@ -64,29 +62,8 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
                 .. options.Members.Where(member => member.Key != name)
                     .Select(member => new ClusterMember(member.Key, member.Value)),
             ],
-            InitialClusterToken = options.ClusterToken,
             JoinUrls = [.. options.JoinUrls.Select(url => WithScheme(url, options))],
-            HeartbeatInterval = options.HeartbeatInterval,
-            ElectionTimeout = options.ElectionTimeout,
-            LeaderPriority = options.LeaderPriority,
-            MovesLeaderForLatency = options.MovesLeaderForLatency,
-            RequestTimeout = options.RequestTimeout,
-            SnapshotLogBytes = options.SnapshotLogBytes,
-            WalSegmentBytes = options.WalSegmentBytes,
-            EngineBytesMax = options.EngineBytesMax,
-            RequestBytesMax = options.RequestBytesMax,
-            TxnOperationsMax = options.TxnOperationsMax,
-            HistoryAge = options.HistoryAge,
-            HistoryRevisions = options.HistoryRevisions,
-            KeepsAllHistory = options.KeepsAllHistory,
             BackupPath = options.BackupPath is { } backups ? BackupSettings.ResolvePath(backups, root) : null,
-            BackupInterval = options.BackupInterval,
-            BackupsKept = options.BackupsKept,
-            Auth = options.Auth,
-            AllowedOrigins = [.. options.AllowedOrigins],
-            ClientTls = options.ClientTls,
-            PeerTls = options.PeerTls,
-            AllowInsecure = options.AllowInsecure,
         };
     }
 

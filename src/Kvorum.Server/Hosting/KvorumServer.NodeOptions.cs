@@ -3,13 +3,13 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-// The settings that reach the node.
+// The node's identity, and the options that are derived from the server's.
 public sealed partial class KvorumServer
 {
     internal static NodeOptions NodeOptionsOf(ServerOptions options, MemberNote note)
     {
         var tick = ServerLimits.TickInterval;
-        return new NodeOptions
+        return options.CopyTo(new NodeOptions
         {
             Name = options.Name,
             Node = note.Node,
@@ -27,14 +27,6 @@ public sealed partial class KvorumServer
             HeartbeatTicks = (int)(options.HeartbeatInterval / tick),
             ElectionTicks = (int)(options.ElectionTimeout / tick),
             MemoryBytesMax = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes,
-            SnapshotLogBytes = options.SnapshotLogBytes,
-            SnapshotEntries = options.SnapshotEntries,
-            TrailingEntries = options.TrailingEntries,
-            WalSegmentBytes = options.WalSegmentBytes,
-            SnapshotBytesPerSecond = options.SnapshotBytesPerSecond,
-            SlowSyncMax = options.SlowSyncMax,
-            LeaderPriority = options.LeaderPriority,
-            MovesLeaderForLatency = options.MovesLeaderForLatency,
             OpenEngine = options.Engine is { } engine
                 ? () => engine.Open(new EngineOwner(options.DataPath, note.ClusterId, note.Node))
                 : MemoryEngine.Create,
@@ -42,12 +34,8 @@ public sealed partial class KvorumServer
                 ?? (options.Engine is null ? ServerLimits.EngineBytesDefault : long.MaxValue),
             ReducesQuota = options.Engine is null,
             FreeDiskBytes = () => DataDisk.FreeBytes(options.DataPath),
-            KeepsAllHistory = options.KeepsAllHistory,
-            KeepsSpaceAlarm = options.KeepsSpaceAlarm,
             RoundTripInterval = ServerLimits.RoundTripInterval,
             Limits = RequestLimits.Of(options).Commands,
-            HistoryAge = options.HistoryAge,
-            HistoryRevisions = options.HistoryRevisions,
-        };
+        });
     }
 }

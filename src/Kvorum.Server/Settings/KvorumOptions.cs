@@ -6,6 +6,8 @@ namespace Kvorum.Server;
 /// </summary>
 public sealed class KvorumOptions
 {
+    private static readonly ServerOptions Defaults = ServerOptions.Defaults;
+
     /// <summary>
     /// This node's name, which is unique in its cluster: letters, digits and any of -_.:@+. Keep it stable, because the
     /// default data path contains it. Default: the name given to <c>AddKvorum</c>, or else "node". Required if
@@ -45,7 +47,7 @@ public sealed class KvorumOptions
     /// <summary>
     /// Distinguishes clusters with the same members; part of the cluster id. Default: "kvorum-cluster".
     /// </summary>
-    public string ClusterToken { get; set; } = "kvorum-cluster";
+    public string ClusterToken { get; set; } = Defaults.InitialClusterToken;
 
     /// <summary>
     /// URLs on which the node serves clients itself, independently of the application's web server. They accept
@@ -58,26 +60,26 @@ public sealed class KvorumOptions
     public List<Uri> AdvertiseClientUrls { get; } = [];
 
     /// <summary>The time between a leader's heartbeats; at least 10 ms. Default: 100 ms.</summary>
-    public TimeSpan HeartbeatInterval { get; set; } = TimeSpan.FromMilliseconds(100);
+    public TimeSpan HeartbeatInterval { get; set; } = Defaults.HeartbeatInterval;
 
     /// <summary>
     /// The minimum time without a heartbeat before an election starts, from 5 heartbeats to 50 s. Default: 1 s.
     /// </summary>
-    public TimeSpan ElectionTimeout { get; set; } = TimeSpan.FromSeconds(1);
+    public TimeSpan ElectionTimeout { get; set; } = Defaults.ElectionTimeout;
 
     /// <summary>
     /// 0 to 100: the healthy voter with the highest priority leads, one with 0 only if no other can. Default 1.
     /// </summary>
-    public int LeaderPriority { get; set; } = Node.NodeOptions.LeaderPriorityDefault;
+    public int LeaderPriority { get; set; } = Defaults.LeaderPriority;
 
     /// <summary>Whether a leader hands over to a voter that would commit much faster. Default true.</summary>
-    public bool MovesLeaderForLatency { get; set; } = true;
+    public bool MovesLeaderForLatency { get; set; } = Defaults.MovesLeaderForLatency;
 
     /// <summary>
     /// How long a network request, or a text or JSON call, may wait for a leader or a quorum; at most 5 min. Default:
     /// 5 s. The methods of <see cref="Node.IKvorum"/> take their own timeout.
     /// </summary>
-    public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(5);
+    public TimeSpan RequestTimeout { get; set; } = Defaults.RequestTimeout;
 
     /// <summary>
     /// The store's quota in bytes. Above it, the NOSPACE alarm makes the cluster refuse puts. Default: half of the
@@ -86,10 +88,10 @@ public sealed class KvorumOptions
     public long? EngineBytesMax { get; set; }
 
     /// <inheritdoc cref="ServerOptions.RequestBytesMax"/>
-    public long RequestBytesMax { get; set; } = Kv.KvLimits.ValueBytesMax;
+    public long RequestBytesMax { get; set; } = Defaults.RequestBytesMax;
 
     /// <inheritdoc cref="ServerOptions.TxnOperationsMax"/>
-    public long TxnOperationsMax { get; set; } = Kv.Txn.OperationsMax;
+    public long TxnOperationsMax { get; set; } = Defaults.TxnOperationsMax;
 
     /// <summary>
     /// Automatic compaction discards history older than this. Default: history is kept until space runs out.
@@ -118,7 +120,7 @@ public sealed class KvorumOptions
     public AuthOptions Auth { get; set; } = new();
 
     /// <summary>The bytes of log after which a snapshot is taken. Default: 256 MiB.</summary>
-    public long SnapshotLogBytes { get; set; } = 256L * 1024 * 1024;
+    public long SnapshotLogBytes { get; set; } = Defaults.SnapshotLogBytes;
 
     /// <summary>
     /// The largest size of a log segment in bytes. The log has at least two segments. Default: 16 MiB, a quarter of a
@@ -157,4 +159,32 @@ public sealed class KvorumOptions
         Engine = engine;
         return this;
     }
+
+    /// <summary>The settings that the server takes unchanged.</summary>
+    internal ServerOptions ToServerOptions() => ServerOptions.Defaults with
+    {
+        Engine = Engine,
+        ListenClientUrls = [.. ClientUrls],
+        InitialClusterToken = ClusterToken,
+        HeartbeatInterval = HeartbeatInterval,
+        ElectionTimeout = ElectionTimeout,
+        LeaderPriority = LeaderPriority,
+        MovesLeaderForLatency = MovesLeaderForLatency,
+        RequestTimeout = RequestTimeout,
+        SnapshotLogBytes = SnapshotLogBytes,
+        WalSegmentBytes = WalSegmentBytes,
+        EngineBytesMax = EngineBytesMax,
+        RequestBytesMax = RequestBytesMax,
+        TxnOperationsMax = TxnOperationsMax,
+        HistoryAge = HistoryAge,
+        HistoryRevisions = HistoryRevisions,
+        KeepsAllHistory = KeepsAllHistory,
+        BackupInterval = BackupInterval,
+        BackupsKept = BackupsKept,
+        Auth = Auth,
+        AllowedOrigins = [.. AllowedOrigins],
+        ClientTls = ClientTls,
+        PeerTls = PeerTls,
+        AllowInsecure = AllowInsecure,
+    };
 }

@@ -45,19 +45,11 @@ internal static class OptionCheck
         ValidateCluster(options);
         ValidateJoin(options);
         ValidateTimes(options);
-        Require(options.SnapshotLogBytes > 0, "snapshot-log-bytes", "more than 0", $"{options.SnapshotLogBytes}");
-        Require(options.RequestBytesMax > 0, "max-request-bytes", "more than 0", $"{options.RequestBytesMax}");
-        Require(options.TxnOperationsMax > 0, "max-txn-ops", "more than 0", $"{options.TxnOperationsMax}");
-        Require(options.WalSegmentBytes > 0, "wal-segment-bytes", "more than 0", $"{options.WalSegmentBytes}");
-        Require(
-            options.SnapshotBytesPerSecond > 0, "snapshot-bytes-per-second", "more than 0",
-            $"{options.SnapshotBytesPerSecond}");
-        Require(
-            options.SlowSyncMax > TimeSpan.Zero, "slow-sync-max", "more than 0 ms",
-            $"{options.SlowSyncMax.TotalMilliseconds} ms");
-        Require(
-            options.LeaderPriority is >= 0 and <= Node.NodeOptions.LeaderPriorityMax, "leader-priority", "0 to 100",
-            $"{options.LeaderPriority}");
+        foreach (var setting in ScalarSettings.All)
+        {
+            setting.Validate(options);
+        }
+
         Require(
             options.EngineBytesMax is null or > 0, "quota-backend-bytes", "more than 0", $"{options.EngineBytesMax}");
         ValidateHistory(options);

@@ -20,17 +20,9 @@ internal static partial class OptionNames
         ["join"] = nameof(KvorumOptions.JoinUrls),
         ["listen-client-urls"] = nameof(KvorumOptions.ClientUrls),
         ["advertise-client-urls"] = nameof(KvorumOptions.AdvertiseClientUrls),
-        ["heartbeat-interval"] = nameof(KvorumOptions.HeartbeatInterval),
-        ["election-timeout"] = nameof(KvorumOptions.ElectionTimeout),
-        ["leader-priority"] = nameof(KvorumOptions.LeaderPriority),
-        ["request-timeout"] = nameof(KvorumOptions.RequestTimeout),
-        ["max-request-bytes"] = nameof(KvorumOptions.RequestBytesMax),
-        ["max-txn-ops"] = nameof(KvorumOptions.TxnOperationsMax),
         ["quota-backend-bytes"] = nameof(KvorumOptions.EngineBytesMax),
         ["auto-compaction-retention"] =
             $"{nameof(KvorumOptions.HistoryAge)} or {nameof(KvorumOptions.HistoryRevisions)}",
-        ["snapshot-log-bytes"] = nameof(KvorumOptions.SnapshotLogBytes),
-        ["wal-segment-bytes"] = nameof(KvorumOptions.WalSegmentBytes),
         ["backup-dir"] = nameof(KvorumOptions.BackupPath),
         ["backup-interval"] = nameof(KvorumOptions.BackupInterval),
         ["backup-keep"] = nameof(KvorumOptions.BackupsKept),
@@ -63,9 +55,10 @@ internal static partial class OptionNames
 
     /// <summary>Flags become properties; what is no flag of a server stays.</summary>
     public static string InProperties(string message) => Flag().Replace(message, match =>
-        Properties.TryGetValue(match.Groups["flag"].Value, out var property)
-            ? $"{nameof(KvorumOptions)}.{property}"
-            : match.Value);
+        PropertyOf(match.Groups["flag"].Value) is { } property ? $"{nameof(KvorumOptions)}.{property}" : match.Value);
+
+    private static string? PropertyOf(string flag) =>
+        ScalarSettings.All.FirstOrDefault(row => row.Name == flag)?.Property ?? Properties.GetValueOrDefault(flag);
 
     /// <summary>With two dashes; or without them, where the flag's own dash tells it from other words.</summary>
     [GeneratedRegex(@"(?<![^\s(])(?:--(?<flag>[a-z]+(?:-[a-z]+)*)|(?<flag>[a-z]+(?:-[a-z]+)+))(?![^\s:.,;)])")]

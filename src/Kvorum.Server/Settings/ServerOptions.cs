@@ -1,3 +1,6 @@
+using Kvorum.Node;
+using static Kvorum.Server.ScalarSetting;
+
 namespace Kvorum.Server;
 
 /// <summary>The name and peer URL of a member of the initial cluster.</summary>
@@ -6,6 +9,8 @@ public sealed record ClusterMember(string Name, Uri PeerUrl);
 /// <summary>Options of a standalone node. <c>kvorum serve</c> builds them from its flags, variables and file.</summary>
 public sealed record ServerOptions
 {
+    private static readonly NodeOptions NodeDefaults = new() { Name = "", Node = 0, ClusterId = 0, DataPath = "" };
+
     public required string Name { get; init; }
 
     public required string DataPath { get; init; }
@@ -48,30 +53,30 @@ public sealed record ServerOptions
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Log bytes after which a Raft snapshot is taken. Default 256 MiB.</summary>
-    public long SnapshotLogBytes { get; init; } = 256L * 1024 * 1024;
+    public long SnapshotLogBytes { get; init; } = NodeDefaults.SnapshotLogBytes;
 
     /// <summary>Applied entries kept in the log before a snapshot. Default 10,000.</summary>
-    public ulong TrailingEntries { get; init; } = 10_000;
+    public ulong TrailingEntries { get; init; } = NodeDefaults.TrailingEntries;
 
     /// <summary>Largest size of a log segment. Default 64 MiB.</summary>
-    public long WalSegmentBytes { get; init; } = 64L * 1024 * 1024;
+    public long WalSegmentBytes { get; init; } = NodeDefaults.WalSegmentBytes;
 
     /// <summary>The total rate limit for sending snapshots to peers. Default 64 MiB per second.</summary>
-    public long SnapshotBytesPerSecond { get; init; } = 64L * 1024 * 1024;
+    public long SnapshotBytesPerSecond { get; init; } = NodeDefaults.SnapshotBytesPerSecond;
 
     /// <summary>
     /// A leader whose log syncs take longer than this, and than half an election timeout, hands over to a voter that is
     /// at least twice as fast. Default 500 ms.
     /// </summary>
-    public TimeSpan SlowSyncMax { get; init; } = TimeSpan.FromMilliseconds(500);
+    public TimeSpan SlowSyncMax { get; init; } = NodeDefaults.SlowSyncMax;
 
     /// <summary>
     /// 0 to 100: the healthy voter with the highest priority leads, one with 0 only if no other can. Default 1.
     /// </summary>
-    public int LeaderPriority { get; init; } = Node.NodeOptions.LeaderPriorityDefault;
+    public int LeaderPriority { get; init; } = NodeDefaults.LeaderPriority;
 
     /// <summary>Whether a leader hands over to a voter that would commit much faster. Default true.</summary>
-    public bool MovesLeaderForLatency { get; init; } = true;
+    public bool MovesLeaderForLatency { get; init; } = NodeDefaults.MovesLeaderForLatency;
 
     /// <summary>
     /// A storage engine to use instead of the memory engine. A data directory must keep the engine that it was created
@@ -98,10 +103,10 @@ public sealed record ServerOptions
     /// </summary>
     public long? HistoryRevisions { get; init; }
 
-    /// <inheritdoc cref="Node.NodeOptions.KeepsAllHistory"/>
+    /// <inheritdoc cref="NodeOptions.KeepsAllHistory"/>
     public bool KeepsAllHistory { get; init; }
 
-    /// <inheritdoc cref="Node.NodeOptions.KeepsSpaceAlarm"/>
+    /// <inheritdoc cref="NodeOptions.KeepsSpaceAlarm"/>
     public bool KeepsSpaceAlarm { get; init; }
 
     /// <summary>The directory for scheduled backups, outside of the data directory. Default: no backups.</summary>
@@ -182,4 +187,90 @@ public sealed record ServerOptions
     /// redirected to one, and people know the settings by their names in <see cref="KvorumOptions"/>.
     /// </summary>
     internal bool IsEmbedded { get; init; }
+
+    /// <summary>The defaults, with the required properties empty.</summary>
+    internal static ServerOptions Defaults => new()
+    {
+        Name = "",
+        DataPath = "",
+        ListenClientUrls = [],
+        AdvertiseClientUrls = [],
+        ListenPeerUrls = [],
+        InitialCluster = [],
+    };
+
+    /// <summary>Adds the settings that the node takes unchanged.</summary>
+    internal NodeOptions CopyTo(NodeOptions node) => node with
+    {
+        SnapshotLogBytes = SnapshotLogBytes,
+        SnapshotEntries = SnapshotEntries,
+        TrailingEntries = TrailingEntries,
+        WalSegmentBytes = WalSegmentBytes,
+        SnapshotBytesPerSecond = SnapshotBytesPerSecond,
+        SlowSyncMax = SlowSyncMax,
+        LeaderPriority = LeaderPriority,
+        MovesLeaderForLatency = MovesLeaderForLatency,
+        KeepsAllHistory = KeepsAllHistory,
+        KeepsSpaceAlarm = KeepsSpaceAlarm,
+        HistoryAge = HistoryAge,
+        HistoryRevisions = HistoryRevisions,
+    };
+}
+
+/// <summary>
+/// The rows of the numbers and switches above, in groups as --help lists them. The command line, the validation and an
+/// embedded node's messages all read them.
+/// </summary>
+internal static class ScalarSettings
+{
+    public static readonly ScalarSetting[] Requests =
+    [
+        Bytes("max-request-bytes", "The largest request, up to 32MiB.", 1, long.MaxValue,
+            options => options.RequestBytesMax, (options, value) => options with { RequestBytesMax = value }) with
+        { Property = nameof(KvorumOptions.RequestBytesMax), IsLenient = true },
+        Count("max-txn-ops", "Operations in a transaction's branch, up to 65535.", 1, long.MaxValue,
+            options => options.TxnOperationsMax, (options, value) => options with { TxnOperationsMax = value }) with
+        { Property = nameof(KvorumOptions.TxnOperationsMax), IsLenient = true },
+    ];
+
+    public static readonly ScalarSetting[] Raft =
+    [
+        Duration("heartbeat-interval", "Time between a leader's heartbeats.", 10, 10_000,
+            options => options.HeartbeatInterval, (options, value) => options with { HeartbeatInterval = value }) with
+        { Property = nameof(KvorumOptions.HeartbeatInterval), IsLenient = true },
+        Duration("election-timeout", "Time without a heartbeat before an election starts.",
+            50, (long)ServerLimits.ElectionTimeoutMax.TotalMilliseconds,
+            options => options.ElectionTimeout, (options, value) => options with { ElectionTimeout = value }) with
+        { Property = nameof(KvorumOptions.ElectionTimeout) },
+        Duration("request-timeout", "How long a request may wait for a leader or a quorum.",
+            10, (long)ServerLimits.RequestTimeoutMax.TotalMilliseconds,
+            options => options.RequestTimeout, (options, value) => options with { RequestTimeout = value }) with
+        { Property = nameof(KvorumOptions.RequestTimeout), IsLenient = true },
+        Bytes("snapshot-log-bytes", "Log bytes after which a snapshot is taken.", 4 << 10, 1L << 40,
+            options => options.SnapshotLogBytes, (options, value) => options with { SnapshotLogBytes = value }) with
+        { Property = nameof(KvorumOptions.SnapshotLogBytes), IsLenient = true },
+        Count("snapshot-count", "Log entries after which a snapshot is taken; 0: by bytes only.", 0, long.MaxValue,
+            options => options.SnapshotEntries ?? 0,
+            (options, value) => options with { SnapshotEntries = value > 0 ? value : null }),
+        Count("trailing-entries", "Applied entries kept in the log before a snapshot.", 0, 100_000_000,
+            options => long.CreateSaturating(options.TrailingEntries),
+            (options, value) => options with { TrailingEntries = (ulong)value }) with { IsLenient = true },
+        Bytes("wal-segment-bytes", "Largest size of a log segment; the first has 1 MiB.", 64 << 10, 1L << 30,
+            options => options.WalSegmentBytes, (options, value) => options with { WalSegmentBytes = value }) with
+        { Property = nameof(KvorumOptions.WalSegmentBytes), IsLenient = true },
+        Bytes("snapshot-bytes-per-second", "Total rate limit for sending snapshots to peers.", 64 << 10, 1L << 40,
+            options => options.SnapshotBytesPerSecond,
+            (options, value) => options with { SnapshotBytesPerSecond = value }) with { IsLenient = true },
+        Duration("slow-sync-max", "Sync latency above which a leader yields to a faster voter.", 10, 300_000,
+            options => options.SlowSyncMax, (options, value) => options with { SlowSyncMax = value }) with
+        { IsLenient = true },
+        Count("leader-priority", "The healthy voter with the highest leads; 0: only if no other can.",
+            0, NodeOptions.LeaderPriorityMax,
+            options => options.LeaderPriority, (options, value) => options with { LeaderPriority = (int)value }) with
+        { Property = nameof(KvorumOptions.LeaderPriority), ValueName = "0..100" },
+        Switch("leader-latency-moves", "Yield leadership to a voter that would commit much faster.",
+            options => options.MovesLeaderForLatency, (options, isOn) => options with { MovesLeaderForLatency = isOn }),
+    ];
+
+    public static IEnumerable<ScalarSetting> All => Raft.Concat(Requests);
 }

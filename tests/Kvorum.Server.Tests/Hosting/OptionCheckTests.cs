@@ -16,6 +16,17 @@ public sealed class OptionCheckTests
     public void Good_options_pass() => OptionCheck.Validate(Good);
 
     [Fact]
+    public void A_program_may_set_values_outside_the_ranges_of_the_flags() => OptionCheck.Validate(Good with
+    {
+        RequestTimeout = TimeSpan.FromMilliseconds(1),
+        SlowSyncMax = TimeSpan.FromTicks(1),
+        SnapshotLogBytes = 1,
+        TrailingEntries = ulong.MaxValue,
+        WalSegmentBytes = 4096,
+        SnapshotBytesPerSecond = long.MaxValue,
+    });
+
+    [Fact]
     public void An_empty_name_is_named() =>
         Refused(Good with { Name = "" }, "--name: expected a name, found nothing.");
 

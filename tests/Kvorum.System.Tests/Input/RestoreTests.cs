@@ -148,13 +148,14 @@ public sealed class RestoreTests : IDisposable
             "the keys", Wait.Usual, () => server.Node.Status.KeyCount == ReleasedData.First.KeyCount);
     }
 
-    private static ServerOptions Options(string path) => new ServeSettings
-    {
-        DataDir = path,
-        ListenClientUrls = [new("http://127.0.0.1:0")],
-        ListenPeerUrls = [new("http://127.0.0.1:0")],
-        WalSegmentBytes = 1 << 20,
-    }.Complete([]).ToServerOptions();
+    private static ServerOptions Options(string path) => ServeSettingsReader.Read(
+        new Dictionary<string, string>
+        {
+            ["listen-client-urls"] = "http://127.0.0.1:0",
+            ["listen-peer-urls"] = "http://127.0.0.1:0",
+        },
+        new Dictionary<string, string>(), []).ToServerOptions() with
+    { DataPath = path, WalSegmentBytes = 1 << 20 };
 
     private static string Gzip(string path)
     {

@@ -34,10 +34,12 @@ public sealed class TypedSettingsTests : IDisposable
         var settings = Read([.. clean.Select(given => (given.Name, before + given.Text + after))]);
         Assert.Equal(
             ("n1", path, true, 2.0, "peer"),
-            (settings.Name, settings.DataDir, settings.HasLab, settings.ElectionTimeout.TotalSeconds,
-                settings.PeerTls.AllowedCommonName));
-        Assert.Equal(new TlsFiles { KeyPath = path }, settings.ClientTls);
-        Assert.Equal(["http://a:1/", "https://b:2/", "http://[::1]:3/"], settings.Join.Select(url => url.AbsoluteUri));
+            (settings.Name, settings.DataDir, settings.HasLab, settings.Server.ElectionTimeout.TotalSeconds,
+                settings.Server.PeerTls.AllowedCommonName));
+        Assert.Equal(new TlsFiles { KeyPath = path }, settings.Server.ClientTls);
+        Assert.Equal(
+            ["http://a:1/", "https://b:2/", "http://[::1]:3/"],
+            settings.Server.JoinUrls.Select(url => url.AbsoluteUri));
 
         var embedded = new KvorumOptions { DataPath = $"{before}data{after}", PeerUrl = new Uri("http://a:1") };
         embedded.JoinUrls.Add(new Uri("localhost:2"));
@@ -75,7 +77,7 @@ public sealed class TypedSettingsTests : IDisposable
     [Fact]
     public void The_token_stays_as_typed_with_a_warning_because_the_cluster_id_depends_on_it()
     {
-        Assert.Equal("t\r", Read(("INITIAL_CLUSTER_TOKEN", "t\r")).InitialClusterToken);
+        Assert.Equal("t\r", Read(("INITIAL_CLUSTER_TOKEN", "t\r")).Server.InitialClusterToken);
         Assert.Contains(@"'t\r'", Assert.Single(_warnings));
     }
 

@@ -143,10 +143,9 @@ public sealed class ReleasedDataTests : IAsyncDisposable
 
     private ServerOptions Options(string name, string engine) => new ServeSettings
     {
-        Name = name,
+        Server = new ServeSettings().Server with { Name = name, WalSegmentBytes = 1 << 20 },
         DataDir = _directory.At(name),
         Engine = SettingText.OneOf<EngineKind>(engine),
-        WalSegmentBytes = 1 << 20,
     }.Complete([]).ToServerOptions();
 
     private KvorumNode Open(string name, string engine)

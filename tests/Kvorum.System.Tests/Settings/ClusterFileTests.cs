@@ -37,14 +37,15 @@ public sealed class ClusterFileTests : IDisposable
     [InlineData(Json)]
     public void A_node_gets_the_shared_settings_its_own_and_the_derived_cluster(string file)
     {
-        var (first, second) = (Read(file, ("name", "n1")), Read(file, ("name", "n2")));
+        var (one, two) = (Read(file, ("name", "n1")), Read(file, ("name", "n2")));
+        var (first, second) = (one.Server, two.Server);
 
         Assert.Equal([new("n1", new("http://127.0.0.1:1")), new("n2", new("http://b:80"))], first.InitialCluster);
         Assert.Equal(first.InitialCluster, second.InitialCluster);
-        Assert.Equal((5, false, "n1.kvorum"), (first.LeaderPriority, first.PeerTls.IsSelfSigned, first.DataDir));
-        Assert.Equal((7, true, "n2.kvorum"), (second.LeaderPriority, second.PeerTls.IsSelfSigned, second.DataDir));
+        Assert.Equal((5, false, "n1.kvorum"), (first.LeaderPriority, first.PeerTls.IsSelfSigned, one.DataDir));
+        Assert.Equal((7, true, "n2.kvorum"), (second.LeaderPriority, second.PeerTls.IsSelfSigned, two.DataDir));
         Assert.Equal(TimeSpan.FromSeconds(2), second.ElectionTimeout);
-        Assert.Equal(9, Read(file, ("name", "n2"), ("leader-priority", "9")).LeaderPriority);
+        Assert.Equal(9, Read(file, ("name", "n2"), ("leader-priority", "9")).Server.LeaderPriority);
     }
 
     [Fact]
@@ -57,7 +58,7 @@ public sealed class ClusterFileTests : IDisposable
         Assert.Equal("n3", Members(Read($"initial-cluster: n1=http://a:1,n2=http://b:80\n{Yaml}", ("name", "n3"))));
 
         static string Members(ServeSettings settings) =>
-            string.Join(' ', (settings.InitialCluster ?? []).Select(member => member.Name));
+            string.Join(' ', settings.Server.InitialCluster.Select(member => member.Name));
     }
 
     [Theory]
@@ -86,7 +87,7 @@ public sealed class ClusterFileTests : IDisposable
     {
         var settings = Read(Yaml, ("name", "n1"), ("listen-peer-urls", "http://0.0.0.0:1"));
 
-        Assert.Equal([new("http://0.0.0.0:1")], settings.ListenPeerUrls);
+        Assert.Equal([new("http://0.0.0.0:1")], settings.Server.ListenPeerUrls);
         Assert.Equal([new("http://127.0.0.1:1")], settings.InitialAdvertisePeerUrls!);
         var joining = Read(Yaml, ("name", "n3"), ("listen-peer-urls", "http://0.0.0.0:3"));
         Assert.Equal([new("http://127.0.0.1:3")], joining.InitialAdvertisePeerUrls!);
@@ -100,7 +101,7 @@ public sealed class ClusterFileTests : IDisposable
     {
         var settings = Read($"name: n1\n{Yaml}", (EtcdCommandLine.AsEtcd, "true"));
 
-        Assert.Equal([new("n1", new("http://127.0.0.1:2380"))], settings.InitialCluster);
+        Assert.Equal([new("n1", new("http://127.0.0.1:2380"))], settings.Server.InitialCluster);
         Assert.Contains(_warnings, warning => warning.Contains("found 'nodes'"));
     }
 

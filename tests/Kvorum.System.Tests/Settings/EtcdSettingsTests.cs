@@ -112,7 +112,8 @@ public sealed class EtcdSettingsTests : IDisposable
     {
         var (settings, errors) = Parse(EtcdCommandLine.Translate(line.Split(' '), isNamedEtcd, _ => null));
         Assert.Empty(errors);
-        Assert.Equal(("b", long.MaxValue, true), (settings.Name, settings.QuotaBackendBytes, settings.AllowInsecure));
+        var options = settings.Server;
+        Assert.Equal(("b", long.MaxValue, true), (options.Name, options.EngineBytesMax, options.AllowInsecure));
     }
 
     [Fact]
@@ -127,7 +128,7 @@ public sealed class EtcdSettingsTests : IDisposable
         Assert.NotEmpty(Parse(EtcdCommandLine.Translate(["--name", "--data-dir=a"], true, _ => null)).Errors);
         Assert.NotEmpty(Parse(EtcdCommandLine.Translate(["--config", "a.yml"], true, _ => null)).Errors);
         var (settings, _) = Parse(EtcdCommandLine.Translate(["serve", "-name", "a"], false, _ => null));
-        Assert.Equal(("a", false), (settings.Name, settings.AllowInsecure));
+        Assert.Equal(("a", false), (settings.Name, settings.Server.AllowInsecure));
     }
 
     [Fact]
@@ -158,10 +159,10 @@ public sealed class EtcdSettingsTests : IDisposable
         {
             File.WriteAllBytes(path, saved);
             var settings = Read([], new() { ["ETCD_CONFIG_FILE"] = path, ["ETCD_NAME"] = "other" });
-            Assert.Equal(("n1", "größe", null), (settings.Name, settings.DataDir, settings.WalDir));
-            Assert.Equal(TimeSpan.FromSeconds(5), settings.WatchProgressInterval);
-            Assert.Equal([TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256], settings.CipherSuites);
-            Assert.All([settings.ClientTls, settings.PeerTls], tls => Assert.Equal(
+            Assert.Equal(("n1", "größe", null), (settings.Name, settings.DataDir, settings.Server.WalPath));
+            Assert.Equal(TimeSpan.FromSeconds(5), settings.Server.WatchProgressInterval);
+            Assert.Equal([TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256], settings.Server.PeerTls.CipherSuites);
+            Assert.All([settings.Server.ClientTls, settings.Server.PeerTls], tls => Assert.Equal(
                 ("/c", true, "ab"),
                 (tls.CertificatePath, tls.DemandsCertificate, string.Concat(tls.AllowedHostnames))));
         });
@@ -224,7 +225,7 @@ public sealed class EtcdSettingsTests : IDisposable
     {
         var path = _directory.At("etcd.conf.yml");
         File.WriteAllText(path, "client-transport-security: {cert-file: /c, allowed-cn: [a, b]}");
-        Assert.Equal("a,b", Read([], new() { ["ETCD_CONFIG_FILE"] = path }).ClientTls.AllowedCommonName);
+        Assert.Equal("a,b", Read([], new() { ["ETCD_CONFIG_FILE"] = path }).Server.ClientTls.AllowedCommonName);
         File.WriteAllText(path, "client-transport-security: [allowed-cn]");
         Assert.Throws<UsageException>(() => Read([], new() { ["ETCD_CONFIG_FILE"] = path }));
     }
@@ -235,19 +236,18 @@ public sealed class EtcdSettingsTests : IDisposable
         var path = _directory.At("settings.yml");
         File.WriteAllText(path, "election-timeout: 2001\nsnapshot-count: 1");
         var flags = new Dictionary<string, string> { ["config-file"] = path, ["snapshot-count"] = "2" };
-        var settings = Read(flags, new()
+        var options = Read(flags, new()
         {
             ["ETCD_ELECTION_TIMEOUT"] = "2002",
             ["ETCD_HEARTBEAT_INTERVAL"] = "\"102\"\r",
             ["ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES"] = "5",
             ["KVORUM_TRAILING_ENTRIES"] = "6",
             ["ETCD_NMAE"] = "a",
-        });
-        Assert.Equal(
-            (2001, 102), (settings.ElectionTimeout.TotalMilliseconds, settings.HeartbeatInterval.Milliseconds));
-        Assert.Equal((6UL, 2), (settings.TrailingEntries, settings.SnapshotCount));
+        }).Server;
+        Assert.Equal((2001, 102), (options.ElectionTimeout.TotalMilliseconds, options.HeartbeatInterval.Milliseconds));
+        Assert.Equal((6UL, 2), (options.TrailingEntries, options.SnapshotEntries));
         Assert.Contains("ETCD_NMAE", Assert.Single(_warnings), StringComparison.Ordinal);
-        Assert.Equal(1, Read(new(flags) { [EtcdCommandLine.AsEtcd] = "true" }).SnapshotCount);
+        Assert.Equal(1, Read(new(flags) { [EtcdCommandLine.AsEtcd] = "true" }).Server.SnapshotEntries);
         Assert.Throws<UsageException>(() => Read([], new() { ["ETCD_DISCOVERY_SRV"] = "a" }));
     }
 
@@ -278,18 +278,19 @@ public sealed class EtcdSettingsTests : IDisposable
         {
             note.Save(Path.GetFullPath(own));
             var kept = Read(flags, variables);
-            Assert.Equal((own, true), (kept.DataDir, kept.ClientTls.DemandsCertificate));
+            Assert.Equal((own, true), (kept.DataDir, kept.Server.ClientTls.DemandsCertificate));
             Assert.Contains("ETCD_DATA_DIR", Assert.Single(_warnings), StringComparison.Ordinal);
-            Assert.Equal(note.Token, Read(flags, new() { ["ETCD_INITIAL_CLUSTER_TOKEN"] = "t" }).InitialClusterToken);
+            Assert.Equal(
+                note.Token, Read(flags, new() { ["ETCD_INITIAL_CLUSTER_TOKEN"] = "t" }).Server.InitialClusterToken);
             var neighbour = Read(flags, new()
             {
                 ["ETCD_FORCE_NEW_CLUSTER"] = "true",
                 ["ETCD_WAL_DIR"] = other,
                 ["ETCD_INITIAL_CLUSTER"] = "etcd=http://127.0.0.1:7",
             });
-            Assert.Equal((false, null), (neighbour.ForcesNewCluster, neighbour.WalDir));
-            Assert.True(
-                Read(flags, new() { ["ETCD_FORCE_NEW_CLUSTER"] = "true", ["ETCD_DATA_DIR"] = own }).ForcesNewCluster);
+            Assert.Equal((false, null), (neighbour.Server.ForcesNewCluster, neighbour.Server.WalPath));
+            var named = Read(flags, new() { ["ETCD_FORCE_NEW_CLUSTER"] = "true", ["ETCD_DATA_DIR"] = own });
+            Assert.True(named.Server.ForcesNewCluster);
             note.Save(other);
             Assert.Contains("both", Assert.Throws<UsageException>(() => Read(flags, variables)).Message);
         }

@@ -18,9 +18,9 @@ public sealed class ServeSettingsTests : IDisposable
         var settings = Read();
         Assert.Equal("default", settings.Name);
         Assert.Equal("default.kvorum", settings.DataDir);
-        Assert.Equal(settings.ListenClientUrls, settings.AdvertiseClientUrls);
-        Assert.Equal("default", Assert.Single(settings.InitialCluster ?? []).Name);
-        Assert.Equal(settings.ListenPeerUrls[0], settings.InitialCluster?[0].PeerUrl);
+        Assert.Equal(settings.Server.ListenClientUrls, settings.Server.AdvertiseClientUrls);
+        Assert.Equal("default", Assert.Single(settings.Server.InitialCluster).Name);
+        Assert.Equal(settings.Server.ListenPeerUrls[0], settings.Server.InitialCluster[0].PeerUrl);
     }
 
     [Theory]
@@ -41,7 +41,7 @@ public sealed class ServeSettingsTests : IDisposable
         File.WriteAllText(Path.Combine(path, "identity"), "");
         if (starts)
         {
-            Assert.Equal([new(name, new(url)), new("n2", new("http://b:1"))], Read(flags).InitialCluster);
+            Assert.Equal([new(name, new(url)), new("n2", new("http://b:1"))], Read(flags).Server.InitialCluster);
         }
         else
         {
@@ -64,10 +64,10 @@ public sealed class ServeSettingsTests : IDisposable
         var settings = Read(
             Flags(("config-file", file), ("election-timeout", "2003")),
             Flags(("KVORUM_ELECTION_TIMEOUT", "2002"), ("KVORUM_HEARTBEAT_INTERVAL", "102")));
-        Assert.Equal(2003, settings.ElectionTimeout.TotalMilliseconds);
-        Assert.Equal(102, settings.HeartbeatInterval.TotalMilliseconds);
-        Assert.Equal(3001, settings.RequestTimeout.TotalMilliseconds);
-        Assert.Equal(10_000UL, settings.TrailingEntries);
+        Assert.Equal(2003, settings.Server.ElectionTimeout.TotalMilliseconds);
+        Assert.Equal(102, settings.Server.HeartbeatInterval.TotalMilliseconds);
+        Assert.Equal(3001, settings.Server.RequestTimeout.TotalMilliseconds);
+        Assert.Equal(10_000UL, settings.Server.TrailingEntries);
     }
 
     [Fact]
@@ -83,9 +83,9 @@ public sealed class ServeSettingsTests : IDisposable
             }
             """);
         var settings = Read(Flags(), Flags(("KVORUM_CONFIG_FILE", file)));
-        Assert.Equal([1, 2], settings.ListenClientUrls.Select(url => url.Port));
-        Assert.Equal(65536, settings.SnapshotLogBytes);
-        Assert.True(settings.AllowInsecure);
+        Assert.Equal([1, 2], settings.Server.ListenClientUrls.Select(url => url.Port));
+        Assert.Equal(65536, settings.Server.SnapshotLogBytes);
+        Assert.True(settings.Server.AllowInsecure);
         Assert.Equal(LogLevel.Warning, settings.LogLevel);
     }
 
@@ -203,7 +203,7 @@ public sealed class ServeSettingsTests : IDisposable
     [InlineData("5s", 5_000)]
     [InlineData("1m", 60_000)]
     public void Durations_are_milliseconds_or_carry_a_unit(string text, double milliseconds) =>
-        Assert.Equal(milliseconds, Read(Flags(("request-timeout", text))).RequestTimeout.TotalMilliseconds);
+        Assert.Equal(milliseconds, Read(Flags(("request-timeout", text))).Server.RequestTimeout.TotalMilliseconds);
 
     [Theory]
     [InlineData("0", null)]

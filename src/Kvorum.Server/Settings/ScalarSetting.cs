@@ -1,0 +1,63 @@
+namespace Kvorum.Server;
+
+internal enum ScalarKind
+{
+    Count,
+    Bytes,
+    Duration,
+    Switch,
+}
+
+/// <summary>
+/// A number or switch of <see cref="ServerOptions"/>: its flag, help and range. Its default is the property's.
+/// </summary>
+/// <param name="Name">The flag without dashes.</param>
+/// <param name="Min">The lowest value; a duration's range is in milliseconds.</param>
+/// <param name="Get">Reads the property: a duration in ticks, a switch as 0 or 1.</param>
+internal sealed record ScalarSetting(
+    ScalarKind Kind, string Name, string Summary, long Min, long Max, Func<ServerOptions, long> Get,
+    Func<ServerOptions, long, ServerOptions> Set)
+{
+    /// <summary>The property of <see cref="KvorumOptions"/>; null if an embedded node has none.</summary>
+    public string? Property { get; init; }
+
+    /// <summary>What stands for the value in --help; null for the usual word of its kind.</summary>
+    public string? ValueName { get; init; }
+
+    /// <summary>
+    /// The range binds only the command line, because released programs may set other values. Their value must still
+    /// be positive if <see cref="Min"/> is.
+    /// </summary>
+    public bool IsLenient { get; init; }
+
+    public static ScalarSetting Count(
+        string name, string summary, long min, long max, Func<ServerOptions, long> get,
+        Func<ServerOptions, long, ServerOptions> set) => new(ScalarKind.Count, name, summary, min, max, get, set);
+
+    public static ScalarSetting Bytes(
+        string name, string summary, long min, long max, Func<ServerOptions, long> get,
+        Func<ServerOptions, long, ServerOptions> set) => new(ScalarKind.Bytes, name, summary, min, max, get, set);
+
+    public static ScalarSetting Duration(
+        string name, string summary, long millisecondsMin, long millisecondsMax, Func<ServerOptions, TimeSpan> get,
+        Func<ServerOptions, TimeSpan, ServerOptions> set) => new(
+        ScalarKind.Duration, name, summary, millisecondsMin, millisecondsMax, options => get(options).Ticks,
+        (options, ticks) => set(options, new TimeSpan(ticks)));
+
+    public static ScalarSetting Switch(
+        string name, string summary, Func<ServerOptions, bool> get, Func<ServerOptions, bool, ServerOptions> set) =>
+        new(ScalarKind.Switch, name, summary, 0, 1, options => get(options) ? 1 : 0,
+            (options, value) => set(options, value == 1));
+
+    /// <exception cref="ArgumentException">The value is out of range.</exception>
+    public void Validate(ServerOptions options)
+    {
+        var isDuration = Kind is ScalarKind.Duration;
+        var value = Get(options) / (isDuration ? (decimal)TimeSpan.TicksPerMillisecond : 1);
+        var (isValid, expected) = IsLenient
+            ? (value > 0 || Min == 0, "more than 0")
+            : (value >= Min && value <= Max, $"{Min} to {Max}");
+        var unit = isDuration ? " ms" : "";
+        OptionCheck.Require(isValid, Name, expected + unit, $"{value}{unit}");
+    }
+}
