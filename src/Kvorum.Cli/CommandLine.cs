@@ -103,7 +103,7 @@ internal static class CommandLine
         }
         catch (CommandFailedException e)
         {
-            report(e.Message + ErrorText.AdviceFor(e.Message));
+            report(e.Message + ErrorText.AdviceFor(e.Causes));
             return e.Code;
         }
         catch (KvorumClientException e)

@@ -83,7 +83,7 @@ public sealed partial class KvorumClient
     {
         ArgumentNullException.ThrowIfNull(output);
         var endpoints = await _caller.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
-        var problems = new List<string>();
+        var (problems, causes) = (new List<string>(), FailureCauses.None);
         for (int i = 0, renewals = 0; i < endpoints.Length; i++)
         {
             var endpoint = endpoints[i];
@@ -99,6 +99,7 @@ public sealed partial class KvorumClient
                     : await _caller.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
                 using var response = await endpoint.OpenAsync(EtcdMethods.Snapshot.Path, body, token, cancel)
                     .ConfigureAwait(false);
+                causes |= Endpoint.CausesOf(response);
                 var stream = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
                 var reader = new MessageReader<V3.SnapshotResponse>(response, stream, EtcdMethods.Snapshot.Parser);
                 var omitsHistory = response.Headers.Contains(KvorumMetadata.OmitsHistory);
@@ -125,6 +126,7 @@ public sealed partial class KvorumClient
             {
                 var reason = e is HttpRequestException http ? Endpoint.ReasonOf(http) : e.Message;
                 problems.Add($"{endpoint.Name}: {reason}.");
+                causes |= Endpoint.CausesOf(e);
                 if (done > 0)
                 {
                     throw new KvorumUnavailableException(
@@ -138,7 +140,8 @@ public sealed partial class KvorumClient
             }
         }
 
-        throw new KvorumUnavailableException($"No endpoint sent a snapshot. {string.Join(' ', problems)}");
+        throw new KvorumUnavailableException($"No endpoint sent a snapshot. {string.Join(' ', problems)}")
+        { Causes = causes };
     }
 
     /// <summary>Calls the HTTP API with failover.</summary>

@@ -135,7 +135,7 @@ public sealed partial class KvorumClient
                 var answer = await _caller.WriteAsync(method, request, options.Timeout, cancel).ConfigureAwait(false);
                 return answer.Header.Revision;
             }
-            catch (KvorumRefusedException e) when (EtcdMethods.LacksTtl(e))
+            catch (KvorumRefusedException e) when (e.Causes is FailureCauses.TtlUnsupported)
             {
                 Volatile.Write(ref _lackedTtlAt, Math.Max(1, Time.GetTimestamp()));
             }
@@ -182,7 +182,7 @@ public sealed partial class KvorumClient
                 .ConfigureAwait(false);
             return (answer.ID, TimeSpan.FromSeconds(answer.TTL));
         }
-        catch (KvorumRefusedException e) when (e.Message.Contains("lease already exists", StringComparison.Ordinal))
+        catch (KvorumRefusedException e) when (e.Causes is FailureCauses.LeaseExists)
         {
             // Of 2^63 ids nobody else has drawn this one: our own grant was sent again and had been applied before.
             var found = await FindLeaseAsync(request.ID, options, cancel).ConfigureAwait(false);

@@ -5,6 +5,8 @@ public abstract class KvorumClientException(string message, Exception? inner = n
 {
     /// <summary>Whether the request certainly had no effect, so that a retry cannot apply it twice.</summary>
     public abstract bool IsSafeToRetry { get; }
+
+    internal FailureCauses Causes { get; init; }
 }
 
 /// <summary>No endpoint could serve the request in time; nothing was changed.</summary>

@@ -93,7 +93,8 @@ public sealed class DataDirectory : IDisposable
         {
             throw new DataDirectoryException(
                 $"{path}: the data needs cluster version {required}, but this build supports up to version "
-                + $"{supported}. Nothing was changed. Start the node with a newer build of Kvorum.");
+                + $"{supported}. Nothing was changed. Start the node with a newer build of Kvorum.")
+            { NeedsNewerBuild = true };
         }
     }
 
@@ -429,4 +430,7 @@ public sealed class DataDirectory : IDisposable
 }
 
 /// <summary>A data directory that cannot be used; the message says why, what was expected and what to do.</summary>
-public sealed class DataDirectoryException(string message, Exception? inner = null) : IOException(message, inner);
+public sealed class DataDirectoryException(string message, Exception? inner = null) : IOException(message, inner)
+{
+    internal bool NeedsNewerBuild { get; init; }
+}

@@ -131,7 +131,7 @@ public sealed class LoginTests : IAsyncLifetime
         Assert.False(pending.IsCompleted);
 
         silent.Stop();
-        await Assert.ThrowsAsync<IOException>(() => pending);
+        await Assert.ThrowsAsync<AttemptFailedException>(() => pending);
         Assert.Equal("t1", await login.TokenAsync(healthy, default));
     }
 

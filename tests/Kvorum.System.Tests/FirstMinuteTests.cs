@@ -5,6 +5,8 @@ using System.Text.RegularExpressions;
 using Kvorum.Commands.Client;
 using Kvorum.Server.Tests.Security;
 using Kvorum.SystemTests.Running;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
 
 namespace Kvorum.SystemTests;
 
@@ -93,6 +95,20 @@ public sealed class FirstMinuteTests : IDisposable
 
         Assert.All(results, result => Assert.All([result.Put, result.Status], run =>
             Assert.True(run.Code == 4 && run.Text.Contains(result.Cause), $"{result.Cause}: {run}")));
+    }
+
+    [Fact]
+    public async Task An_applications_port_gets_the_advice_for_embedded_nodes()
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().UseUrls($"http://127.0.0.1:{_port}");
+        await using var application = builder.Build();
+        await application.StartAsync();
+
+        string[] commands = ["status", "doctor", "member list", "get a --timeout 3s"];
+        var runs = await Task.WhenAll(
+            commands.Select(command => RunAsync($"\"$KVORUM\" {command} --endpoints 127.0.0.1:{_port}")));
+        Assert.All(runs, run => Assert.Contains("application with an embedded node", run.Text));
     }
 
     [Fact]

@@ -7,8 +7,10 @@ namespace Kvorum.Client;
 /// <param name="Answer">Null unless the call went well.</param>
 /// <param name="Code">With <see cref="AttemptOutcome.Answered"/> and no answer: why the cluster refused.</param>
 /// <param name="Problem">Why there is no answer.</param>
+/// <param name="Causes">The problem, for code.</param>
 internal readonly record struct Attempt<TResponse>(
-    AttemptOutcome Outcome, TResponse? Answer, GrpcStatusCode Code, string Problem)
+    AttemptOutcome Outcome, TResponse? Answer, GrpcStatusCode Code, string Problem,
+    FailureCauses Causes = FailureCauses.None)
 {
     public HistoryHints Hints { get; init; }
 
@@ -18,6 +20,7 @@ internal readonly record struct Attempt<TResponse>(
     public static Attempt<TResponse> Refused(GrpcStatusCode code, string detail) =>
         new(AttemptOutcome.Answered, default, code, detail);
 
-    public static Attempt<TResponse> Failed(bool hadNoEffect, string problem) => new(
-        hadNoEffect ? AttemptOutcome.NoEffect : AttemptOutcome.Unknown, default, GrpcStatusCode.Unavailable, problem);
+    public static Attempt<TResponse> Failed(bool hadNoEffect, string problem, FailureCauses causes = default) => new(
+        hadNoEffect ? AttemptOutcome.NoEffect : AttemptOutcome.Unknown, default, GrpcStatusCode.Unavailable, problem,
+        causes);
 }

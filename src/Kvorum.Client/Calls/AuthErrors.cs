@@ -29,7 +29,10 @@ internal static class AuthErrors
     };
 
     public static KvorumRefusedException Unauthenticated(string message) =>
-        new(nameof(GrpcStatusCode.Unauthenticated), message);
+        new(nameof(GrpcStatusCode.Unauthenticated), message)
+        {
+            Causes = message == KvorumMetadata.AuthRequired ? FailureCauses.AuthRequired : FailureCauses.None,
+        };
 
     public static KvorumRefusedException Denied(string message) =>
         new(nameof(GrpcStatusCode.PermissionDenied), message);

@@ -79,7 +79,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
                     : response with { IsRepeated = call.Failover.MayBeApplied };
             }
 
-            Failed(call, step.Endpoint, attempt.Outcome, attempt.Problem);
+            Failed(call, step.Endpoint, attempt.Outcome, attempt.Problem, attempt.Causes);
         }
     }
 
@@ -90,13 +90,27 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     }
 
     /// <summary>The exception for a refusal.</summary>
-    public static KvorumClientException Refusal(GrpcStatusCode code, string detail) =>
-        code is GrpcStatusCode.OutOfRange && detail.Contains("compacted", StringComparison.Ordinal)
-            ? new KvorumCompactedException(compactedRevision: null)
-            : code is GrpcStatusCode.ResourceExhausted && detail.StartsWith("Message: ", StringComparison.Ordinal)
-            ? Refusal(GrpcStatusCode.InvalidArgument, $"it is too large. {detail.TrimEnd('.')}")
-            : AuthErrors.RefusalOf(detail)
-                ?? new KvorumRefusedException(code.ToString(), $"The cluster rejected the request: {detail}.");
+    public static KvorumClientException Refusal(GrpcStatusCode code, string detail)
+    {
+        return code switch
+        {
+            GrpcStatusCode.OutOfRange when Has("compacted") => new KvorumCompactedException(compactedRevision: null),
+            GrpcStatusCode.ResourceExhausted when Has(GrpcFraming.TooLarge) => Rejected(
+                GrpcStatusCode.InvalidArgument, $"it is too large. {detail.TrimEnd('.')}", FailureCauses.TooLarge),
+            _ => AuthErrors.RefusalOf(detail) ?? Rejected(code, detail, Causes()),
+        };
+
+        FailureCauses Causes() =>
+            Has("etcdserver: request is too large") ? FailureCauses.TooLarge
+            : Has("etcdserver: lease already exists") ? FailureCauses.LeaseExists
+            : Has("etcdserver: lease is provided") || Has(KvorumMetadata.TtlUnsupported) ? FailureCauses.TtlUnsupported
+            : FailureCauses.None;
+
+        bool Has(string text) => detail.Contains(text, StringComparison.Ordinal);
+
+        static KvorumRefusedException Rejected(GrpcStatusCode code, string detail, FailureCauses causes) =>
+            new(code.ToString(), $"The cluster rejected the request: {detail}.") { Causes = causes };
+    }
 
     private async Task<TResponse> RunAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, bool isWrite, bool isStamped, TimeSpan? timeout,
@@ -107,7 +121,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         {
             throw new KvorumRefusedException(
                 nameof(GrpcStatusCode.InvalidArgument),
-                $"The request is too large: expected at most {RequestBytesMax} bytes, found {size}.");
+                $"The request is too large: expected at most {RequestBytesMax} bytes, found {size}.")
+            { Causes = FailureCauses.TooLarge };
         }
 
         var limit = timeout ?? options.Timeout;
@@ -200,7 +215,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
             if (attempt.Outcome is not AttemptOutcome.Answered)
             {
-                Failed(call, step.Endpoint, attempt.Outcome, attempt.Problem);
+                Failed(call, step.Endpoint, attempt.Outcome, attempt.Problem, attempt.Causes);
                 if (endpoint.IsEtcd && call is { Stamp: not null, Failover.MayBeApplied: true })
                 {
                     Pool.Prefer(step.Endpoint + 1);
@@ -229,9 +244,9 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
                 var refusal = Refusal(attempt.Code, attempt.Problem);
                 var isInconclusive = attempt.Code is GrpcStatusCode.ResourceExhausted
                     || refusal is KvorumRefusedException { IsAccessError: true }
-                    || attempt.Problem.StartsWith("kvorum: sequence", StringComparison.Ordinal)
+                    || attempt.Problem.StartsWith(KvorumMetadata.SequenceRefused, StringComparison.Ordinal)
                     || method.Service == EtcdMethods.Auth
-                    || (method.Metadata is not null && EtcdMethods.LacksTtl(refusal));
+                    || (method.Metadata is not null && refusal.Causes is FailureCauses.TtlUnsupported);
                 throw call.Failover.MayBeApplied && isInconclusive ? call.Unknown(refusal) : refusal;
             }
         }
@@ -251,7 +266,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             .ConfigureAwait(false);
         if (probe.Outcome is not AttemptOutcome.Answered)
         {
-            Failed(call, step.Endpoint, AttemptOutcome.NoEffect, probe.Problem);
+            Failed(call, step.Endpoint, AttemptOutcome.NoEffect, probe.Problem, probe.Causes);
             return false;
         }
 
@@ -302,18 +317,18 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         }
     }
 
-    private void Failed(Call call, int endpoint, AttemptOutcome outcome, string problem)
+    private void Failed(Call call, int endpoint, AttemptOutcome outcome, string problem, FailureCauses causes)
     {
         Logger.AttemptFailed(call.Endpoints[endpoint].Name, call.Name, problem.TrimEnd('.'));
         Pool.Failed(call.Endpoints[endpoint]);
-        call.Failed(endpoint, outcome, problem);
+        call.Failed(endpoint, outcome, problem, causes);
         call.Span?.CountFailedAttempt();
     }
 
     /// <summary>One call on its way from endpoint to endpoint.</summary>
     private sealed class Call(string name, bool isWrite, TimeSpan limit, long beganAt, CancellationToken cancel)
     {
-        private string?[] _problems = [];
+        private (string? Text, FailureCauses Causes)[] _problems = [];
 
         public Endpoint[] Endpoints { get; private set; } = [];
 
@@ -350,29 +365,33 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         public void Begin(Endpoint[] endpoints, int preferred)
         {
             Endpoints = endpoints;
-            _problems = new string?[endpoints.Length];
+            _problems = new (string?, FailureCauses)[endpoints.Length];
             Failover = new Failover(endpoints.Length, limit, preferred % endpoints.Length) { LeavesTime = true };
         }
 
-        public void Failed(int endpoint, AttemptOutcome outcome, string problem)
+        public void Failed(int endpoint, AttemptOutcome outcome, string problem, FailureCauses causes)
         {
-            _problems[endpoint] = problem;
+            _problems[endpoint] = (problem, causes);
             Failover.Ended(outcome, isWrite);
         }
 
         public KvorumClientException GaveUp() => Failover.MayBeApplied
             ? Unknown()
             : new KvorumUnavailableException(
-                $"No endpoint could serve the request in time; nothing was changed.{Problems()}");
+                $"No endpoint could serve the request in time; nothing was changed.{Problems()}")
+            { Causes = Causes() };
 
         public KvorumOutcomeUnknownException Unknown(Exception? refusal = null) => new(
             $"The outcome is unknown: the write may have been applied. Read before retrying.{Problems()}"
                 + (refusal is KvorumRefusedException retry ? $" A retry was refused: {retry.Reason}." : ""),
-            refusal);
+            refusal)
+        { Causes = Causes() };
+
+        private FailureCauses Causes() => _problems.Aggregate(FailureCauses.None, (all, one) => all | one.Causes);
 
         private string Problems() => string.Concat(
-            Endpoints.Zip(_problems, (endpoint, problem) => problem is null
+            Endpoints.Zip(_problems, (endpoint, problem) => problem.Text is null
                 ? ""
-                : $" {endpoint.Name}: {problem.TrimEnd('.')}."));
+                : $" {endpoint.Name}: {problem.Text.TrimEnd('.')}."));
     }
 }

@@ -15,6 +15,8 @@ internal sealed class Endpoint : IDisposable
     /// <summary>HTTP/2's ENHANCE_YOUR_CALM, which etcd sends after too many pings.</summary>
     private const long TooManyPings = 0xb;
 
+    private const long Http11Required = 0xd;
+
     /// <summary>etcd closes a connection that pings more often than every 5 s (--grpc-keepalive-min-time).</summary>
     private static readonly TimeSpan EtcdPingMin = TimeSpan.FromSeconds(10);
 
@@ -139,7 +141,8 @@ internal sealed class Endpoint : IDisposable
             var body = await http.Content.ReadAsByteArrayAsync(token).ConfigureAwait(false);
             var response = new RestResponse((int)http.StatusCode, body);
             return new Attempt<RestResponse>(
-                response.Outcome, response, GrpcStatusCode.Ok, response.IsSuccess ? "" : response.Error);
+                response.Outcome, response, GrpcStatusCode.Ok, response.IsSuccess ? "" : response.Error,
+                response.Causes);
         }, cancel);
 
     /// <summary>Opens a call that lasts; its messages are written to <paramref name="requests"/>.</summary>
@@ -166,6 +169,19 @@ internal sealed class Endpoint : IDisposable
         e.GetBaseException() is AuthenticationException tls && tls.Message.Contains("frame", StringComparison.Ordinal)
             ? "the response is not TLS. If the node has no certificate, connect with http://"
             : SocketText.Of(e.GetBaseException());
+
+    public static FailureCauses CausesOf(Exception e) => e.GetBaseException() switch
+    {
+        SocketException { SocketErrorCode: SocketError.ConnectionRefused } => FailureCauses.ConnectionRefused,
+        HttpProtocolException { ErrorCode: Http11Required } => FailureCauses.NotANode,
+        UntrustedIssuerException => FailureCauses.UntrustedIssuer,
+        AttemptFailedException attempt => attempt.Causes,
+        _ => FailureCauses.None,
+    };
+
+    /// <summary>For a gRPC response, which a node always sends with status 200.</summary>
+    public static FailureCauses CausesOf(HttpResponseMessage response) =>
+        response.StatusCode is HttpStatusCode.NotFound ? FailureCauses.NotANode : FailureCauses.None;
 
     private HttpMessageInvoker NewInvoker(KvorumClientOptions options, TimeSpan pingDelay) =>
         new(new SocketsHttpHandler
@@ -252,17 +268,17 @@ internal sealed class Endpoint : IDisposable
 
             var hint = WasSent(e) ? _certificateHint : "";
             _cause = _diagnose is { } diagnose ? await diagnose(Url, e, either.Token).ConfigureAwait(false) : null;
-            return Attempt<TResponse>.Failed(hadNoEffect: !WasSent(e), _cause ?? ReasonOf(e) + hint);
+            return Attempt<TResponse>.Failed(hadNoEffect: !WasSent(e), _cause ?? ReasonOf(e) + hint, CausesOf(e));
         }
         catch (Exception e) when (e is IOException or GrpcException)
         {
-            return Attempt<TResponse>.Failed(hadNoEffect: false, e.Message);
+            return Attempt<TResponse>.Failed(hadNoEffect: false, e.Message, CausesOf(e));
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {
             _cause = null;
-            var what = _wasReached ? "response" : "connection";
-            return Attempt<TResponse>.Failed(!_wasReached, $"no {what} within {limit.TotalSeconds:0.0} s");
+            var (what, causes) = _wasReached ? ("response", FailureCauses.NoResponse) : ("connection", default);
+            return Attempt<TResponse>.Failed(!_wasReached, $"no {what} within {limit.TotalSeconds:0.0} s", causes);
         }
     }
 
@@ -290,7 +306,7 @@ internal sealed class Endpoint : IDisposable
         return effect is not null
             || code is GrpcStatusCode.Unavailable or GrpcStatusCode.DeadlineExceeded or GrpcStatusCode.Canceled
                 or GrpcStatusCode.Internal or GrpcStatusCode.Unknown
-            ? Attempt<TResponse>.Failed(effect == KvorumMetadata.NoEffect, detail)
+            ? Attempt<TResponse>.Failed(effect == KvorumMetadata.NoEffect, detail, CausesOf(response))
             : Attempt<TResponse>.Refused(code, detail);
     }
 

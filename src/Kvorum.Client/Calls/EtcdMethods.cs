@@ -67,9 +67,4 @@ internal static class EtcdMethods
 
     public static GrpcMethod<PutResponse> PutFor(long ttlSeconds) =>
         Put with { Metadata = (KvorumMetadata.Ttl, ttlSeconds.ToString(CultureInfo.InvariantCulture)) };
-
-    /// <summary>How etcd, older nodes and a cluster below version 5 refuse <see cref="PutFor"/>.</summary>
-    public static bool LacksTtl(Exception refusal) => refusal is KvorumRefusedException
-        && (refusal.Message.Contains("etcdserver: lease is provided", StringComparison.Ordinal)
-            || refusal.Message.Contains("time to live needs cluster version", StringComparison.Ordinal));
 }

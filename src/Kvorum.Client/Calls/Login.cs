@@ -62,7 +62,7 @@ internal sealed class Login(KvorumClientOptions options)
         {
             { Answer: { } token } => token,
             { Outcome: AttemptOutcome.Answered } refused => throw Caller.Refusal(refused.Code, refused.Problem),
-            var failed => throw new IOException(failed.Problem),
+            var failed => throw new AttemptFailedException(failed.Problem, failed.Causes),
         };
 
     /// <summary>The token for a call that cannot wait for a login.</summary>
@@ -126,7 +126,7 @@ internal sealed class Login(KvorumClientOptions options)
                 var login = await LogInAsync(endpoint, Left(limit, began), cancel).ConfigureAwait(false);
                 if ((token = login.Answer) is null)
                 {
-                    return new Attempt<T>(login.Outcome, default, login.Code, login.Problem);
+                    return new Attempt<T>(login.Outcome, default, login.Code, login.Problem, login.Causes);
                 }
             }
 
@@ -196,7 +196,7 @@ internal sealed class Login(KvorumClientOptions options)
             { Problem: AuthErrors.NotEnabled } => Attempt<string>.Done(Placeholder),
             { Outcome: AttemptOutcome.Answered, Code: not GrpcStatusCode.ResourceExhausted } =>
                 Attempt<string>.Refused(attempt.Code, attempt.Problem),
-            _ => Attempt<string>.Failed(hadNoEffect: true, attempt.Problem), // The call itself was not sent.
+            _ => Attempt<string>.Failed(hadNoEffect: true, attempt.Problem, attempt.Causes), // The call was not sent.
         };
     }
 

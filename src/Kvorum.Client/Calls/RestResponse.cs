@@ -18,16 +18,18 @@ internal sealed record RestResponse(int Status, byte[] Body)
     public string Text => Encoding.UTF8.GetString(Body);
 
     /// <summary>The message of an error response: from its problem details (RFC 9457), or its short body.</summary>
-    public string Error =>
-        (Field("detail") ?? Field("title") ?? (Body.Length <= PlainErrorBytesMax ? Text.Trim() : "")) is [_, ..] text
-            ? text
-            : $"HTTP status {Status}";
+    public string Error => Explanation is [_, ..] text ? text : StatusText(Status);
+
+    /// <summary>The stable name of an error (RFC 9457 §3.1.1).</summary>
+    public string? ProblemType => Field("type");
+
+    public FailureCauses Causes => Status == 404 && Explanation is [] ? FailureCauses.NotANode : FailureCauses.None;
 
     /// <summary>Null unless the credentials or the permissions did not suffice.</summary>
     public KvorumRefusedException? AccessError => Status switch
     {
         401 => AuthErrors.Unauthenticated(Error),
-        403 when Field("type") is "urn:kvorum:problem:permission-denied" => AuthErrors.Denied(Error),
+        403 when ProblemType is "urn:kvorum:problem:permission-denied" => AuthErrors.Denied(Error),
         403 => AuthErrors.RefusalOf(Field("message") ?? ""), // etcd's JSON gateway
         _ => null,
     };
@@ -41,6 +43,11 @@ internal sealed record RestResponse(int Status, byte[] Body)
             "no-effect" or "not-proposed" => AttemptOutcome.NoEffect,
             _ => AttemptOutcome.Unknown,
         };
+
+    private string Explanation =>
+        Field("detail") ?? Field("title") ?? (Body.Length <= PlainErrorBytesMax ? Text.Trim() : "");
+
+    public static string StatusText(int status) => $"HTTP status {status}";
 
     private string? Field(string name)
     {

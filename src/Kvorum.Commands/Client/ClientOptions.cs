@@ -62,7 +62,7 @@ internal sealed class ClientOptions(bool logsIn = true)
                 "--endpoints", text, list => SettingText.Endpoints(TypedText.Clean(list), _tls.IsGiven(parsed)),
                 source);
         }
-        catch (UsageException e) when (e.Message.Contains("has a path", StringComparison.Ordinal))
+        catch (UsageException e) when (e.InnerException is UrlPathException)
         {
             throw new UsageException(e.Message + Environment.NewLine + EmbeddedAdvice.Text);
         }

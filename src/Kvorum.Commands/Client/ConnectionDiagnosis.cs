@@ -30,7 +30,7 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
                 SocketErrorCode: SocketError.ConnectionRefused or SocketError.HostNotFound,
             } unreachable)
         {
-            return unreachable.SocketErrorCode is SocketError.HostNotFound ? unreachable.Message : ErrorText.Refused;
+            return unreachable.SocketErrorCode is SocketError.HostNotFound ? unreachable.Message : "Connection refused";
         }
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);

@@ -16,6 +16,6 @@ internal static class NodeQuestion
         var attempt = await client.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
         return attempt.Answer is { IsSuccess: true } answer
             ? NodeReport.Parse(endpoint, answer.Body, DateTimeOffset.UtcNow, clock.Elapsed)
-            : new NodeReport { Endpoint = endpoint, Problem = attempt.Problem };
+            : new NodeReport { Endpoint = endpoint, Problem = attempt.Problem, Causes = attempt.Causes };
     }
 }

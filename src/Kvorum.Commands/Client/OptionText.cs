@@ -14,7 +14,7 @@ internal static class OptionText
         catch (FormatException e)
         {
             var end = source is null ? "." : $" ({source})";
-            throw new UsageException($"{name}: expected {e.Message}, found {SettingText.Shown(text)}{end}");
+            throw new UsageException($"{name}: expected {e.Message}, found {SettingText.Shown(text)}{end}", e);
         }
     }
 

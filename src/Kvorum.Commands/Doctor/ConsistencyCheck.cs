@@ -56,7 +56,8 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
         {
             throw new CommandFailedException(
                 ExitCode.Unavailable,
-                $"No node responded: {string.Join("; ", view.Nodes.Select(node => $"{node.Title}: {node.Problem}"))}");
+                $"No node responded: {string.Join("; ", view.Nodes.Select(node => $"{node.Title}: {node.Problem}"))}",
+                view.Nodes.Aggregate(FailureCauses.None, (all, node) => all | node.Causes));
         }
 
         if (nodes.Select(node => node.ClusterId).Distinct().Count() > 1)

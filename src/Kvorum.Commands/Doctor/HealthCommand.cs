@@ -32,7 +32,7 @@ internal static class HealthCommand
                 ? WaitAsync(cluster, endpoint, path, timeout, cancel)
                 : AskAsync(cluster, endpoint, path, timeout, cancel))).ConfigureAwait(false);
             Print(parsed.Format(), states);
-            ErrorText.SuggestIfAllRefused(states.Select(state => state.Failure));
+            ErrorText.SuggestIfAllRefused(states.Select(state => state.Causes));
             return states.All(state => state.Failure is null) ? ExitCode.Done
                 : states.Any(state => state.HasAnswered) ? ExitCode.Failed : ExitCode.Unavailable;
         });
@@ -63,8 +63,8 @@ internal static class HealthCommand
         return attempt.Answer switch
         {
             { IsSuccess: true } => new State(endpoint, HasAnswered: true, Failure: null),
-            { } refused => new State(endpoint, HasAnswered: true, FailuresOf(refused)),
-            null => new State(endpoint, HasAnswered: false, attempt.Problem),
+            { } refused => new State(endpoint, HasAnswered: true, FailuresOf(refused), attempt.Causes),
+            null => new State(endpoint, HasAnswered: false, attempt.Problem, attempt.Causes),
         };
     }
 
@@ -101,5 +101,5 @@ internal static class HealthCommand
     }).ToJson());
 
     /// <param name="Failure">Null when it is well.</param>
-    private sealed record State(Uri Endpoint, bool HasAnswered, string? Failure);
+    private sealed record State(Uri Endpoint, bool HasAnswered, string? Failure, FailureCauses Causes = default);
 }

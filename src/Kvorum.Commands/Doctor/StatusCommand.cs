@@ -48,7 +48,7 @@ internal static class StatusCommand
             Console.Error.WriteLine($"{report.Title}: {report.Problem}");
         }
 
-        ErrorText.SuggestIfAllRefused(view.Nodes.Select(report => report.Problem));
+        ErrorText.SuggestIfAllRefused(view.Nodes.Select(report => report.Causes));
         foreach (var problem in Diagnosis.Merge([], view.Answered))
         {
             Console.WriteLine($"{problem.What} {problem.ToDo}");

@@ -56,7 +56,7 @@ internal sealed class LabCalls(KvorumClient client)
         }
 
         var text = answer.Error;
-        if (answer.Status == NotFoundStatus && text.Contains("--lab", StringComparison.Ordinal))
+        if (answer.Status == NotFoundStatus && text.Contains(Server.LabOptions.Flag, StringComparison.Ordinal))
         {
             throw new CommandFailedException(
                 ExitCode.Failed,
@@ -68,6 +68,6 @@ internal sealed class LabCalls(KvorumClient client)
             one => text.StartsWith(one.Property, StringComparison.Ordinal));
         throw answer.Status is WrongStatus or NotFoundStatus && property is not null
             ? new UsageException(argument + text[property.Length..])
-            : new CommandFailedException(ExitCode.Failed, text);
+            : new CommandFailedException(ExitCode.Failed, text, answer.Causes);
     }
 }

@@ -67,7 +67,7 @@ internal sealed class MemberCalls(KvorumClient cluster)
     {
         if (!answer.IsSuccess)
         {
-            throw new CommandFailedException(ExitCode.Failed, answer.Error + PlanOf(answer.Body));
+            throw new CommandFailedException(ExitCode.Failed, answer.Error + PlanOf(answer.Body), answer.Causes);
         }
     }
 

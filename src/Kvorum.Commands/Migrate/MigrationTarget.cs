@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Members;
 using Kvorum.Kv;
+using Kvorum.Server.Rest;
 
 namespace Kvorum.Commands.Migrate;
 
@@ -53,7 +54,7 @@ internal sealed class MigrationTarget(KvorumClient client)
         CommandCodec.Encode(step, bytes);
         var request = new RestRequest(HttpMethod.Post, Route) { Content = bytes };
         var response = await client.SendAsync(request, cancel).ConfigureAwait(false);
-        if (!response.Text.Contains("problem:migration-refused", StringComparison.Ordinal))
+        if (response.ProblemType != Problem.MigrationRefused.Type)
         {
             return StatusOf(response);
         }

@@ -37,10 +37,17 @@ internal static class ExitCode
 }
 
 /// <summary>The user asked for something that cannot be understood; nothing was tried.</summary>
-internal sealed class UsageException(string message) : Exception(message);
+internal sealed class UsageException(string message, Exception? inner = null) : Exception(message, inner)
+{
+    /// <summary>For malformed stdin: the message without the position and other hints about that input.</summary>
+    public string? Problem { get; init; }
+}
 
 /// <summary>A command that ends with a message and a code of <see cref="ExitCode"/>.</summary>
-internal sealed class CommandFailedException(int code, string message) : Exception(message)
+internal sealed class CommandFailedException(int code, string message, FailureCauses causes = default)
+    : Exception(message)
 {
     public int Code { get; } = code;
+
+    public FailureCauses Causes { get; } = causes;
 }

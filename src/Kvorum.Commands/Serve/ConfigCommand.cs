@@ -21,13 +21,13 @@ internal static class ConfigCommand
             var warnings = new List<string>();
             try
             {
-                var (settings, given) = options.ReadWithSources(parsed, warnings);
+                var (settings, given) = options.ReadWithSources(parsed, warnings, hidesToken: true);
                 Print(parsed.Format(), EffectiveSettings.Of(settings, given), warnings);
                 return ExitCode.Done;
             }
             finally
             {
-                foreach (var warning in warnings.Select(EffectiveSettings.WithoutToken))
+                foreach (var warning in warnings)
                 {
                     Console.Error.WriteLine($"Warning: {TypedText.Escape(warning)}");
                 }
@@ -44,7 +44,7 @@ internal static class ConfigCommand
                 setting => setting.Name,
                 setting => new JsonObject { ["value"] = setting.Value, ["source"] = setting.Source }
                     .WithOptional("from", setting.Place));
-            var shown = warnings.Select(EffectiveSettings.WithoutToken).ToJson();
+            var shown = warnings.ToJson();
             Console.WriteLine(OutputFormat.Document(new JsonObject { ["settings"] = values, ["warnings"] = shown }));
             return;
         }

@@ -41,9 +41,6 @@ internal static partial class EffectiveSettings
         }
     }
 
-    /// <summary>A warning about the cluster token quotes it.</summary>
-    public static string WithoutToken(string warning) => QuotedToken().Replace(warning, Hidden);
-
     private static ServerOptions Check(ServeSettings settings)
     {
         try
@@ -104,9 +101,6 @@ internal static partial class EffectiveSettings
         ',', urls.Select(url => SocketUrl.IsUnix(url) ? url.OriginalString : MemberUrl.WithPort(url)));
 
     private static string Plain(long number) => number.ToString(CultureInfo.InvariantCulture);
-
-    [GeneratedRegex("(?<=^--initial-cluster-token )'.*'")]
-    private static partial Regex QuotedToken();
 
     [GeneratedRegex(@"(?<=-key\s*=)[^,]*")]
     private static partial Regex TokenKey();

@@ -28,7 +28,8 @@ internal static class ServeSettingsReader
     public static (ServeSettings Settings, IReadOnlyDictionary<string, GivenSetting> Given) ReadWithSources(
         IReadOnlyDictionary<string, string> flags,
         IReadOnlyDictionary<string, string> environment,
-        ICollection<string> warnings)
+        ICollection<string> warnings,
+        bool hidesToken = false)
     {
         var errors = new List<string>();
         var given = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
@@ -74,8 +75,8 @@ internal static class ServeSettingsReader
         if (settings.Server.InitialClusterToken is var token && token != TypedText.Clean(token))
         {
             warnings.Add(
-                $"--initial-cluster-token {TypedText.Quote(token)} includes quotes or white "
-                + "space; nodes that have the token without them belong to another cluster");
+                $"--initial-cluster-token {(hidesToken ? EffectiveSettings.Hidden : TypedText.Quote(token))} includes "
+                + "quotes or white space; nodes that have the token without them belong to another cluster");
         }
 
         if (errors.Count == 0)

@@ -37,7 +37,7 @@ internal sealed class SettingOptions
 
     /// <exception cref="UsageException">One line per wrong setting.</exception>
     public (ServeSettings Settings, IReadOnlyDictionary<string, GivenSetting> Given) ReadWithSources(
-        ParseResult parsed, ICollection<string> warnings, bool readsEtcdVariables = true)
+        ParseResult parsed, ICollection<string> warnings, bool readsEtcdVariables = true, bool hidesToken = false)
     {
         var flags = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (var option in _options)
@@ -49,7 +49,8 @@ internal sealed class SettingOptions
             }
         }
 
-        return ServeSettingsReader.ReadWithSources(flags, EnvironmentVariables(readsEtcdVariables), warnings);
+        return ServeSettingsReader.ReadWithSources(
+            flags, EnvironmentVariables(readsEtcdVariables), warnings, hidesToken);
     }
 
     private static Option<string?> Hidden(string name, ArgumentArity arity) =>

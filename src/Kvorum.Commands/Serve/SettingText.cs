@@ -4,6 +4,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;
 
+/// <summary>A URL has more than a scheme, a host and a port.</summary>
+internal sealed class UrlPathException(string expected) : FormatException(expected);
+
 /// <summary>From the text of a setting to its value; a <see cref="FormatException"/> names what was expected.</summary>
 internal static class SettingText
 {
@@ -152,7 +155,7 @@ internal static class SettingText
 
         if (url.PathAndQuery != "/" || url.Fragment.Length > 0 || url.UserInfo.Length > 0)
         {
-            throw new FormatException($"{Expected} and nothing more ({Shown(text)} has a path, query or user)");
+            throw new UrlPathException($"{Expected} and nothing more ({Shown(text)} has a path, query or user)");
         }
 
         // Uri fills in port 80 or 443 silently; a forgotten port is nearly always a mistake.

@@ -83,7 +83,7 @@ internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks)
             : $"{answered} of {view.Nodes.Count} nodes reachable; "
                 + $"{(leader is null ? "no leader" : $"{leader} is the leader")}. 'help' lists the commands, Tab "
                 + "completes, 'quit' exits.");
-        ErrorText.SuggestIfAllRefused(view.Nodes.Select(node => node.Problem));
+        ErrorText.SuggestIfAllRefused(view.Nodes.Select(node => node.Causes));
     }
 
     /// <summary>For Tab. Without an answer in time there is nothing to choose from.</summary>

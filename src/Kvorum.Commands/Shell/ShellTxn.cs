@@ -17,8 +17,7 @@ internal static class ShellTxn
         catch (UsageException e)
         {
             // The position refers to text that the user did not type.
-            var problem = e.Message.Split(": ", 2)[^1].Replace(TxnText.ConditionsEnd, "").Replace(TxnText.StepsEnd, "");
-            throw new UsageException($"txn: {problem}");
+            throw new UsageException($"txn: {e.Problem ?? e.Message}");
         }
     }
 

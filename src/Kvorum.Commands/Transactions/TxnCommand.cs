@@ -46,7 +46,7 @@ internal static class TxnCommand
         }
         catch (FormatException e)
         {
-            throw new UsageException($@"stdin: {e.Message}; save it as UTF-8, and write other bytes as ""\xff"".");
+            throw Wrong($@"{e.Message}; save it as UTF-8, and write other bytes as ""\xff"".");
         }
 
         var plan = text.TrimStart() is ['{' or '/', ..]
@@ -54,8 +54,9 @@ internal static class TxnCommand
             : TxnText.Read(text);
         return plan.Then.Count + plan.Else.Count > 0
             ? plan
-            : throw new UsageException(
-                "stdin: expected at least one operation after the conditions and a blank line, found none.");
+            : throw Wrong("expected at least one operation after the conditions and a blank line, found none.");
+
+        static UsageException Wrong(string problem) => new($"stdin: {problem}") { Problem = problem };
     }
 
     public static void Print(string format, TransactionResult result, IReadOnlyList<TxnStep> steps)

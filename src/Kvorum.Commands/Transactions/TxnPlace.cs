@@ -6,11 +6,15 @@ namespace Kvorum.Commands.Transactions;
 internal static class TxnPlace
 {
     /// <param name="before">All text in front of what is wrong.</param>
-    public static UsageException Wrong(ReadOnlySpan<char> before, string expected, string found)
+    /// <param name="hint">Follows what was expected, but only for stdin.</param>
+    public static UsageException Wrong(ReadOnlySpan<char> before, string expected, string found, string hint = "")
     {
         var line = before.Count('\n') + 1;
         var column = before.Length - (before.LastIndexOf('\n') + 1) + 1;
-        return new UsageException($"stdin, line {line}, column {column}: expected {expected}, found {found}.");
+        return new UsageException($"stdin, line {line}, column {column}: expected {expected}{hint}, found {found}.")
+        {
+            Problem = $"expected {expected}, found {found}.",
+        };
     }
 
     public static Comparison? ComparisonOf(string text) => text switch

@@ -11,12 +11,6 @@ namespace Kvorum.Commands.Transactions;
 /// </summary>
 internal sealed class TxnText
 {
-    public const string ConditionsEnd = "; a blank line ends the conditions";
-    public const string StepsEnd = "; a blank line ends the operations";
-
-    private const string Conditions = $"a condition such as mod(\"key\") = \"0\"{ConditionsEnd}";
-    private const string Steps = $"put KEY VALUE, get KEY or del KEY{StepsEnd}";
-
     private readonly string _text;
     private int _at;
 
@@ -73,7 +67,12 @@ internal sealed class TxnText
         }
 
         var target = _text[start.._at];
-        Demand(!IsAtEnd && _text[_at] == '(', Conditions, start);
+        if (IsAtEnd || _text[_at] != '(')
+        {
+            throw Wrong(
+                "a condition such as mod(\"key\") = \"0\"", Rest(start), start, "; a blank line ends the conditions");
+        }
+
         _at++;
         var key = ReadWord(end: ')');
         Demand(!IsAtEnd && _text[_at] == ')' && key.Length > 0, "a key and )");
@@ -135,7 +134,8 @@ internal sealed class TxnText
             "put" => (TxnStepKind.Put, 2),
             "get" => (TxnStepKind.Get, 1),
             "del" => (TxnStepKind.Delete, 1),
-            _ => throw Wrong(Steps, $"'{name}'", start),
+            _ => throw Wrong(
+                "put KEY VALUE, get KEY or del KEY", $"'{name}'", start, "; a blank line ends the operations"),
         };
         if (words.Count != count || (words[0].IsEmpty && !step.IsPrefix))
         {
@@ -300,6 +300,6 @@ internal sealed class TxnText
         }
     }
 
-    private UsageException Wrong(string expected, string found, int? start = null) =>
-        TxnPlace.Wrong(_text.AsSpan(0, start ?? _at), expected, found);
+    private UsageException Wrong(string expected, string found, int? start = null, string hint = "") =>
+        TxnPlace.Wrong(_text.AsSpan(0, start ?? _at), expected, found, hint);
 }

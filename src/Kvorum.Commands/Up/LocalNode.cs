@@ -19,6 +19,7 @@ internal sealed class LocalNode : IDisposable
 
     private readonly CappedLog _log;
     private Process? _process;
+    private volatile bool _isRemoved;
 
     private LocalNode(string name, Uri clientUrl, Uri peerUrl, string dataDir, string logPath)
     {
@@ -74,8 +75,7 @@ internal sealed class LocalNode : IDisposable
     public Action<string>? OnOutput { get; set; }
 
     /// <summary>It ended because the cluster goes on without it.</summary>
-    public bool WasRemoved => Exited.IsCompleted
-        && LogTail.Any(line => line.Contains("was removed from cluster", StringComparison.Ordinal));
+    public bool WasRemoved => Exited.IsCompleted && _isRemoved;
 
     /// <summary>
     /// All nodes of a cluster, not started yet: those it began with, and those that joined it in this directory, unless
@@ -317,6 +317,12 @@ internal sealed class LocalNode : IDisposable
 
     private void Hear(string? line)
     {
+        if (line == ServeCommand.RemovedLine)
+        {
+            _isRemoved = true;
+            return;
+        }
+
         Log(line);
         if (line is not null)
         {

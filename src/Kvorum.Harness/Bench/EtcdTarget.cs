@@ -97,12 +97,14 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, NetworkCredential
             var failure = link.Call(new GrpcPath(path), request, out var response);
             return failure is null || AuthErrors.Is(failure, AuthErrors.NotEnabled)
                 ? response
-                : throw AuthErrors.RefusalOf(failure) ?? (Exception)new IOException(failure);
+                : throw AuthErrors.RefusalOf(failure) ?? (Exception)new AttemptFailedException(
+                    failure, failure == RestResponse.StatusText(404) ? FailureCauses.NotANode : default);
         }
         catch (Exception e) when (IsLoss(e))
         {
             throw new CommandFailedException(
-                ExitCode.Unavailable, $"{endpoint}: cannot reach the etcd API: {e.Message}");
+                ExitCode.Unavailable, $"{endpoint}: cannot reach the etcd API: {e.Message}",
+                (e as AttemptFailedException)?.Causes ?? default);
         }
     }
 

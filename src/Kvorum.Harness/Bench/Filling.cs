@@ -1,3 +1,4 @@
+using Kvorum.Client;
 using Kvorum.Commands;
 
 namespace Kvorum.Harness.Bench;
@@ -28,6 +29,7 @@ internal static class Filling
             ? TimeSpan.FromSeconds(report.Seconds)
             : throw new CommandFailedException(
                 ExitCode.Broken,
-                $"Could not write all {settings.Keys} keys: {string.Join("; ", report.Failures.Keys)}.");
+                $"Could not write all {settings.Keys} keys: {string.Join("; ", report.Failures.Keys)}.",
+                report.Failures.ContainsKey(RestResponse.StatusText(404)) ? FailureCauses.NotANode : default);
     }
 }

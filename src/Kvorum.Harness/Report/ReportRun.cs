@@ -78,7 +78,7 @@ internal sealed class ReportRun(ReportSettings settings, Func<IReadOnlyList<Uri>
             throw new CommandFailedException(
                 ExitCode.Failed,
                 $"The report needs every node, but {silent.Title} does not respond: {silent.Problem}. 'kvorum lab "
-                + "heal' restarts nodes that the lab stopped.");
+                + "heal' restarts nodes that the lab stopped.", silent.Causes);
         }
 
         return nodes.Length >= NodesMin ? nodes : throw new CommandFailedException(

@@ -13,6 +13,9 @@ public static class GrpcFraming
     /// <summary>Bytes before each message.</summary>
     public const int HeaderBytes = 5;
 
+    /// <summary>How the refusal of a message above the limit begins. Clients look for this text.</summary>
+    public const string TooLarge = "Message: ";
+
     /// <summary>Takes the next message off the front of what has been received.</summary>
     /// <param name="received">What has been received; without the message afterwards.</param>
     /// <param name="messageBytesMax">The largest message accepted, in bytes.</param>
@@ -48,7 +51,7 @@ public static class GrpcFraming
         {
             throw new GrpcException(
                 GrpcStatusCode.ResourceExhausted,
-                $"Message: expected at most {messageBytesMax} bytes, found one of {length}.");
+                $"{TooLarge}expected at most {messageBytesMax} bytes, found one of {length}.");
         }
 
         if (received.Length < HeaderBytes + length)

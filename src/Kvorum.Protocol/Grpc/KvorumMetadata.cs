@@ -61,4 +61,10 @@ public static class KvorumMetadata
 
     /// <summary>How the refusal of a command begins whose session nobody knows.</summary>
     public const string UnknownSession = "kvorum: unknown session";
+
+    /// <summary>How the refusal of a sequence number begins that is too old, or was used for another request.</summary>
+    public const string SequenceRefused = "kvorum: sequence";
+
+    /// <summary>Part of the refusal of <see cref="Ttl"/> by a cluster whose version is too low.</summary>
+    public const string TtlUnsupported = "time to live needs cluster version";
 }

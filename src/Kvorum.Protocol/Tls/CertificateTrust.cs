@@ -58,6 +58,10 @@ public static class CertificateTrust
             : null;
     }
 
+    /// <summary>Whether a certificate is not self-signed, and its chain ends at no trusted root.</summary>
+    public static bool HasUnknownIssuer(X509Certificate? certificate, X509Chain? chain) =>
+        certificate?.Subject != certificate?.Issuer && (FlagsOf(chain?.ChainStatus ?? []) & NoAnchor) != 0;
+
     /// <summary>The subject, shortened and on one line.</summary>
     public static string NameOf(X509Certificate2 certificate) => Plain(certificate.Subject);
 

@@ -21,7 +21,7 @@ internal static class Diagnosis
                     Severity.Broken, "no-answer",
                     "No node responds: "
                         + $"{string.Join("; ", checkup.Nodes.Select(node => $"{node.Name}: {node.Now.Problem}"))}.",
-                    checkup.Nodes.Any(node => EmbeddedAdvice.Fits(node.Now.Problem))
+                    checkup.Nodes.Any(node => node.Now.Causes is Client.FailureCauses.NotANode)
                         ? EmbeddedAdvice.Text
                         : "Check --endpoints, and that the nodes are running ('kvorum up', 'kvorum serve')."),
             ];

@@ -6,9 +6,4 @@ internal static class EmbeddedAdvice
     public const string Text =
         "If this is an application with an embedded node, give the node a client port in AddKvorum, such as "
         + "options.ClientUrls.Add(new(\"http://127.0.0.1:2379\")), and pass that URL to --endpoints.";
-
-    /// <summary>A node's client port speaks HTTP/2, and explains each of its 404s.</summary>
-    public static bool Fits(string? problem) => problem is not null
-        && (problem.Contains("HTTP_1_1_REQUIRED", StringComparison.Ordinal)
-            || problem.Contains("HTTP status 404", StringComparison.Ordinal));
 }

@@ -122,6 +122,8 @@ internal sealed record NodeReport
     /// <summary>Why there is no picture; null when there is one.</summary>
     public string? Problem { get; init; }
 
+    public Client.FailureCauses Causes { get; init; }
+
     /// <summary>For people: its name, else where it was asked.</summary>
     public string Title => Name.Length > 0 ? Name : Endpoint?.GetLeftPart(UriPartial.Authority) ?? "a member";
 

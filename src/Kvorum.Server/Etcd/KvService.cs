@@ -138,8 +138,8 @@ internal sealed class KvService(EtcdNode node)
         {
             throw new GrpcException(
                 GrpcStatusCode.InvalidArgument,
-                "kvorum-session and kvorum-sequence: expected both, as up to 32 hexadecimal digits and a positive "
-                + $"integer, found '{session}' and '{sequence}'");
+                $"{KvorumMetadata.Session} and {KvorumMetadata.Sequence}: expected both, as up to 32 hexadecimal "
+                + $"digits and a positive integer, found '{session}' and '{sequence}'");
         }
 
         return new SessionStamp(client, number);

@@ -158,9 +158,10 @@ internal static class EtcdErrors
             $"{KvorumMetadata.UnknownSession}: it expired or never existed; open a new one"),
         CommandStatus.SequenceTooOld => new GrpcException(
             GrpcStatusCode.FailedPrecondition,
-            "kvorum: sequence too old: the request was applied once, and its response was discarded"),
+            $"{KvorumMetadata.SequenceRefused} too old: the request was applied once, and its response was discarded"),
         CommandStatus.SequenceReused => new GrpcException(
-            GrpcStatusCode.FailedPrecondition, "kvorum: sequence reused: a different request already used this number"),
+            GrpcStatusCode.FailedPrecondition,
+            $"{KvorumMetadata.SequenceRefused} reused: a different request already used this number"),
         _ => new GrpcException(GrpcStatusCode.Internal, $"kvorum: unexpected status {status}"),
     };
 

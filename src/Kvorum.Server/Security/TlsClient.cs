@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Kvorum.Client;
 using Kvorum.Protocol.Tls;
 
 namespace Kvorum.Server;
@@ -26,9 +27,12 @@ public static class TlsClient
         return OptionsOf(credentials, (sender, certificate, chain, errors) =>
         {
             var check = new CertificateCheck(credentials, isOfClient: false) { IsOfClientUrl = true };
-            return check.Judge(sender, certificate, chain, errors)
-                ? true
-                : throw new AuthenticationException(check.Reason); // Else nobody would hear the reason.
+
+            // Returning false would lose the reason.
+            return check.Judge(sender, certificate, chain, errors) ? true
+                : credentials.Files.TrustedCaPath is null && CertificateTrust.HasUnknownIssuer(certificate, chain)
+                ? throw new UntrustedIssuerException(check.Reason)
+                : throw new AuthenticationException(check.Reason);
         });
     }
 

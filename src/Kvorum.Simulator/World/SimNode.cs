@@ -1,6 +1,7 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Raft;
+using Kvorum.Storage;
 
 namespace Kvorum.Simulator;
 
@@ -312,7 +313,7 @@ internal sealed class SimNode
     {
         World.Say($"node {Place} does not start: {reason.Message}");
         World.Injected.Add("node.refused.start");
-        if (IsOldBuild && reason.Message.Contains("needs cluster version", StringComparison.Ordinal))
+        if (IsOldBuild && reason is DataDirectoryException { NeedsNewerBuild: true })
         {
             World.Injected.Add("upgrade.rollback.refused");
             IsOldBuild = false; // The operator follows the message.

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Kvorum.Node;
+using Kvorum.Protocol.Grpc;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Server.Tests.Hosting;
@@ -56,6 +57,12 @@ public sealed class UpgradeTests
         Assert.Contains("""
             "grantedTTL":"600","keys":["dA=="]
             """, state);
+
+        // Clients fall back to a grant and a put when they see this text.
+        cluster.Http.DefaultRequestHeaders.Add(KvorumMetadata.Ttl, "600");
+        Assert.Contains(
+            KvorumMetadata.TtlUnsupported, await PostAsync(cluster, "/v3/kv/put", 400, """{"key":"dQ=="}"""));
+        cluster.Http.DefaultRequestHeaders.Remove(KvorumMetadata.Ttl);
         await PostAsync(cluster, "/v1/upgrade/finalize", 200);
         Assert.Equal((412, "\"3\""), await CreateAsync("third"));
 

@@ -35,7 +35,7 @@ internal class GrpcStream
     /// <summary>What is wrong with the call once it has ended; null when it went well.</summary>
     public string? Failure => this switch
     {
-        { _httpStatus: not HttpOk } => $"HTTP status {_httpStatus}",
+        { _httpStatus: not HttpOk } => Client.RestResponse.StatusText(_httpStatus),
         { _grpcStatus: < 0 } => "a response without grpc-status",
         { _grpcStatus: > 0 } => $"{(GrpcStatusCode)_grpcStatus}: {GrpcText.Decode(_grpcMessage)}",
         { _partCount: > 0 } => "a response that ends in the middle of a message",

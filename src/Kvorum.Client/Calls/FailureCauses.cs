@@ -1,0 +1,37 @@
+using System.Security.Authentication;
+
+namespace Kvorum.Client;
+
+/// <summary>The causes of a failure that callers act on. A call collects those of all its endpoints.</summary>
+[Flags]
+internal enum FailureCauses
+{
+    None = 0,
+    ConnectionRefused = 1,
+
+    /// <summary>The endpoint was reached, but did not respond in time.</summary>
+    NoResponse = 2,
+
+    /// <summary>The system's CAs do not include the issuer of the endpoint's certificate.</summary>
+    UntrustedIssuer = 4,
+
+    /// <summary>A web server responded, but no node: a node speaks HTTP/2 and explains each 404.</summary>
+    NotANode = 8,
+
+    /// <summary>The node refuses all clients until authentication is enabled.</summary>
+    AuthRequired = 16,
+    TooLarge = 32,
+    LeaseExists = 64,
+
+    /// <summary>The server is etcd, an older node or in a cluster below version 5: a put cannot carry a TTL.</summary>
+    TtlUnsupported = 128,
+}
+
+/// <summary>Thrown by a certificate validation callback for <see cref="FailureCauses.UntrustedIssuer"/>.</summary>
+internal sealed class UntrustedIssuerException(string? message) : AuthenticationException(message);
+
+/// <summary>A failed attempt outside of a call with failover.</summary>
+internal sealed class AttemptFailedException(string message, FailureCauses causes) : IOException(message)
+{
+    public FailureCauses Causes => causes;
+}
