@@ -1,5 +1,4 @@
 using System.Security.Authentication;
-using Kvorum.Commands.Client;
 using Kvorum.RocksDb;
 using Kvorum.Server;
 using Microsoft.Extensions.Logging;

@@ -1,4 +1,3 @@
-using Kvorum.Commands.Client;
 using Kvorum.Server;
 
 namespace Kvorum.Commands.Serve;

@@ -1,7 +1,6 @@
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Text.RegularExpressions;
-using Kvorum.Commands.Client;
 using Kvorum.Server;
 
 namespace Kvorum.Commands.Serve;
