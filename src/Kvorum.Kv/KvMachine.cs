@@ -2,35 +2,8 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>Receives a snapshot's bytes in order.</summary>
-public delegate void ByteSink(ReadOnlySpan<byte> bytes);
-
-/// <summary>Fills the buffer with the next bytes of a snapshot; 0 at the end.</summary>
-public delegate int ByteSource(Span<byte> buffer);
-
 /// <summary>Hears of a row that was written; its spans are valid during the call.</summary>
 public delegate void RowWritten(in Row row);
-
-/// <summary>Settings of the state machine: equal on every replica of a group, or they diverge.</summary>
-public sealed record KvOptions
-{
-    /// <summary>
-    /// The most client sessions kept; the one used least recently (by log index) gives way. Default 100,000.
-    /// </summary>
-    public int SessionsMax { get; init; } = 100_000;
-
-    /// <summary>The most answers kept per session. Default 64.</summary>
-    public int AnswersPerSessionMax { get; init; } = 64;
-
-    /// <summary>
-    /// The most bytes of recorded answers over all sessions, 64 each and their details; above it the sessions used
-    /// least recently give way. At least what one session may hold. Default 256 MiB.
-    /// </summary>
-    public long RecordedBytesMax { get; init; } = 256L << 20;
-
-    /// <summary>The most leases. Default 1,000,000.</summary>
-    public int LeasesMax { get; init; } = 1_000_000;
-}
 
 /// <summary>
 /// The replicated state machine: same log, same state, same bytes. One thread applies; any thread reads views of the

@@ -428,9 +428,3 @@ public sealed class DataDirectory : IDisposable
 
     private string Combine(string name) => System.IO.Path.Combine(Path, name);
 }
-
-/// <summary>A data directory that cannot be used; the message says why, what was expected and what to do.</summary>
-public sealed class DataDirectoryException(string message, Exception? inner = null) : IOException(message, inner)
-{
-    internal bool NeedsNewerBuild { get; init; }
-}

@@ -1,0 +1,17 @@
+namespace Kvorum.Kv;
+
+/// <summary>Limits of keys, values and commands, in bytes.</summary>
+public static class KvLimits
+{
+    /// <summary>The longest key: 64 KiB − 1.</summary>
+    public const int KeyBytesMax = 65_535;
+
+    /// <summary>The largest list, and by default (<see cref="CommandLimits"/>) the largest value: 1.5 MiB.</summary>
+    public const int ValueBytesMax = 1_572_864;
+
+    /// <summary>The largest detail of an answer kept for a retry, encoded: 64 KiB. A larger one is not kept.</summary>
+    public const int RecordedDetailBytesMax = 65_536;
+
+    /// <summary>By default the largest encoded command: value, key and room for the envelope.</summary>
+    public const int CommandBytesMax = ValueBytesMax + KeyBytesMax + 1024;
+}

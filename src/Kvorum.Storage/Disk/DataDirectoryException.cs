@@ -1,0 +1,7 @@
+namespace Kvorum.Storage;
+
+/// <summary>A data directory that cannot be used; the message says why, what was expected and what to do.</summary>
+public sealed class DataDirectoryException(string message, Exception? inner = null) : IOException(message, inner)
+{
+    internal bool NeedsNewerBuild { get; init; }
+}
