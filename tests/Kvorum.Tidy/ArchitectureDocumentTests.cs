@@ -11,7 +11,7 @@ public sealed partial class ArchitectureDocumentTests
     [GeneratedRegex(@"^### `(Kvorum\.[\w.]+)`\s*$", RegexOptions.Multiline)]
     private static partial Regex ProjectHeading();
 
-    [GeneratedRegex(@"^\| `(\w+)/` \|", RegexOptions.Multiline)]
+    [GeneratedRegex(@"^\| `(\w+|\.)/` \|", RegexOptions.Multiline)]
     private static partial Regex FolderRow();
 
     /// <summary>Samples stand there with their folder, because their names tell nobody what they are.</summary>
@@ -39,14 +39,12 @@ public sealed partial class ArchitectureDocumentTests
     public void Every_first_level_folder_has_its_line_and_every_line_its_folder()
     {
         var findings = new List<string>();
-        foreach (var (project, section) in Sections())
+        foreach (var (project, named) in FolderTables())
         {
-            var named = FolderRow().Matches(section).Select(match => match.Groups[1].Value)
-                .ToHashSet(StringComparer.Ordinal);
             var there = Repository.Folders($"src/{project}").ToHashSet(StringComparer.Ordinal);
             findings.AddRange(there.Except(named).Order(StringComparer.Ordinal)
                 .Select(folder => $"under \"### `{project}`\" a row is missing: | `{folder}/` | what it is for |"));
-            findings.AddRange(named.Except(there).Order(StringComparer.Ordinal)
+            findings.AddRange(named.Except([.. there, "."]).Order(StringComparer.Ordinal)
                 .Select(folder => $"under \"### `{project}`\": `{folder}/` is named but does not exist"));
         }
 
@@ -63,17 +61,19 @@ public sealed partial class ArchitectureDocumentTests
         Findings.MustBeEmpty([.. findings], "Kvorum.slnx lists every project, or nobody builds it:");
     }
 
-    /// <summary>Without the Aspire sample, whose orchestrator is large and differs between platforms.</summary>
-    private static IEnumerable<string> Projects() =>
-        Repository.Files("*.csproj").Where(path => !path.StartsWith("samples/AspireShop/", StringComparison.Ordinal));
-
-    private static IEnumerable<(string Project, string Section)> Sections()
+    /// <summary>Each project of src, with its folders in the order of its table.</summary>
+    internal static IEnumerable<(string Project, List<string> Folders)> FolderTables()
     {
         var text = Repository.Read(Document);
         foreach (Match heading in ProjectHeading().Matches(text))
         {
             var end = text.IndexOf("\n##", heading.Index + heading.Length, StringComparison.Ordinal);
-            yield return (heading.Groups[1].Value, text[heading.Index..(end < 0 ? text.Length : end)]);
+            var rows = FolderRow().Matches(text[heading.Index..(end < 0 ? text.Length : end)]);
+            yield return (heading.Groups[1].Value, rows.Select(row => row.Groups[1].Value).ToList());
         }
     }
+
+    /// <summary>Without the Aspire sample, whose orchestrator is large and differs between platforms.</summary>
+    private static IEnumerable<string> Projects() =>
+        Repository.Files("*.csproj").Where(path => !path.StartsWith("samples/AspireShop/", StringComparison.Ordinal));
 }

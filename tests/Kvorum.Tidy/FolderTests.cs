@@ -1,76 +1,72 @@
 using System.Text.RegularExpressions;
+using Kvorum.Tidy.Assemblies;
 using Kvorum.Tidy.Source;
 
 namespace Kvorum.Tidy;
 
 /// <summary>Dependencies between the first-level folders of a project point one way.</summary>
-public sealed partial class FolderTests
+public sealed class FolderTests
 {
-    [GeneratedRegex(@"^(?:[a-z]+ )+(?:class|struct|record|interface|enum) ([A-Z]\w*)", RegexOptions.Multiline)]
-    private static partial Regex TopLevelType();
-
-    /// <summary>A name where only a type can stand: created, inherited, before a variable or before a member.</summary>
-    [GeneratedRegex(@"(?<=new |[\w)] : |<)[A-Z]\w*|(?<![\w.])[A-Z]\w*(?=\.|(?:\?|\[\])? (?!is |or |with |switch)\w)")]
-    private static partial Regex TypeUse();
-
-    [Theory]
-    [InlineData("Kvorum.Server")]
-    [InlineData("Kvorum.Node")]
-    [InlineData("Kvorum.Commands")]
-    [InlineData("Kvorum.Harness")]
-    public void No_two_folders_use_each_other(string project)
+    [Fact]
+    public void A_folder_uses_only_the_folders_above_it_in_its_table()
     {
-        var uses = Uses(project);
-        Assert.Contains(uses, use => use.Key.From != use.Key.To);
-        Findings.MustBeEmpty(
-            [
-                .. uses.Where(use => use.Key.From != use.Key.To && uses.Contains((use.Key.To, use.Key.From)))
-                    .Select(use => $"{use.Key.From} uses {use.Key.To}: {string.Join(", ", use)}"),
-            ],
-            "Move what both folders need into one that uses neither:");
+        var backward = (
+            from table in ArchitectureDocumentTests.FolderTables()
+            let order = table.Folders.Union([FolderUses.Root]).ToList()
+            from use in Uses(table.Project, (user, used) => order.IndexOf(user) < order.IndexOf(used))
+            group use.Type by $"{table.Project}: {use.User}/ uses {use.Used}/").ToList();
+
+        Ratchet.Check(
+            "folder-order",
+            string.Concat(backward.Select(types => $"{types.Key}: {string.Join(", ", types)}\n"))
+                + "A folder uses only those above it in docs/architecture.md. Move a type, or reorder the table:",
+            backward.ToDictionary(types => types.Key, types => types.Count()));
     }
 
     [Fact]
     public void Front_ends_do_not_use_each_other()
     {
         string[] frontEnds = ["Etcd", "Rest", "Dashboard", "Lab", "Embedding"];
+        var uses = Uses("Kvorum.Server", (user, used) => frontEnds.Intersect([user, used]).Count() == 2);
+
         Findings.MustBeEmpty(
-            [
-                .. Uses("Kvorum.Server").Where(use => frontEnds.Intersect([use.Key.From, use.Key.To]).Count() == 2)
-                    .Select(use => $"{use.Key.From} uses {use.Key.To}: {string.Join(", ", use)}"),
-            ],
+            [.. uses.Select(use => $"{use.User} uses {use.Type}")],
             "Move what front ends share into Requests, Http or Status:");
     }
 
     [Fact]
     public void Network_front_ends_reach_the_node_only_as_an_admitted_request() => Findings.MustBeEmpty(
         [
-            .. Repository.SourceFiles().Where(path =>
-                Regex.IsMatch(path, "^src/Kvorum.Server/(Etcd|Grpc|Rest|Status|Dashboard|Metrics)/")
-                && Regex.IsMatch(
-                    CodeText.Strip(Repository.Read(path)), @"\b(IKvorum|KvorumNode|RunningNode|ForServer)\b")),
+            .. SourceFile.All
+                .Where(file =>
+                    Regex.IsMatch(file.Path, "^src/Kvorum.Server/(Etcd|Grpc|Rest|Status|Dashboard|Metrics)/"))
+                .SelectMany(file => file.FindInCode(new Regex(@"\b(IKvorum|KvorumNode|RunningNode|ForServer)\b"))),
         ],
         "Call the node through ClientRequest:");
 
-    private static ILookup<(string From, string To), string> Uses(string project)
+    [Theory]
+    [InlineData("object M() => new List<High>();", true)]
+    [InlineData("int M(int[] all) => all.Sum(one => High.Twice(one));", true)]
+    [InlineData("High? High => null;", true)]
+    [InlineData("int M() => P.High.Twice(1);", true)]
+    [InlineData("object M(dynamic x) => new { High = x.High(High: 1) };", false)]
+    [InlineData("int M() => 1.Twice();", true)]
+    [InlineData("int High => 1; int Twice() => High + Twice();", false)]
+    public void Types_and_extension_methods_are_uses_but_members_of_the_same_name_are_not(string members, bool isUse)
     {
-        var files = Repository.SourceFiles().Where(path => path.StartsWith($"src/{project}/", StringComparison.Ordinal))
-            .Select(path => (
-                Folder: path.Split('/') is [_, _, var folder, _, ..] ? folder : ".",
-                Code: CodeText.Strip(Regex.Replace(Repository.Read(path), @"(?m)^(using|namespace) .*", ""))))
-            .ToList();
-        var homes = files
-            .SelectMany(file => TopLevelType().Matches(file.Code).Select(type => (type.Groups[1].Value, file.Folder)))
-            .Distinct().ToLookup(type => type.Value, type => type.Folder);
-        var declared = Repository.SourceFiles().Where(path => path.StartsWith("src/", StringComparison.Ordinal))
-            .SelectMany(path => TopLevelType().Matches(Repository.Read(path))
-                .Select(type => (type.Groups[1].Value, Folder: Path.GetDirectoryName(path))))
-            .Distinct().CountBy(type => type.Value).ToDictionary();
-        return files
-            .SelectMany(file => TypeUse().Matches(file.Code).Select(use => use.Value)
-                .Except(Regex.Matches(file.Code, @"(?<=class |struct |record )[A-Z]\w*").Select(own => own.Value))
-                .Select(type => (file.Folder, Type: type)))
-            .Distinct().Where(use => homes.Contains(use.Type) && declared[use.Type] == 1) // Else it is ambiguous.
-            .ToLookup(use => (From: use.Folder, To: homes[use.Type].First()), use => use.Type);
+        SourceFile[] files =
+        [
+            new("src/P/A/Low.cs", $"namespace P; class Low {{ {members} }}"),
+            new("src/P/B/High.cs", "namespace P; static class High { public static int Twice(this int x) => x; }"),
+        ];
+
+        Assert.Equal(isUse ? 1 : 0, FolderUses.Find("Kvorum.Kv", files, (user, used) => user != used).Count());
+    }
+
+    private static IEnumerable<(string User, string Used, string Type)> Uses(
+        string project, Func<string, string, bool> isForbidden)
+    {
+        var assembly = ProjectRule.All.Single(rule => rule.Name == project).Assembly;
+        return FolderUses.Find(assembly, [.. SourceFile.Under($"src/{project}")], isForbidden);
     }
 }

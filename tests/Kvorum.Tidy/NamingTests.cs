@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Kvorum.Tidy.Source;
+using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Kvorum.Tidy;
 
@@ -16,14 +17,14 @@ public sealed partial class NamingTests
     public void No_type_or_file_is_called_manager_helper_util_or_info()
     {
         var findings = new List<string>();
-        foreach (var path in Repository.SourceFiles())
+        foreach (var file in SourceFile.All)
         {
-            var (_, types) = MemberScanner.Scan(CodeText.Strip(Repository.Read(path)));
-            findings.AddRange(types.Where(type => EmptySuffix().IsMatch(type.Name))
-                .Select(type => $"{path}:{type.Line}: type {type.Name}"));
-            if (EmptySuffix().IsMatch(Path.GetFileNameWithoutExtension(path).Split('.')[0]))
+            findings.AddRange(file.Declarations.OfType<BaseTypeDeclarationSyntax>()
+                .Where(type => EmptySuffix().IsMatch(type.Identifier.Text))
+                .Select(type => $"{file.PlaceOf(type.SpanStart)}: type {type.Identifier}"));
+            if (EmptySuffix().IsMatch(Path.GetFileNameWithoutExtension(file.Path).Split('.')[0]))
             {
-                findings.Add($"{path}: file name");
+                findings.Add($"{file.Path}: file name");
             }
         }
 

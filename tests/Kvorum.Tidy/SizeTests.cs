@@ -12,16 +12,11 @@ public sealed class SizeTests
     [Fact]
     public void No_method_is_longer_than_seventy_lines()
     {
-        var tooLong = new Dictionary<string, int>(StringComparer.Ordinal);
-        foreach (var path in Repository.SourceFiles())
-        {
-            var (members, _) = MemberScanner.Scan(CodeText.Strip(Repository.Read(path)));
-            foreach (var member in members.Where(member => member.Lines > MethodLinesMax))
-            {
-                var name = $"{path} {member.Name}";
-                tooLong[name] = Math.Max(member.Lines, tooLong.GetValueOrDefault(name));
-            }
-        }
+        var tooLong = SourceFile.All
+            .SelectMany(file => file.Methods().Select(method => (Name: $"{file.Path} {method.Name}", method.Lines)))
+            .Where(method => method.Lines > MethodLinesMax)
+            .GroupBy(method => method.Name, method => method.Lines)
+            .ToDictionary(overloads => overloads.Key, overloads => overloads.Max(), StringComparer.Ordinal);
 
         Ratchet.Check("long-methods", $"A method has at most {MethodLinesMax} lines: split it.", tooLong);
     }

@@ -15,9 +15,6 @@ public sealed partial class SourceRuleTests
         new(@"(?<![\w.])(System\.IO\.)?(File|FileStream|FileInfo|Directory|DirectoryInfo|RandomAccess)"
             + @"\s*\.\s*(?!Dispose\b)[A-Z]");
 
-    private static readonly string[] SuitesWithoutWaiting =
-        ["tests/Kvorum.Raft.Tests/", "tests/Kvorum.Kv.Tests/", "tests/Kvorum.Storage.Tests/"];
-
     [Fact]
     public void An_open_end_names_its_issue()
     {
@@ -30,9 +27,9 @@ public sealed partial class SourceRuleTests
     [Fact]
     public void Tests_of_the_pure_rings_do_not_wait_for_the_clock()
     {
-        var findings = Repository.SourceFiles()
-            .Where(path => SuitesWithoutWaiting.Any(suite => path.StartsWith(suite, StringComparison.Ordinal)))
-            .SelectMany(path => Matches(path, CodeText.Strip(Repository.Read(path)), EndOfPatience))
+        var findings = SourceFile
+            .Under("tests/Kvorum.Raft.Tests", "tests/Kvorum.Kv.Tests", "tests/Kvorum.Storage.Tests")
+            .SelectMany(file => file.FindInCode(EndOfPatience))
             .ToList();
 
         Findings.MustBeEmpty(findings, "Time is an input here: step it, do not wait for it:");
@@ -41,11 +38,9 @@ public sealed partial class SourceRuleTests
     [Fact]
     public void Only_the_real_disk_touches_files()
     {
-        var findings = Repository.SourceFiles()
-            .Where(path => path.StartsWith("src/Kvorum.Storage/", StringComparison.Ordinal)
-                || path.StartsWith("src/Kvorum.Node/", StringComparison.Ordinal))
-            .Where(path => path != "src/Kvorum.Storage/Disk/SystemDisk.cs")
-            .SelectMany(path => Matches(path, CodeText.Strip(Repository.Read(path)), FileAccess))
+        var findings = SourceFile.Under("src/Kvorum.Storage", "src/Kvorum.Node")
+            .Where(file => file.Path != "src/Kvorum.Storage/Disk/SystemDisk.cs")
+            .SelectMany(file => file.FindInCode(FileAccess))
             .ToList();
 
         Findings.MustBeEmpty(findings, "Files are reached through IDisk, so that a test can stand in its place:");

@@ -1,0 +1,29 @@
+using System.Text.RegularExpressions;
+using Kvorum.Tidy.Source;
+
+namespace Kvorum.Tidy;
+
+public sealed class SourceFileTests
+{
+    private static readonly SourceFile Shape = new("Shape.cs", """
+        class Shape
+        {
+            // Sides
+            [Obsolete("Sides")]
+            int Area()
+            {
+                return $"{Sides} Sides".Length;
+            }
+
+            int Sides => 4;
+        }
+        """);
+
+    [Fact]
+    public void Methods_are_measured_without_attributes_and_comments() =>
+        Assert.Equal([("Shape.Area", 4), ("Shape.Sides", 1)], Shape.Methods());
+
+    [Fact]
+    public void A_search_skips_comments_and_strings() =>
+        Assert.Equal(["Shape.cs:7: Sides", "Shape.cs:10: Sides"], Shape.FindInCode(new Regex("Sides")));
+}
