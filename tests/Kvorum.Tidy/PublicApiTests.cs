@@ -1,84 +1,71 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using Kvorum.Tidy.Assemblies;
 
 namespace Kvorum.Tidy;
 
 /// <summary>
-/// What is public is a decision. Approved/PROJECT.txt is the released API, which KVORUM_REWRITE never touches;
-/// Approved/PROJECT.Unreleased.txt lists what was added since. A release moves those lines to the first file.
+/// PublicApiAnalyzers compares each public member with a project's PublicAPI files. These tests hold what it does not:
+/// a released member stays, and a released type keeps its kind and its bases and demands no new member of its users.
 /// </summary>
 public sealed class PublicApiTests
 {
-    private const string Separator = " » ";
+    private const string ReleasedTypes = "tests/Kvorum.Tidy/ReleasedTypes.txt";
 
-    public static TheoryData<string> Projects { get; } =
-    [
-        "Kvorum.Aspire.Client", "Kvorum.Aspire.Hosting",
-        "Kvorum.Raft", "Kvorum.Kv", "Kvorum.Node", "Kvorum.Server", "Kvorum.Client", "Kvorum.Testing",
-        "Kvorum.Client.AspNetCore", "Kvorum.DistributedLock", "Kvorum.Orleans", "Kvorum.RocksDb",
-    ];
+    private const BindingFlags Declared = BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance
+        | BindingFlags.Static | BindingFlags.DeclaredOnly;
 
-    [Theory]
-    [MemberData(nameof(Projects))]
-    public void The_released_api_keeps_working(string project) => Findings.MustBeEmpty(
-        BreakingChanges(Released(project), Built(project)),
-        $"This breaks programs built against the released {project}. Keep each member (mark it [Obsolete], add an "
-            + "overload), and give new members of released types a default:");
+    [Fact]
+    public void No_released_member_is_marked_as_removed() => Findings.MustBeEmpty(
+        [
+            .. Repository.Files("PublicAPI.*.txt").SelectMany(Lines)
+                .Where(line => line.StartsWith("*REMOVED*", StringComparison.Ordinal)),
+        ],
+        "This breaks programs built against a release. Keep each member: mark it [Obsolete], or add an overload:");
 
-    [Theory]
-    [MemberData(nameof(Projects))]
-    public void Additions_to_the_public_api_are_approved(string project)
+    [Fact]
+    public void Released_types_keep_their_kind_their_bases_and_their_mandatory_members()
     {
-        var path = $"tests/Kvorum.Tidy/Approved/{project}.Unreleased.txt";
-        var added = Built(project).Except(Released(project)).ToList();
+        var built = Repository.Files("PublicAPI.Shipped.txt").SelectMany(TypesIn).SelectMany(Describe).ToList();
+        Findings.MustBeEmpty(
+            [.. Lines(ReleasedTypes).Except(built)],
+            "This is no longer true, which breaks programs built against a release. Give new members a default:");
+
         if (Repository.IsRewriting)
         {
-            Repository.Write(path, string.Concat(added.Select(line => line + "\n")));
+            Repository.Write(ReleasedTypes, string.Join('\n', built.Order(StringComparer.Ordinal)) + "\n");
         }
 
-        var approved = Entries(Repository.Read(path));
-        Findings.MustBeEmpty(
-            [.. Marked("-", approved.Except(added)), .. Marked("+", added.Except(approved))],
-            $"The additions to {project} are not those in {path}. If you meant it, run "
-                + "KVORUM_REWRITE=1 dotnet test tests/Kvorum.Tidy and commit the difference; else make it internal:");
+        Findings.MustBeEmpty([.. built.Except(Lines(ReleasedTypes))], $"Add to {ReleasedTypes} (KVORUM_REWRITE=1):");
     }
 
-    [Theory]
-    [InlineData("class A.T\n    Void M(Int32 a)\n    Void N()\nclass A.U\n    abstract Void M()", 0)]
-    [InlineData("class A.T", 1)]
-    [InlineData("class A.T\n    Void M(Int32 renamed)", 1)]
-    [InlineData("class B.T\n    Void M(Int32 a)", 2)]
-    [InlineData("class A.T\n    Void M(Int32 a)\n    abstract Void N()\n    required Int32 P { init; }", 2)]
-    public void Removing_moving_and_requiring_members_are_breaking_changes(string built, int count) =>
-        Assert.Equal(count, BreakingChanges(Entries("class A.T\n    Void M(Int32 a)"), Entries(built)).Count);
+    private static string[] Lines(string path) => File.ReadAllLines(Repository.Full(path));
 
-    private static List<string> Released(string project) =>
-        Entries(Repository.Read($"tests/Kvorum.Tidy/Approved/{project}.txt"));
-
-    private static List<string> Built(string project) =>
-        Entries(ApiSurface.Of(Assembly.LoadFrom(BuiltAssembly.PathOf(project))));
-
-    private static List<string> BreakingChanges(List<string> released, List<string> built)
+    private static IEnumerable<Type> TypesIn(string shipped)
     {
-        var obligations = built.Except(released).Where(line => line.Split(Separator) is [var type, var member]
-            && released.Contains(type) && member.Split(' ')[0] is "abstract" or "required");
-        return [.. Marked("-", released.Except(built)), .. Marked("+", obligations)];
+        var names = Lines(shipped).Select(line => line.Split('<')[0]).ToHashSet(StringComparer.Ordinal);
+        return Assembly.LoadFrom(BuiltAssembly.PathOf(shipped.Split('/')[1])).GetExportedTypes()
+            .Where(type => names.Contains(type.ToString().Split('`')[0].Replace('+', '.')));
     }
 
-    private static IEnumerable<string> Marked(string mark, IEnumerable<string> lines) =>
-        lines.Select(line => $"{mark} {line}");
-
-    /// <summary>One entry per type and per member; an indented line is a member of the type above it.</summary>
-    private static List<string> Entries(string text)
+    private static IEnumerable<string> Describe(Type type)
     {
-        var type = "";
-        var result = new List<string>();
-        foreach (var line in text.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+        var kind = type switch
         {
-            type = line.StartsWith(' ') ? type : line;
-            result.Add(line.StartsWith(' ') ? type + Separator + line.Trim() : line);
-        }
-
-        return result;
+            { IsEnum: true } => $"enum of {Enum.GetUnderlyingType(type).Name}",
+            { IsInterface: true } => "interface",
+            { IsValueType: true } => type.IsByRefLike ? "ref struct" : "struct",
+            { IsAbstract: true } => type.IsSealed ? "static class" : "abstract class",
+            _ => type.IsSealed ? "sealed class" : "class",
+        };
+        var mandatory = type.GetMembers(Declared)
+            .Where(member => member is MethodInfo { IsAbstract: true }
+                || (member is PropertyInfo or FieldInfo && member.IsDefined(typeof(RequiredMemberAttribute))))
+            .Select(member => member.Name).Order(StringComparer.Ordinal);
+        var bases = type.GetInterfaces().Append(type.IsValueType ? null : type.BaseType).OfType<Type>()
+            .Where(parent => !type.IsEnum && parent.IsVisible && parent != typeof(object))
+            .Where(parent => parent.Name != "IEquatable`1" || type.GetMember("PrintMembers", Declared).Length == 0);
+        return bases.Select(parent => $"{type} : {parent}")
+            .Append($"{type} is {kind} {{{string.Join(' ', mandatory)}}}");
     }
 }
