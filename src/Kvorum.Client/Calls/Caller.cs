@@ -95,8 +95,9 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         return code switch
         {
             GrpcStatusCode.OutOfRange when Has("compacted") => new KvorumCompactedException(compactedRevision: null),
-            GrpcStatusCode.ResourceExhausted when Has(GrpcFraming.TooLarge) => Rejected(
-                GrpcStatusCode.InvalidArgument, $"it is too large. {detail.TrimEnd('.')}", FailureCauses.TooLarge),
+            GrpcStatusCode.ResourceExhausted when detail.StartsWith(GrpcFraming.TooLarge, StringComparison.Ordinal) =>
+                Rejected(
+                    GrpcStatusCode.InvalidArgument, $"it is too large. {detail.TrimEnd('.')}", FailureCauses.TooLarge),
             _ => AuthErrors.RefusalOf(detail) ?? Rejected(code, detail, Causes()),
         };
 

@@ -36,6 +36,9 @@ public sealed class KvorumRefusedException(string reason, string message, Except
     /// </summary>
     public string Reason { get; } = reason;
 
+    /// <summary>The request exceeds a size limit of the node.</summary>
+    public bool IsTooLarge => Causes is FailureCauses.TooLarge;
+
     public override bool IsSafeToRetry => true;
 
     internal bool IsAccessError => Reason is "Unauthenticated" or "PermissionDenied";

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
-using Kvorum.Commands.Shell;
 using Kvorum.Server.Doctor;
 using Spectre.Console;
 

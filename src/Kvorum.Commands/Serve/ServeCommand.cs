@@ -8,9 +8,6 @@ internal static class ServeCommand
     /// <summary>Hidden: 'up' keeps the other end of stdin open for as long as it lives.</summary>
     public const string ExitWhenStdinCloses = "--exit-when-stdin-closes";
 
-    /// <summary>The line on stdout that tells that parent that the node was removed from its cluster.</summary>
-    public const string RemovedLine = """{"event":"removed"}""";
-
     public static Command Create()
     {
         var command = new Command(

@@ -54,8 +54,7 @@ internal static class ServeRun
         using var traces = TraceExport.Start(settings.Name, log);
 
         // 'up' keeps our stdin open, and reads what we write to stdout: nothing else goes there.
-        Action<string>? tellParent = exitWhenStdinCloses ? Console.Out.WriteLine : null;
-        var options = settings.ToServerOptions(tellParent);
+        var options = settings.ToServerOptions(exitWhenStdinCloses ? Console.Out.WriteLine : null);
         var systemd = new SystemdNotifier(
             exitWhenStdinCloses ? null : Environment.GetEnvironmentVariable(SystemdNotifier.Variable), log);
         if (await StartAsync(options, loggers, systemd, stop.Task).ConfigureAwait(false) is not { } server)
@@ -75,7 +74,6 @@ internal static class ServeRun
 
         if (first == server.Removed)
         {
-            tellParent?.Invoke(ServeCommand.RemovedLine);
             await StopAsync(server, log).ConfigureAwait(false);
             throw new CommandFailedException(
                 ExitCode.Failed, $"kvorum serve: {await server.Removed.ConfigureAwait(false)}");

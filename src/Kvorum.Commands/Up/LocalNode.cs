@@ -19,7 +19,6 @@ internal sealed class LocalNode : IDisposable
 
     private readonly CappedLog _log;
     private Process? _process;
-    private volatile bool _isRemoved;
 
     private LocalNode(string name, Uri clientUrl, Uri peerUrl, string dataDir, string logPath)
     {
@@ -75,7 +74,8 @@ internal sealed class LocalNode : IDisposable
     public Action<string>? OnOutput { get; set; }
 
     /// <summary>It ended because the cluster goes on without it.</summary>
-    public bool WasRemoved => Exited.IsCompleted && _isRemoved;
+    public bool WasRemoved => Exited.IsCompleted
+        && LogTail.Any(line => line.Contains(MembershipWatch.RemovedText, StringComparison.Ordinal));
 
     /// <summary>
     /// All nodes of a cluster, not started yet: those it began with, and those that joined it in this directory, unless
@@ -317,12 +317,6 @@ internal sealed class LocalNode : IDisposable
 
     private void Hear(string? line)
     {
-        if (line == ServeCommand.RemovedLine)
-        {
-            _isRemoved = true;
-            return;
-        }
-
         Log(line);
         if (line is not null)
         {

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using Kvorum.Commands;
 
 namespace Kvorum.Harness.Report;
 

@@ -1,5 +1,4 @@
 using Kvorum.Client;
-using Kvorum.Commands;
 using Kvorum.Commands.Doctor;
 
 namespace Kvorum.Harness.Verify;

@@ -1,7 +1,5 @@
 using System.Net;
 using Kvorum.Client;
-using Kvorum.Commands.Shell;
-using Kvorum.Harness.Report;
 using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Verify;

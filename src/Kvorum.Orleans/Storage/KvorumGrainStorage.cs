@@ -102,7 +102,7 @@ internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<
             var result = await _writes.CommitAsync(key, change, requestBytes, cancel).ConfigureAwait(false);
             return !result.Succeeded ? throw Conflict(key, eTag) : value is null ? null : ETags.Of(result.Revision);
         }
-        catch (KvorumRefusedException e) when (e.Causes is FailureCauses.TooLarge)
+        catch (KvorumRefusedException e) when (e.IsTooLarge)
         {
             var limit = $"the node accepts less than RequestBytesMax ({_options.RequestBytesMax})";
             throw TooLarge(key, valueBytes, requestBytes, $"{limit}. {e.Message.TrimEnd('.')}");

@@ -10,6 +10,9 @@ internal sealed class MembershipWatch(
     IKvorum node, ServerOptions options, Func<IReadOnlyList<string>> thoseWhoDisown, ILogger logger,
     TimeProvider time)
 {
+    /// <summary>A parent process of any release recognizes a removed node by this in its output.</summary>
+    public const string RemovedText = "was removed from cluster";
+
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>A node that removed itself goes on for a while, so that the others hear of it.</summary>
@@ -100,7 +103,7 @@ internal sealed class MembershipWatch(
 
     private void Tell(string source)
     {
-        var message = $"node {options.Name} was removed from cluster {node.Status.ClusterId:x16} ({source}). To add it "
+        var message = $"node {options.Name} {RemovedText} {node.Status.ClusterId:x16} ({source}). To add it "
             + $"again as a new member, delete {options.DataPath} and start it with --join URL.";
         logger.WasRemoved(message);
         _removed.TrySetResult(message);
