@@ -154,8 +154,20 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
             foreach (var (text, _) in isStream ? [(Line(message), true)] : Encode(message, isStream: false))
             {
                 deadline?.Extend(text.Length);
-                RequireReader(await _output.WriteAsync(text, cancel).ConfigureAwait(false));
+                cancel.ThrowIfCancellationRequested();
+                var write = _output.WriteAsync(text, CancellationToken.None);
+                using var abort = write.IsCompleted ? default : cancel.Register(AbortUnlessClosed);
+                RequireReader(await write.ConfigureAwait(false));
             }
+        }
+    }
+
+    /// <summary>Kestrel aborts on any cancelled write, but a client that half-closes expects a proper end.</summary>
+    private void AbortUnlessClosed()
+    {
+        if (!http.RequestAborted.IsCancellationRequested)
+        {
+            http.Abort();
         }
     }
 
