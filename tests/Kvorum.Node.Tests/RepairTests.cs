@@ -94,7 +94,7 @@ public sealed class RepairTests
         var leader = await cluster.LeaderAsync();
         var behind = (await cluster.FollowerAsync()).Status.Node;
         await cluster.StopAsync(behind);
-        var big = new string('x', 20_000);
+        var big = new string('x', (int)(cluster.OptionsOf(behind).Memory.LogCacheBytes / 800));
         for (var i = 0; i < 1100; i += 50)
         {
             // More than the core keeps in memory.
