@@ -154,21 +154,39 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
             foreach (var (text, _) in isStream ? [(Line(message), true)] : Encode(message, isStream: false))
             {
                 deadline?.Extend(text.Length);
-                cancel.ThrowIfCancellationRequested();
-                var write = _output.WriteAsync(text, CancellationToken.None);
-                using var abort = write.IsCompleted ? default : cancel.Register(AbortUnlessClosed);
-                RequireReader(await write.ConfigureAwait(false));
+                RequireReader(await WriteAsync(text, cancel).ConfigureAwait(false));
             }
         }
     }
 
-    /// <summary>Kestrel aborts on any cancelled write, but a client that half-closes expects a proper end.</summary>
-    private void AbortUnlessClosed()
+    /// <summary>
+    /// Kestrel aborts a connection when a write is cancelled, but an HTTP/1.1 client that half-closes expects a proper
+    /// end. Its write therefore gets the grace period of the connection.
+    /// </summary>
+    private ValueTask<FlushResult> WriteAsync(ReadOnlyMemory<byte> text, CancellationToken cancel)
     {
-        if (!http.RequestAborted.IsCancellationRequested)
+        if (cancel.IsCancellationRequested || !HttpProtocol.IsHttp11(http.Request.Protocol))
         {
-            http.Abort();
+            return _output.WriteAsync(text, cancel);
         }
+
+        var write = _output.WriteAsync(text, CancellationToken.None);
+        return write.IsCompleted ? write : FinishAsync(write, cancel);
+    }
+
+    private async ValueTask<FlushResult> FinishAsync(ValueTask<FlushResult> write, CancellationToken cancel)
+    {
+        var closed = http.RequestAborted;
+        using var abort = cancel.Register(() =>
+        {
+            if (!closed.IsCancellationRequested)
+            {
+                http.Abort();
+            }
+        });
+        var result = await write.ConfigureAwait(false);
+        cancel.ThrowIfCancellationRequested();
+        return result;
     }
 
     /// <summary>A long message is encoded twice, first to measure it: a growing buffer would triple its cost.</summary>
