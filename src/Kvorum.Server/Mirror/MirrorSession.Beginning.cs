@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
-using StackExchange.Redis;
 
 namespace Kvorum.Server.Mirror;
 
@@ -21,10 +20,10 @@ internal sealed partial class MirrorSession
         Add("MGET", _keys.Cluster, _keys.Session, _keys.Alive, _keys.Revision, _keys.UnleasedRevision, _keys.Node);
         var answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
         ThrowIfRejected(answers);
-        var notes = (RedisValue[]?)answers[1] ?? [];
-        _ = long.TryParse(
-            (string?)notes[3] ?? (string?)notes[4], NumberStyles.None, CultureInfo.InvariantCulture, out var revision);
-        return new Found(notes[0], notes[1], notes[2], revision, notes[5]);
+        var notes = answers[1].Items.Select(note => note.IsNull ? null : note.Text).ToList();
+        var session = answers[1].Items[1] is { IsNull: false } token ? token.Bytes.ToArray() : null;
+        _ = long.TryParse(notes[3] ?? notes[4], NumberStyles.None, CultureInfo.InvariantCulture, out var revision);
+        return new Found(notes[0], session, notes[2], revision, notes[5]);
     }
 
     /// <summary>Nobody's data is deleted because somebody mistyped a URL.</summary>

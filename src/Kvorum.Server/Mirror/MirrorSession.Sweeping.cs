@@ -1,7 +1,6 @@
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Protocol.Resp;
-using StackExchange.Redis;
 
 namespace Kvorum.Server.Mirror;
 
@@ -201,7 +200,7 @@ internal sealed partial class MirrorSession
         }
 
         var answers = await AskForValuesAsync(cancel).ConfigureAwait(false);
-        var missing = empty.Where((_, at) => (long)answers[rows.Count + at] == 0).ToHashSet();
+        var missing = empty.Where((_, at) => answers[rows.Count + at].Integer == 0).ToHashSet();
         _compared += rows.Count;
         int[] wrong =
         [
@@ -227,7 +226,7 @@ internal sealed partial class MirrorSession
             TypedText.Excerpt(Encoding.UTF8.GetString(rows[wrong[0]].Key)), WordsFor(answers[wrong[0]]));
     }
 
-    private async Task<IReadOnlyList<RedisResult>> AskForValuesAsync(CancellationToken cancel)
+    private async Task<IReadOnlyList<RespValue>> AskForValuesAsync(CancellationToken cancel)
     {
         try
         {
@@ -240,17 +239,16 @@ internal sealed partial class MirrorSession
         }
     }
 
-    private static bool IsSame(KeyValue row, List<string>? list, RedisResult found) =>
+    private static bool IsSame(KeyValue row, List<string>? list, RespValue found) =>
         list is null
-            ? found is { Resp2Type: ResultType.BulkString, IsNull: false }
-                && ((byte[]?)found).AsSpan().SequenceEqual(row.Value)
-            : found.Resp2Type is ResultType.Array && ItemsOf(found).Select(item => item.ToString()).SequenceEqual(list);
+            ? found is { Kind: RespKind.Bulk, IsNull: false } && found.Bytes.Span.SequenceEqual(row.Value)
+            : found.Kind is RespKind.Array && found.Items.Select(item => item.Text).SequenceEqual(list);
 
-    private static string WordsFor(RedisResult found) => found.Resp2Type switch
+    private static string WordsFor(RespValue found) => found.Kind switch
     {
-        ResultType.Error => "a value of another type",
-        ResultType.BulkString when (byte[]?)found is [] => "nothing",
-        ResultType.Array when found.Length == 0 => "no list",
+        RespKind.Error => "a value of another type",
+        RespKind.Bulk when found.Bytes.IsEmpty => "nothing",
+        RespKind.Array when found.Items.Count == 0 => "no list",
         _ => "another value",
     };
 
@@ -297,6 +295,6 @@ internal sealed partial class MirrorSession
         var scan = new RedisRequest("SCAN", cursor, "MATCH", _keys.Pattern, "COUNT", MirrorLimits.ScanKeys);
         var responses = await _connection.AskAsync([scan], cancel).ConfigureAwait(false);
         ThrowIfRejected(responses);
-        return (responses[0][0].ToString(), [.. ItemsOf(responses[0][1]).Select(name => (byte[]?)name ?? [])]);
+        return (responses[0].Items[0].Text, [.. responses[0].Items[1].Items.Select(name => name.Bytes.ToArray())]);
     }
 }

@@ -3,8 +3,8 @@ using System.Globalization;
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Protocol.Resp;
 using Microsoft.Extensions.Logging;
-using StackExchange.Redis;
 
 namespace Kvorum.Server.Mirror;
 
@@ -228,7 +228,7 @@ internal sealed partial class MirrorSession
         }
 
         var answers = await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
-        var gone = due.Where((_, i) => (long)answers[i] == 0).ToList();
+        var gone = due.Where((_, i) => answers[i].Integer == 0).ToList();
         if (gone.Count == 0)
         {
             return true;
@@ -294,7 +294,7 @@ internal sealed partial class MirrorSession
     /// <param name="withNotes">Say also how far the mirror is; not when room is made in a full server.</param>
     /// <returns>The answers to what it consists of.</returns>
     /// <exception cref="MirrorException">It had no effect: no room, no right, or somebody else writes here.</exception>
-    private async Task<IReadOnlyList<RedisResult>> CommitAsync(bool withNotes, CancellationToken cancel)
+    private async Task<IReadOnlyList<RespValue>> CommitAsync(bool withNotes, CancellationToken cancel)
     {
         if (withNotes)
         {
@@ -312,7 +312,7 @@ internal sealed partial class MirrorSession
         }
 
         var executed = answers[^3];
-        ThrowIfRejected(answers);
+        ThrowIfRejected(answers.Concat(executed.Items));
         if (executed.IsNull
             || !(IsFenced(answers[^1]) || await WasEvictedAsync(answers[^1], cancel).ConfigureAwait(false)))
         {
@@ -332,14 +332,14 @@ internal sealed partial class MirrorSession
             });
         }
 
-        return ItemsOf(executed);
+        return executed.Items;
     }
 
     /// <summary>
     /// Whether eviction explains a missing session key. Starting over would not help then: a fill that is larger than
     /// the server's memory would evict the key again.
     /// </summary>
-    private async Task<bool> WasEvictedAsync(RedisResult session, CancellationToken cancel) => session.IsNull
+    private async Task<bool> WasEvictedAsync(RespValue session, CancellationToken cancel) => session.IsNull
         && await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)
             is { HasEvicted: true, EvictionPolicy: not null } report
         && report.HasKeys(_target.Database) && await HoldsOwnKeyAsync(cancel).ConfigureAwait(false);
@@ -397,19 +397,17 @@ internal sealed partial class MirrorSession
             ? status
             : null;
 
-    private bool IsFenced(RedisResult session) =>
-        _fence is null ? session.IsNull : !session.IsNull && ((byte[]?)session).AsSpan().SequenceEqual(_fence);
+    private bool IsFenced(RespValue session) =>
+        _fence is null ? session.IsNull : !session.IsNull && session.Bytes.Span.SequenceEqual(_fence);
 
     /// <summary>Reports the first error: that of EXEC only says that there was one.</summary>
-    private static void ThrowIfRejected(IEnumerable<RedisResult> responses)
+    private static void ThrowIfRejected(IEnumerable<RespValue> responses)
     {
-        if (responses.FirstOrDefault(response => response.Resp2Type is ResultType.Error) is { } error)
+        if (responses.FirstOrDefault(response => response.IsError) is { IsError: true } error)
         {
-            throw MirrorException.OfRedis(error.ToString());
+            throw MirrorException.OfRedis(error.Text);
         }
     }
-
-    private static RedisResult[] ItemsOf(RedisResult array) => (RedisResult[]?)array ?? [];
 
     private byte[] Self() => Encoding.UTF8.GetBytes(
         string.Create(CultureInfo.InvariantCulture, $"{_kvorum.Status.Name} {_kvorum.Status.Node:x16}"));

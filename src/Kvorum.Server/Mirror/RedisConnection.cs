@@ -1,62 +1,53 @@
-using System.Net;
+using System.Buffers;
+using System.Globalization;
+using System.Net.Security;
 using System.Net.Sockets;
-using StackExchange.Redis;
-using StackExchange.Redis.Configuration;
+using System.Security.Authentication;
+using System.Text;
+using Kvorum.Protocol.Resp;
 
 namespace Kvorum.Server.Mirror;
 
 /// <param name="Arguments">Byte arrays, strings and integers.</param>
-internal readonly record struct RedisRequest(string Command, params object[] Arguments);
+internal readonly record struct RedisRequest(string Command, params object[] Arguments)
+{
+    public RespValue ToValue() => RespValue.OfArray([Bulk(Command), .. Arguments.Select(Bulk)]);
 
-/// <summary>StackExchange.Redis, confined to one connection. One caller at a time.</summary>
-/// <remarks>A transparent reconnect would drop the mirror's WATCH and hide a restart that lost writes.</remarks>
+    private static RespValue Bulk(object argument) => RespValue.OfBulk(argument switch
+    {
+        byte[] bytes => bytes,
+        string text => Encoding.UTF8.GetBytes(text),
+        _ => Encoding.UTF8.GetBytes(((IFormattable)argument).ToString(null, CultureInfo.InvariantCulture)),
+    });
+}
+
+/// <summary>One connection to a Redis server, for one caller at a time.</summary>
+/// <remarks>It never reconnects: that would drop the mirror's WATCH and hide a restart that lost writes.</remarks>
 internal sealed class RedisConnection : IDisposable
 {
-    /// <summary>The library's handshake omits whatever is not listed, so an ACL user needs nothing else.</summary>
-    private static readonly CommandMap Commands = CommandMap.Create(
-        [
-            "AUTH", "PING", "SELECT", "INFO", "SCAN", "WATCH", "MULTI", "EXEC", "GET", "MGET", "GETRANGE", "EXISTS",
-            "SET", "MSET", "DEL", "PEXPIRE", "RPUSH", "LRANGE",
-        ],
-        available: true);
+    /// <summary>Each read or write of this size has its own timeout, so a slow link is not a failure.</summary>
+    private const int TransferBytesMax = 64 << 10;
 
-    private readonly RedisStream _stream;
-    private readonly Task<ConnectionMultiplexer> _client;
-
-    private RedisConnection(MirrorTarget target, RedisStream stream)
-    {
-        _stream = stream;
-        _client = ConnectionMultiplexer.ConnectAsync(new ConfigurationOptions
-        {
-            EndPoints = { { target.Host, target.Port } },
-            Defaults = new DefaultOptionsProvider(), // Not the presets for cloud host names.
-            Tunnel = new SingleUseTunnel(stream),
-            User = target.User,
-            Password = target.Password,
-            Protocol = RedisProtocol.Resp2,
-            CommandMap = Commands,
-            AllowAdmin = true, // For INFO.
-            Proxy = Proxy.Twemproxy, // Disables topology discovery: replicas and cluster nodes report their own errors.
-            HeartbeatInterval = Timeout.InfiniteTimeSpan, // A heartbeat's PING could land inside a transaction.
-            TieBreaker = "",
-            BacklogPolicy = BacklogPolicy.FailFast,
-            ConnectRetry = 1,
-            ConnectTimeout = (int)MirrorLimits.AnswerMax.TotalMilliseconds,
-            IncludeDetailInExceptions = false,
-        });
-    }
+    private readonly Socket _socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+    private readonly RespReader _reader = new();
+    private readonly byte[] _received = new byte[TransferBytesMax];
+    private readonly ArrayBufferWriter<byte> _unsent = new();
+    private Stream _stream = Stream.Null;
+    private bool _isInHandshake = true;
 
     /// <summary>Connects, authenticates and selects the database.</summary>
     public static async Task<RedisConnection> ConnectAsync(MirrorTarget target, CancellationToken cancel)
     {
-        var stream = await RedisStream.OpenAsync(target, cancel).ConfigureAwait(false);
-        var connection = new RedisConnection(target, stream);
+        var connection = new RedisConnection();
         try
         {
-            await stream.WaitAsync(connection._client, cancel).ConfigureAwait(false);
-            await connection.AskAsync([new("SELECT", target.Database)], cancel).ConfigureAwait(false);
-            stream.EndHandshake();
-            return connection;
+            await connection.OpenAsync(target, cancel).ConfigureAwait(false);
+            RedisRequest[] login = target.User is { } user ? [new("AUTH", user, target.Password ?? "")]
+                : target.Password is { Length: > 0 } password ? [new("AUTH", password)] : [];
+            var responses = await connection.AskAsync([.. login, new("SELECT", target.Database), new("PING")], cancel)
+                .ConfigureAwait(false);
+            connection._isInHandshake = false;
+            return responses[^1].Text is "PONG" ? connection : throw new RespException("PING did not return PONG.");
         }
         catch
         {
@@ -69,59 +60,113 @@ internal sealed class RedisConnection : IDisposable
     /// Pipelines requests and returns their responses, errors included. After an exception they may have been applied,
     /// and the connection is unusable.
     /// </summary>
-    public async Task<List<RedisResult>> AskAsync(IEnumerable<RedisRequest> requests, CancellationToken cancel)
+    public async Task<List<RespValue>> AskAsync(IEnumerable<RedisRequest> requests, CancellationToken cancel)
     {
-        var database = (await _client.ConfigureAwait(false)).GetDatabase();
-        var responses = new List<RedisResult>();
-        foreach (var window in requests.Chunk(MirrorLimits.PipelinedRequestsMax))
+        var responses = new List<RespValue>();
+        try
         {
-            var batch = database.CreateBatch();
-            var calls = Array.ConvertAll(
-                window, request => batch.ExecuteAsync(request.Command, request.Arguments, CommandFlags.NoRedirect));
-            _stream.FirstError = null;
-            try
+            foreach (var window in requests.Chunk(MirrorLimits.PipelinedRequestsMax))
             {
-                batch.Execute();
-            }
-            catch (RedisConnectionException)
-            {
-                // The wait reports why the connection was lost.
+                await SendAsync(window, cancel).ConfigureAwait(false);
+                for (var i = 0; i < window.Length; i++)
+                {
+                    responses.Add(await ReceiveAsync(cancel).ConfigureAwait(false));
+                }
             }
 
-            await _stream.WaitAsync(Task.WhenAll(calls), cancel).ConfigureAwait(false);
-            foreach (var call in calls)
-            {
-                // The library reports ASK, and an error among the results of EXEC, as a connection failure.
-                var failure = call.Exception?.InnerException;
-                var error = failure is RedisConnectionException
-                    ? _stream.FirstError
-                    : (failure as RedisServerException)?.Message;
-                responses.Add(
-                    error is null ? await call.ConfigureAwait(false) : RedisResult.Create(error, ResultType.Error));
-            }
+            return responses;
         }
-
-        return responses;
+        catch (IOException) when (responses is [.., { IsError: true } last])
+        {
+            throw new MirrorException(MirrorState.Refused, $"Redis closed the connection: {last.Text}");
+        }
+        catch (IOException error)
+        {
+            var hint = !_isInHandshake ? ""
+                : _stream is SslStream ? ". If Redis requires a client certificate, check cert= and key= in the URL"
+                : ". If Redis requires TLS, use rediss://";
+            throw new MirrorException(
+                MirrorState.Unreachable, $"the connection was lost ({error.GetBaseException().Message}){hint}");
+        }
     }
 
     public void Dispose()
     {
         _stream.Dispose();
-        _ = _client.ContinueWith(
-            static client => client.Result.Dispose(), CancellationToken.None,
-            TaskContinuationOptions.OnlyOnRanToCompletion, TaskScheduler.Default);
+        _socket.Dispose();
     }
 
-    private sealed class SingleUseTunnel(Stream stream) : Tunnel
+    private async Task OpenAsync(MirrorTarget target, CancellationToken cancel)
     {
-        private Stream? _unused = stream;
+        await WithTimeoutAsync(token => _socket.ConnectAsync(target.Host, target.Port, token), cancel)
+            .ConfigureAwait(false);
+        _stream = new NetworkStream(_socket);
+        try
+        {
+            if (target.LoadTls() is { } options)
+            {
+                var tls = new SslStream(_stream);
+                _stream = tls;
+                await WithTimeoutAsync(token => new(tls.AuthenticateAsClientAsync(options, token)), cancel)
+                    .ConfigureAwait(false);
+            }
+        }
+        catch (Exception error) when (!cancel.IsCancellationRequested)
+        {
+            throw new MirrorException(
+                error is AuthenticationException or ArgumentException ? MirrorState.Refused : MirrorState.Unreachable,
+                $"the TLS handshake failed: {error.GetBaseException().Message.TrimEnd('.')}");
+        }
+    }
 
-        /// <summary>Null: the library opens no socket.</summary>
-        public override ValueTask<EndPoint?> GetSocketConnectEndpointAsync(
-            EndPoint endpoint, CancellationToken cancellationToken) => default;
+    private async Task SendAsync(RedisRequest[] requests, CancellationToken cancel)
+    {
+        _unsent.ResetWrittenCount();
+        Array.ForEach(requests, request => RespWriter.Write(_unsent, request.ToValue()));
+        try
+        {
+            for (var sent = 0; sent < _unsent.WrittenCount; sent += TransferBytesMax)
+            {
+                var part = _unsent.WrittenMemory.Slice(sent, Math.Min(TransferBytesMax, _unsent.WrittenCount - sent));
+                await WithTimeoutAsync(token => _stream.WriteAsync(part, token), cancel).ConfigureAwait(false);
+            }
+        }
+        catch (IOException)
+        {
+            // Reading fails too, but first it receives the server's reason.
+        }
+    }
 
-        public override ValueTask<Stream?> BeforeAuthenticateAsync(
-            EndPoint endpoint, ConnectionType connectionType, Socket? socket, CancellationToken cancellationToken) =>
-            new(Interlocked.Exchange(ref _unused, null) ?? throw new IOException("the connection was lost"));
+    private async ValueTask<RespValue> ReceiveAsync(CancellationToken cancel)
+    {
+        RespValue response;
+        while (!_reader.TryRead(out response))
+        {
+            await WithTimeoutAsync(ReadAsync, cancel).ConfigureAwait(false);
+        }
+
+        return _isInHandshake && response.IsError
+            ? throw MirrorException.OfRedis(response.Text, "the connection")
+            : response;
+    }
+
+    private async ValueTask ReadAsync(CancellationToken cancel)
+    {
+        var count = await _stream.ReadAsync(_received, cancel).ConfigureAwait(false);
+        _reader.Add(count > 0 ? _received.AsSpan(0, count) : throw new EndOfStreamException("closed by Redis"));
+    }
+
+    private static async Task WithTimeoutAsync(Func<CancellationToken, ValueTask> work, CancellationToken cancel)
+    {
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        timeout.CancelAfter(MirrorLimits.AnswerMax);
+        try
+        {
+            await work(timeout.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
+        {
+            throw new TimeoutException($"no response within {MirrorLimits.AnswerMax.TotalSeconds} s");
+        }
     }
 }

@@ -4,7 +4,6 @@ using Kvorum.Node;
 using Kvorum.Protocol.Resp;
 using Kvorum.Protocol.Sockets;
 using Microsoft.Extensions.Logging;
-using StackExchange.Redis;
 
 namespace Kvorum.Server.Mirror;
 
@@ -121,8 +120,7 @@ internal sealed class RedisMirror(
             new MirrorException(MirrorState.Unreachable, $"Redis cannot be reached: {SocketText.Of(error)}"),
         SocketException socket => new MirrorException(
             MirrorState.Unreachable, $"Redis cannot be reached: {socket.SocketErrorCode}"),
-        RedisConnectionException or TimeoutException or IOException =>
-            new MirrorException(MirrorState.Unreachable, error.Message),
+        TimeoutException or IOException => new MirrorException(MirrorState.Unreachable, error.Message),
         KvorumException or OperationCanceledException => new MirrorException(
             MirrorState.NodeAway, $"this node cannot be read: {error.Message}"),
         _ => null,

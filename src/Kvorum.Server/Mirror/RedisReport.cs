@@ -16,7 +16,7 @@ internal sealed class RedisReport(string text)
         && Field("maxmemory_policy")?.StartsWith("volatile", StringComparison.Ordinal) == false;
 
     public static async Task<RedisReport> AskAsync(RedisConnection connection, CancellationToken cancel) =>
-        new((await connection.AskAsync([new("INFO")], cancel).ConfigureAwait(false))[0].ToString());
+        new((await connection.AskAsync([new("INFO")], cancel).ConfigureAwait(false))[0].Text);
 
     public bool HasKeys(int database) => Field($"db{database}") is not null;
 

@@ -38,7 +38,6 @@ internal sealed class RespTarget : FuzzTarget
     {
         var reader = new RespReader(Limits);
         var output = new ArrayBufferWriter<byte>();
-        var writer = new RespWriter(output);
         var kinds = "";
         try
         {
@@ -47,7 +46,7 @@ internal sealed class RespTarget : FuzzTarget
                 reader.Add(piece);
                 while (reader.TryRead(out var value))
                 {
-                    writer.Write(value);
+                    RespWriter.Write(output, value);
                     kinds = value.IsNull ? $"null {value.Kind}" : value.Kind.ToString();
                 }
             }

@@ -1,11 +1,10 @@
 using Kvorum.Server.Mirror;
 using Kvorum.Server.Tests.Peers;
 using Kvorum.Server.Tests.Security;
-using StackExchange.Redis;
 
 namespace Kvorum.Server.Tests.Mirror;
 
-/// <summary>TLS, ACL users, and what the mirror assumes of StackExchange.Redis, against a real server.</summary>
+/// <summary>TLS, ACL users, and pipelining and errors, against a real server.</summary>
 public sealed class RedisConnectionTests : IDisposable
 {
     /// <summary>As in docs/guide/mirror.md.</summary>
@@ -55,7 +54,7 @@ public sealed class RedisConnectionTests : IDisposable
         await AssertRejectedAsync(url, "client certificate");
         _authority.Issue("node");
         using var connection = await ConnectAsync(url);
-        Assert.Equal("PONG", (await connection.AskAsync([new("PING")], Cancel))[0].ToString());
+        Assert.Equal("PONG", (await connection.AskAsync([new("PING")], Cancel))[0].Text);
     }
 
     [Fact]
@@ -93,8 +92,8 @@ public sealed class RedisConnectionTests : IDisposable
         var responses = await connection.AskAsync(
             [new("MULTI"), .. sets, new("RPUSH", 0, "x"), new("EXEC"), new("SET", "after", "x")], Cancel);
 
-        Assert.StartsWith("WRONGTYPE", responses[^2].ToString(), StringComparison.Ordinal);
-        Assert.Equal(ResultType.Error, responses[^2].Resp2Type);
+        Assert.StartsWith("WRONGTYPE", responses[^2].Items[^1].Text, StringComparison.Ordinal);
+        Assert.True(responses[^2].Items[^1].IsError);
         Assert.Contains($"db3:keys={Keys + 1},", (await redis.AskAsync("INFO")).Text, StringComparison.Ordinal);
 
         await redis.AskAsync("CLIENT", "KILL", "TYPE", "normal");
@@ -111,25 +110,17 @@ public sealed class RedisConnectionTests : IDisposable
         foreach (var value in values)
         {
             var responses = await connection.AskAsync([new("SET", value, value), new("GET", value)], Cancel);
-            Assert.Equal(value, (byte[]?)responses[1]);
+            Assert.Equal(value, responses[1].Bytes.ToArray());
         }
     }
 
     [Theory]
-    [InlineData("MOVED 7 127.0.0.1:{0}", "cluster mode")]
-    [InlineData("ASK 7 127.0.0.1:{0}", "cluster mode")]
+    [InlineData("MOVED 7 127.0.0.1:6380", "cluster mode")]
+    [InlineData("ASK 7 127.0.0.1:6380", "cluster mode")]
     [InlineData("LOADING Redis is loading the dataset in memory", "still loading")]
     [InlineData("READONLY You can't write against a read only replica.", "READONLY")]
-    public async Task Errors_that_the_library_interprets_keep_their_meaning(string error, string expected)
-    {
-        // The connection permits only the mirror's commands, so the script runs under one of their names.
-        await using var redis = await RedisServer.StartAsync(
-            "--rename-command", "MGET", "", "--rename-command", "EVAL", "MGET");
-        using var connection = await ConnectAsync(redis.Url);
-        var responses = await connection.AskAsync(
-            [new("MGET", "return redis.error_reply(ARGV[1])", 0, string.Format(null, error, redis.Port))], Cancel);
-        Assert.Contains(expected, MirrorException.OfRedis(responses[0].ToString()).Message, StringComparison.Ordinal);
-    }
+    public void Errors_of_redis_are_explained(string error, string expected) =>
+        Assert.Contains(expected, MirrorException.OfRedis(error).Message, StringComparison.Ordinal);
 
     public void Dispose() => _authority.Dispose();
 

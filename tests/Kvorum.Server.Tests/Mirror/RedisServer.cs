@@ -2,8 +2,8 @@ using System.Buffers;
 using System.Diagnostics;
 using System.Globalization;
 using System.Net.Sockets;
-using System.Text;
 using Kvorum.Protocol.Resp;
+using Kvorum.Server.Mirror;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Peers;
 
@@ -94,7 +94,7 @@ internal sealed class RedisServer : IAsyncDisposable
         using var client = new TcpClient();
         await client.ConnectAsync("127.0.0.1", Port, Cancel);
         var request = new ArrayBufferWriter<byte>();
-        new RespWriter(request).WriteCommand([.. words.Select(word => Encoding.UTF8.GetBytes(word))]);
+        RespWriter.Write(request, new RedisRequest(words[0], [.. words.Skip(1)]).ToValue());
         await client.GetStream().WriteAsync(request.WrittenMemory, Cancel);
         var (reader, buffer) = (new RespReader(), new byte[4096]);
         RespValue response;

@@ -112,8 +112,8 @@ public sealed class RespTests
     public void A_simple_string_with_a_line_break_is_not_written()
     {
         var output = new ArrayBufferWriter<byte>();
-        Assert.Throws<ArgumentException>(() => new RespWriter(output).WriteSimple("a\r\n+b"u8));
-        Assert.Throws<ArgumentException>(() => new RespWriter(output).Write(default));
+        Assert.Throws<ArgumentException>(() => RespWriter.Write(output, RespValue.OfSimple("a\r\n+b"u8.ToArray())));
+        Assert.Throws<ArgumentException>(() => RespWriter.Write(output, default));
         Assert.Equal(0, output.WrittenCount);
     }
 
@@ -137,10 +137,9 @@ public sealed class RespTests
     private static string Written(IEnumerable<RespValue> values)
     {
         var output = new ArrayBufferWriter<byte>();
-        var writer = new RespWriter(output);
         foreach (var value in values)
         {
-            writer.Write(value);
+            RespWriter.Write(output, value);
         }
 
         return Encoding.UTF8.GetString(output.WrittenSpan);

@@ -43,7 +43,7 @@ internal sealed record ProjectRule(
             ["Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Protocol", "Kvorum.Client"],
             [
                 "BCrypt.Net-Next", "Google.Protobuf", "Microsoft.AspNetCore.OpenApi",
-                "Microsoft.IdentityModel.JsonWebTokens", "StackExchange.Redis",
+                "Microsoft.IdentityModel.JsonWebTokens",
             ]),
         new("Kvorum.Orleans", "Kvorum.Orleans", ["Kvorum.Client"], ["Microsoft.Orleans.Reminders"]),
         new("Kvorum.Testing", "Kvorum.Testing", ["Kvorum.Server", "Kvorum.Node", "Kvorum.Client"], []),
