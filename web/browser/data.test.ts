@@ -1,7 +1,7 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { largeValues, useLargeValue } from './large';
-import { accessibilityViolations, keep, layoutSize, openBrowser, openPage, post, putKey, startCluster, until, type Cluster } from './page';
+import { accessibilityViolations, holdResponse, keep, layoutSize, openBrowser, openPage, post, putKey, startCluster, until, type Cluster } from './page';
 
 // The data view by hand, while another client writes the same keys at another node.
 
@@ -152,13 +152,11 @@ test('a change is not lost when an older listing arrives after it', async () => 
   const keys = page.getByRole('region', { name: 'Keys' });
   await keys.getByText('1 key at revision').waitFor();
   await putKey(cluster.urls[0] as string, 'late/second', 'two'); // Applied on the page's node before the watch starts.
-  await page.route(/v1\/kv\?/, async (route) => {
-    const response = await route.fetch();
-    await put('late/third', 'three');
-    await keys.getByRole('link', { name: /third/ }).waitFor();
-    await route.fulfill({ response });
-  }, { times: 1 });
-  await page.keyboard.press('w');
+  const deliver = await holdResponse(page, /v1\/kv\?/, () => page.keyboard.press('w'));
+  await put('late/third', 'three');
+  await keys.getByRole('link', { name: /third/ }).waitFor();
+  expect(await keys.getByRole('listitem').count()).toBe(2);
+  await deliver();
   await keys.getByRole('link', { name: /second/ }).waitFor();
   expect(await keys.getByRole('listitem').count()).toBe(3);
   expect(errors).toEqual([]);

@@ -1,6 +1,6 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { keep, openBrowser, openPage, post, startCluster, until, type Cluster } from './page';
+import { holdResponse, keep, openBrowser, openPage, post, startCluster, until, type Cluster } from './page';
 
 // The lab by hand, and what an open page says while its cluster is in trouble.
 
@@ -139,22 +139,11 @@ test('a tour recovers from being healed and reloaded, and closing its tab ends i
   await until('the end of the partition', async () => (await labStatus()).faults.length === 0);
 });
 
-/** Sends the page's first matching request to the node, and holds the response back. Resolves to a function that delivers it. */
-async function holdResponse(page: Page, path: string, send: () => Promise<unknown>): Promise<() => Promise<void>> {
-  let deliver: (() => Promise<void>) | undefined;
-  await page.route(url(path), async (route) => {
-    const response = await route.fetch();
-    deliver = () => route.fulfill({ response });
-  }, { times: 1 });
-  await send();
-  return until(`a request to ${path}`, async () => deliver);
-}
-
 test('a tour that is left while it injects a fault ends that fault, and does nothing more', async () => {
   const { page, errors } = await openPage(browser, url('/#/lab/tour/replication/1'));
   const writes: string[] = [];
   page.on('request', (request) => { if (/lab\/requests|v1\/kv/.test(request.url())) writes.push(request.url()); });
-  const deliver = await holdResponse(page, '/lab/faults', () => page.getByRole('button', { name: /= teal/ }).click());
+  const deliver = await holdResponse(page, url('/lab/faults'), () => page.getByRole('button', { name: /= teal/ }).click());
   await page.keyboard.press('Escape');
   await page.getByRole('tabpanel', { name: 'Tours' }).waitFor();
   expect((await labStatus()).faults).toHaveLength(1);
@@ -182,7 +171,7 @@ test('a step of a tour completes although one of its writes fails', async () => 
 test('a list of faults that arrives late does not end a newer fault', async () => {
   const { page, errors } = await openPage(browser, 'about:blank');
   const faults = page.getByRole('region', { name: 'Faults' });
-  const deliver = await holdResponse(page, '/lab/status', () => page.goto(url('/#/lab')));
+  const deliver = await holdResponse(page, url('/lab/status'), () => page.goto(url('/#/lab')));
   await lab('faults', { kind: 'delay', from: ['n2'], to: ['n3'], amount: 10 });
   await faults.getByText('Faults (1)').waitFor();
   await deliver();

@@ -174,3 +174,14 @@ function isFree(port: number): Promise<boolean> {
     server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
   });
 }
+
+/** Sends the page's first matching request to the node, and holds the response back. Resolves to a function that delivers it. */
+export async function holdResponse(page: Page, url: string | RegExp, send: () => Promise<unknown>): Promise<() => Promise<void>> {
+  let deliver: (() => Promise<void>) | undefined;
+  await page.route(url, async (route) => {
+    const response = await route.fetch();
+    deliver = () => route.fulfill({ response });
+  }, { times: 1 });
+  await send();
+  return until(`a request to ${String(url)}`, async () => deliver);
+}

@@ -55,7 +55,7 @@ async function run(options: WatchOptions, signal: AbortSignal): Promise<void> {
           next = 0; // The cluster was restored or replaced, or this node lags: what is shown may be undone.
           break;
         }
-        if (next === 0) options.onGap();
+        if (told.is === 'created' && next === 0) options.onGap();
         options.onState({ is: 'live' });
         if (told.is !== 'created') next = Math.max(next, told.revision + 1);
         if (told.is === 'changes') options.onChanges(told.changes);
