@@ -71,12 +71,6 @@ public sealed class Failover
         _first = first;
     }
 
-    /// <summary>
-    /// Whether every round leaves time for another one: the last endpoint of a round may be the one that hangs, while
-    /// another has been elected meanwhile. The client, the command line and the simulator set it.
-    /// </summary>
-    public bool LeavesTime { get; init; }
-
     /// <summary>A write was sent and nobody said that it had no effect.</summary>
     public bool MayBeApplied => _mayBeApplied;
 
@@ -97,9 +91,11 @@ public sealed class Failover
 
         _isPaused = false;
         var place = _asked++ % _endpoints;
-        var waiting = _endpoints - place + (LeavesTime && _endpoints > 1 ? 1 : 0);
+
+        // Each round leaves time for another: its last endpoint may hang while a new leader has been elected.
+        var waiting = _endpoints - place + (_endpoints > 1 ? 1 : 0);
         var share = (_timeout - elapsed) / waiting;
-        if (LeavesTime && share < DistantAttempt)
+        if (share < DistantAttempt)
         {
             // Equal shares among many endpoints would all be too short for a distant cluster.
             share = TimeSpan.FromTicks(Math.Max(

@@ -11,7 +11,7 @@ public sealed class FailoverStepTests
     public void A_node_that_hangs_at_the_end_of_a_round_leaves_time_for_another_round()
     {
         var timeout = TimeSpan.FromSeconds(5);
-        var failover = new Failover(endpoints: 3, timeout, first: 1) { LeavesTime = true };
+        var failover = new Failover(endpoints: 3, timeout, first: 1);
         var elapsed = TimeSpan.Zero;
         for (var i = 0; i < 2; i++)
         {
@@ -38,7 +38,7 @@ public sealed class FailoverStepTests
     [InlineData(7)]
     public void The_attempt_after_a_hung_node_has_time_for_five_round_trips_of_300_ms(int endpoints)
     {
-        var failover = new Failover(endpoints, TimeSpan.FromSeconds(5)) { LeavesTime = true };
+        var failover = new Failover(endpoints, TimeSpan.FromSeconds(5));
         var hung = failover.Next(TimeSpan.Zero).Limit;
         Assert.InRange(hung.TotalMilliseconds, 1500, 2000);
         Assert.InRange(failover.Next(hung).Limit.TotalMilliseconds, 1500, 2000);

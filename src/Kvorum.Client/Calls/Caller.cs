@@ -367,7 +367,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         {
             Endpoints = endpoints;
             _problems = new (string?, FailureCauses)[endpoints.Length];
-            Failover = new Failover(endpoints.Length, limit, preferred % endpoints.Length) { LeavesTime = true };
+            Failover = new Failover(endpoints.Length, limit, preferred % endpoints.Length);
         }
 
         public void Failed(int endpoint, AttemptOutcome outcome, string problem, FailureCauses causes)

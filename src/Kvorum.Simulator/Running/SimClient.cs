@@ -111,10 +111,7 @@ internal sealed class SimClient
         _mustSucceed = MustSucceed;
         _place = _history.Begin();
         _failover = new Failover(
-            _asked.Count, TimeSpan.FromMicroseconds(Patience), _chance.Below(_asked.Count))
-        {
-            LeavesTime = true,
-        };
+            _asked.Count, TimeSpan.FromMicroseconds(Patience), _chance.Below(_asked.Count));
         _stamp = Stamp(_current);
         _history.Ledger.Sent(_place, _current.Steps, _stamp);
         _command = ClientCommands.IsQuery(_current) ? null : ClientCommands.CommandOf(_current, _stamp);
