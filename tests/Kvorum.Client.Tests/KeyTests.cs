@@ -106,6 +106,7 @@ public sealed class KeyTests(ClusterFixture nodes)
             var big = new byte[bytes];
             var refused = await Assert.ThrowsAsync<KvorumRefusedException>(() => _client.PutAsync("big", big));
             Assert.Contains("too large", refused.Message, StringComparison.Ordinal);
+            Assert.True(refused.IsTooLarge);
             Assert.Equal(("InvalidArgument", true), (refused.Reason, refused.IsSafeToRetry));
         }
 

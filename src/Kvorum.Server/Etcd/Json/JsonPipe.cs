@@ -23,7 +23,6 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     private const int DepthMax = 64;
 
     private readonly PipeReader _input = http.Request.BodyReader;
-    private readonly PipeWriter _output = http.Response.BodyWriter;
 
     public override async ValueTask<TRequest?> ReadAsync<TRequest>(
         MessageParser<TRequest> parser, CancellationToken cancel)
@@ -154,7 +153,7 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
             foreach (var (text, _) in isStream ? [(Line(message), true)] : Encode(message, isStream: false))
             {
                 deadline?.Extend(text.Length);
-                RequireReader(await WriteAsync(text, cancel).ConfigureAwait(false));
+                RequireReader(await WriteAsync(http, text, cancel).ConfigureAwait(false));
             }
         }
     }
@@ -163,18 +162,21 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     /// Kestrel aborts a connection when a write is cancelled, but an HTTP/1.1 client that half-closes expects a proper
     /// end. Its write therefore gets the grace period of the connection.
     /// </summary>
-    private ValueTask<FlushResult> WriteAsync(ReadOnlyMemory<byte> text, CancellationToken cancel)
+    public static ValueTask<FlushResult> WriteAsync(
+        HttpContext http, ReadOnlyMemory<byte> text, CancellationToken cancel)
     {
+        var output = http.Response.BodyWriter;
         if (cancel.IsCancellationRequested || !HttpProtocol.IsHttp11(http.Request.Protocol))
         {
-            return _output.WriteAsync(text, cancel);
+            return output.WriteAsync(text, cancel);
         }
 
-        var write = _output.WriteAsync(text, CancellationToken.None);
-        return write.IsCompleted ? write : FinishAsync(write, cancel);
+        var write = output.WriteAsync(text, CancellationToken.None);
+        return write.IsCompleted ? write : FinishAsync(http, write, cancel);
     }
 
-    private async ValueTask<FlushResult> FinishAsync(ValueTask<FlushResult> write, CancellationToken cancel)
+    private static async ValueTask<FlushResult> FinishAsync(
+        HttpContext http, ValueTask<FlushResult> write, CancellationToken cancel)
     {
         var closed = http.RequestAborted;
         using var abort = cancel.Register(() =>
