@@ -56,7 +56,7 @@ internal sealed class LabCalls(KvorumClient client)
         }
 
         var text = answer.Error;
-        if (answer.Status == NotFoundStatus && text.Contains(Server.LabOptions.Flag, StringComparison.Ordinal))
+        if (answer.ProblemType is "urn:kvorum:problem:route-not-found")
         {
             throw new CommandFailedException(
                 ExitCode.Failed,

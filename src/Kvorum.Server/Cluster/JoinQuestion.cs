@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net.Http.Headers;
 using System.Text.Json;
+using Kvorum.Server.Rest;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -114,7 +115,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
 
             var detail = MemberClient.DetailOf(answer, status)
                 + (status is 401 or 403 ? " Joining needs root: set --join-user and --join-password-file." : "");
-            var isRefused = answer.Contains("change-refused", StringComparison.Ordinal); // Not now; perhaps soon.
+            var isRefused = MemberClient.FieldOf(answer, "type") == Problem.ChangeRefused.Type; // Perhaps soon.
             return isRefused || status is 429 or 500 or 503
                 ? (null, detail)
                 : throw new IOException($"--join: {url} refused node {options.Name}: {detail}");

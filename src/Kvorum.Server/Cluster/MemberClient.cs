@@ -54,18 +54,19 @@ internal static class MemberClient
     };
 
     /// <summary>The words of a refusal, or its status.</summary>
-    public static string DetailOf(string answer, int status)
+    public static string DetailOf(string answer, int status) => FieldOf(answer, "detail") ?? $"HTTP status {status}";
+
+    /// <summary>A member of the problem details in a response; null if it has none.</summary>
+    public static string? FieldOf(string answer, string name)
     {
         try
         {
             using var document = JsonDocument.Parse(answer);
-            return document.RootElement.TryGetProperty("detail", out var detail) && detail.GetString() is { } text
-                ? text
-                : $"HTTP status {status}";
+            return document.RootElement.TryGetProperty(name, out var field) ? field.GetString() : null;
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException)
         {
-            return $"HTTP status {status}";
+            return null;
         }
     }
 

@@ -49,7 +49,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
 
     private static Task RefuseDisabledAsync(HttpContext http, RequestTarget target) => throw new ProblemException(
         Problem.RouteNotFound,
-        $"The lab is disabled: fault injection requires a node started with {LabOptions.Flag}. 'kvorum up --lab' "
+        "The lab is disabled: fault injection requires a node started with --lab. 'kvorum up --lab' "
         + "starts such a cluster.");
 
     private async Task GetStatusAsync(HttpContext http, RequestTarget target)

@@ -5,9 +5,6 @@ namespace Kvorum.Server;
 /// </summary>
 public sealed record LabOptions
 {
-    /// <summary>A node without a lab names this flag in its 404, and 'kvorum lab' looks for it there.</summary>
-    internal const string Flag = "--lab";
-
     /// <summary>Accepts lab requests from other machines. Default: only local ones.</summary>
     public bool IsOpenToRemote { get; init; }
 
