@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using System.Text.Json;
 using Kvorum.Aspire.Hosting;
 using Kvorum.Client;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Aspire.Tests;
 

@@ -1,5 +1,3 @@
-using Kvorum.SystemTests.Running;
-
 namespace Kvorum.Client.Tests;
 
 /// <summary>Blocks this process's thread pool, so it runs alone.</summary>

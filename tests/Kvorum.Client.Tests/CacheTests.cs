@@ -1,4 +1,3 @@
-using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 

@@ -1,5 +1,3 @@
-using Kvorum.SystemTests.Running;
-
 // Tests mostly wait for their processes, so two classes fit on two cores.
 [assembly: CollectionBehavior(MaxParallelThreads = 2)]
 

@@ -1,4 +1,3 @@
-using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 

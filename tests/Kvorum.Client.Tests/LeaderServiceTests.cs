@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Kvorum.SystemTests.Running;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;

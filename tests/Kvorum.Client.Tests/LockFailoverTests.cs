@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Client.Tests;
 

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Kvorum.SystemTests.Running;
 using Medallion.Threading;
 
 namespace Kvorum.Client.Tests;

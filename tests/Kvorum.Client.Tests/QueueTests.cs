@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Client.Tests;
 

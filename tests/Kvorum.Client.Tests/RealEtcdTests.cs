@@ -1,5 +1,3 @@
-using Kvorum.SystemTests.Running;
-
 namespace Kvorum.Client.Tests;
 
 /// <summary>The client against etcd, which limits pings and does not deduplicate writes.</summary>

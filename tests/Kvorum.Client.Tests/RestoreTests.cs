@@ -1,4 +1,3 @@
-using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Configuration;
 
 namespace Kvorum.Client.Tests;

@@ -1,5 +1,4 @@
 using System.Text.Json.Serialization;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Client.Tests;
 

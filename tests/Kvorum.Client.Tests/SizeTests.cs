@@ -49,7 +49,7 @@ public sealed class SizeTests(ClusterFixture nodes)
         var listed = await _client.ScanAsync(range).ToListAsync();
         var watched = await _client.Watch(range, new WatchOptions { FromRevision = written[0].Revision })
             .SelectMany(batch => batch.Changes).Take(written.Count).ToListAsync().AsTask()
-            .WaitAsync(SystemTests.Running.Wait.Usual);
+            .WaitAsync(Wait.Usual);
         Assert.All(Enumerable.Range(0, written.Count), number =>
         {
             AssertRow(number, listed[number]);

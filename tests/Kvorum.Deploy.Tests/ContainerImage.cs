@@ -9,7 +9,7 @@ public sealed class ContainerImage : IDisposable
     /// <summary>The program is compiled anew, from nothing, on what may be a busy machine.</summary>
     private static readonly TimeSpan BuildLimit = TimeSpan.FromMinutes(20);
 
-    private readonly TemporaryFolder _own = new();
+    private readonly TemporaryDirectory _own = new();
     private string? _folder =
         Environment.GetEnvironmentVariable(FolderVariable) is { Length: > 0 } folder ? folder : null;
 
@@ -24,14 +24,14 @@ public sealed class ContainerImage : IDisposable
             ("podman", "podman"), ("runc", "runc"), ("podman-compose", "podman-compose"), ("nft", "nftables"),
         })
         {
-            Tool.Require(program, package);
+            Tool.Require(program, $"Debian package {package}");
         }
 
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "Only root may make networks and mounts.");
         if (_folder is null)
         {
             var script = Repository.At("tests/Kvorum.Deploy.Tests/image.sh");
-            var (code, output) = await Tool.RunAsync(BuildLimit, script, [_own.Path]);
+            var (code, output) = await Tool.TryRunAsync(BuildLimit, script, [_own.Path]);
             Assert.True(code == 0, output);
             _folder = _own.Path;
         }

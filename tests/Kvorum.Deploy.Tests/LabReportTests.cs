@@ -12,8 +12,8 @@ public sealed class LabReportTests
     [Fact]
     public async Task All_experiments_on_a_real_network_end_as_Raft_promises()
     {
-        Tool.Require("nft", "nftables");
-        using var folder = new TemporaryFolder();
+        Tool.Require("nft", "Debian package nftables");
+        using var folder = new TemporaryDirectory();
         using var sandbox = Sandbox.Start(NamespaceTests.Settings(folder));
         var (started, nodes) = await sandbox.RunAsync("deploy/netns/up.sh");
         Assert.True(started == 0, nodes);

@@ -12,14 +12,14 @@ public sealed class ManifestTests
     [Trait("Campaign", "sample")] // It downloads the schema.
     public async Task Kubernetes_knows_every_field_of_the_manifests()
     {
-        Tool.Require("npm", "npm");
-        using var folder = new TemporaryFolder();
+        Tool.Require("npm", "Debian package npm");
+        using var folder = new TemporaryDirectory();
         foreach (var file in Directory.GetFiles(Repository.At("tests/Kvorum.Deploy.Tests/Kubernetes")))
         {
             File.Copy(file, Path.Combine(folder.Path, Path.GetFileName(file)));
         }
 
-        var (installed, log) = await Tool.RunAsync(
+        var (installed, log) = await Tool.TryRunAsync(
             Limit, "npm",
             [
                 "ci", "--no-audit", "--no-fund", "--fetch-retries", "1", "--fetch-timeout", "30000", "--prefix",
@@ -32,21 +32,21 @@ public sealed class ManifestTests
             .. Directory.GetFiles(Repository.At(Manifests), "*.yaml")
                 .Where(file => !file.EndsWith("kustomization.yaml", StringComparison.Ordinal)),
         ];
-        Assert.Equal((0, ""), await Tool.RunAsync(Limit, "node", [check, .. files]));
+        Assert.Equal((0, ""), await Tool.TryRunAsync(Limit, "node", [check, .. files]));
 
         // The check itself can fail.
         var wrong = Path.Combine(folder.Path, "wrong.yaml");
         var text = await File.ReadAllTextAsync(Repository.At($"{Manifests}/statefulset.yaml"));
         await File.WriteAllTextAsync(wrong, text.Replace("serviceName:", "servicename:"));
-        var (code, output) = await Tool.RunAsync(Limit, "node", [check, wrong]);
+        var (code, output) = await Tool.TryRunAsync(Limit, "node", [check, wrong]);
         Assert.Equal((1, $"{wrong}: StatefulSet.spec: there is no field 'servicename'"), (code, output));
     }
 
     [Fact]
     public async Task Kustomize_puts_all_manifests_together()
     {
-        Tool.Require("kubectl", "kubernetes-client");
-        var (code, output) = await Tool.RunAsync(Limit, "kubectl", ["kustomize", Repository.At(Manifests)]);
+        Tool.Require("kubectl", "Debian package kubernetes-client");
+        var (code, output) = await Tool.TryRunAsync(Limit, "kubectl", ["kustomize", Repository.At(Manifests)]);
         Assert.True(code == 0, output);
         var kinds = output.Split('\n').Where(line => line.StartsWith("kind: ", StringComparison.Ordinal));
         Assert.Equal(
@@ -57,16 +57,16 @@ public sealed class ManifestTests
     [Fact]
     public async Task Systemd_takes_the_unit_and_finds_it_well_guarded()
     {
-        Tool.Require("systemd-analyze", "systemd");
-        using var folder = new TemporaryFolder();
+        Tool.Require("systemd-analyze", "Debian package systemd");
+        using var folder = new TemporaryDirectory();
         var unit = Path.Combine(folder.Path, "kvorum.service");
         var program = Path.Combine(AppContext.BaseDirectory, "kvorum");
         var text = await File.ReadAllTextAsync(Repository.At(Unit));
         await File.WriteAllTextAsync(unit, text.Replace("/usr/local/bin/kvorum", program)); // It must be there.
-        Assert.Equal((0, ""), await Tool.RunAsync(Limit, "systemd-analyze", ["verify", "--man=no", unit]));
+        Assert.Equal((0, ""), await Tool.TryRunAsync(Limit, "systemd-analyze", ["verify", "--man=no", unit]));
 
         // From 0 to 10 (in tenths for the threshold): below 2 only what a runtime with a compiler needs is left.
-        var (code, output) = await Tool.RunAsync(
+        var (code, output) = await Tool.TryRunAsync(
             Limit, "systemd-analyze", ["security", "--offline=yes", "--threshold=20", "--no-pager", unit]);
         Assert.True(code == 0, output);
     }

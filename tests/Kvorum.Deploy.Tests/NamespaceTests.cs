@@ -7,8 +7,8 @@ public sealed class NamespaceTests
     [Trait("Campaign", "long")]
     public async Task The_guide_is_right_about_the_lab_without_containers()
     {
-        Tool.Require("nft", "nftables");
-        using var folder = new TemporaryFolder();
+        Tool.Require("nft", "Debian package nftables");
+        using var folder = new TemporaryDirectory();
         using var sandbox = Sandbox.Start(Settings(folder));
 
         // Whoever runs the tests has built the program; and is root.
@@ -22,8 +22,8 @@ public sealed class NamespaceTests
     [Trait("Campaign", "long")]
     public async Task The_scripts_say_what_is_wrong_and_change_nothing()
     {
-        Tool.Require("nft", "nftables");
-        using var folder = new TemporaryFolder();
+        Tool.Require("nft", "Debian package nftables");
+        using var folder = new TemporaryDirectory();
         using var sandbox = Sandbox.Start(Settings(folder));
         await RefusesAsync("partition.sh a b", "partition.sh: no lab runs here; start it with deploy/netns/up.sh");
         await RefusesAsync("up.sh /no/program", "up.sh: '/no/program' is no program.");
@@ -53,8 +53,8 @@ public sealed class NamespaceTests
     [Trait("Campaign", "sample")]
     public async Task A_write_whose_caller_was_told_that_the_leader_is_lost_does_not_arrive_later()
     {
-        Tool.Require("nft", "nftables");
-        using var folder = new TemporaryFolder();
+        Tool.Require("nft", "Debian package nftables");
+        using var folder = new TemporaryDirectory();
         using var sandbox = Sandbox.Start(Settings(folder));
         await PrintsAsync("node1", "KVORUM_NODES=3 deploy/netns/up.sh");
         await PrintsAsync("", "until $KVORUM_PROGRAM leader move node1 --endpoints http://localhost:8080; do :; done");
@@ -77,7 +77,7 @@ public sealed class NamespaceTests
             $"curl --silent -X PUT localhost:{port}/v1/kv/{key} --data-binary {value}";
     }
 
-    internal static Dictionary<string, string> Settings(TemporaryFolder folder) => new()
+    internal static Dictionary<string, string> Settings(TemporaryDirectory folder) => new()
     {
         ["KVORUM_LAB_DIR"] = folder.Path,
         ["KVORUM_PROGRAM"] = Environment.GetEnvironmentVariable("KVORUM_PROGRAM")

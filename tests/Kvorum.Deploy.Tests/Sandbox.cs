@@ -35,7 +35,7 @@ internal sealed class Sandbox : IDisposable
     public static Sandbox Start(IReadOnlyDictionary<string, string> environment)
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "Only root may make networks and mounts.");
-        Tool.Require("ip", "iproute2");
+        Tool.Require("ip", "Debian package iproute2");
         string[] arguments =
         [
             "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", FirstProcess,
@@ -58,7 +58,7 @@ internal sealed class Sandbox : IDisposable
     }
 
     /// <summary>Runs a line as a person would type it there, in the root of the repository.</summary>
-    public Task<(int Code, string Output)> RunAsync(string line) => Tool.RunAsync(
+    public Task<(int Code, string Output)> RunAsync(string line) => Tool.TryRunAsync(
         CommandLimit,
         "nsenter",
         ["--target", _pid, "--net", "--mount", "--pid", "bash", "-c", $"cd '{Repository.Root}' && {line}"],

@@ -5,7 +5,6 @@ using Google.Protobuf;
 using Kvorum.Embedding.Tests.Running;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Server;
-using Kvorum.SystemTests.Running;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;

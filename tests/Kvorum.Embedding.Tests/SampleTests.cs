@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using Kvorum.Embedding.Tests.Running;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Embedding.Tests;
 

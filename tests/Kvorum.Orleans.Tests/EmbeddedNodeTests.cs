@@ -1,6 +1,5 @@
 using Kvorum.Client;
 using Kvorum.Server;
-using Kvorum.SystemTests.Running;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Hosting;

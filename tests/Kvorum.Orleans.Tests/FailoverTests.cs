@@ -1,5 +1,4 @@
 using Kvorum.Client;
-using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
 using Orleans.Storage;

@@ -1,6 +1,5 @@
 using System.Net;
 using Kvorum.Client;
-using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;

@@ -1,5 +1,3 @@
-using Kvorum.Client.Tests;
-using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Hosting;
 
 namespace Kvorum.Orleans.Tests;

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Kvorum.Client;
-using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;

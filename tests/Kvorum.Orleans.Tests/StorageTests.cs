@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using Kvorum.Client.Tests;
-using Kvorum.SystemTests.Running;
 using Orleans.Storage;
 
 namespace Kvorum.Orleans.Tests;

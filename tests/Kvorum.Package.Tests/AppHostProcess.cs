@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Package.Tests;
 
@@ -13,8 +12,7 @@ internal sealed class AppHostProcess : IDisposable
     {
         foreach (var tool in (string[])["dotnet", "sh"])
         {
-            var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':');
-            File.CreateSymbolicLink(_tools.At(tool), folders.Select(path => $"{path}/{tool}").First(File.Exists));
+            File.CreateSymbolicLink(_tools.At(tool), Tool.Require(tool, "on the PATH"));
         }
 
         _process = KvorumProcess.Start(

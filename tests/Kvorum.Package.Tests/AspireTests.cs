@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Package.Tests;
 

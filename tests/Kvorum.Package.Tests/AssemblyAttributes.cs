@@ -1,1 +1,1 @@
-[assembly: Kvorum.SystemTests.Running.NeedsLinux("these tests run the manual's commands in bash")]
+[assembly: NeedsLinux("these tests run the manual's commands in bash")]

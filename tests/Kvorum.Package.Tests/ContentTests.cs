@@ -1,7 +1,6 @@
 using System.IO.Compression;
 using System.Reflection.PortableExecutable;
 using System.Xml.Linq;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Package.Tests;
 

@@ -53,9 +53,9 @@ public sealed partial class ExampleTests(PackageFeed feed)
             """);
         File.Copy(Path.Combine(AppContext.BaseDirectory, "Given.txt"), Path.Combine(folder, "Given.cs"));
         var count = 0;
-        foreach (var page in Repository.Pages())
+        foreach (var page in UserPages.Pages())
         {
-            foreach (var example in Repository.Examples(page))
+            foreach (var example in UserPages.Examples(page))
             {
                 count++;
                 await File.WriteAllTextAsync(Path.Combine(folder, $"Example{count}.cs"), Wrap(page, count, example));
@@ -75,7 +75,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
     [InlineData("AddKvorumLeaderService<")]
     [InlineData("AddSource(\"Kvorum.*\")")]
     public void Every_integration_is_among_the_compiled_examples(string call) => Assert.Contains(
-        call, string.Concat(Repository.Examples("docs/guide/integrations.md")), StringComparison.Ordinal);
+        call, string.Concat(UserPages.Examples("docs/guide/integrations.md")), StringComparison.Ordinal);
 
     /// <summary>
     /// Statements become a method; using directives go in front of it, types behind it, where a program has them as

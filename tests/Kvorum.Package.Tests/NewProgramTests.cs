@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Kvorum.SystemTests.Running;
 
 // The nodes and the compiler share few cores.
 [assembly: CollectionBehavior(DisableTestParallelization = true)]
@@ -20,7 +19,7 @@ public sealed class NewProgramTests(PackageFeed feed)
             var folder = feed.NewFolder("first");
             await Tool.DotnetAsync(folder, "new", "console", "--no-restore");
             await Tool.DotnetAsync(folder, "add", "package", "Kvorum.Client", "--version", feed.Version);
-            var program = Repository.Examples("README.md").First();
+            var program = UserPages.Examples("README.md").First();
             await File.WriteAllTextAsync(Path.Combine(folder, "Program.cs"), AtTheseNodes(program, cluster));
             await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:UseSharedCompilation=false");
             await cluster.LeaderAsync();

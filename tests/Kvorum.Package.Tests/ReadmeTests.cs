@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Package.Tests;
 
@@ -87,7 +86,7 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
     /// <summary>The block with this command.</summary>
     private static string Commands(string command)
     {
-        var readme = File.ReadAllText(Path.Combine(Repository.Root, "README.md"));
+        var readme = File.ReadAllText(Repository.At("README.md"));
         return Regex.Matches(readme, "(?ms)^```sh\n(.*?)^```").Select(match => match.Groups[1].Value)
             .Single(lines => lines.Contains(command));
     }
@@ -98,7 +97,7 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
         await RunAsync(feed.Clone, Commands("dotnet new web"));
         var shop = _home.At("moved");
         Directory.Move(_home.At("shop"), shop);
-        var program = Repository.Examples("README.md").Single(example => example.Contains("AddKvorum"));
+        var program = UserPages.Examples("README.md").Single(example => example.Contains("AddKvorum"));
         await File.WriteAllTextAsync(
             Path.Combine(shop, "Program.cs"), Regex.Replace(program, @"\{(50[789]0) \+", $"{{{port} - 5070 + $1 +"));
         Assert.Equal(2, Directory.GetFiles(Path.Combine(shop, "kvorum-packages")).Length);

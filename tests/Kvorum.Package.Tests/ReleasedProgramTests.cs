@@ -1,6 +1,4 @@
 using System.IO.Compression;
-using Kvorum.SystemTests.Released;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.Package.Tests;
 

@@ -80,7 +80,7 @@ public sealed class SpaceTests
     public void A_store_that_is_short_of_disk_space_frees_compacted_rows_as_soon_as_the_merge_fits()
     {
         using var directory = new TestDirectory();
-        using var disk = SystemTests.Running.SmallDisk.TryMount(directory.Path, 4 * Quota, out var reason);
+        using var disk = SmallDisk.TryMount(directory.Path, 4 * Quota, out var reason);
         Assert.SkipWhen(disk is null, reason);
         var options = new RocksOptions { WriteBufferBytes = 4 * Quota, IsCompressed = false };
         using var script = new EngineScript(RocksEngine.Open(directory.Path, options));

@@ -14,8 +14,8 @@ public sealed class ReferencePageTests
     [Fact]
     public void Every_route_is_listed()
     {
-        using var document = JsonDocument.Parse(File.ReadAllText(PathOf("src/Kvorum.Server/Rest/openapi.json")));
-        var sections = File.ReadAllText(PathOf("docs/http-api.md")).Split("\n## ")
+        using var document = JsonDocument.Parse(Repository.Read("src/Kvorum.Server/Rest/openapi.json"));
+        var sections = Repository.Read("docs/http-api.md").Split("\n## ")
             .Where(section => !section.StartsWith("Routes\n", StringComparison.Ordinal)).ToList();
         var routes = (
             from path in document.RootElement.GetProperty("paths").EnumerateObject()
@@ -66,28 +66,9 @@ public sealed class ReferencePageTests
 
     private static void AssertTable(string file, string name, string[] columns, IEnumerable<string> rows)
     {
-        string[] marks = [$"<!-- {name}: written by {nameof(ReferencePageTests)} -->\n", $"<!-- {name}: end -->\n"];
         string[] lines = [string.Join(" | ", columns), string.Join(" | ", columns.Select(_ => "---")), .. rows];
-        var parts = File.ReadAllText(PathOf(file)).Split(marks, StringSplitOptions.None);
-        Assert.True(parts.Length == 3, $"{file}: expected two marks around the table of {name}.");
-        var table = $"\n{string.Concat(lines.Select(line => $"| {line} |\n"))}\n";
-        if (Environment.GetEnvironmentVariable("KVORUM_REWRITE") == "1")
-        {
-            File.WriteAllText(PathOf(file), parts[0] + marks[0] + table + marks[1] + parts[2]);
-            return;
-        }
-
-        Assert.True(parts[1] == table, $"{file}: the table of {name} is outdated; rerun with KVORUM_REWRITE=1.");
-    }
-
-    private static string PathOf(string file)
-    {
-        var folder = new DirectoryInfo(AppContext.BaseDirectory);
-        while (!File.Exists(Path.Combine(folder.FullName, "Kvorum.slnx")))
-        {
-            folder = folder.Parent ?? throw new FileNotFoundException("No Kvorum.slnx above the test program.");
-        }
-
-        return Path.Combine(folder.FullName, file);
+        GeneratedPage.AssertCurrent(
+            file, $"<!-- {name}: written by {nameof(ReferencePageTests)} -->\n", $"<!-- {name}: end -->\n",
+            $"\n{string.Concat(lines.Select(line => $"| {line} |\n"))}\n");
     }
 }

@@ -7,7 +7,7 @@ public sealed class DataDirectoryTests : IDisposable
     private readonly TemporaryDirectory _temporary = new();
     private readonly FileDisk _disk = new();
 
-    private string Path => _temporary.Combine("data");
+    private string Path => _temporary.At("data");
 
     public void Dispose() => _temporary.Dispose();
 

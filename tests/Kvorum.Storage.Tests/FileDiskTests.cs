@@ -15,7 +15,7 @@ public sealed class FileDiskTests : IDisposable
     [Fact]
     public void A_file_is_written_read_grown_cut_renamed_and_deleted()
     {
-        using (var file = _disk.Open(_directory.Combine("a"), create: true))
+        using (var file = _disk.Open(_directory.At("a"), create: true))
         {
             file.Write([1, 2, 3], 5);
             file.Sync();
@@ -28,19 +28,19 @@ public sealed class FileDiskTests : IDisposable
             Assert.Equal(0, file.Read(buffer, 6));
         }
 
-        _disk.Rename(_directory.Combine("a"), _directory.Combine("b"));
+        _disk.Rename(_directory.At("a"), _directory.At("b"));
         _disk.SyncDirectory(_directory.Path);
         Assert.Equal(["b"], _disk.List(_directory.Path));
-        _disk.Delete(_directory.Combine("b"));
-        _disk.Delete(_directory.Combine("b"));
-        Assert.False(_disk.Exists(_directory.Combine("b")));
-        Assert.Empty(_disk.List(_directory.Combine("nothing")));
+        _disk.Delete(_directory.At("b"));
+        _disk.Delete(_directory.At("b"));
+        Assert.False(_disk.Exists(_directory.At("b")));
+        Assert.Empty(_disk.List(_directory.At("nothing")));
     }
 
     [Fact]
     public void Every_failure_names_the_call_and_the_path()
     {
-        var missing = _directory.Combine("missing");
+        var missing = _directory.At("missing");
         var failures = new[]
         {
             Assert.ThrowsAny<IOException>(() => _disk.Open(missing, create: false)),
@@ -57,7 +57,7 @@ public sealed class FileDiskTests : IDisposable
     public void A_failed_lookup_is_not_taken_for_a_missing_file()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Needs the symbolic links of Unix.");
-        var loop = _directory.Combine("loop");
+        var loop = _directory.At("loop");
         File.CreateSymbolicLink(loop, loop);
         Assert.Throws<IOException>(() => _disk.Exists($"{loop}/identity"));
         Assert.Throws<IOException>(() => _disk.List($"{loop}/wal"));
@@ -67,18 +67,18 @@ public sealed class FileDiskTests : IDisposable
     public void A_link_to_a_directory_is_a_directory()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Needs the symbolic links of Unix.");
-        _disk.CreateDirectory(_directory.Combine("a/b/c/"));
-        Directory.CreateSymbolicLink(_directory.Combine("wal"), _directory.Combine("a/b/c"));
-        _disk.CreateDirectory(_directory.Combine("wal"));
-        _disk.Open(_directory.Combine("wal/file"), create: true).Dispose();
-        Assert.Equal(["file"], _disk.List(_directory.Combine("wal/")));
-        Assert.Equal(["file"], _disk.List(_directory.Combine("wal")));
+        _disk.CreateDirectory(_directory.At("a/b/c/"));
+        Directory.CreateSymbolicLink(_directory.At("wal"), _directory.At("a/b/c"));
+        _disk.CreateDirectory(_directory.At("wal"));
+        _disk.Open(_directory.At("wal/file"), create: true).Dispose();
+        Assert.Equal(["file"], _disk.List(_directory.At("wal/")));
+        Assert.Equal(["file"], _disk.List(_directory.At("wal")));
     }
 
     [Fact]
     public void A_lock_is_held_once_and_given_back()
     {
-        var path = _directory.Combine("lock");
+        var path = _directory.At("lock");
         using (var held = _disk.TryLock(path))
         {
             Assert.NotNull(held);
@@ -93,7 +93,7 @@ public sealed class FileDiskTests : IDisposable
     public void A_lock_is_released_although_its_descriptor_was_copied_as_by_a_fork()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux lists descriptors in /proc.");
-        var path = _directory.Combine("lock");
+        var path = _directory.At("lock");
         var held = _disk.TryLock(path);
         var link = Directory.GetFiles("/proc/self/fd").Single(entry => new FileInfo(entry).LinkTarget == path);
         var descriptor = int.Parse(Path.GetFileName(link), CultureInfo.InvariantCulture);
@@ -113,7 +113,7 @@ public sealed class FileDiskTests : IDisposable
     [Fact]
     public async Task Reads_from_another_thread_see_only_durable_entries_while_the_writer_appends_replaces_and_cuts()
     {
-        using var wal = Wal.Open(_disk, _directory.Combine("wal"), Logs.Options(segmentBytes: 16 * 1024));
+        using var wal = Wal.Open(_disk, _directory.At("wal"), Logs.Options(segmentBytes: 16 * 1024));
         ulong durable = 0;
         ulong cut = 0;
         using var isReading = new ManualResetEventSlim();

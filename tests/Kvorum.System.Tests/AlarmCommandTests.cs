@@ -1,5 +1,3 @@
-using Kvorum.SystemTests.Running;
-
 namespace Kvorum.SystemTests;
 
 /// <summary>Alarms, quotas and peer URLs as an operator meets them.</summary>

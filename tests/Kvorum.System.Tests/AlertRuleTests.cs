@@ -1,12 +1,11 @@
 using System.Text.RegularExpressions;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 
 /// <summary>The rules in deploy/prometheus.</summary>
 public sealed class AlertRuleTests
 {
-    private static readonly string Rules = Path.Combine(GeneratedPage.FindRoot(), "deploy/prometheus/alerts.yml");
+    private static readonly string Rules = Repository.At("deploy/prometheus/alerts.yml");
     private static readonly string Cases = Path.ChangeExtension(Rules, "test.yml");
 
     [Fact]
@@ -31,7 +30,7 @@ public sealed class AlertRuleTests
         Assert.Empty(used.Except(Documented("docs/metrics.md")).Except(Documented("docs/guide/backup.md")));
 
         static SortedSet<string> Documented(string page) =>
-            Names(Path.Combine(GeneratedPage.FindRoot(), page), @"`(\w+)`");
+            Names(Repository.At(page), @"`(\w+)`");
     }
 
     private static SortedSet<string> Names(string file, string pattern) => new(

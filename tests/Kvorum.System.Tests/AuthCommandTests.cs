@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

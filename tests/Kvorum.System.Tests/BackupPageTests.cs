@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 
@@ -11,7 +10,7 @@ public sealed class BackupPageTests
     [Fact]
     public async Task The_manuals_recovery_drill_works()
     {
-        var page = await File.ReadAllTextAsync(Path.Combine(GeneratedPage.FindRoot(), "docs/guide/backup.md"));
+        var page = await File.ReadAllTextAsync(Repository.At("docs/guide/backup.md"));
         var drill = string.Concat(Regex.Matches(page, "(?s)(?<=```sh\n).*?(?=```)"));
         drill = Regex.Replace(drill, @"(?<=configure )\d+", _ => $"{FreePorts.Block(7)}");
         drill = Regex.Replace(drill, "# prints (.*)", "> printed; grep -o '^$1' printed >> checked");

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Kvorum.RocksDb;
 using Kvorum.SystemTests.Checking;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

@@ -1,5 +1,3 @@
-using Kvorum.SystemTests.Running;
-
 namespace Kvorum.SystemTests;
 
 /// <summary>etcd's own command line, at work when the leader is killed.</summary>

@@ -1,5 +1,4 @@
 using System.Globalization;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

@@ -1,5 +1,4 @@
 using Kvorum.SystemTests.Checking;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Kvorum.SystemTests.Checking;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

@@ -1,6 +1,5 @@
 using Kvorum.Client;
 using Kvorum.RocksDb;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

@@ -3,7 +3,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
 using Kvorum.RocksDb;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Text;
 using Kvorum.SystemTests.Checking;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

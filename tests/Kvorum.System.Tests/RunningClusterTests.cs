@@ -1,5 +1,4 @@
 using Kvorum.Commands.Client;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

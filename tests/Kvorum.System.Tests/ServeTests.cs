@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net.Sockets;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

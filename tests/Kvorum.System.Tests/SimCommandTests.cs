@@ -1,5 +1,3 @@
-using Kvorum.SystemTests.Running;
-
 namespace Kvorum.SystemTests;
 
 /// <summary>The simulator as a command.</summary>

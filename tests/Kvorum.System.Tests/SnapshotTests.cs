@@ -2,7 +2,6 @@ using System.Text;
 using Kvorum.Client;
 using Kvorum.Commands.Keys;
 using Kvorum.SystemTests.Checking;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

@@ -1,5 +1,3 @@
-using Kvorum.SystemTests.Running;
-
 namespace Kvorum.SystemTests;
 
 /// <summary>The manual's commands after a loss of quorum, with authentication on.</summary>

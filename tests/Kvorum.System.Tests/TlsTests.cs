@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Kvorum.Client;
 using Kvorum.Server;
 using Kvorum.Server.Tests.Security;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Text.Json;
 using Kvorum.RocksDb;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

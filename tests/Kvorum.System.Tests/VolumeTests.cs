@@ -1,6 +1,5 @@
 using System.Runtime.Versioning;
 using Kvorum.RocksDb;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.RocksDb;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 

@@ -54,7 +54,7 @@ public sealed partial class ArchitectureDocumentTests
     [Fact]
     public void The_solution_holds_every_project()
     {
-        var listed = XDocument.Load(Repository.Full("Kvorum.slnx")).Descendants("Project")
+        var listed = XDocument.Load(Repository.At("Kvorum.slnx")).Descendants("Project")
             .Select(project => (string?)project.Attribute("Path")).OfType<string>().ToHashSet(StringComparer.Ordinal);
 
         var findings = Projects().Where(path => !listed.Contains(path)).Select(path => $"{path} is missing");

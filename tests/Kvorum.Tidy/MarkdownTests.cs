@@ -50,7 +50,7 @@ public sealed partial class MarkdownTests
         var parts = target.Split('#', 2);
         var folder = Path.GetDirectoryName(path) ?? "";
         var file = parts[0].Length == 0 ? path : Path.Combine(folder, Uri.UnescapeDataString(parts[0]));
-        var full = Path.GetFullPath(Repository.Full(file));
+        var full = Path.GetFullPath(Repository.At(file));
         if (!File.Exists(full) && !Directory.Exists(full))
         {
             return $"{path}: {target}: no such file";

@@ -39,7 +39,7 @@ public sealed class PublicApiTests
         Findings.MustBeEmpty([.. built.Except(Lines(ReleasedTypes))], $"Add to {ReleasedTypes} (KVORUM_REWRITE=1):");
     }
 
-    private static string[] Lines(string path) => File.ReadAllLines(Repository.Full(path));
+    private static string[] Lines(string path) => File.ReadAllLines(Repository.At(path));
 
     private static IEnumerable<Type> TypesIn(string shipped)
     {

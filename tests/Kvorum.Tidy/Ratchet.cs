@@ -15,7 +15,7 @@ internal static class Ratchet
     public static void Check(string listName, string rule, IReadOnlyDictionary<string, int> tooLarge)
     {
         var path = $"tests/Kvorum.Tidy/Exceptions/{listName}.txt";
-        var lines = File.Exists(Repository.Full(path)) ? Repository.Read(path).Split('\n') : [];
+        var lines = File.Exists(Repository.At(path)) ? Repository.Read(path).Split('\n') : [];
         var comments = lines.Where(line => line.StartsWith('#')).ToList();
         var allowed = lines
             .Where(line => line.Trim().Length > 0 && !line.StartsWith('#'))

@@ -22,7 +22,7 @@ public sealed class ReferenceTests
     public void Project_references_stay_within_the_table(string project)
     {
         var rule = RuleOf(project);
-        var file = XDocument.Load(Repository.Full($"src/{project}/{project}.csproj"));
+        var file = XDocument.Load(Repository.At($"src/{project}/{project}.csproj"));
         var projects = file.Descendants("ProjectReference").Select(reference =>
             Path.GetFileNameWithoutExtension((string?)reference.Attribute("Include") ?? ""));
         var packages = file.Descendants("PackageReference")

@@ -2,7 +2,6 @@ using Kvorum.Client;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Server;
-using Kvorum.SystemTests.Running;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;

@@ -1,4 +1,3 @@
-using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Lab;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
@@ -33,7 +32,7 @@ public sealed class LostQuorumTests
         EtcdCtl.Require();
         await using var cluster = await SurvivorAsync();
         var file = Path.Combine(cluster.Nodes.Options(1).DataPath, "..", "survivor.db");
-        var (exit, output) = await EtcdCtl.RunAsync(
+        var (exit, output) = await EtcdCtl.TryRunAsync(
             $"{cluster.Nodes.Url(1, "")}", "", "--user", "root", "--password", PasswordOf("root"),
             "--dial-timeout", "10s", "snapshot", "save", file);
         Assert.True(exit == 0 && File.Exists(file), output);

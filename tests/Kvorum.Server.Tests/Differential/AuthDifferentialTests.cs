@@ -1,7 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kvorum.Server.Tests.Auth;
-using Kvorum.Server.Tests.Etcd.Snapshots;
 using Kvorum.Server.Tests.Hosting;
 
 namespace Kvorum.Server.Tests.Differential;
@@ -16,14 +15,12 @@ public sealed class AuthDifferentialTests : IDisposable
     private static readonly string[] Users = ["root", "alice", "bob"];
     private static readonly string[] Roles = ["a", "b"];
 
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvorum-etcd-");
     private readonly HttpClient _http = new();
 
     [Fact]
     public async Task Random_auth_calls_get_the_same_responses_as_from_etcd()
     {
-        EtcdServer.Require();
-        await using var etcd = await EtcdServer.StartAsync(_directory.FullName);
+        using var etcd = await EtcdProcess.StartAsync("--bcrypt-cost=4");
         await using var cluster = new TestCluster(1);
         await cluster.StartAsync(cluster.Options(1) with { Auth = new() { BcryptCost = 4 } });
         await cluster.GetUntilAsync(1, "/readyz", 200);
@@ -54,11 +51,7 @@ public sealed class AuthDifferentialTests : IDisposable
         Assert.Contains(history, line => line.Contains("permission denied") && line.Contains(" kv/"));
     }
 
-    public void Dispose()
-    {
-        _http.Dispose();
-        _directory.Delete(recursive: true);
-    }
+    public void Dispose() => _http.Dispose();
 
     private static (string, object) Administration(Random random)
     {

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text;
 using Google.Protobuf;
-using Kvorum.Server.Tests.Etcd.Snapshots;
 using Kvorum.Server.Tests.Hosting;
 
 namespace Kvorum.Server.Tests.Differential;
@@ -10,12 +9,10 @@ namespace Kvorum.Server.Tests.Differential;
 /// etcd itself and Kvorum get the same random requests: their answers are equal, field by field.
 /// </summary>
 [Trait("Campaign", "sample")]
-public sealed class EtcdDifferentialTests : IDisposable
+public sealed class EtcdDifferentialTests
 {
     private const int SequenceLength = 100;
     private const int ReplaysMax = 5;
-
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvorum-etcd-");
 
     /// <remarks>
     /// Of three nodes a follower is asked. KVORUM_ETCD_SEED is the first seed, KVORUM_ETCD_REQUESTS how many requests
@@ -28,8 +25,7 @@ public sealed class EtcdDifferentialTests : IDisposable
     [InlineData("3.5", 3, 3_000)]
     public async Task The_same_requests_get_the_same_answers_as_from_etcd(string version, int nodes, int requests)
     {
-        EtcdServer.Require();
-        await using var right = await EtcdServer.StartAsync(_directory.FullName, version);
+        using var right = await EtcdProcess.StartVersionAsync(version);
         await using var cluster = new TestCluster(nodes);
         for (var node = 1; node <= nodes; node++)
         {
@@ -62,8 +58,6 @@ public sealed class EtcdDifferentialTests : IDisposable
         TestContext.Current.TestOutputHelper?.WriteLine(
             $"{comparison.Requests} requests in {TimeProvider.System.GetElapsedTime(started).TotalSeconds:F1} s");
     }
-
-    public void Dispose() => _directory.Delete(recursive: true);
 
     private static int Setting(string name, int otherwise) =>
         int.TryParse(Environment.GetEnvironmentVariable(name), CultureInfo.InvariantCulture, out var value)

@@ -128,9 +128,9 @@ public sealed class EtcdAlarmTests : IAsyncLifetime
             page.Split("\netcd_mvcc_db_total_size_in_bytes ")[1].Split('\n')[0], null) < Quota);
         EtcdCtl.Require();
         var endpoint = $"127.0.0.1:{_cluster.ClientPort(1)}";
-        var (exit, listed) = await EtcdCtl.RunAsync(endpoint, "", "alarm", "list");
+        var (exit, listed) = await EtcdCtl.TryRunAsync(endpoint, "", "alarm", "list");
         Assert.Equal((0, "memberID:", " alarm:NOSPACE \n"), (exit, listed[..9], listed[^16..]));
-        Assert.Equal(0, (await EtcdCtl.RunAsync(endpoint, "", "alarm", "disarm")).Exit);
+        Assert.Equal(0, (await EtcdCtl.TryRunAsync(endpoint, "", "alarm", "disarm")).Exit);
         await _etcd.PutAsync("a", "1");
 
         async Task<bool> TryPutAsync(string key, string text)

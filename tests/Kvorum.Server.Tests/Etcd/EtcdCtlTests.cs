@@ -75,7 +75,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
             await RunAsync(node, "put", "a", "4", "--lease", lease);
             await RunAsync(node, "put", "a", "5", "--ignore-lease");
             await RunAsync(node, "put", "a", "--ignore-value", "--ignore-lease");
-            var (exit, output) = await EtcdCtl.RunAsync(Endpoint(node), "from stdin", "put", "b");
+            var (exit, output) = await EtcdCtl.TryRunAsync(Endpoint(node), "from stdin", "put", "b");
             Assert.Equal((0, "OK\n"), (exit, output));
             Assert.Equal("\\x62\n\\x66\\x72\\x6f", (await RunAsync(node, "get", "b", "--hex"))[..17]);
             Assert.Equal("a\n5\n", await RunAsync(node, "get", "a"));
@@ -91,14 +91,14 @@ public sealed class EtcdCtlTests : IAsyncLifetime
         foreach (var node in new[] { 1, 2, 3 })
         {
             await RunAsync(1, "put", "t", "1");
-            var (exit, output) = await EtcdCtl.RunAsync(Endpoint(node), Script, "txn");
+            var (exit, output) = await EtcdCtl.TryRunAsync(Endpoint(node), Script, "txn");
             Assert.Equal((0, "SUCCESS\n\nOK\n\nt\n2\n"), (exit, output));
-            (exit, output) = await EtcdCtl.RunAsync(Endpoint(node), Script, "txn", "--interactive");
+            (exit, output) = await EtcdCtl.TryRunAsync(Endpoint(node), Script, "txn", "--interactive");
             Assert.Equal(0, exit);
             Assert.EndsWith("FAILURE\n\nOK\n", output, StringComparison.Ordinal);
             var revision = RevisionOf(await RunAsync(node, "get", "t", "-w=json"));
             Assert.Equal($"compacted revision {revision}\n", await RunAsync(node, "compaction", $"{revision}"));
-            (exit, output) = await EtcdCtl.RunAsync(Endpoint(node), "", "compaction", "--physical", $"{revision}");
+            (exit, output) = await EtcdCtl.TryRunAsync(Endpoint(node), "", "compaction", "--physical", $"{revision}");
             Assert.NotEqual(0, exit);
             Assert.Contains("required revision has been compacted", output, StringComparison.Ordinal);
             Assert.Contains(
@@ -113,9 +113,9 @@ public sealed class EtcdCtlTests : IAsyncLifetime
         {
             var revision = RevisionOf(await RunAsync(1, "put", "w", "1", "-w=json"));
             await RunAsync(1, "del", "w");
-            using var old = EtcdCtl.Start(Endpoint(node), "watch", "w", $"--rev={revision}", "--prev-kv");
+            using var old = EtcdCtl.StartInteractive(Endpoint(node), "watch", "w", $"--rev={revision}", "--prev-kv");
             await ExpectAsync(old, "PUT", "w", "1", "DELETE", "w", "1", "w", "");
-            using var interactive = EtcdCtl.Start(Endpoint(node), "watch", "-i");
+            using var interactive = EtcdCtl.StartInteractive(Endpoint(node), "watch", "-i");
             await interactive.StandardInput.WriteAsync($"watch w --rev {revision}\nprogress\n");
             await interactive.StandardInput.FlushAsync(GrpcClient.Cancel);
             await ExpectAsync(interactive, "PUT", "w", "1", "DELETE", "w", "");
@@ -148,23 +148,23 @@ public sealed class EtcdCtlTests : IAsyncLifetime
     [Fact]
     public async Task Etcd_12_7_and_13_1_lock_and_elect_hand_over_between_processes()
     {
-        using var first = EtcdCtl.Start(Endpoint(1), "lock", "m");
+        using var first = EtcdCtl.StartInteractive(Endpoint(1), "lock", "m");
         var key = await LineAsync(first);
         Assert.StartsWith("m/", key, StringComparison.Ordinal);
-        using var second = EtcdCtl.Start(Endpoint(2), "lock", "m");
+        using var second = EtcdCtl.StartInteractive(Endpoint(2), "lock", "m");
         var next = LineAsync(second);
         await UntilCountAsync("m/", 2);
         Assert.False(next.IsCompleted);
         Stop(first);
         Assert.NotEqual(key, await next);
         Stop(second);
-        using var leader = EtcdCtl.Start(Endpoint(3), "elect", "e", "p1");
+        using var leader = EtcdCtl.StartInteractive(Endpoint(3), "elect", "e", "p1");
         Assert.StartsWith("e/", await LineAsync(leader), StringComparison.Ordinal);
         Assert.Equal("p1", await LineAsync(leader));
-        using var observer = EtcdCtl.Start(Endpoint(1), "elect", "-l", "e");
+        using var observer = EtcdCtl.StartInteractive(Endpoint(1), "elect", "-l", "e");
         await LineAsync(observer);
         Assert.Equal("p1", await LineAsync(observer));
-        using var heir = EtcdCtl.Start(Endpoint(2), "elect", "e", "p2");
+        using var heir = EtcdCtl.StartInteractive(Endpoint(2), "elect", "e", "p2");
         next = LineAsync(heir);
         await UntilCountAsync("e/", 2);
         Assert.False(next.IsCompleted);
@@ -183,16 +183,16 @@ public sealed class EtcdCtlTests : IAsyncLifetime
         var all = string.Join(',', Endpoint(1), Endpoint(2), Endpoint(3));
         var members = await RunAsync(1, "member", "list");
         Assert.Equal(3, members.Split('\n').Count(line => line.Contains(", started, n", StringComparison.Ordinal)));
-        var (exit, health) = await EtcdCtl.RunAsync(all, "", "endpoint", "health");
+        var (exit, health) = await EtcdCtl.TryRunAsync(all, "", "endpoint", "health");
         Assert.Equal((0, 3), (exit, health.Split("is healthy").Length - 1));
-        (exit, var status) = await EtcdCtl.RunAsync(all, "", "endpoint", "status");
+        (exit, var status) = await EtcdCtl.TryRunAsync(all, "", "endpoint", "status");
         Assert.Equal((0, 3), (exit, status.Split(", 3.5.24, ").Length - 1));
-        (exit, var hashes) = await EtcdCtl.RunAsync(all, "", "endpoint", "hashkv");
+        (exit, var hashes) = await EtcdCtl.TryRunAsync(all, "", "endpoint", "hashkv");
         Assert.Equal(0, exit);
         Assert.Single(hashes.Trim().Split('\n').Select(line => line.Split(", ")[1]).Distinct());
         var leader = _cluster.Servers.FindIndex(server => server.Node.Status.Role is NodeRole.Leader);
         var target = _cluster.Servers[(leader + 1) % 3].Node.Status.Node;
-        (exit, var moved) = await EtcdCtl.RunAsync(all, "", "move-leader", target.ToString("x", null));
+        (exit, var moved) = await EtcdCtl.TryRunAsync(all, "", "move-leader", target.ToString("x", null));
         Assert.True(exit == 0, moved);
         Assert.Contains("Leadership transferred", moved, StringComparison.Ordinal);
         Assert.Equal("", await RunAsync(1, "alarm", "list"));
@@ -213,7 +213,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
     {
         Assert.Equal("", await RunAsync(1, "user", "list"));
         Assert.Equal("", await RunAsync(1, "role", "list"));
-        var (exit, output) = await EtcdCtl.RunAsync(Endpoint(1), "", "auth", "enable");
+        var (exit, output) = await EtcdCtl.TryRunAsync(Endpoint(1), "", "auth", "enable");
         Assert.NotEqual(0, exit);
         Assert.Contains("root user does not exist", output, StringComparison.Ordinal);
     }
@@ -225,9 +225,9 @@ public sealed class EtcdCtlTests : IAsyncLifetime
         var leader = _cluster.Servers.Single(server => server.Node.Status.Role is NodeRole.Leader);
         await RunAsync(1, "put", "before", "x");
         await leader.StopAsync();
-        var (exit, output) = await EtcdCtl.RunAsync(all, "", "--command-timeout=20s", "put", "after", "x");
+        var (exit, output) = await EtcdCtl.TryRunAsync(all, "", "--command-timeout=20s", "put", "after", "x");
         Assert.True(exit == 0, output);
-        (exit, output) = await EtcdCtl.RunAsync(
+        (exit, output) = await EtcdCtl.TryRunAsync(
             all, "", "--command-timeout=20s", "get", "before", "--print-value-only");
         Assert.Equal((0, "x\n"), (exit, output));
     }
@@ -236,7 +236,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
 
     private async Task<string> RunAsync(int node, params string[] arguments)
     {
-        var (exit, output) = await EtcdCtl.RunAsync(Endpoint(node), "", arguments);
+        var (exit, output) = await EtcdCtl.TryRunAsync(Endpoint(node), "", arguments);
         Assert.True(exit == 0, $"{string.Join(' ', arguments)}: {output}");
         return output;
     }

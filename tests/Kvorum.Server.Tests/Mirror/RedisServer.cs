@@ -4,7 +4,6 @@ using System.Globalization;
 using System.Net.Sockets;
 using Kvorum.Protocol.Resp;
 using Kvorum.Server.Mirror;
-using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Mirror;
@@ -26,7 +25,7 @@ internal sealed class RedisServer : IAsyncDisposable
 
     /// <summary>Skips the test, with the reason, where there is none.</summary>
     public static void Require() => Assert.SkipUnless(
-        EtcdCtl.Find("redis-server") is not null,
+        Tool.Find("redis-server") is not null,
         "redis-server is not installed (Debian package redis-server): no mirror is tried.");
 
     /// <param name="settings">Such as <c>--requirepass</c> and its value.</param>
@@ -41,7 +40,7 @@ internal sealed class RedisServer : IAsyncDisposable
     /// <summary>With the data that was durable; without --appendonly there is none.</summary>
     public async Task StartAgainAsync()
     {
-        var start = new ProcessStartInfo(EtcdCtl.Find("redis-server") ?? "redis-server")
+        var start = new ProcessStartInfo(Tool.Find("redis-server") ?? "redis-server")
         {
             RedirectStandardOutput = true,
             WorkingDirectory = _directory.FullName,

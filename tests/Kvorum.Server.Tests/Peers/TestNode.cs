@@ -1,6 +1,4 @@
 using System.Collections.Concurrent;
-using System.Net;
-using System.Net.Sockets;
 using System.Threading.Channels;
 using Kvorum.Node;
 using Microsoft.AspNetCore.Builder;
@@ -13,11 +11,6 @@ internal sealed class TestNode : IAsyncDisposable
 {
     public const ulong ClusterId = 0xC1;
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
-
-    private const int PortFirst = 10_000;
-    private const int PortCount = 10_000;
-
-    private static int _lastPort = Random.Shared.Next(PortCount);
 
     private readonly Channel<(ulong Peer, byte[] Frame)> _frames = Channel.CreateUnbounded<(ulong, byte[])>();
     private readonly Channel<(ulong Peer, bool IsUp)> _changes = Channel.CreateUnbounded<(ulong, bool)>();
@@ -99,39 +92,9 @@ internal sealed class TestNode : IAsyncDisposable
         Transport.Start(Gate);
     }
 
-    /// <summary>
-    /// Ports nobody listens on, by node, each given once: from below the range the system gives to connections, where a
-    /// port may be taken between the question and the listener.
-    /// </summary>
-    public static Dictionary<ulong, int> FreePorts(int count)
-    {
-        var ports = new Dictionary<ulong, int>();
-        while (ports.Count < count)
-        {
-            var port = PortFirst + (int)((uint)Interlocked.Increment(ref _lastPort) % PortCount);
-            if (IsFree(port))
-            {
-                ports.Add((ulong)ports.Count + 1, port);
-            }
-        }
-
-        return ports;
-    }
-
-    private static bool IsFree(int port)
-    {
-        try
-        {
-            // It must not listen: a child process that starts now keeps the socket open until its exec.
-            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-            socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
-    }
+    /// <summary>A free port for each of the nodes 1 to <paramref name="count"/>.</summary>
+    public static Dictionary<ulong, int> FreePorts(int count) =>
+        Enumerable.Range(1, count).ToDictionary(node => (ulong)node, _ => TestSupport.FreePorts.Block(1));
 
     public async Task<(ulong Peer, byte[] Frame)> NextFrameAsync() =>
         await _frames.Reader.ReadAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(Patience);

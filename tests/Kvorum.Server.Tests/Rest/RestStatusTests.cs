@@ -123,7 +123,7 @@ public sealed partial class RestStatusTests
     [Fact]
     public async Task The_text_status_is_a_dictionary_for_python()
     {
-        var python = FindPython();
+        var python = Tool.Find("python3");
         Assert.SkipWhen(python is null, "python3 is not installed");
         await using var host = await RestHost.StartAsync();
         host.Kvorum.Role = NodeRole.Follower;
@@ -165,11 +165,6 @@ public sealed partial class RestStatusTests
         Assert.Empty(host.Kvorum.Proposals);
         Assert.Empty(host.Kvorum.Reads);
     }
-
-    private static string? FindPython() =>
-        (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':')
-            .Select(folder => Path.Combine(folder, "python3"))
-            .FirstOrDefault(File.Exists);
 
     [GeneratedRegex("'([^']*)': ")]
     private static partial Regex DictionaryKeys();

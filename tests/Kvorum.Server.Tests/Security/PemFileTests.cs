@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Kvorum.Protocol.Tls;
-using Kvorum.Server.Tests.Etcd;
 
 namespace Kvorum.Server.Tests.Security;
 
@@ -70,7 +69,7 @@ public sealed class PemFileTests : IDisposable
     /// <returns>What loads the pair and returns its subject.</returns>
     private async Task<Func<string>> PrepareAsync(string script)
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux() && EtcdCtl.Find("openssl") is not null, "Needs Linux and openssl.");
+        Assert.SkipUnless(OperatingSystem.IsLinux() && Tool.Find("openssl") is not null, "Needs Linux and openssl.");
         var directory = Path.GetDirectoryName(_ours.Issue("node").KeyPath);
         using var shell = new Process();
         shell.StartInfo = new ProcessStartInfo("sh", ["-ec", $"cp node.crt c; cp node.key k; {script}"])

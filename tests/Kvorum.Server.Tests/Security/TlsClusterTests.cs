@@ -87,16 +87,16 @@ public sealed class TlsClusterTests : IAsyncLifetime
         var files = _ours.Issue("client");
         var endpoints = string.Join(',', Enumerable.Range(1, 3).Select(node => _cluster.Url(node, "")));
         string[] flags = ["--cacert", _ours.RootPath, "--cert", files.CertificatePath!, "--key", files.KeyPath!];
-        Assert.Equal((0, "OK\n"), await EtcdCtl.RunAsync(endpoints, "", [.. flags, "put", "a", "b"]));
-        Assert.Equal((0, "a\nb\n"), await EtcdCtl.RunAsync(endpoints, "", [.. flags, "get", "a"]));
-        var (exit, members) = await EtcdCtl.RunAsync(endpoints, "", [.. flags, "member", "list"]);
+        Assert.Equal((0, "OK\n"), await EtcdCtl.TryRunAsync(endpoints, "", [.. flags, "put", "a", "b"]));
+        Assert.Equal((0, "a\nb\n"), await EtcdCtl.TryRunAsync(endpoints, "", [.. flags, "get", "a"]));
+        var (exit, members) = await EtcdCtl.TryRunAsync(endpoints, "", [.. flags, "member", "list"]);
         Assert.Equal(0, exit);
         Assert.Contains("https://127.0.0.1:", members, StringComparison.Ordinal);
-        (exit, _) = await EtcdCtl.RunAsync(endpoints, "", [.. flags, "endpoint", "status", "--cluster"]);
+        (exit, _) = await EtcdCtl.TryRunAsync(endpoints, "", [.. flags, "endpoint", "status", "--cluster"]);
         Assert.Equal(0, exit);
 
         // Without a certificate of its own it is not let in.
-        (exit, _) = await EtcdCtl.RunAsync(
+        (exit, _) = await EtcdCtl.TryRunAsync(
             endpoints, "", "--cacert", _ours.RootPath, "--dial-timeout=1s", "--command-timeout=2s", "get", "a");
         Assert.NotEqual(0, exit);
         await _cluster.Logs.WaitForAsync("it presented no certificate, and --trusted-ca-file requires one");

@@ -139,7 +139,7 @@ public sealed class SnapshotStoreTests : IDisposable
         Assert.NotEmpty(store.ReadRaw(second, 0, 1));
         store.DeleteOld(inUse: first);
         Assert.Equal(third, store.Newest);
-        Assert.Single(_disk.List(_directory.Combine("snap")));
+        Assert.Single(_disk.List(_directory.At("snap")));
     }
 
     [Fact]
@@ -153,7 +153,7 @@ public sealed class SnapshotStoreTests : IDisposable
         }
 
         Assert.Null(store.Newest);
-        Assert.Empty(_disk.List(_directory.Combine("snap")));
+        Assert.Empty(_disk.List(_directory.At("snap")));
     }
 
     [Fact]
@@ -174,7 +174,7 @@ public sealed class SnapshotStoreTests : IDisposable
         Assert.Equal(sent, store.Newest);
         Assert.Equal(Body(200_000), ReadBody(store, sent));
         Assert.Equal(sent, Open().Newest);
-        Assert.Single(_disk.List(_directory.Combine("snap")));
+        Assert.Single(_disk.List(_directory.At("snap")));
         Assert.Equal(sent.Length, store.ReceivedLength(sent));
     }
 
@@ -241,14 +241,14 @@ public sealed class SnapshotStoreTests : IDisposable
         Assert.Empty(store.ReadRaw(older, 0, 10));
         Assert.Equal((int)newer.Length, store.ReadRaw(newer, 0, int.MaxValue).Length);
         Assert.Empty(store.ReadRaw(newer, newer.Length, 10));
-        Assert.Single(_disk.List(_directory.Combine("snap")));
+        Assert.Single(_disk.List(_directory.At("snap")));
     }
 
     [Fact]
     public void A_group_does_not_see_the_snapshots_of_another()
     {
         Write(Open(), Logs.Id(3, 100), Body(10));
-        Assert.Null(new SnapshotStore(_disk, _directory.Combine("snap"), new GroupId(2)).Newest);
+        Assert.Null(new SnapshotStore(_disk, _directory.At("snap"), new GroupId(2)).Newest);
     }
 
     private static byte[] Body(int bytes)
@@ -285,13 +285,13 @@ public sealed class SnapshotStoreTests : IDisposable
 
     private (SnapshotDescriptor Snapshot, byte[] Raw) Send(byte[] body)
     {
-        var sender = new SnapshotStore(_disk, _directory.Combine("sender"), Logs.Group);
+        var sender = new SnapshotStore(_disk, _directory.At("sender"), Logs.Group);
         var snapshot = Write(sender, Logs.Id(3, 100), body);
         return (snapshot, sender.ReadRaw(snapshot, 0, int.MaxValue));
     }
 
-    private SnapshotStore Open() => new(_disk, _directory.Combine("snap"), Logs.Group);
+    private SnapshotStore Open() => new(_disk, _directory.At("snap"), Logs.Group);
 
     private string PathOf(ulong index, ulong term) =>
-        _directory.Combine($"snap/00000001-{index:x16}-{term:x16}.snap");
+        _directory.At($"snap/00000001-{index:x16}-{term:x16}.snap");
 }

@@ -92,7 +92,7 @@ public sealed class WalTests : IDisposable
             Logs.AssertSame(entries[99..], wal.Read(Logs.Group, new LogIndex(100), int.MaxValue));
         }
 
-        Assert.True(_disk.List(_directory.Combine("wal")).Count > 10);
+        Assert.True(_disk.List(_directory.At("wal")).Count > 10);
         using var again = Open();
         Logs.AssertSame(entries, again.TakeRecovered(Logs.Group).Entries);
         Logs.AssertSame(entries[..1], again.Read(Logs.Group, new LogIndex(1), 1));
@@ -139,7 +139,7 @@ public sealed class WalTests : IDisposable
             Logs.AssertSame([Logs.Large(5, 291, 50)], wal.Read(Logs.Group, new LogIndex(291), 1));
         }
 
-        Assert.False(_disk.Exists(_directory.Combine("wal/0000000000000001.wal")));
+        Assert.False(_disk.Exists(_directory.At("wal/0000000000000001.wal")));
         using var again = Open();
         var found = again.TakeRecovered(Logs.Group);
         Assert.Equal(Logs.State(5, vote: 2), found.HardState);
@@ -186,5 +186,5 @@ public sealed class WalTests : IDisposable
     }
 
     private Wal Open(long segmentBytes = 4096) =>
-        Wal.Open(_disk, _directory.Combine("wal"), Logs.Options(segmentBytes));
+        Wal.Open(_disk, _directory.At("wal"), Logs.Options(segmentBytes));
 }

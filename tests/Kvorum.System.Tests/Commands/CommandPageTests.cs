@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Text.RegularExpressions;
 using Kvorum.Cli;
 using Kvorum.Commands.Serve;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Commands;
 

@@ -1,5 +1,3 @@
-using Kvorum.SystemTests.Running;
-
 namespace Kvorum.SystemTests.Commands;
 
 /// <summary>The scripts of 'completion', in the shells that are there; those not installed are skipped.</summary>

@@ -6,7 +6,6 @@ using System.Security.Cryptography.X509Certificates;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Server.Tests.Security;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Commands;
 

@@ -4,7 +4,6 @@ using Kvorum.Cli;
 using Kvorum.Commands;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Up;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Input;
 

@@ -3,7 +3,6 @@ using System.IO.Compression;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
 using Kvorum.SystemTests.Released;
-using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.SystemTests.Input;

@@ -4,7 +4,6 @@ using Kvorum.Commands.Serve;
 using Kvorum.Commands.Shell;
 using Kvorum.Commands.Up;
 using Kvorum.Server;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Input;
 

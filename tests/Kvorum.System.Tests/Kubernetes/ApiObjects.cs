@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Kubernetes;
 

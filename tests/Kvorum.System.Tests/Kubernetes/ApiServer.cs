@@ -5,7 +5,6 @@ using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Server;
 using Kvorum.Server.Tests.Security;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Kubernetes;
 

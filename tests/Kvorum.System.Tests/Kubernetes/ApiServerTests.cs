@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using Kvorum.Client;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Kubernetes;
 
@@ -116,7 +115,7 @@ public sealed class ApiServerTests
 
         var applied = await server.KubectlAsync(
             "apply", "--namespace=store", "--validate=strict", "--warnings-as-errors", "--kustomize",
-            Path.Combine(GeneratedPage.FindRoot(), "deploy/kubernetes"));
+            Repository.At("deploy/kubernetes"));
 
         Assert.Contains("statefulset.apps/kvorum created", applied, StringComparison.Ordinal);
     }

@@ -1,7 +1,6 @@
 using Kvorum.Client;
 using Kvorum.Server;
 using Kvorum.Server.Tests.Security;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Kubernetes;
 

@@ -1,7 +1,6 @@
 using Kvorum.Client;
 using Kvorum.Commands.Up;
 using Kvorum.Harness.Report;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Lab;
 

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Net;
 using System.Text.RegularExpressions;
 using Kvorum.SystemTests.Kubernetes;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Migrate;
 
@@ -73,7 +72,7 @@ public sealed class MigrateGuideTests
 
         public Guide(string etcd, Cluster cluster, string gateway)
         {
-            var page = File.ReadAllText(Path.Combine(GeneratedPage.FindRoot(), "docs/guide/migrate.md"));
+            var page = File.ReadAllText(Repository.At("docs/guide/migrate.md"));
             var steps = Regex.Matches(page, "(?s)\n## ([^\n]*)(?:(?!\n## ).)*?```sh\n(.*?)```").Select(match =>
                 $"until [ -e '{match.Groups[1]}' ]; do sleep 0.05; done\n{match.Groups[2]}"
                 + $"[ $? = 0 ] || exit 1; echo 'done: {match.Groups[1]}'\n");

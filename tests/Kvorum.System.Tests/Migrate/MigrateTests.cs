@@ -1,6 +1,5 @@
 using Kvorum.Client;
 using Kvorum.Commands.Migrate;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Migrate;
 

@@ -86,7 +86,7 @@ internal sealed class Credentials : IDisposable
         Tls = TlsOf(CertificateOf(user)),
         User = _setup.HasPasswords ? user : null,
         Password = PasswordOf(user),
-        Timeout = Running.Wait.Usual,
+        Timeout = Wait.Usual,
     });
 
     /// <summary>Passes the handshake, as no user, if there are users to stop it afterwards.</summary>

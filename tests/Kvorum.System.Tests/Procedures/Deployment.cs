@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using Kvorum.Client;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Procedures;
 

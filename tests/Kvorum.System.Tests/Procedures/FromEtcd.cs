@@ -1,5 +1,3 @@
-using Kvorum.SystemTests.Running;
-
 namespace Kvorum.SystemTests.Procedures;
 
 /// <summary>The ways from etcd to Kvorum. The workload begins on a real etcd, with users and certificates.</summary>

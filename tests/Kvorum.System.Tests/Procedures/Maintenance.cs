@@ -1,7 +1,5 @@
 using System.Net.Security;
 using System.Net.Sockets;
-using Kvorum.SystemTests.Released;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Procedures;
 

@@ -1,5 +1,3 @@
-using Kvorum.SystemTests.Running;
-
 namespace Kvorum.SystemTests.Procedures;
 
 /// <summary>A node of a <see cref="Deployment"/>. Changes to its properties take effect at its next start.</summary>

@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Procedures;
 

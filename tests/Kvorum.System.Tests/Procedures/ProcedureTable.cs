@@ -1,5 +1,3 @@
-using Kvorum.SystemTests.Released;
-
 namespace Kvorum.SystemTests.Procedures;
 
 /// <param name="Run">Starts a cluster, follows the manual, and leaves running exactly the intended members.</param>

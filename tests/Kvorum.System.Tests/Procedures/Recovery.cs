@@ -1,5 +1,4 @@
 using Kvorum.Client;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Procedures;
 

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using System.Runtime.Loader;
 using System.Text;
 using Kvorum.Cli;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Released;
 

@@ -1,4 +1,3 @@
-using Kvorum.SystemTests.Running;
 using Xunit.Sdk;
 
 namespace Kvorum.SystemTests.Released;
@@ -13,7 +12,7 @@ public sealed class ReleasedBuildTests
     {
         using var clone = new TemporaryDirectory();
         using var copy = KvorumProcess.Start(
-            "bash", ["-c", $"cd \"$0\" && cp -r \"$1/eng\" . && {setup}", clone.Path, GeneratedPage.FindRoot()],
+            "bash", ["-c", $"cd \"$0\" && cp -r \"$1/eng\" . && {setup}", clone.Path, Repository.Root],
             new Dictionary<string, string>());
         Assert.SkipWhen(await copy.WaitForExitAsync(Wait.Usual) == 127, "Install git.");
 

@@ -8,7 +8,7 @@ using Kvorum.RocksDb;
 using Kvorum.Server;
 using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Logging.Abstractions;
-using static Kvorum.SystemTests.Released.ReleasedBuild;
+using static Kvorum.TestSupport.ReleasedBuild;
 
 namespace Kvorum.SystemTests.Released;
 
@@ -92,7 +92,7 @@ public sealed class ReleasedDataTests : IAsyncDisposable
     [Fact]
     public void A_released_local_cluster_keeps_its_size_ports_and_token()
     {
-        var directory = Path.Combine(GeneratedPage.FindRoot(), "tests/Kvorum.System.Tests/Released/8ebd899");
+        var directory = Repository.At("tests/Kvorum.System.Tests/Released/8ebd899");
         Assert.Equal(
             new ClusterFile(3, 18100, "up-6ee91504aed04e70"),
             ClusterFile.OpenOrDraw(new UpSettings(directory, null, null, IsLab: false, "table")));

@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using Kvorum.Commands.Serve;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Released;
 
@@ -54,7 +53,7 @@ public sealed class ReleasedInterfaceTests
     private static (string Probe, string[] Names)[] Recorded(string commit) =>
     [
         .. Regex.Matches(
-                File.ReadAllText(Path.Combine(GeneratedPage.FindRoot(), ListPath(commit))),
+                File.ReadAllText(Path.Combine(Repository.Root, ListPath(commit))),
                 @"(?m)^(\w.*)\n(?:(?: +(\S+))+\n)*")
             .Select(entry => (entry.Groups[1].Value, entry.Groups[2].Captures.Select(name => name.Value).ToArray())),
     ];

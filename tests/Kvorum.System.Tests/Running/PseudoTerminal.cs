@@ -30,10 +30,7 @@ internal sealed class PseudoTerminal : IDisposable
     public static PseudoTerminal Start(
         int columns, IReadOnlyDictionary<string, string> environment, params string[] arguments)
     {
-        Assert.SkipUnless(
-            (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
-                .Any(folder => File.Exists(Path.Combine(folder, Program))),
-            "script is not installed (Debian package bsdutils): nothing is typed at a terminal.");
+        Tool.Require(Program, "Debian package bsdutils");
 
         // A test run in the background ignores SIGINT, and children inherit that: Ctrl-C must work here.
         var command = $"stty cols {columns} rows {Rows}; exec env --default-signal=INT '{KvorumProcess.Binary}' "

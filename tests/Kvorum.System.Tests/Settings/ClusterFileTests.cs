@@ -1,6 +1,5 @@
 using Kvorum.Commands;
 using Kvorum.Commands.Serve;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Settings;
 
@@ -109,7 +108,7 @@ public sealed class ClusterFileTests : IDisposable
     public async Task The_file_in_the_manual_starts_a_cluster()
     {
         var port = FreePorts.Block(30);
-        var page = await File.ReadAllTextAsync(Path.Combine(GeneratedPage.FindRoot(), "docs/guide/server.md"));
+        var page = await File.ReadAllTextAsync(Repository.At("docs/guide/server.md"));
         var file = page.Split("```yaml\n")[1].Split("```")[0];
         await File.WriteAllTextAsync(_directory.At("cluster.yaml"), System.Text.RegularExpressions.Regex.Replace(
             file, @"(?<=127\.0\.0\.1:)\d+", old => $"{int.Parse(old.Value, null) - 2379 + port}"));

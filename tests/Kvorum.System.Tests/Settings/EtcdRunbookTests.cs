@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Settings;
 

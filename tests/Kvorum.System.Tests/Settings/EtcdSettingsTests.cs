@@ -5,7 +5,6 @@ using Kvorum.Commands;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
 using Kvorum.SystemTests.Input;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Settings;
 
@@ -65,7 +64,7 @@ public sealed class EtcdSettingsTests : IDisposable
     [Fact]
     public async Task Every_flag_of_the_installed_etcd_is_in_the_table()
     {
-        Tool.Require("etcd", "Debian's etcd-server");
+        EtcdProcess.Require();
         using var etcd = KvorumProcess.Start("etcd", ["--help"], new Dictionary<string, string>());
         await etcd.WaitForExitAsync(Wait.Usual);
         var flags = Regex.Matches($"{etcd.Output}\n{etcd.Errors}", "^  --([a-z0-9-]+)", RegexOptions.Multiline);

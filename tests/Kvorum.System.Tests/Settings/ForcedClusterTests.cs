@@ -1,6 +1,5 @@
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
-using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.SystemTests.Settings;

@@ -1,6 +1,5 @@
 using System.Net;
 using Kvorum.Server.Tests.Security;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Settings;
 
@@ -89,7 +88,7 @@ public sealed class SameSettingsTests : IDisposable
 
     private static string PathOf(string program)
     {
-        Tool.Require("etcd", "Debian's etcd-server");
+        EtcdProcess.Require();
         return program switch { "3.4" => "etcd", "3.5" => Tool.OfEtcd35("etcd"), _ => KvorumProcess.Binary };
     }
 

@@ -1,7 +1,6 @@
 using Kvorum.Commands;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
-using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.SystemTests.Settings;

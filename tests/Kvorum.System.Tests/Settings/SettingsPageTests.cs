@@ -1,6 +1,5 @@
 using System.Text;
 using Kvorum.Commands.Serve;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Settings;
 

@@ -1,5 +1,4 @@
 using Kvorum.Commands.Shell;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Shell;
 

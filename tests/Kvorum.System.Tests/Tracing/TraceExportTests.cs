@@ -1,6 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
 using Kvorum.Commands.Serve;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Tracing;
 

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Net;
 using Kvorum.Client;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Tracing;
 

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Kvorum.SystemTests.Running;
 using OpenTelemetry;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;

@@ -59,8 +59,8 @@ public sealed partial class EtcdImportTests
     [Trait("Campaign", "sample")]
     public async Task Passwords_and_permissions_survive_the_way_from_etcd_and_back()
     {
-        EtcdServer.Require();
-        await using (var source = await EtcdServer.StartAsync(_directory.FullName))
+        EtcdCtl.Require();
+        using (var source = await EtcdProcess.StartAsync("--bcrypt-cost=4"))
         {
             string[] commands =
             [
@@ -85,13 +85,13 @@ public sealed partial class EtcdImportTests
         await SaveAsync(capture);
         Assert.Equal(original, AuthRows());
 
-        await using var restored = await EtcdServer.RestoreAsync(Snapshot, _directory.FullName);
+        using var restored = await EtcdProcess.RestoreAsync(Snapshot);
         Assert.Contains("stored", await RunAsync(restored, "--user=ann:a get r1"));
         Assert.Contains("permission denied", await RunAsync(restored, "--user=ann:a put r1 v"));
         Assert.Contains("user name is empty", await RunAsync(restored, "get r1"));
 
-        static async Task<string> RunAsync(EtcdServer server, string command) =>
-            (await EtcdCtl.RunAsync(server.Url.Authority, "", ["--dial-timeout=30s", .. command.Split(' ')])).Output;
+        static async Task<string> RunAsync(EtcdProcess server, string command) =>
+            (await EtcdCtl.TryRunAsync(server.ClientUrl, "", ["--dial-timeout=30s", .. command.Split(' ')])).Output;
     }
 
     private string[] AuthRows()

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Google.Protobuf;
 using Kvorum.Node;
 using Kvorum.Protocol.Etcd;
@@ -20,7 +21,8 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        EtcdServer.Require();
+        EtcdCtl.Require();
+        EtcdProcess.Require();
         await _cluster.StartAllAsync();
         for (var node = 1; node <= 3; node++)
         {
@@ -41,8 +43,9 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
     {
         var snapshot = await SaveAsync(isLeader: true);
         Assert.Equal((0, 6), await StatusAsync(snapshot)); // Three members, and three rows of "meta".
-        await using var etcd = await EtcdServer.RestoreAsync(snapshot, _directory.FullName);
-        await CompareAsync(Leader, etcd.Client, fromRevision: 1);
+        using var etcd = await EtcdProcess.RestoreAsync(snapshot);
+        using var restored = new EtcdClient(etcd.Url);
+        await CompareAsync(Leader, restored, fromRevision: 1);
     }
 
     [Theory]
@@ -60,11 +63,12 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
 
         var snapshot = await SaveAsync(isLeader);
         Assert.Equal(await Leader.RevisionAsync(), (await StatusAsync(snapshot)).Revision);
-        await using var etcd = await EtcdServer.RestoreAsync(snapshot, _directory.FullName);
-        await CompareAsync(Leader, etcd.Client, compacted);
+        using var etcd = await EtcdProcess.RestoreAsync(snapshot);
+        using var restored = new EtcdClient(etcd.Url);
+        await CompareAsync(Leader, restored, compacted);
 
         // What is next goes on from there.
-        Assert.Equal(await Leader.RevisionAsync() + 1, (await etcd.Client.PutAsync("next", "x")).Header.Revision);
+        Assert.Equal(await Leader.RevisionAsync() + 1, (await restored.PutAsync("next", "x")).Header.Revision);
     }
 
     [Fact]
@@ -102,10 +106,11 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
         var (revision, rows) = await StatusAsync(snapshot);
         Assert.InRange(revision, before, await Leader.RevisionAsync());
         Assert.True(rows > 100_000);
-        await using var etcd = await EtcdServer.RestoreAsync(snapshot, _directory.FullName);
-        Assert.Equal(revision, await etcd.Client.RevisionAsync());
-        Assert.Equal(100_000, (await etcd.Client.GetAsync("m/", "m0")).Count);
-        Assert.Equal((await Leader.GetAsync("w/", "w0", revision)).Kvs, (await etcd.Client.GetAsync("w/", "w0")).Kvs);
+        using var etcd = await EtcdProcess.RestoreAsync(snapshot);
+        using var restored = new EtcdClient(etcd.Url);
+        Assert.Equal(revision, await restored.RevisionAsync());
+        Assert.Equal(100_000, (await restored.GetAsync("m/", "m0")).Count);
+        Assert.Equal((await Leader.GetAsync("w/", "w0", revision)).Kvs, (await restored.GetAsync("w/", "w0")).Kvs);
     }
 
     [Fact]
@@ -125,19 +130,20 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
     [Fact]
     public async Task Etcd_8_12_a_cluster_begins_with_the_snapshot_of_an_etcd()
     {
-        await using var etcd = await EtcdServer.RestoreAsync(await SaveAsync(isLeader: true), _directory.FullName);
-        await WriteAsync(etcd.Client, 300, seed: 2);
-        var compacted = await etcd.Client.RevisionAsync() - 100;
-        await etcd.Client.CompactAsync(compacted, isPhysical: true);
-        await etcd.Client.PutAsync("large", new string('x', 1 << 20));
+        using var etcd = await EtcdProcess.RestoreAsync(await SaveAsync(isLeader: true));
+        using var restored = new EtcdClient(etcd.Url);
+        await WriteAsync(restored, 300, seed: 2);
+        var compacted = await restored.RevisionAsync() - 100;
+        await restored.CompactAsync(compacted, isPhysical: true);
+        await restored.PutAsync("large", new string('x', 1 << 20));
         var snapshot = Path.Combine(_directory.FullName, "etcd.db");
-        await etcd.SaveAsync(snapshot);
+        await EtcdCtl.RunAsync([etcd.ClientUrl], "snapshot", "save", snapshot);
 
         await using var cluster = new TestCluster(nodes: 3);
         for (var node = 1; node <= 3; node++)
         {
             var imported = EtcdImport.Run(cluster.Options(node), snapshot);
-            Assert.Equal((await etcd.Client.GetAsync("\0", "\0")).Count, imported.KeyCount);
+            Assert.Equal((await restored.GetAsync("\0", "\0")).Count, imported.KeyCount);
             Assert.Equal(2, imported.LeaseCount);
         }
 
@@ -145,7 +151,7 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
         for (var node = 1; node <= 3; node++)
         {
             using var client = new EtcdClient(cluster.Url(node, "/"));
-            await CompareAsync(client, etcd.Client, compacted);
+            await CompareAsync(client, restored, compacted);
         }
     }
 
@@ -212,7 +218,9 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
 
     private static async Task<(long Revision, long Rows)> StatusAsync(string snapshot)
     {
-        var (revision, rows, bytes) = await EtcdServer.StatusAsync(snapshot);
+        var status = JsonElement.Parse(await EtcdCtl.RunAsync([], "snapshot", "status", snapshot, "-w=json"));
+        var revision = status.GetProperty("revision").GetInt64();
+        var (rows, bytes) = (status.GetProperty("totalKey").GetInt64(), status.GetProperty("totalSize").GetInt64());
         Assert.Equal(new FileInfo(snapshot).Length, bytes + 32);
         return (revision, rows);
     }
@@ -226,7 +234,7 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
     {
         var path = Path.Combine(_directory.FullName, "snapshot.db");
         var port = _cluster.ClientPort(place + 1);
-        var (exit, output) = await EtcdCtl.RunAsync($"127.0.0.1:{port}", "", "snapshot", "save", path);
+        var (exit, output) = await EtcdCtl.TryRunAsync($"127.0.0.1:{port}", "", "snapshot", "save", path);
         Assert.True(exit == 0, output);
         return path;
     }

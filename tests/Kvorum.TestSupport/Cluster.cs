@@ -1,6 +1,6 @@
 using System.Diagnostics;
 
-namespace Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
 /// <summary>A cluster of real processes with real logs on disk, gone without trace when disposed.</summary>
 public sealed class Cluster : IDisposable
@@ -20,7 +20,7 @@ public sealed class Cluster : IDisposable
     private readonly HttpClient _http = new(new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false });
 
     /// <summary>No node is started.</summary>
-    internal Cluster(int count, Func<string, string>? dataDirOf, string[] flags)
+    public Cluster(int count, Func<string, string>? dataDirOf, string[] flags)
     {
         _flags = flags;
         _firstPort = FreePorts.Block(2 * NodesMax);

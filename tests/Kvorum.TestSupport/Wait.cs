@@ -1,8 +1,8 @@
 using System.Diagnostics;
 
-namespace Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
-/// <summary>Waiting for a condition, with a limit: the only way this project waits.</summary>
+/// <summary>Waiting for a condition, with a limit.</summary>
 public static class Wait
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);

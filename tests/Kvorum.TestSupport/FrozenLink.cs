@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace Kvorum.Client.Tests;
+namespace Kvorum.TestSupport;
 
 /// <summary>
 /// Stands between a client and a node. Frozen, it keeps every connection open and carries nothing: what a client sees

@@ -1,7 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 
-namespace Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
 /// <summary>A file system of a few megabytes in memory, where this user may mount one.</summary>
 public sealed class SmallDisk : IDisposable

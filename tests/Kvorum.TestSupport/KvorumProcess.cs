@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Runtime.InteropServices;
 using System.Text;
 
-namespace Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
 /// <summary>A process of the kvorum binary. Disposing kills it.</summary>
 public sealed partial class KvorumProcess : IDisposable

@@ -1,8 +1,6 @@
-using Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
-namespace Kvorum.SystemTests.Released;
-
-internal static class ReleasedBuild
+public static class ReleasedBuild
 {
     public const string First = "8ebd899";
     public const string Second = "aeec581";
@@ -16,7 +14,7 @@ internal static class ReleasedBuild
     public static async Task<string> ProgramAsync(string commit, string? clone = null)
     {
         using var build = KvorumProcess.Start(
-            "bash", [Path.Combine(clone ?? GeneratedPage.FindRoot(), "eng/released.sh"), commit],
+            "bash", [Path.Combine(clone ?? Repository.Root, "eng/released.sh"), commit],
             new Dictionary<string, string> { ["DOTNET_TC_CallCounting"] = "1" }); // The compiler needs its optimizer.
         var code = await build.WaitForExitAsync(TimeSpan.FromMinutes(10));
         Assert.SkipWhen(code == NoSuchCommit, build.Errors);

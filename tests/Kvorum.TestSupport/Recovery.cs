@@ -1,6 +1,4 @@
-using Kvorum.SystemTests.Running;
-
-namespace Kvorum.Client.Tests;
+namespace Kvorum.TestSupport;
 
 /// <summary>The ways in which another cluster comes to serve the same URLs.</summary>
 public enum Recovery
@@ -10,7 +8,7 @@ public enum Recovery
     Empty,
 }
 
-internal static class Recoveries
+public static class Recoveries
 {
     /// <returns>The backup's path.</returns>
     public static async Task<string> BackUpAsync(this Cluster cluster, string name = "backup.db")

@@ -1,35 +1,22 @@
-namespace Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
 /// <summary>A part of the manual that is generated from the program.</summary>
-internal static class GeneratedPage
+public static class GeneratedPage
 {
     /// <summary>Compares the text between two marks; KVORUM_REWRITE=1 rewrites it.</summary>
     public static void AssertCurrent(string file, string begin, string end, string expected)
     {
-        var path = Path.Combine(FindRoot(), file);
+        var path = Repository.At(file);
         var page = File.ReadAllText(path);
         var from = page.IndexOf(begin, StringComparison.Ordinal) + begin.Length;
         var until = page.IndexOf(end, StringComparison.Ordinal);
         Assert.True(from >= begin.Length && until >= from, $"{file}: expected two marks around the generated text.");
         var written = page[..from] + expected + page[until..];
-        if (Environment.GetEnvironmentVariable("KVORUM_REWRITE") == "1")
+        if (Repository.IsRewriting)
         {
             File.WriteAllText(path, written);
         }
 
         Assert.True(written == File.ReadAllText(path), $"{file} is out of date: run this test with KVORUM_REWRITE=1.");
-    }
-
-    public static string FindRoot()
-    {
-        for (var folder = new DirectoryInfo(AppContext.BaseDirectory); folder is not null; folder = folder.Parent)
-        {
-            if (File.Exists(Path.Combine(folder.FullName, "Kvorum.slnx")))
-            {
-                return folder.FullName;
-            }
-        }
-
-        throw new InvalidOperationException($"No Kvorum.slnx in any folder above {AppContext.BaseDirectory}.");
     }
 }

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 
-namespace Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
 /// <summary>One node of a test cluster: a 'serve' process that can be started, hurt and asked.</summary>
 public sealed class ClusterNode : IDisposable
@@ -44,13 +44,13 @@ public sealed class ClusterNode : IDisposable
     public IReadOnlyList<string> Arguments => _arguments(this);
 
     /// <summary>Variables for the next start.</summary>
-    internal Dictionary<string, string> Environment { get; set; } = [];
+    public Dictionary<string, string> Environment { get; set; } = [];
 
     /// <summary>A command that sets up the next process and then executes its arguments.</summary>
-    internal string[] Launcher { get; set; } = [];
+    public string[] Launcher { get; set; } = [];
 
     /// <summary>Replaces the binary and <see cref="Arguments"/> in the next start.</summary>
-    internal string[]? CommandLine { get; set; }
+    public string[]? CommandLine { get; set; }
 
     public void Start()
     {

@@ -1,7 +1,7 @@
 using System.Reflection;
 using Xunit.v3;
 
-namespace Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
 /// <summary>Skips an assembly's tests on other systems. Its fixtures run earlier, and must do nothing there.</summary>
 [AttributeUsage(AttributeTargets.Assembly)]

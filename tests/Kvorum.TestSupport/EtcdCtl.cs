@@ -1,28 +1,35 @@
-namespace Kvorum.SystemTests.Running;
+using System.Diagnostics;
 
-/// <summary>The command line of etcd 3.4 on all nodes of a cluster, where it is installed.</summary>
-internal static class EtcdCtl
+namespace Kvorum.TestSupport;
+
+/// <summary>The command line of etcd 3.4, where it is installed.</summary>
+public static class EtcdCtl
 {
     private const string Program = "etcdctl";
 
     /// <summary>Skips the test, with the reason, where there is none.</summary>
-    public static void Require() => Assert.SkipUnless(
-        (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
-            .Any(folder => File.Exists(Path.Combine(folder, Program))),
-        "etcdctl is not installed (Debian package etcd-client): its commands are not tried.");
+    public static void Require() => Tool.Require(Program, "Debian package etcd-client");
 
     /// <summary>Starts a command that knows all nodes; the caller ends it.</summary>
     public static KvorumProcess Start(Cluster cluster, params string[] arguments) =>
         Start([.. cluster.Nodes.Select(node => node.ClientUrl)], arguments);
 
     /// <summary>Starts a command that knows some nodes; the caller ends it.</summary>
-    public static KvorumProcess Start(string[] endpoints, params string[] arguments) => KvorumProcess.Start(
-        Program, arguments,
-        new Dictionary<string, string>
-        {
-            ["ETCDCTL_API"] = "3",
-            ["ETCDCTL_ENDPOINTS"] = string.Join(',', endpoints),
-        });
+    public static KvorumProcess Start(string[] endpoints, params string[] arguments) =>
+        KvorumProcess.Start(Program, arguments, Variables(string.Join(',', endpoints)));
+
+    /// <summary>Starts a command whose streams the caller reads and writes; the caller ends it.</summary>
+    public static Process StartInteractive(string endpoints, params string[] arguments) =>
+        Tool.Start(Program, "", arguments, Variables(endpoints));
+
+    /// <summary>Runs a command to any end. The output is stdout followed by stderr, unaltered.</summary>
+    public static async Task<(int Exit, string Output)> TryRunAsync(
+        string endpoints, string input, params string[] arguments)
+    {
+        using var process = StartInteractive(endpoints, arguments);
+        await process.StandardInput.WriteAsync(input);
+        return await Tool.FinishAsync(process, 2 * Wait.Usual);
+    }
 
     /// <summary>Runs a command to its good end.</summary>
     public static Task<string> RunAsync(Cluster cluster, params string[] arguments) =>
@@ -61,4 +68,7 @@ internal static class EtcdCtl
                 $"etcdctl failed before it wrote '{text}': {process.Errors}");
             return isWritten;
         });
+
+    private static Dictionary<string, string> Variables(string endpoints) =>
+        new() { ["ETCDCTL_API"] = "3", ["ETCDCTL_ENDPOINTS"] = endpoints };
 }

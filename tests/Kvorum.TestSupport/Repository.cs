@@ -1,9 +1,9 @@
 using System.Text;
 
-namespace Kvorum.Tidy;
+namespace Kvorum.TestSupport;
 
 /// <summary>The work tree the tests were built from, and its files in a stable order.</summary>
-internal static class Repository
+public static class Repository
 {
     private static readonly string[] SkippedFolders =
         ["bin", "obj", "node_modules", "TestResults", "BenchmarkDotNet.Artifacts", "kvorum-data", "out"];
@@ -28,14 +28,14 @@ internal static class Repository
     /// <summary>C# files written by hand, of all projects and tools.</summary>
     public static IReadOnlyList<string> SourceFiles() => Files("*.cs");
 
-    public static string Read(string path) => File.ReadAllText(Full(path));
+    public static string Read(string path) => File.ReadAllText(At(path));
 
-    public static string Full(string path) => Path.Combine(Root, path);
+    public static string At(string path) => Path.Combine(Root, path);
 
     public static void Write(string path, string text)
     {
-        Directory.CreateDirectory(Path.GetDirectoryName(Full(path))!); // A relative path of ours always has a folder.
-        File.WriteAllText(Full(path), text, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false));
+        Directory.CreateDirectory(Path.GetDirectoryName(At(path))!); // A relative path of ours always has a folder.
+        File.WriteAllText(At(path), text, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false));
     }
 
     /// <summary>Folders right below <paramref name="path"/> that hold at least one file of the repository.</summary>
@@ -76,17 +76,5 @@ internal static class Repository
         }
 
         throw new InvalidOperationException($"No Kvorum.slnx in any folder above {AppContext.BaseDirectory}.");
-    }
-}
-
-/// <summary>Fails with a list of what is wrong and one sentence on what to do about it.</summary>
-internal static class Findings
-{
-    public static void MustBeEmpty(IReadOnlyCollection<string> findings, string whatToDo)
-    {
-        if (findings.Count > 0)
-        {
-            Assert.Fail(string.Join(Environment.NewLine, findings.Select(finding => "  " + finding).Prepend(whatToDo)));
-        }
     }
 }

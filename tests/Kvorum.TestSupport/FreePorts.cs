@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
 /// <summary>Ports nobody listens on, from a range outside the one the system gives to clients.</summary>
 public static class FreePorts
@@ -9,7 +9,7 @@ public static class FreePorts
     private const int RangePorts = 2_000;
 
     /// <summary>Its UDP port claims a range for this process: test projects run side by side.</summary>
-    private static readonly UdpClient Claim = ClaimRange(20_000);
+    private static readonly UdpClient Claim = ClaimRange();
 
     private static readonly int First = ((IPEndPoint)Claim.Client.LocalEndPoint!).Port;
     private static readonly int Last = First + RangePorts - 1;
@@ -37,15 +37,16 @@ public static class FreePorts
         throw new InvalidOperationException($"No {count} free ports in a row from {First} to {Last}.");
     }
 
-    private static UdpClient ClaimRange(int first)
+    /// <summary>Tries 20,000 to 31,999 first: the Aspire integration picks its ports from 10,000 to 19,999.</summary>
+    private static UdpClient ClaimRange(int first = 20_000)
     {
         try
         {
             return new UdpClient(new IPEndPoint(IPAddress.Loopback, first));
         }
-        catch (SocketException) when (first + (2 * RangePorts) <= 32_000)
+        catch (SocketException) when (first + RangePorts != 20_000)
         {
-            return ClaimRange(first + RangePorts);
+            return ClaimRange(first + RangePorts == 32_000 ? 10_000 : first + RangePorts);
         }
     }
 
@@ -54,6 +55,7 @@ public static class FreePorts
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         try
         {
+            // It must not listen: a child process that starts now keeps the socket open until its exec.
             socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
             return true;
         }

@@ -1,17 +1,17 @@
-namespace Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
 /// <summary>A real etcd with one member on loopback. Disposing kills it and deletes its data.</summary>
 public sealed class EtcdProcess : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();
 
-    private EtcdProcess(string[] flags)
+    private EtcdProcess(string program, string[] flags)
     {
         var port = FreePorts.Block(2);
         var peer = $"http://127.0.0.1:{port + 1}";
         ClientUrl = $"http://127.0.0.1:{port}";
         Process = KvorumProcess.Start(
-            "etcd",
+            program,
             [
                 $"--data-dir={_directory.At("data")}", $"--listen-client-urls={ClientUrl}",
                 $"--advertise-client-urls={ClientUrl}", $"--listen-peer-urls={peer}",
@@ -22,13 +22,28 @@ public sealed class EtcdProcess : IDisposable
 
     public string ClientUrl { get; }
 
+    public Uri Url => new(ClientUrl);
+
     public KvorumProcess Process { get; }
 
-    /// <summary>Returns when it serves clients. Skips the test where etcd is not installed.</summary>
-    public static async Task<EtcdProcess> StartAsync(params string[] flags)
+    /// <summary>The path of etcd 3.4; or skips the test.</summary>
+    public static string Require() => Tool.Require("etcd", "Debian package etcd-server");
+
+    /// <summary>Starts from a snapshot, whose data directory is created beside it.</summary>
+    public static async Task<EtcdProcess> RestoreAsync(string snapshot)
     {
-        Tool.Require("etcd", "Debian package etcd-server");
-        var etcd = new EtcdProcess(flags);
+        var data = $"--data-dir={snapshot}.{Guid.NewGuid():N}";
+        await EtcdCtl.RunAsync([], "snapshot", "restore", snapshot, data);
+        return await StartAsync(data);
+    }
+
+    /// <summary>Returns when it serves clients. Skips the test where etcd is not installed.</summary>
+    public static Task<EtcdProcess> StartAsync(params string[] flags) => StartVersionAsync("3.4", flags);
+
+    /// <param name="version">3.4 or 3.5.</param>
+    public static async Task<EtcdProcess> StartVersionAsync(string version, params string[] flags)
+    {
+        var etcd = new EtcdProcess(version == "3.5" ? Tool.OfEtcd35("etcd") : Require(), flags);
         try
         {
             await Wait.UntilAsync(

@@ -1,6 +1,6 @@
 using System.Text.Json;
 
-namespace Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
 /// <summary>What a node says about itself at GET /.</summary>
 public sealed record NodeState(

@@ -1,0 +1,22 @@
+using System.Text.RegularExpressions;
+
+namespace Kvorum.Package.Tests;
+
+/// <summary>The pages for users, and their examples.</summary>
+internal static partial class UserPages
+{
+    /// <summary>Relative to the root.</summary>
+    public static IEnumerable<string> Pages() =>
+        Directory.EnumerateFiles(Repository.At("docs/guide"), "*.md")
+            .Concat(Directory.EnumerateFiles(Repository.At("src"), "README.md", SearchOption.AllDirectories))
+            .Select(page => Path.GetRelativePath(Repository.Root, page))
+            .Append("README.md")
+            .Order(StringComparer.Ordinal);
+
+    /// <summary>The C# in a page, block by block.</summary>
+    public static IEnumerable<string> Examples(string page) =>
+        Example().Matches(Repository.Read(page)).Select(match => match.Groups[1].Value);
+
+    [GeneratedRegex(@"^```csharp\n(.*?)^```", RegexOptions.Multiline | RegexOptions.Singleline)]
+    private static partial Regex Example();
+}
