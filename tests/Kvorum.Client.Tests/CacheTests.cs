@@ -79,10 +79,10 @@ public sealed class CacheTests(ClusterFixture nodes)
     [Fact]
     public async Task An_entry_is_missing_from_its_absolute_end_although_its_lease_lives_on()
     {
-        var clock = new SetClock();
+        var clock = new TestClock { Now = new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero) };
         await using var program = new ServiceCollection().AddKvorumClient(nodes.Client.Options)
             .AddKvorumCache("shared").AddSingleton<TimeProvider>(clock).BuildServiceProvider();
-        var (cache, hour, end) = (Cache(program), TimeSpan.FromHours(1), clock.Now.AddHours(1));
+        var (cache, hour, end) = (Cache(program), TimeSpan.FromHours(1), clock.GetUtcNow().AddHours(1));
         DistributedCacheEntryOptions[] all =
         [
             new() { AbsoluteExpiration = end },
@@ -134,11 +134,4 @@ public sealed class CacheTests(ClusterFixture nodes)
         .AddKvorumClient(nodes.Client.Options)
         .AddKvorumCache("shared")
         .BuildServiceProvider();
-
-    private sealed class SetClock : TimeProvider
-    {
-        public DateTimeOffset Now { get; set; } = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
-
-        public override DateTimeOffset GetUtcNow() => Now;
-    }
 }

@@ -220,14 +220,14 @@ public sealed class DictionaryTests(ClusterFixture nodes)
     [Fact]
     public async Task A_copy_with_an_interval_is_refreshed_by_a_read_after_it()
     {
-        var clock = new SteppedClock();
+        var clock = new TestClock { IsRunning = true };
         using var client = new KvorumClient(_client.Options with { Time = clock });
         var policy = RefreshPolicy.AtMostEvery(TimeSpan.FromMinutes(1));
         await using var rates = await DistributedDictionary<int>.OpenAsync(client, "rates", policy);
 
         await _client.PutAsync("rates/a", "1");
         Assert.False(rates.ContainsKey("a"));
-        clock.Step(TimeSpan.FromMinutes(1));
+        clock.Advance(TimeSpan.FromMinutes(1));
         Assert.Equal(1, rates["a"]);
 
         await _client.PutAsync("rates/a", "2");
@@ -305,15 +305,5 @@ public sealed class DictionaryTests(ClusterFixture nodes)
         public Bytes Serialize(string value) => value == "no" ? throw new NotSupportedException() : value;
 
         public string Deserialize(Bytes bytes) => bytes.ToString();
-    }
-
-    /// <summary>The machine's clock, and sudden steps on it.</summary>
-    private sealed class SteppedClock : TimeProvider
-    {
-        private long _steps;
-
-        public override long GetTimestamp() => base.GetTimestamp() + Volatile.Read(ref _steps);
-
-        public void Step(TimeSpan step) => Interlocked.Add(ref _steps, (long)(step.TotalSeconds * TimestampFrequency));
     }
 }

@@ -182,7 +182,7 @@ public sealed class LoginTests : IAsyncLifetime
         Endpoints = [new Uri(_server.Urls.Single())],
         Timeout = TimeSpan.FromMinutes(1),
         PingInterval = TimeSpan.FromMinutes(1),
-        Time = new StoppedClock(),
+        Time = new TestClock(),
         User = "alice",
         Password = "s3cret",
     });
@@ -203,10 +203,5 @@ public sealed class LoginTests : IAsyncLifetime
             byte[] message = method == "Authenticate" ? [0x12, (byte)issued.Length, .. issued] : [0x0A, 0];
             await http.Response.Body.WriteAsync((byte[])[0, 0, 0, 0, (byte)message.Length, .. message]);
         }
-    }
-
-    private sealed class StoppedClock : TimeProvider
-    {
-        public override long GetTimestamp() => 0;
     }
 }

@@ -3,7 +3,7 @@ namespace Kvorum.Node.Tests;
 /// <summary>What a node measures of its disk and how it paces what it sends: functions of time alone.</summary>
 public sealed class DiskCareTests
 {
-    private readonly ManualTime _time = new();
+    private readonly TestClock _time = new(TimeSpan.FromMilliseconds(100));
 
     [Fact]
     public void Snapshots_are_sent_at_the_pace_given_and_never_faster()
@@ -110,16 +110,5 @@ public sealed class DiskCareTests
         syncs.Begin();
         _time.Advance(TimeSpan.FromMilliseconds(milliseconds));
         Assert.Equal(milliseconds, (int)syncs.End().TotalMilliseconds);
-    }
-
-    private sealed class ManualTime : TimeProvider
-    {
-        private long _now = 1_000_000;
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-        public override long GetTimestamp() => _now;
-
-        public void Advance(TimeSpan by) => _now += by.Ticks;
     }
 }

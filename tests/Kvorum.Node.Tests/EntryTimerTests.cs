@@ -13,7 +13,7 @@ public sealed class EntryTimerTests
     private static readonly NodeId Three = new(3);
     private static readonly Term First = new(1);
 
-    private readonly CountingClock _clock = new();
+    private readonly TestClock _clock = new();
     private readonly Recording _recording;
     private readonly ReplicaRecorder _recorder;
     private readonly RaftNode _raft = new(
@@ -90,7 +90,7 @@ public sealed class EntryTimerTests
     public void Nothing_is_timed_while_nobody_reads_the_recording()
     {
         Replicate();
-        Assert.Equal(0, _clock.Reads);
+        Assert.Equal(0, _clock.TimestampReads);
 
         Watch();
         for (var i = 0; i < 110; i++)
@@ -98,10 +98,10 @@ public sealed class EntryTimerTests
             Replicate();
         }
 
-        var reads = _clock.Reads;
+        var reads = _clock.TimestampReads;
         Assert.NotEqual(0, reads);
         Replicate();
-        Assert.Equal(reads, _clock.Reads);
+        Assert.Equal(reads, _clock.TimestampReads);
         Assert.Equal(0UL, _recording.TimingStride);
     }
 
@@ -111,7 +111,7 @@ public sealed class EntryTimerTests
         for (var i = 0; i < 300; i++)
         {
             Watch();
-            _clock.Milliseconds += 10;
+            _clock.Advance(TimeSpan.FromMilliseconds(10));
             Replicate(count: 10);
         }
 
@@ -145,7 +145,7 @@ public sealed class EntryTimerTests
 
     private void Step(Input input, int after = 0)
     {
-        _clock.Milliseconds += after;
+        _clock.Advance(TimeSpan.FromMilliseconds(after));
         var effects = _raft.Step(input);
         _write = effects.Write == WriteId.None ? _write : effects.Write;
         _recorder.Stepped(_raft, input, effects);
@@ -164,20 +164,5 @@ public sealed class EntryTimerTests
             .. Encoding.UTF8.GetString(lines.WrittenSpan).Split('\n', StringSplitOptions.RemoveEmptyEntries)
                 .Select(line => JsonElement.Parse(line)).Where(line => line.GetProperty("k").GetString() == "timing"),
         ];
-    }
-
-    private sealed class CountingClock : TimeProvider
-    {
-        public long Milliseconds { get; set; }
-
-        public int Reads { get; private set; }
-
-        public override long TimestampFrequency => 1000;
-
-        public override long GetTimestamp()
-        {
-            Reads++;
-            return Milliseconds;
-        }
     }
 }

@@ -8,7 +8,7 @@ public sealed class LifetimeTests
 {
     private readonly MemoryDisk _disk = new();
     private readonly HandExecutor _executor = new();
-    private readonly HandTime _time = new();
+    private readonly TestClock _time = new();
     private readonly NodeOptions _options = new()
     {
         Name = "n1",

@@ -9,14 +9,14 @@ public sealed class RecordingTests
 {
     private static readonly DateTimeOffset Start = new(2026, 1, 2, 3, 4, 5, TimeSpan.Zero);
 
-    private readonly HandClock _clock = new(Start);
+    private readonly TestClock _clock = new() { Now = Start };
 
     [Fact]
     public void An_event_has_its_time_its_node_and_a_rising_number_before_its_own_fields()
     {
         var recording = new Recording("n\"1", _clock);
         recording.Add("note", static json => json.WriteString("text", "hello"));
-        _clock.Advance(TimeSpan.FromMicroseconds(1_020));
+        _clock.Now += TimeSpan.FromMicroseconds(1_020);
         recording.Add("empty", static _ => { });
 
         var events = ReadAll(recording);
@@ -108,7 +108,7 @@ public sealed class RecordingTests
         recording.AddState("""{"role":"follower","term":1}"""u8, isWhole: true);
         Assert.False(recording.IsWholeStateDue);
         recording.AddState("""{"term":2}"""u8, isWhole: false);
-        _clock.Advance(TimeSpan.FromSeconds(30));
+        _clock.Now += TimeSpan.FromSeconds(30);
 
         Assert.Equal(2, Lines(Read(recording, recording.After(TimeSpan.FromSeconds(10)))).Count);
     }
@@ -120,7 +120,7 @@ public sealed class RecordingTests
         recording.AddState("""{"role":"stopped"}"""u8, isWhole: true);
         for (var i = 0; i < 600; i++)
         {
-            _clock.Advance(TimeSpan.FromSeconds(1));
+            _clock.Now += TimeSpan.FromSeconds(1);
             recording.Add("metrics", static json => json.WriteNumber("writes", 1));
         }
 
@@ -181,13 +181,4 @@ public sealed class RecordingTests
 
     private static List<string> Lines(ArrayBufferWriter<byte> lines) =>
         [.. Encoding.UTF8.GetString(lines.WrittenSpan).Split('\n', StringSplitOptions.RemoveEmptyEntries)];
-
-    private sealed class HandClock(DateTimeOffset now) : TimeProvider
-    {
-        private DateTimeOffset _now = now;
-
-        public override DateTimeOffset GetUtcNow() => _now;
-
-        public void Advance(TimeSpan by) => _now += by;
-    }
 }

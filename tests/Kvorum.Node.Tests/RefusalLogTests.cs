@@ -4,7 +4,7 @@ namespace Kvorum.Node.Tests;
 /// <summary>Who knocks without end does not fill the log.</summary>
 public sealed class RefusalLogTests : IDisposable
 {
-    private readonly HandTime _time = new();
+    private readonly TestClock _time = new();
     private readonly LineLogger _lines = new();
     private readonly RefusalLog _log;
 

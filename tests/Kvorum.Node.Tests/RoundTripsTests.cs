@@ -7,7 +7,7 @@ public class RoundTripsTests
 {
     private static readonly NodeId Self = new(1);
     private static readonly NodeId Peer = new(2);
-    private readonly ManualTime _time = new();
+    private readonly TestClock _time = new();
     private readonly NodeMetrics _metrics = new();
     private readonly RoundTrips _trips;
 
@@ -17,9 +17,9 @@ public class RoundTripsTests
     public void Etcd_8_17_a_round_trip_goes_from_the_first_heartbeat_of_a_round_to_its_first_answer()
     {
         Send(round: 1);
-        _time.Now += 300;
+        _time.Advance(TimeSpan.FromMicroseconds(300));
         Send(round: 1); // The next beat asks for the same round.
-        _time.Now += 100;
+        _time.Advance(TimeSpan.FromMicroseconds(100));
         Answer(round: 1);
         Answer(round: 1); // To the second beat.
         Assert.Equal([400L], Times());
@@ -29,11 +29,11 @@ public class RoundTripsTests
     public void A_late_answer_to_an_earlier_round_is_not_taken_for_this_one()
     {
         Send(round: 1);
-        _time.Now += 5_000;
+        _time.Advance(TimeSpan.FromMicroseconds(5_000));
         Send(round: 2);
-        _time.Now += 10;
+        _time.Advance(TimeSpan.FromMicroseconds(10));
         Answer(round: 1);
-        _time.Now += 500;
+        _time.Advance(TimeSpan.FromMicroseconds(500));
         Answer(round: 2);
         Assert.Equal([5_010L], Times());
     }
@@ -42,12 +42,12 @@ public class RoundTripsTests
     public void A_round_that_was_lost_is_not_measured()
     {
         Send(round: 1);
-        _time.Now += 5_000;
+        _time.Advance(TimeSpan.FromMicroseconds(5_000));
         Send(round: 2);
         Answer(round: 2);
         Assert.Null(_metrics.RecentRoundTripOf(Peer.Value));
         Send(round: 3);
-        _time.Now += 510;
+        _time.Advance(TimeSpan.FromMicroseconds(510));
         Answer(round: 3);
         Assert.Equal(TimeSpan.FromMicroseconds(510), _metrics.RecentRoundTripOf(Peer.Value));
     }
@@ -56,7 +56,7 @@ public class RoundTripsTests
     public void The_first_heartbeat_of_a_term_is_measured_without_a_round()
     {
         Send(round: 0);
-        _time.Now += 1_200_000;
+        _time.Advance(TimeSpan.FromMicroseconds(1_200_000));
         Answer(round: 0);
         Assert.Equal([1_200_000L], Times());
     }
@@ -77,14 +77,4 @@ public class RoundTripsTests
 
     /// <summary>The sum of what was measured, when there was one.</summary>
     private long[] Times() => [.. _metrics.RoundTrips.Select(peer => peer.Times.SumMicroseconds).Where(sum => sum > 0)];
-
-    private sealed class ManualTime : TimeProvider
-    {
-        /// <summary>In microseconds.</summary>
-        public long Now { get; set; }
-
-        public override long TimestampFrequency => 1_000_000;
-
-        public override long GetTimestamp() => Now;
-    }
 }

@@ -1,15 +1,13 @@
 namespace Kvorum.Node.Tests;
 
-public sealed class TickClockTests : TimeProvider
+public sealed class TickClockTests
 {
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(10);
+
+    private readonly TestClock _time = new();
     private readonly TickClock _clock;
-    private long _ticks;
 
-    public TickClockTests() => _clock = new TickClock(this, TimeSpan.FromMilliseconds(10));
-
-    public override long TimestampFrequency => 100;
-
-    public override long GetTimestamp() => _ticks;
+    public TickClockTests() => _clock = new TickClock(_time, Interval);
 
     [Fact]
     public void Leases_of_a_starved_process_lose_only_its_first_two_pauses()
@@ -20,7 +18,7 @@ public sealed class TickClockTests : TimeProvider
             Pause(48);
         }
 
-        Assert.Equal(_ticks - (2 * (48 - TickClock.TicksMax)), _clock.Elapsed);
+        Assert.Equal((100 * (2 + 48)) - (2 * (48 - TickClock.TicksMax)), _clock.Elapsed);
     }
 
     [Fact]
@@ -50,7 +48,7 @@ public sealed class TickClockTests : TimeProvider
     {
         Pause(500);
         Pause(500);
-        _ticks += 500;
+        _time.Advance(500 * Interval);
         var applied = _clock.Elapsed;
         _clock.TakeTicks();
         Assert.Equal(applied, _clock.Elapsed);
@@ -58,7 +56,7 @@ public sealed class TickClockTests : TimeProvider
 
     private void Pause(int ticks)
     {
-        _ticks += ticks;
+        _time.Advance(ticks * Interval);
         Assert.Equal(Math.Min(ticks, TickClock.TicksMax), _clock.TakeTicks());
     }
 

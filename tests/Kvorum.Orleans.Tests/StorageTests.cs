@@ -190,7 +190,7 @@ public sealed class StorageTests(NodeFixture node)
     public async Task A_write_with_an_unknown_outcome_says_so_and_is_not_overwritten()
     {
         using var link = new FrozenLink(node.Url);
-        var clock = new JumpingClock();
+        var clock = new TestClock { IsRunning = true };
         using var host = node.Silo(more: silo => silo.AddKvorumGrainStorage(
             "linked", options => options.ClientOptions = Hosts.OptionsFor($"{link.Url}") with { Time = clock }));
         var state = new GrainState<Journal>(new());
@@ -201,7 +201,7 @@ public sealed class StorageTests(NodeFixture node)
         var write = host.Storage("linked").WriteStateAsync("s", Grain, state);
         await Wait.UntilAsync(
             "the write", Wait.Usual, async () => (await ReadAsync(host.Storage(), Grain)).ETag != state.ETag);
-        clock.Jump();
+        clock.Advance(TimeSpan.FromHours(1)); // Ends the call's timeout.
         link.Cut();
 
         Assert.False((await Assert.ThrowsAsync<KvorumProviderException>(() => write)).IsSafeToRetry);
@@ -215,16 +215,6 @@ public sealed class StorageTests(NodeFixture node)
         var state = new GrainState<Journal>(JournalOf("unread"));
         await storage.ReadStateAsync(name, grain, state);
         return state;
-    }
-
-    /// <summary>Ends a call's timeout on demand.</summary>
-    private sealed class JumpingClock : TimeProvider
-    {
-        private long _offset;
-
-        public void Jump() => Interlocked.Add(ref _offset, 3600 * TimestampFrequency);
-
-        public override long GetTimestamp() => base.GetTimestamp() + Interlocked.Read(ref _offset);
     }
 }
 

@@ -76,9 +76,11 @@ public sealed class MirrorTests : IDisposable
         _directory.Dispose();
     }
 
-    private static void RequireRedis() => Assert.SkipUnless(
-        Has("redis-server") && Has("redis-cli"),
-        "redis-server is not installed (Debian package redis-server): 'up --mirror-each' is not tried.");
+    private static void RequireRedis()
+    {
+        Tool.Require("redis-server", "Debian package redis-server");
+        Tool.Require("redis-cli", "Debian package redis-tools");
+    }
 
     private async Task GreetAsync(int port, string greeting)
     {
@@ -86,9 +88,6 @@ public sealed class MirrorTests : IDisposable
         using var put = await _http.PutAsync(new Uri($"http://127.0.0.1:{port}/v1/kv/greeting"), content);
         Assert.True(put.IsSuccessStatusCode);
     }
-
-    private static bool Has(string program) => (Environment.GetEnvironmentVariable("PATH") ?? "")
-        .Split(Path.PathSeparator).Any(folder => File.Exists(Path.Combine(folder, program)));
 
     private static async Task<string[]> MirrorPortsAsync(KvorumProcess up)
     {

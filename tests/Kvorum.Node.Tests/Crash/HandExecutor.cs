@@ -67,15 +67,3 @@ internal sealed class HandExecutor : IExecutor
         }
     }
 }
-
-/// <summary>A clock that stands still until it is moved.</summary>
-internal sealed class HandTime : TimeProvider
-{
-    private long _now;
-
-    public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-    public override long GetTimestamp() => _now;
-
-    public void Advance(TimeSpan time) => _now += time.Ticks;
-}

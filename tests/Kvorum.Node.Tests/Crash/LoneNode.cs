@@ -16,7 +16,7 @@ internal sealed class LoneNode : ITransport
 
     private readonly CrashDisk _disk;
     private readonly HandExecutor _executor = new();
-    private readonly HandTime _time = new();
+    private readonly TestClock _time = new();
     private readonly Action<Message> _sent;
     private PeerGate? _gate;
 

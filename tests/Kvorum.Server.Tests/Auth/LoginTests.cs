@@ -11,7 +11,7 @@ public sealed class LoginTests
     [Fact]
     public async Task Guessing_is_limited_per_address_and_name_without_locking_out_the_user()
     {
-        var time = new HandTime();
+        var time = new TestClock(TimeSpan.FromDays(1));
         var passwords = new Passwords(4, time);
         var hash = await passwords.HashAsync("right", null);
         Task<bool> TryAsync(string password, int address = 1) =>

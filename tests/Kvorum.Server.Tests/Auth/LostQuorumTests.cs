@@ -19,7 +19,7 @@ public sealed class LostQuorumTests
         Assert.Contains("invalid auth token", await BackUpAsync(forged), StringComparison.Ordinal);
         var wrong = await cluster.AskAsync(null, "POST /v3/auth/authenticate", new { name = "root", password = "x" });
         Assert.Contains("invalid user ID or password", wrong.Text, StringComparison.Ordinal);
-        cluster.Time.Shift = TimeSpan.FromDays(1);
+        cluster.Time.DateShift = TimeSpan.FromDays(1);
         Assert.Equal(401, await cluster.StatusAsync(root, "GET /"));
 
         async Task<string> BackUpAsync(string token) =>

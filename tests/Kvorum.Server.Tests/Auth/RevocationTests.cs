@@ -28,7 +28,7 @@ public sealed class RevocationTests
         var end = await stream.NextAsync();
         Assert.Equal((app.WatchId, true, Denied, 0), (end.WatchId, end.Canceled, end.CancelReason, end.Events.Count));
 
-        cluster.Time.Shift = TimeSpan.FromHours(1);
+        cluster.Time.DateShift = TimeSpan.FromHours(1);
         await cluster.LogInAsync("root"); // Removes the expired token.
         await cluster.OkAsync(Root, "PUT /v1/kv/kept", 1);
         Assert.Single((await stream.NextAsync()).Events);

@@ -14,7 +14,7 @@ internal sealed class SecuredCluster(TestCluster nodes, Func<ServerOptions, Serv
 
     public TestCluster Nodes { get; } = nodes;
 
-    public ShiftedTime Time { get; } = new();
+    public TestClock Time { get; } = new() { IsRunning = true };
 
     public static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
@@ -115,12 +115,4 @@ internal sealed class SecuredCluster(TestCluster nodes, Func<ServerOptions, Serv
     }
 
     public ValueTask DisposeAsync() => Nodes.DisposeAsync();
-
-    /// <summary>Real timers, and a date that a test can move.</summary>
-    public sealed class ShiftedTime : TimeProvider
-    {
-        public TimeSpan Shift { get; set; }
-
-        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Shift;
-    }
 }

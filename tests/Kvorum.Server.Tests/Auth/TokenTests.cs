@@ -36,11 +36,11 @@ public sealed class TokenTests
         var (used, idle) = (await cluster.LogInAsync("alice"), await cluster.LogInAsync("alice"));
         await LabCluster.WaitAsync("the member secret", () => gate.Auth.MemberSecret != 0);
         var before = gate.Auth;
-        cluster.Time.Shift = TimeSpan.FromSeconds(200);
+        cluster.Time.DateShift = TimeSpan.FromSeconds(200);
         await cluster.OkAsync(used, "GET /");
         await LabCluster.WaitAsync("the extension", () => gate.Auth != before);
 
-        cluster.Time.Shift = TimeSpan.FromSeconds(400);
+        cluster.Time.DateShift = TimeSpan.FromSeconds(400);
         Assert.Equal((200, 401), (await cluster.StatusAsync(used, "GET /"), await cluster.StatusAsync(idle, "GET /")));
 
         await cluster.OkAsync(Alice, "GET /");
@@ -80,7 +80,7 @@ public sealed class TokenTests
             Assert.Equal((text, 401), (text, await cluster.StatusAsync(text, "GET /")));
         }
 
-        cluster.Time.Shift = TimeSpan.FromMinutes(61);
+        cluster.Time.DateShift = TimeSpan.FromMinutes(61);
         var (_, expired) = await cluster.AskAsync(token, "POST /v3/maintenance/status", new { });
         Assert.Contains("etcdserver: invalid auth token", expired, StringComparison.Ordinal);
     }
@@ -133,7 +133,7 @@ public sealed class TokenTests
         await cluster.OkAsync("recovery.a", "POST /v3/auth/user/changepw", new { name = "root", password = "new" });
         await cluster.OkAsync(Basic("root", "new"), "GET /");
 
-        cluster.Time.Shift = TimeSpan.FromHours(2);
+        cluster.Time.DateShift = TimeSpan.FromHours(2);
         Assert.Equal(401, await cluster.StatusAsync("recovery.a", "GET /"));
         Assert.Equal(401, await cluster.StatusAsync(member, "GET /"));
     }

@@ -15,7 +15,8 @@ public sealed class BackupScheduleTests : IAsyncDisposable
 
     private readonly string _path = Directory.CreateTempSubdirectory("kvorum-backups-").FullName;
     private readonly TestCluster _cluster = new(1);
-    private readonly WallClock _clock = new();
+    private readonly TestClock _clock =
+        new() { IsRunning = true, HoldsTimers = true, Now = new DateTimeOffset(2030, 1, 2, 3, 0, 0, TimeSpan.Zero) };
     private readonly HookedDisk _disk = new();
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
@@ -68,7 +69,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     public async Task A_clock_that_is_set_back_does_not_suspend_backups(bool restarts)
     {
         var schedule = await DueAgainAsync();
-        _clock.Now = _clock.Now.AddYears(-1);
+        _clock.Now = _clock.GetUtcNow().AddYears(-1);
 
         Assert.Equal(Interval, await (restarts ? Schedule() : schedule).StepAsync(Cancel));
         Assert.Equal([Name("20290102T033000Z-r2")], Files);

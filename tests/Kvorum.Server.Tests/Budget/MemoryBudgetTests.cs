@@ -8,7 +8,7 @@ public sealed class MemoryBudgetTests
 {
     private const long MiB = 1 << 20;
 
-    private readonly TimerTime _time = new();
+    private readonly TestClock _time = new() { IsRunning = true, HoldsTimers = true };
     private readonly MemoryBudget _budget;
 
     public MemoryBudgetTests() => _budget = new MemoryBudget(16 * MiB, null, TimeSpan.FromSeconds(1), _time);
@@ -42,7 +42,7 @@ public sealed class MemoryBudgetTests
 
         await cancel.CancelAsync();
         await Assert.ThrowsAsync<OperationCanceledException>(() => cancelled);
-        _time.Fire();
+        _time.FireTimers();
         await Assert.ThrowsAsync<OverloadedException>(() => late);
 
         _budget.Release(MemoryUse.Bodies, 8 * MiB);
@@ -89,11 +89,11 @@ public sealed class MemoryBudgetTests
             for (var second = 0; second < 10; second++)
             {
                 deadline.Extend(rate);
-                _time.Fire();
+                _time.FireTimers();
             }
         }
 
-        _time.Fire(times: 10);
+        _time.FireTimers(times: 10);
         Assert.Equal(isAborted, lifetime.IsAborted);
     }
 

@@ -196,14 +196,8 @@ public sealed class OverloadTests : IAsyncLifetime
         return await stream.NextAsync();
     }
 
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var patience = new CancellationTokenSource(Peers.TestNode.Patience);
-        while (!condition())
-        {
-            await Task.Delay(5, patience.Token);
-        }
-    }
+    private static Task UntilAsync(Func<bool> condition) =>
+        Wait.UntilAsync("the condition", Peers.TestNode.Patience, condition);
 
     private async Task AssertSmallRequestsGoOnAsync()
     {

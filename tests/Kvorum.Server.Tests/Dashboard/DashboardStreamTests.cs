@@ -191,13 +191,6 @@ public sealed class DashboardStreamTests
                 node => $"{node.GetProperty("name").GetString()} {node.GetProperty("url").GetString()}"));
     }
 
-    private static async Task UntilAsync(Func<bool> holds)
-    {
-        var asked = TimeProvider.System.GetTimestamp();
-        while (!holds())
-        {
-            Assert.True(TimeProvider.System.GetElapsedTime(asked) < TestNode.Patience, "It did not happen in time.");
-            await Task.Delay(5, TestContext.Current.CancellationToken);
-        }
-    }
+    private static Task UntilAsync(Func<bool> holds) =>
+        Wait.UntilAsync("the condition", TestNode.Patience, holds);
 }

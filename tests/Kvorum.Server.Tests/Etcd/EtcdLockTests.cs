@@ -164,14 +164,8 @@ public class EtcdLockTests(EtcdNodeFixture node)
     private Task UntilAsync(string prefix, long count) =>
         UntilAsync(async () => (await _etcd.GetAsync(prefix, prefix[..^1] + "0")).Count == count);
 
-    private static async Task UntilAsync(Func<Task<bool>> isSo)
-    {
-        var asked = TimeProvider.System.GetTimestamp();
-        while (!await isSo())
-        {
-            Assert.True(TimeProvider.System.GetElapsedTime(asked) < Peers.TestNode.Patience);
-        }
-    }
+    private static Task UntilAsync(Func<Task<bool>> isSo) =>
+        Wait.UntilAsync("the condition", Peers.TestNode.Patience, isSo);
 
     private Task<LockResponse> LockAsync(string name, long lease) => _etcd.Grpc.UnaryAsync(
         "/v3lockpb.Lock/Lock", new LockRequest { Name = Bytes(name), Lease = lease }, LockResponse.Parser);

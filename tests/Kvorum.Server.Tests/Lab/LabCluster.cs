@@ -61,15 +61,8 @@ internal sealed class LabCluster : IAsyncDisposable
     }
 
     /// <summary>Looks again until it is so.</summary>
-    public static async Task WaitAsync(string what, Func<bool> isSo)
-    {
-        var asked = TimeProvider.System.GetTimestamp();
-        while (!isSo())
-        {
-            Assert.True(TimeProvider.System.GetElapsedTime(asked) < TestNode.Patience, $"Expected {what} in time.");
-            await Task.Delay(5, Cancel);
-        }
-    }
+    public static Task WaitAsync(string what, Func<bool> isSo) =>
+        Wait.UntilAsync(what, TestNode.Patience, isSo);
 
     public async Task<HttpResponseMessage> SendAsync(
         int node, string method, string path, string? json = null, params (string Name, string Value)[] headers)

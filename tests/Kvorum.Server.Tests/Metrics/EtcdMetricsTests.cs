@@ -84,7 +84,7 @@ public sealed class EtcdMetricsTests
     [Fact]
     public void A_burst_of_slow_requests_is_cut_short_and_counted()
     {
-        var time = new SteppedTime();
+        var time = new TestClock();
         using var logs = new Peers.RecordingLoggers();
         using var context = Health.FakeKvorum.Context(new Health.FakeKvorum(), time: time);
         var log = new SlowRequestLog(context.Gate, context.Options.ElectionTimeout, logs, time);
@@ -95,7 +95,7 @@ public sealed class EtcdMetricsTests
             log.Add(request);
         }
 
-        time.Seconds++;
+        time.Advance(TimeSpan.FromSeconds(1));
         log.Add(request);
 
         Assert.Equal(SlowRequestLog.LinesPerSecondMax + 1, logs.Messages.Count);
@@ -108,11 +108,4 @@ public sealed class EtcdMetricsTests
         .Where(words => words[0] == series.Replace(" ", "", StringComparison.Ordinal))
         .Select(words => double.Parse(words[1], CultureInfo.InvariantCulture))
         .SingleOrDefault(double.NaN);
-
-    private sealed class SteppedTime : TimeProvider
-    {
-        public long Seconds { get; set; }
-
-        public override long GetTimestamp() => Seconds * TimestampFrequency;
-    }
 }

@@ -10,7 +10,7 @@ namespace Kvorum.Server.Tests.Mirror;
 public sealed class LeasedKeysTests : IDisposable
 {
     private readonly MachineKvorum _kvorum = new();
-    private readonly HandTime _time = new();
+    private readonly TestClock _time = new(TimeSpan.FromDays(1));
     private readonly LeasedKeys _keys;
 
     public LeasedKeysTests() => _keys = new LeasedKeys(_kvorum, _time);

@@ -11,7 +11,7 @@ public sealed class StoreSizeTests : IDisposable
     private readonly MachineKvorum _kvorum = new();
     private readonly StoreSize _size;
 
-    public StoreSizeTests() => _size = new StoreSize(_kvorum, new HandTime());
+    public StoreSizeTests() => _size = new StoreSize(_kvorum, new TestClock(TimeSpan.FromDays(1)));
 
     [Fact]
     public async Task It_has_shrunk_when_there_are_fewer_bytes_than_at_that_revision()

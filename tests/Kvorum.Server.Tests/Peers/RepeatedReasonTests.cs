@@ -3,7 +3,7 @@ namespace Kvorum.Server.Tests.Peers;
 /// <summary>Who knocks without end does not fill the log.</summary>
 public sealed class RepeatedReasonTests
 {
-    private readonly HandTime _time = new();
+    private readonly TestClock _time = new();
     private readonly RepeatedReason _reasons;
 
     public RepeatedReasonTests() => _reasons = new RepeatedReason(_time);
@@ -15,7 +15,7 @@ public sealed class RepeatedReasonTests
         for (var second = 0; second < 60; second++)
         {
             told += _reasons.IsWorthLogging(second % 2 == 0 ? "no route" : "no answer") ? 1 : 0;
-            _time.Seconds++;
+            _time.Advance(TimeSpan.FromSeconds(1));
         }
 
         Assert.Equal(4, told);
@@ -26,7 +26,7 @@ public sealed class RepeatedReasonTests
     {
         var told = Enumerable.Range(0, 1_000).Count(i => _reasons.IsWorthLogging($"a certificate for CN={i}"));
         Assert.Equal(RepeatedReason.ReasonsMax, told);
-        _time.Seconds += 30;
+        _time.Advance(TimeSpan.FromSeconds(30));
         Assert.True(_reasons.IsWorthLogging("a certificate for CN=1"));
     }
 
@@ -37,14 +37,5 @@ public sealed class RepeatedReasonTests
         Assert.False(_reasons.IsWorthLogging("no route"));
         _reasons.Forget();
         Assert.True(_reasons.IsWorthLogging("no route"));
-    }
-
-    private sealed class HandTime : TimeProvider
-    {
-        public long Seconds { get; set; }
-
-        public override long TimestampFrequency => 1;
-
-        public override long GetTimestamp() => Seconds;
     }
 }

@@ -116,14 +116,8 @@ public sealed class LiveCredentialsTests : IDisposable
         _logs.Dispose();
     }
 
-    private static async Task WaitUntilAsync(Func<bool> isSo)
-    {
-        using var limit = new CancellationTokenSource(TestNode.Patience);
-        while (!isSo())
-        {
-            await Task.Delay(20, limit.Token);
-        }
-    }
+    private static Task WaitUntilAsync(Func<bool> isSo) =>
+        Wait.UntilAsync("the condition", TestNode.Patience, isSo);
 
     private void Refused(TlsFiles files, string part)
     {

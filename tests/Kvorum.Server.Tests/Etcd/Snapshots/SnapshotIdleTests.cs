@@ -8,6 +8,7 @@ using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Rest;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Kvorum.Server.Tests.Etcd.Snapshots;
 
@@ -25,7 +26,7 @@ public sealed class SnapshotIdleTests : IDisposable
     [Fact]
     public async Task A_caller_that_takes_nothing_of_a_snapshot_for_a_minute_is_given_up()
     {
-        var time = new OneTimer();
+        var time = new FakeTimeProvider();
         var options = FakeKvorum.Options with { DataPath = _directory.FullName };
         using var context = FakeKvorum.Context(_kvorum, time: time, options: options);
         using var call = new GrpcCall(new DefaultHttpContext(), null, isJson: false, CancellationToken.None, context);
@@ -34,9 +35,10 @@ public sealed class SnapshotIdleTests : IDisposable
         var running = method.RunAsync(new DefaultHttpContext(), call, caller);
 
         await caller.IsStuck.WaitAsync(Peers.TestNode.Patience, GrpcClient.Cancel);
-        Assert.Equal(TimeSpan.FromMinutes(1), time.Due);
+        time.Advance(TimeSpan.FromMilliseconds(59_999));
+        Assert.Null(call.EndReason);
         Assert.False(running.IsCompleted);
-        time.Fire();
+        time.Advance(TimeSpan.FromMilliseconds(1));
         await Assert.ThrowsAnyAsync<OperationCanceledException>(
             () => running.WaitAsync(Peers.TestNode.Patience, GrpcClient.Cancel));
         Assert.Equal(GrpcStatusCode.DeadlineExceeded, call.EndReason?.Code);
@@ -63,34 +65,5 @@ public sealed class SnapshotIdleTests : IDisposable
             _stuck.TrySetResult();
             await Task.Delay(Timeout.InfiniteTimeSpan, cancel);
         }
-    }
-
-    /// <summary>Its timer fires when a test says so.</summary>
-    private sealed class OneTimer : TimeProvider, ITimer
-    {
-        private Action _fire = () => { };
-
-        public TimeSpan Due { get; private set; }
-
-        public void Fire() => _fire();
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            _fire = () => callback(state);
-            Change(dueTime, period);
-            return this;
-        }
-
-        public bool Change(TimeSpan dueTime, TimeSpan period)
-        {
-            Due = dueTime;
-            return true;
-        }
-
-        public void Dispose()
-        {
-        }
-
-        public ValueTask DisposeAsync() => ValueTask.CompletedTask;
     }
 }
