@@ -16,7 +16,8 @@ public sealed class StartLineTests
     {
         MemberReport Member(string name, string url) =>
             new(name, name, "voter", false, url, [$"{clientScheme}://{name}.test:1"], true, true, null, null);
-        var report = new MembersReport("c", "n1", "n1", 2, 0, [Member("n1", "http://a.test:2"), Member("n2", peerUrl)]);
+        var report = new MembersReport(
+            "c", "n1", "n1", 1, 2, 0, [Member("n1", "http://a.test:2"), Member("n2", peerUrl)]);
 
         var lines = StartLine.Lines(report, "n3", new Uri(peerUrl)).ToArray();
 

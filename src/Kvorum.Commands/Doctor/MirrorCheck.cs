@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text.Json;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
+using Kvorum.Server;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Doctor;
@@ -9,7 +10,7 @@ namespace Kvorum.Commands.Doctor;
 /// <summary>What came of comparing one node's Redis mirror with it.</summary>
 /// <param name="Found">Null when it was not compared.</param>
 /// <param name="Problem">Why not.</param>
-internal sealed record MirrorResult(string Node, string Url, MirrorComparisonReport? Found, string? Problem);
+internal sealed record MirrorResult(string Node, string Url, MirrorComparison? Found, string? Problem);
 
 /// <summary>
 /// Lets every node compare its mirror with what it has, key by key. With the nodes equal among each other, all mirrors

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
+using Kvorum.Server;
 using Kvorum.Server.Doctor;
 using Spectre.Console;
 
@@ -194,7 +195,7 @@ internal static class StatusCommand
                 ["revision"] = mirror.Revision,
                 ["lag"] = mirror.Lag,
             });
-            json.WithOptional("backup", report.Backup?.ToJson());
+            json.WithOptional("backup", report.Backup is null ? null : ServerJson.ToObject(report.Backup));
             json["problems"] = (report.SelfCheck?.Problems ?? []).Select(problem => problem.Code).ToJson();
             json["pid"] = report.Pid;
             json["version"] = report.Version;

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
+using Kvorum.Server;
 
 namespace Kvorum.Commands.Lab;
 
@@ -58,8 +59,9 @@ internal static class LabCommand
             using var client = common.Connect(parsed);
             var answer = await new LabCalls(client).StatusAsync(cancel).ConfigureAwait(false);
             var reports = await Task.WhenAll(
-                LabView.Parse(answer).Nodes.Where(node => node.IsUp).Select(node => node.Url).OfType<Uri>()
-                    .Select(url => NodeQuestion.AskAsync(client, url, AskMax, cancel))).ConfigureAwait(false);
+                LabResponse.Read<LabView>(answer).Nodes.Where(node => node.Up).Select(node => node.Endpoint)
+                    .OfType<Uri>().Select(url => NodeQuestion.AskAsync(client, url, AskMax, cancel)))
+                .ConfigureAwait(false);
             LabOutput.Status(common.Format(parsed), answer, reports);
             return ExitCode.Done;
         });
@@ -176,7 +178,7 @@ internal static class LabCommand
 
     private static async Task<string[]> NamesAsync(LabCalls lab, CancellationToken cancel)
     {
-        var view = LabView.Parse(await lab.StatusAsync(cancel).ConfigureAwait(false));
+        var view = LabResponse.Read<LabView>(await lab.StatusAsync(cancel).ConfigureAwait(false));
         return [.. view.Nodes.Select(node => node.Name)];
     }
 

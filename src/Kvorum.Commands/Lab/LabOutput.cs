@@ -1,6 +1,6 @@
 using System.Globalization;
-using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kvorum.Server;
 using Kvorum.Server.Doctor;
 using Spectre.Console;
 
@@ -44,11 +44,11 @@ internal static class LabOutput
     }
 
     /// <summary>"n1-7 cuts n1 → n2 for 30 s."</summary>
-    public static string Begun(byte[] answer) => LabView.Read(answer, root =>
+    public static string Begun(byte[] answer)
     {
-        var fault = LabFault.Read(root);
+        var fault = LabResponse.Read<LabFault>(answer);
         return $"{fault.Id} {fault.Text}{(fault.Until is { } until ? $" for {Seconds(until - fault.Started)}" : "")}.";
-    });
+    }
 
     public static void Status(string format, byte[] answer, IReadOnlyList<NodeReport> reports)
     {
@@ -58,7 +58,7 @@ internal static class LabOutput
             return;
         }
 
-        var view = LabView.Parse(answer);
+        var view = LabResponse.Read<LabView>(answer);
         if (format == OutputFormat.Simple)
         {
             foreach (var node in view.Nodes)
@@ -125,7 +125,7 @@ internal static class LabOutput
         }
     }
 
-    private static string[] CellsOf(LabNode node, IReadOnlyList<NodeReport> reports)
+    private static string[] CellsOf(LabMember node, IReadOnlyList<NodeReport> reports)
     {
         var report = ReportOf(node.Name, reports);
         return
@@ -136,7 +136,7 @@ internal static class LabOutput
             report is null ? "-" : report.Term.ToString(CultureInfo.InvariantCulture),
             report is null ? "-" : report.CommitIndex.ToString(CultureInfo.InvariantCulture),
             node.Pid?.ToString(CultureInfo.InvariantCulture) ?? "-",
-            node.Url?.GetLeftPart(UriPartial.Authority) ?? "-",
+            node.Endpoint?.GetLeftPart(UriPartial.Authority) ?? "-",
         ];
     }
 
@@ -162,10 +162,7 @@ internal static class LabOutput
 
     private static void SayWhoMissedIt(byte[] answer)
     {
-        var missed = LabView.Read(answer, root =>
-            root.ValueKind is JsonValueKind.Object && root.TryGetProperty("missed", out var names)
-                ? string.Join(", ", names.EnumerateArray().Select(name => name.GetString()))
-                : "");
+        var missed = string.Join(", ", LabResponse.Read<LabDelivery>(answer).Missed ?? []);
         if (missed.Length > 0)
         {
             Console.Error.WriteLine($"{missed} did not respond and will be updated on reconnecting.");

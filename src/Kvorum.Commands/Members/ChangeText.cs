@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kvorum.Server;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
@@ -8,33 +9,22 @@ namespace Kvorum.Commands.Members;
 /// <summary>Changes of members in words and as JSON.</summary>
 internal static class ChangeText
 {
-    /// <summary>"voters n1, n2, n3 (quorum 2, 1 may fail)".</summary>
-    public static string Plan(JsonElement answer)
-    {
-        var voters = answer.GetProperty("votersAfter").EnumerateArray().Select(name => name.GetString());
-        return Voters(
-            voters.OfType<string>(),
-            answer.GetProperty("quorumAfter").GetInt32(),
-            answer.GetProperty("failuresToleratedAfter").GetInt32());
-    }
+    /// <summary>"voters n1, n2, n3 (quorum 2, 1 may fail)"; null for a response without a plan.</summary>
+    public static string? Plan(byte[] answer) =>
+        PlanIn(answer) is { } plan ? Voters(plan.VotersAfter, plan.QuorumAfter, plan.FailuresToleratedAfter) : null;
 
     /// <summary>Whether the node was a voter when the change was asked for.</summary>
-    public static bool VotedBefore(byte[] answer, string node)
-    {
-        using var document = JsonDocument.Parse(answer);
-        return document.RootElement.TryGetProperty("votersBefore", out var voters)
-            && voters.EnumerateArray().Any(name => name.GetString() == node);
-    }
+    public static bool VotedBefore(byte[] answer, string node) => PlanIn(answer)?.VotersBefore.Contains(node) == true;
 
     public static string Voters(MembersReport report) => Voters(report.Voters, report.Quorum, report.FailuresTolerated);
 
     /// <summary>"3,112".</summary>
     public static string Number(ulong number) => number.ToString("N0", CultureInfo.InvariantCulture);
 
-    /// <summary>The answer to a change with the membership as it is after waiting.</summary>
-    public static string Json(byte[] change, byte[]? membersAfter)
+    /// <summary>A node's response; that to a change gets the membership as it is after waiting.</summary>
+    public static string Json(byte[] answer, byte[]? membersAfter = null)
     {
-        var document = JsonNode.Parse(change)!.AsObject(); // A node's answer is an object.
+        var document = JsonNode.Parse(answer)!.AsObject(); // A node's answer is an object.
         if (membersAfter is not null)
         {
             foreach (var (name, value) in JsonNode.Parse(membersAfter)!.AsObject()) // And so is this one.
@@ -49,8 +39,20 @@ internal static class ChangeText
     /// <summary>
     /// A node's answer with names as all commands have them: <c>client_urls</c>, not <c>clientUrls</c>.
     /// </summary>
-    public static string Pretty(JsonNode document) =>
+    private static string Pretty(JsonNode document) =>
         OutputFormat.Document(Renamed(document)!); // Null only for null.
+
+    private static ChangePlan? PlanIn(byte[] answer)
+    {
+        try
+        {
+            return ServerJson.Read<ChangePlan>(answer);
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
 
     private static JsonNode? Renamed(JsonNode? node) => node switch
     {

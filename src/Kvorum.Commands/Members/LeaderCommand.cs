@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
+using Kvorum.Server;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
@@ -56,7 +57,7 @@ internal static class LeaderCommand
 
             MemberCalls.Demand(answer);
             var code = Print(answer, parsed.Format(), leader => $"{leader} is the leader.");
-            if ((string?)JsonNode.Parse(answer.Body)?["preferred"] is { } preferred)
+            if (ServerJson.Read<LeaderReport>(answer.Body).Preferred is { } preferred)
             {
                 await Console.Error.WriteLineAsync(
                     $"{preferred} has a higher leader priority, so leadership will move there in a few seconds if it "
@@ -100,11 +101,10 @@ internal static class LeaderCommand
 
     private static int Print(RestResponse answer, string format, Func<string, string> text)
     {
-        var document = JsonNode.Parse(answer.Body)!.AsObject(); // A node's answer is an object.
-        var leader = (string?)document["leader"];
+        var leader = ServerJson.Read<LeaderReport>(answer.Body).Leader;
         if (format == OutputFormat.Json)
         {
-            Console.WriteLine(ChangeText.Pretty(document));
+            Console.WriteLine(ChangeText.Json(answer.Body));
         }
         else
         {

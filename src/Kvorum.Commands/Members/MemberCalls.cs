@@ -1,4 +1,3 @@
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Server.Doctor;
@@ -71,21 +70,8 @@ internal sealed class MemberCalls(KvorumClient cluster)
         }
     }
 
-    private static string PlanOf(byte[] body)
-    {
-        try
-        {
-            using var document = JsonDocument.Parse(body);
-            var root = document.RootElement;
-            return root.TryGetProperty("votersAfter", out _)
-                ? $"{Environment.NewLine}The result would have been: {ChangeText.Plan(root)}"
-                : "";
-        }
-        catch (JsonException)
-        {
-            return "";
-        }
-    }
+    private static string PlanOf(byte[] body) =>
+        ChangeText.Plan(body) is { } plan ? $"{Environment.NewLine}The result would have been: {plan}" : "";
 
     /// <summary>Only the leader knows how far the others are; when it is silent, the first answer will do.</summary>
     private async Task<(MembersReport Report, byte[] Body)> FromLeaderAsync(

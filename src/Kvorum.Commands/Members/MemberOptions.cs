@@ -1,6 +1,7 @@
 using System.CommandLine;
-using System.Text.Json;
 using Kvorum.Commands.Client;
+using Kvorum.Server;
+using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
 
@@ -74,9 +75,7 @@ internal sealed class MemberOptions
 
     private static int PrintDryRun(ParseResult parsed, byte[] answer)
     {
-        using var document = JsonDocument.Parse(answer);
-        var root = document.RootElement;
-        var refusal = root.TryGetProperty("refusal", out var text) ? text.GetString() : null;
+        var refusal = ServerJson.Read<ChangeResult>(answer).Refusal;
         if (parsed.Format() is not OutputFormat.Table and var format)
         {
             OutputFormat.Print(format, ChangeText.Json(answer, membersAfter: null));
@@ -86,9 +85,9 @@ internal sealed class MemberOptions
             Console.WriteLine(refusal is null ? "The change would be "
                 + "accepted." : $"The change would be rejected: {refusal}");
             Console.WriteLine($"Now: {ChangeText.Voters(MembersAnswer.Parse(answer))}.");
-            if (root.TryGetProperty("votersAfter", out _))
+            if (ChangeText.Plan(answer) is { } plan)
             {
-                Console.WriteLine($"Then: {ChangeText.Plan(root)}.");
+                Console.WriteLine($"Then: {plan}.");
             }
         }
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
-using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
+using Kvorum.Server;
 using Kvorum.Server.Doctor;
 using Spectre.Console;
 
@@ -25,7 +25,7 @@ internal static class UpgradeCommand
         {
             var response = await SendAsync(cluster, request, cancel).ConfigureAwait(false);
             MemberCalls.Demand(response);
-            Print(JsonNode.Parse(response.Body)!.AsObject(), parsed.Format()); // A node responds with an object.
+            Print(response.Body, parsed.Format());
             return ExitCode.Done;
         });
 
@@ -52,26 +52,27 @@ internal static class UpgradeCommand
             ExitCode.Failed, $"All reachable members support only cluster version 1: {old}. Upgrade them first.");
     }
 
-    private static void Print(JsonObject status, string format)
+    private static void Print(byte[] body, string format)
     {
+        var status = ServerJson.Read<UpgradeReport>(body);
         if (format != OutputFormat.Table)
         {
-            Console.WriteLine(format == OutputFormat.Json ? ChangeText.Pretty(status) : $"{status["clusterVersion"]}");
+            Console.WriteLine(format == OutputFormat.Json ? ChangeText.Json(body) : $"{status.ClusterVersion}");
             return;
         }
 
         var table = Terminal.Table("NAME", "SUPPORTED VERSION", "CONNECTED");
-        foreach (var member in status["members"]?.AsArray().OfType<JsonObject>() ?? [])
+        foreach (var member in status.Members)
         {
             table.AddRow(
-                new Text($"{member["name"]}"), new Text($"{member["version"] ?? "unknown"}"),
-                new Text((bool?)member["connected"] == true ? "yes" : "no"));
+                new Text(member.Name), new Text(member.Version is { } version ? $"{version}" : "unknown"),
+                new Text(member.Connected ? "yes" : "no"));
         }
 
         Terminal.Output().Write(table);
-        var rollback = UpgradeFindings.RollbackText((bool?)status["rollbackPossible"] == true);
-        Console.WriteLine($"Cluster version {status["clusterVersion"]}. {rollback} {status["advice"]}".TrimEnd());
-        if ((int?)status["supportedVersion"] >= Kv.ClusterVersion.Unattended)
+        var rollback = UpgradeFindings.RollbackText(status.RollbackPossible);
+        Console.WriteLine($"Cluster version {status.ClusterVersion}. {rollback} {status.Advice}".TrimEnd());
+        if (status.SupportedVersion >= Kv.ClusterVersion.Unattended)
         {
             Console.WriteLine(
                 $"From cluster version {Kv.ClusterVersion.Unattended} on, a node without --auto-compaction-retention "

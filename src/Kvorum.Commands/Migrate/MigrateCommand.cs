@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Members;
@@ -44,10 +43,10 @@ internal static class MigrateCommand
             var status = MigrationTarget.Parse(response);
             Console.WriteLine(parsed.Format() switch
             {
-                OutputFormat.Json => ChangeText.Pretty(status),
-                OutputFormat.Simple => $"{status["phase"]}",
-                _ => $"Phase: {status["phase"]}. Revision: {status["revision"]}."
-                    + (status["source"] is JsonNode source ? $" Source: cluster {source}." : ""),
+                OutputFormat.Json => ChangeText.Json(response.Body),
+                OutputFormat.Simple => status.Phase,
+                _ => $"Phase: {status.Phase}. Revision: {status.Revision}."
+                    + (status.Source is { } source ? $" Source: cluster {source:x16}." : ""),
             });
             return ExitCode.Done;
         });

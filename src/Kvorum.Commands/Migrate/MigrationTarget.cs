@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Members;
 using Kvorum.Kv;
@@ -24,7 +22,7 @@ internal sealed class MigrationTarget(KvorumClient client)
         $"{cause} The target stays closed. Start again: stop its nodes, delete their data directories, start them and "
         + "rerun 'kvorum migrate'.");
 
-    public static JsonObject Parse(RestResponse response)
+    public static Server.MigrationReport Parse(RestResponse response)
     {
         if (response.Status == 404)
         {
@@ -33,7 +31,7 @@ internal sealed class MigrationTarget(KvorumClient client)
         }
 
         MemberCalls.Demand(response);
-        return JsonNode.Parse(response.Body)!.AsObject(); // A node responds with an object.
+        return Server.ServerJson.Read<Server.MigrationReport>(response.Body);
     }
 
     /// <exception cref="CommandFailedException">The migration has failed.</exception>
@@ -70,18 +68,14 @@ internal sealed class MigrationTarget(KvorumClient client)
 
     private static TargetStatus StatusOf(RestResponse response)
     {
-        var json = Parse(response);
-        var migration = Enum.TryParse<MigrationPhase>((string?)json["phase"], ignoreCase: true, out var phase)
-            ? new Migration(Id("source"), phase, Number("phaseRevision"))
+        var report = Parse(response);
+        var migration = Enum.TryParse<MigrationPhase>(report.Phase, ignoreCase: true, out var phase)
+            ? new Migration(report.Source ?? 0, phase, report.PhaseRevision ?? 0)
             : null;
         return phase is MigrationPhase.Failed
             ? throw StartAgain(
                 $"The target differs from the source at revision {migration?.Revision}, or the source has compacted "
                 + "changes after it that were not copied.")
-            : new TargetStatus(Id("cluster"), Number("revision"), Number("compactedRevision"), migration);
-
-        ulong Id(string name) => ulong.Parse($"{json[name]}", NumberStyles.HexNumber, CultureInfo.InvariantCulture);
-
-        long Number(string name) => (long?)json[name] ?? 0;
+            : new TargetStatus(report.Cluster, report.Revision, report.CompactedRevision, migration);
     }
 }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Kvorum.Client;
 using Kvorum.Commands.Lab;
+using Kvorum.Server;
 
 namespace Kvorum.Harness.Report;
 
@@ -27,7 +28,7 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
     {
         _isSplit = true;
         var answer = await _lab.PartitionAsync(groups, lasts: null, cancel).ConfigureAwait(false);
-        _partition = LabView.Read(answer, LabFault.Read).Id;
+        _partition = LabResponse.Read<LabFault>(answer).Id;
     }
 
     public async Task ReconnectAsync(CancellationToken cancel)
@@ -98,8 +99,8 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
     {
         try
         {
-            var view = LabView.Parse(await _lab.StatusAsync(cancel).ConfigureAwait(false));
-            return [.. view.Nodes.Where(node => !node.IsUp && nodes.Contains(node.Name)).Select(node => node.Name)];
+            var view = LabResponse.Read<LabView>(await _lab.StatusAsync(cancel).ConfigureAwait(false));
+            return [.. view.Nodes.Where(node => !node.Up && nodes.Contains(node.Name)).Select(node => node.Name)];
         }
         catch (KvorumUnavailableException)
         {

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Kvorum.Node;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
@@ -43,20 +44,10 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
     }
 
     /// <summary>Lets a page whose token has expired recognize a member before it logs in there.</summary>
-    private async Task GetClusterAsync(HttpContext http)
-    {
-        using var body = new ResponseBuffer();
-        using (var json = body.OpenJson())
-        {
-            json.WriteStartObject();
-            json.WriteString("node"u8, context.Members.Self.Name);
-            json.WriteString("cluster"u8, $"{context.Status.ClusterId:x16}");
-            json.WriteEndObject();
-        }
+    private Task GetClusterAsync(HttpContext http) => JsonResponse.SendAsync(http, Identity());
 
-        http.Response.Headers.CacheControl = "no-store";
-        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
-    }
+    private JsonObject Identity() =>
+        new() { ["node"] = context.Members.Self.Name, ["cluster"] = $"{context.Status.ClusterId:x16}" };
 
     /// <summary>This node's own events, as they happen.</summary>
     private async Task GetFeedAsync(HttpContext http, RequestTarget target)
@@ -114,39 +105,21 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
     }
 
     /// <summary>What the page needs to know before it hears anything.</summary>
-    private async Task GetInfoAsync(HttpContext http, RequestTarget target)
+    private Task GetInfoAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        using var body = new ResponseBuffer();
-        using (var json = body.OpenJson())
+        var nodes = context.Status.Members.Select(member => new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteString("node"u8, context.Members.Self.Name);
-            json.WriteString("cluster"u8, $"{context.Status.ClusterId:x16}");
-            json.WriteString("version"u8, ServerVersion.Text);
-            json.WriteBoolean("lab"u8, context.Options.Lab is not null);
-            json.WriteStartArray("nodes"u8);
-            foreach (var member in context.Status.Members)
-            {
-                json.WriteStartObject();
-                json.WriteString("name"u8, context.Members.NameOf(member.Node));
-                json.WriteString("url"u8, context.Members.ClientUrlOf(member.Node));
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteStartArray("failover"u8);
-            foreach (var url in MemberOrigins.Of(context.Members, http.Request))
-            {
-                json.WriteStringValue(url.AbsoluteUri);
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        http.Response.Headers.CacheControl = "no-store";
-        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+            ["name"] = context.Members.NameOf(member.Node),
+            ["url"] = context.Members.ClientUrlOf(member.Node),
+        });
+        var failover = MemberOrigins.Of(context.Members, http.Request).Select(url => url.AbsoluteUri);
+        var info = Identity();
+        info["version"] = ServerVersion.Text;
+        info["lab"] = context.Options.Lab is not null;
+        info["nodes"] = new JsonArray([.. nodes]);
+        info["failover"] = new JsonArray([.. failover]);
+        return JsonResponse.SendAsync(http, info);
     }
 
     /// <summary>The page loads only this node's files, connects only to members, and cannot be framed.</summary>

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Server.Doctor;
 using Kvorum.Server.Rest;
 
@@ -30,63 +30,30 @@ internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownR
         ];
         var now = context.Time.GetTimestamp();
         var seconds = context.Time.GetElapsedTime(_lookedAt, now).TotalSeconds;
-        var checkup = Checkup.Of(_before, looks, OwnMembership(), seconds);
+        var checkup = Checkup.Of(_before, looks, MembersJson.ReportOf(context.Members), seconds);
         (_before, _lookedAt) = (looks, now);
-        return EventText.Of(
-            context.Members.Self.Name, "findings", context.Time.GetUtcNow(), json => Write(json, checkup));
-    }
-
-    private static void Write(Utf8JsonWriter json, Checkup checkup)
-    {
-        json.WriteStartArray("findings"u8);
         var findings = Diagnosis.Of(checkup);
-        foreach (var finding in findings)
-        {
-            Write(json, LevelOf(finding.Severity), finding);
-        }
-
-        if (findings.Count == 0)
-        {
-            Write(json, "ok", new Finding(Severity.Advice, "well", Diagnosis.Summary(checkup), ""));
-        }
-
-        json.WriteEndArray();
+        JsonArray items = findings.Count > 0
+            ? new([.. findings.Select(finding => ToJson(LevelOf(finding.Severity), finding))])
+            : new(ToJson("ok", new Finding(Severity.Advice, "well", Diagnosis.Summary(checkup), "")));
+        return EventText.Of(
+            context.Members.Self.Name, "findings", context.Time.GetUtcNow(),
+            json => ServerJson.Write(json, "findings", items));
     }
 
-    private static void Write(Utf8JsonWriter json, string level, Finding finding)
+    private static JsonObject ToJson(string level, Finding finding) => new()
     {
-        json.WriteStartObject();
-        json.WriteString("level"u8, level);
-        json.WriteString("code"u8, finding.Code);
-        json.WriteString("text"u8, finding.What);
-        json.WriteString("advice"u8, finding.ToDo);
-        json.WriteStartArray("nodes"u8);
-        foreach (var node in finding.Nodes)
-        {
-            json.WriteStringValue(node);
-        }
-
-        json.WriteEndArray();
-        json.WriteEndObject();
-    }
+        ["level"] = level,
+        ["code"] = finding.Code,
+        ["text"] = finding.What,
+        ["advice"] = finding.ToDo,
+        ["nodes"] = new JsonArray([.. finding.Nodes]),
+    };
 
     private static string LevelOf(Severity severity) => severity is Severity.Broken ? "error" : "warning";
 
     private NodeLook LookAtOwn() =>
         new(ownReport(), SyncTimes.Of(context.Metrics.Sync), NotReady: null);
-
-    private MembersReport OwnMembership()
-    {
-        using var members = new ResponseBuffer();
-        using (var json = members.OpenJson())
-        {
-            json.WriteStartObject();
-            MembersJson.WriteCluster(json, context.Members, context.Status);
-            json.WriteEndObject();
-        }
-
-        return MembersReport.Parse(members.ToArray());
-    }
 
     private async Task<NodeLook> LookAsync(HttpClient http, ulong node, CancellationToken cancel)
     {

@@ -28,7 +28,7 @@ internal static class AuthFindings
 
     public static IEnumerable<Finding> Of(Checkup checkup) =>
         from finding in Known
-        let names = checkup.Answered.Where(node => node.Now.AuthWarnings.Contains(finding.Code))
+        let names = checkup.Answered.Where(node => node.Now.AuthWarnings?.Contains(finding.Code) == true)
             .Select(node => node.Name).ToArray()
         where names.Length > 0
         select finding with

@@ -1,5 +1,5 @@
-using System.Globalization;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using Kvorum.Kv;
 using Kvorum.Node;
 
@@ -12,7 +12,11 @@ namespace Kvorum.Server;
 /// <param name="Token">Of the initial cluster; null for a node that joined later.</param>
 /// <param name="Members">Whom to contact until the membership is known, this node included.</param>
 internal sealed record MemberNote(
-    string Name, ulong Node, ulong ClusterId, string? Token, IReadOnlyList<ServerMember> Members)
+    string Name,
+    [property: JsonConverter(typeof(HexConverter))] ulong Node,
+    [property: JsonConverter(typeof(HexConverter)), JsonPropertyName("cluster")] ulong ClusterId,
+    string? Token,
+    [property: JsonPropertyOrder(1)] IReadOnlyList<ServerMember> Members)
 {
     public const string FileName = DataPathCheck.MemberFileName;
 
@@ -20,12 +24,14 @@ internal sealed record MemberNote(
     /// SHA-256 of the etcd snapshot that the cluster began with, in hexadecimal; behind it a plus sign and by how much
     /// revisions were raised, where its history was left out. Null when the cluster began empty.
     /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Snapshot { get; init; }
 
     /// <summary>
     /// Follows the cluster version that the directory requires. The identity file enforces that version, but a build
     /// of version 1 would report it as corrupt, and reads this file first.
     /// </summary>
+    [JsonPropertyOrder(-1)]
     public int Format { get; init; } = ClusterVersion.Initial;
 
     /// <summary>A node that was not among the voters of a new cluster, but asked to join an old one.</summary>
@@ -64,7 +70,11 @@ internal sealed record MemberNote(
         {
             using var document = SavedText.ParseJson(bytes);
             DirectoryNote.CheckVersion(dataPath, document.RootElement.GetProperty("format").GetInt32());
-            return Parse(document.RootElement);
+            var note = document.Deserialize(ServerJson.Default.MemberNote);
+            return note is { Format: >= ClusterVersion.Initial } && note.Members.All(member => member is not null)
+                ? note
+                : throw new FormatException(
+                    note?.Format >= ClusterVersion.Initial ? "a member is null" : $"invalid format {note?.Format}");
         }
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
             or FormatException)
@@ -77,73 +87,6 @@ internal sealed record MemberNote(
         }
     }
 
-    public void Save(string dataPath)
-    {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = true }))
-        {
-            json.WriteStartObject();
-            json.WriteNumber("format", Format);
-            json.WriteString("name", Name);
-            json.WriteString("node", Hexadecimal(Node));
-            json.WriteString("cluster", Hexadecimal(ClusterId));
-            json.WriteString("token", Token);
-            if (Snapshot is not null)
-            {
-                json.WriteString("snapshot", Snapshot);
-            }
-
-            json.WriteStartArray("members");
-            foreach (var member in Members)
-            {
-                json.WriteStartObject();
-                json.WriteString("name", member.Name);
-                if (member.InitialName is not null)
-                {
-                    json.WriteString("initialName", member.InitialName);
-                }
-
-                json.WriteString("node", Hexadecimal(member.Node));
-                json.WriteString("peerUrl", member.PeerUrl?.AbsoluteUri.TrimEnd('/'));
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        DirectoryNote.Save(dataPath, FileName, buffer.ToArray());
-    }
-
-    private static MemberNote Parse(JsonElement root)
-    {
-        var format = root.GetProperty("format").GetInt32();
-        return format >= ClusterVersion.Initial
-            ? new MemberNote(
-                Text(root, "name") ?? throw new FormatException("no name"),
-                Number(root, "node"),
-                Number(root, "cluster"),
-                Text(root, "token"),
-                [.. root.GetProperty("members").EnumerateArray().Select(ParseMember)])
-            {
-                Format = format,
-                Snapshot = root.TryGetProperty("snapshot", out var snapshot) ? snapshot.GetString() : null,
-            }
-            : throw new FormatException($"invalid format {format}");
-    }
-
-    private static ServerMember ParseMember(JsonElement member) =>
-        new(Text(member, "name") ?? "", Number(member, "node"), Url(Text(member, "peerUrl")))
-        {
-            InitialName = member.TryGetProperty("initialName", out var name) ? name.GetString() : null,
-        };
-
-    private static string Hexadecimal(ulong number) => number.ToString("x16", null);
-
-    private static string? Text(JsonElement element, string name) => element.GetProperty(name).GetString();
-
-    private static ulong Number(JsonElement element, string name) =>
-        ulong.Parse(Text(element, name) ?? "", NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
-
-    private static Uri? Url(string? text) => text is null ? null : new Uri(text);
+    public void Save(string dataPath) =>
+        DirectoryNote.Save(dataPath, FileName, ServerJson.ToBytes(this, isIndented: true));
 }

@@ -1,66 +1,52 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
+using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace Kvorum.Server.Doctor;
 
-/// <summary>A member as GET /v1/members tells it.</summary>
 /// <param name="Kind">"voter", "joining", "learner" or "leaving".</param>
-/// <param name="EntriesBehind">Null when not the leader answered.</param>
-/// <param name="Replaces">A learner's: whose place it takes; null for nobody's.</param>
+/// <param name="LeaderPriority">Null when the responding node does not know it.</param>
+/// <param name="Replaces">The member whose place a learner takes.</param>
+/// <param name="EntriesBehind">Only the leader reports this and the match index.</param>
 internal sealed record MemberReport(
     string Name, string Id, string Kind, bool IsLeader, string? PeerUrl, IReadOnlyList<string> ClientUrls,
-    bool IsConnected, bool MayVote, ulong? EntriesBehind, string? Replaces)
-{
-    /// <summary>Null when the answering node does not know it.</summary>
-    public int? LeaderPriority { get; init; }
-}
+    bool IsConnected, bool MayVote,
+    [property: JsonIgnore(Condition = WhenWritingNull)] int? LeaderPriority = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? Replaces = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] ulong? MatchIndex = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] ulong? EntriesBehind = null);
 
-/// <summary>The membership as one node tells it.</summary>
+/// <summary>The membership as one node knows it: the response of <c>GET /v1/members</c>.</summary>
 internal sealed record MembersReport(
-    string ClusterId, string Node, string? Leader, int Quorum, int FailuresTolerated,
+    string ClusterId, string Node, string? Leader, ulong Term, int Quorum, int FailuresTolerated,
     IReadOnlyList<MemberReport> Members)
 {
+    [JsonIgnore]
     public IEnumerable<string> Voters =>
         Members.Where(member => member.Kind is "voter" or "leaving").Select(member => member.Name);
 
     public MemberReport? Find(string name) => Members.FirstOrDefault(member => member.Name == name);
 
-    /// <exception cref="FormatException">The answer is none of a Kvorum node.</exception>
+    /// <exception cref="FormatException">The response is not from a Kvorum node.</exception>
     public static MembersReport Parse(byte[] body)
     {
         try
         {
-            using var document = JsonDocument.Parse(body);
-            var root = document.RootElement;
-            return new MembersReport(
-                Text(root, "clusterId") ?? "",
-                Text(root, "node") ?? "",
-                Text(root, "leader"),
-                root.GetProperty("quorum").GetInt32(),
-                root.GetProperty("failuresTolerated").GetInt32(),
-                [.. root.GetProperty("members").EnumerateArray().Select(Member)]);
+            var report = ServerJson.Read<MembersReport>(body);
+            return report.Members.Any(member => member is null) ? throw new JsonException() : report;
         }
-        catch (Exception e) when (e is JsonException or InvalidOperationException or KeyNotFoundException
-            or FormatException)
+        catch (JsonException e)
         {
             throw new FormatException(
                 "The response is not a member list: is the endpoint a Kvorum node of this version?", e);
         }
     }
-
-    private static MemberReport Member(JsonElement member) => new(
-        Text(member, "name") ?? "",
-        Text(member, "id") ?? "",
-        Text(member, "kind") ?? "",
-        member.GetProperty("isLeader").GetBoolean(),
-        Text(member, "peerUrl"),
-        [.. member.GetProperty("clientUrls").EnumerateArray().Select(url => url.GetString() ?? "")],
-        member.GetProperty("isConnected").GetBoolean(),
-        member.GetProperty("mayVote").GetBoolean(),
-        member.TryGetProperty("entriesBehind", out var behind) ? behind.GetUInt64() : null,
-        member.TryGetProperty("replaces", out var replaced) ? replaced.GetString() : null)
-    {
-        LeaderPriority = member.TryGetProperty("leaderPriority", out var priority) ? priority.GetInt32() : null,
-    };
-
-    private static string? Text(JsonElement element, string name) => element.GetProperty(name).GetString();
 }
+
+/// <summary>The first fields of the response to a membership change. The plan and the membership follow.</summary>
+internal sealed record ChangeResult(
+    string? Name = null, string? Id = null, bool DryRun = false, bool Allowed = true, string? Refusal = null);
+
+/// <summary>What a membership change leads to. A refusal also has these fields.</summary>
+internal sealed record ChangePlan(
+    IReadOnlyList<string> VotersBefore, IReadOnlyList<string> VotersAfter, int QuorumAfter, int FailuresToleratedAfter);

@@ -1,54 +1,29 @@
-using System.Text.Json;
+using System.Text.Json.Serialization;
 
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
-/// <summary>A node's Redis mirror, as its status tells it.</summary>
+/// <summary>A node's Redis mirror: the <c>mirror</c> field of its status.</summary>
 /// <param name="State">"following" when all is well.</param>
-/// <param name="Problem">Null when there is none.</param>
-/// <param name="Lag">Revisions it lacks.</param>
-/// <param name="LastComparison">Null before the first.</param>
+/// <param name="EvictionPolicy">How the server drops keys when it is full; null when it refuses new ones.</param>
+/// <param name="Lag">Revisions that the mirror lacks.</param>
 internal sealed record MirrorReport(
-    string Url, string State, string? Problem, long Revision, long Lag, MirrorComparisonReport? LastComparison)
-{
-    /// <summary>How that server drops keys when it is full; null when it refuses new ones instead.</summary>
-    public string? EvictionPolicy { get; init; }
+    string Url, string State, string? Problem, string? EvictionPolicy, long Revision, long Lag, ulong AppliedIndex = 0,
+    string StateHash = "", long KeysFilled = 0, long Resynchronisations = 0, long Failures = 0, long RepairedKeys = 0,
+    long RemovedKeys = 0, MirrorComparison? LastComparison = null);
 
-    /// <summary>Null when the node has no mirror.</summary>
-    public static MirrorReport? Of(JsonElement status)
-    {
-        if (!status.TryGetProperty("mirror", out var mirror) || mirror.ValueKind != JsonValueKind.Object)
-        {
-            return null;
-        }
-
-        return new MirrorReport(
-            mirror.GetProperty("url").GetString() ?? "",
-            mirror.GetProperty("state").GetString() ?? "",
-            Shown(mirror.GetProperty("problem")),
-            mirror.GetProperty("revision").GetInt64(),
-            mirror.GetProperty("lag").GetInt64(),
-            mirror.GetProperty("last_comparison") is { ValueKind: JsonValueKind.Object } last
-                ? new MirrorComparisonReport(
-                    last.GetProperty("number").GetInt64(),
-                    last.GetProperty("revision").GetInt64(),
-                    last.GetProperty("keys").GetInt64(),
-                    last.GetProperty("repaired_keys").GetInt64(),
-                    last.GetProperty("removed_keys").GetInt64())
-                : null)
-        {
-            EvictionPolicy = mirror.TryGetProperty("eviction_policy", out var policy) ? Shown(policy) : null,
-        };
-    }
-
-    /// <summary>Earlier releases pass on the Redis server's text as it is.</summary>
-    private static string? Shown(JsonElement text) => text.GetString() is { } raw ? TypedText.Escape(raw) : null;
-}
-
-/// <summary>What the last comparison of a mirror with its node found.</summary>
-/// <param name="Number">It answers whoever asked with this number, or a lower one.</param>
-/// <param name="Repaired">Keys that were missing or had another value, and were written again.</param>
-/// <param name="Removed">Keys that should not have been there, and were removed.</param>
-internal sealed record MirrorComparisonReport(long Number, long Revision, long Keys, long Repaired, long Removed)
+/// <summary>The result of comparing a mirror with its node, key by key.</summary>
+/// <param name="Number">Counts requested comparisons: this one covers all requests up to that number.</param>
+/// <param name="Repaired">Keys that were missing, or had another value or type.</param>
+/// <param name="Removed">Keys that should not have been there.</param>
+/// <param name="Revision">The node's revision when it ended.</param>
+/// <param name="At">When it ended.</param>
+internal sealed record MirrorComparison(
+    [property: JsonPropertyOrder(-2)] long Number,
+    long Keys,
+    [property: JsonPropertyName("repaired_keys")] long Repaired,
+    [property: JsonPropertyName("removed_keys")] long Removed,
+    [property: JsonPropertyOrder(-1)] long Revision,
+    [property: JsonPropertyName("time")] DateTimeOffset At)
 {
     public bool IsEqual => Repaired + Removed == 0;
 }

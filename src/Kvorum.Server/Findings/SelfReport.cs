@@ -1,4 +1,3 @@
-using System.Text.Json;
 using System.Text.Json.Serialization;
 
 namespace Kvorum.Server.Doctor;
@@ -28,20 +27,4 @@ internal sealed record SelfReport(IReadOnlyList<Finding> Problems, Forecast? Quo
     [JsonIgnore]
     public IEnumerable<string> Failures =>
         Problems.Where(problem => problem.Severity is Severity.Broken).Select(problem => problem.What);
-
-    /// <returns>Null for a node of release 0.1 or 0.2.</returns>
-    public static SelfReport? Of(JsonElement status) =>
-        status.TryGetProperty("health", out var health) ? health.Deserialize(SelfReportJson.Default.SelfReport) : null;
-
-    public void Write(Utf8JsonWriter json)
-    {
-        json.WritePropertyName("health"u8);
-        JsonSerializer.Serialize(json, this, SelfReportJson.Default.SelfReport);
-    }
 }
-
-[JsonSourceGenerationOptions(
-    PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower, UseStringEnumConverter = true,
-    RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
-[JsonSerializable(typeof(SelfReport))]
-internal sealed partial class SelfReportJson : JsonSerializerContext;

@@ -183,8 +183,8 @@ internal sealed class ProblemException(Problem problem, string detail) : Excepti
     /// <summary>The key's mod revision now, 0 when it does not exist; null where it does not matter.</summary>
     public long? CurrentRevision { get; init; }
 
-    /// <summary>Writes further members of the problem.</summary>
-    public Action<System.Text.Json.Utf8JsonWriter>? More { get; init; }
+    /// <summary>Further members of the problem.</summary>
+    public System.Text.Json.Nodes.JsonObject? More { get; init; }
 
     /// <summary>The methods allowed here.</summary>
     public string? Allow { get; init; }

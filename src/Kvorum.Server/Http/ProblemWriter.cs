@@ -175,7 +175,10 @@ internal static class ProblemWriter
             json.WriteNumber("currentRevision"u8, current);
         }
 
-        cause?.More?.Invoke(json);
+        foreach (var (name, value) in cause?.More ?? [])
+        {
+            ServerJson.Write(json, name, value);
+        }
 
         json.WriteEndObject();
         json.Flush();

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json;
 using Kvorum.Server.Rest;
 
@@ -12,64 +11,12 @@ internal static class FaultJson
         "id", "kind", "from", "to", "nodes", "groups", "amount", "text", "owner", "started", "until", "ended", "missed",
     ];
 
-    /// <summary>Into the object that is open.</summary>
-    public static void Write(Utf8JsonWriter json, Fault fault)
-    {
-        json.WriteString("id"u8, fault.Id);
-        json.WriteString("kind"u8, fault.Kind.Name);
-        WriteTarget(json, fault);
-        if (fault.Amount is { } amount)
-        {
-            json.WriteNumber("amount"u8, amount);
-        }
-        else
-        {
-            json.WriteNull("amount"u8);
-        }
-
-        json.WriteString("text"u8, fault.Text);
-        json.WriteString("owner"u8, fault.Owner);
-        json.WriteString("started"u8, TimeText(fault.Started));
-        json.WriteString("until"u8, fault.Until is { } until ? TimeText(until) : null);
-    }
-
-    public static void WriteTarget(Utf8JsonWriter json, Fault fault)
-    {
-        WriteNames(json, "from", fault.From);
-        WriteNames(json, "to", fault.To);
-        WriteNames(json, "nodes", fault.Nodes);
-        if (fault.Groups.Count > 0)
-        {
-            json.WriteStartArray("groups"u8);
-            foreach (var group in fault.Groups)
-            {
-                json.WriteStartArray();
-                WriteValues(json, group);
-            }
-
-            json.WriteEndArray();
-        }
-    }
-
-    /// <summary>Everything one node knows, for another.</summary>
-    /// <param name="now">What this node's clock shows, by which the faults end.</param>
-    public static void WriteBook(Utf8JsonWriter json, IReadOnlyList<Fault> faults, DateTimeOffset now)
-    {
-        json.WriteString("now"u8, TimeText(now));
-        json.WriteStartArray("faults"u8);
-        foreach (var fault in faults)
-        {
-            json.WriteStartObject();
-            Write(json, fault);
-            json.WriteBoolean("ended"u8, fault.HasEnded);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-    }
+    public static LabFault ReportOf(Fault fault) => new(
+        fault.Id, fault.Kind.Name, fault.From, fault.To, fault.Nodes, fault.Groups.Count > 0 ? fault.Groups : null,
+        fault.Amount, fault.Text, fault.Owner, fault.Started, fault.Until);
 
     /// <summary>
-    /// What <see cref="WriteBook"/> wrote; kinds that this version does not know are left out. A fault lasts as long
+    /// Checks a <see cref="LabBook"/>; kinds that this version does not know are left out. A fault lasts as long
     /// here as there, however much the clocks differ.
     /// </summary>
     /// <param name="now">What this node's clock shows.</param>
@@ -89,12 +36,6 @@ internal static class FaultJson
             .. faults.EnumerateArray().Select(Read).OfType<Fault>()
                 .Select(fault => fault with { Until = fault.Until + ahead }),
         ];
-    }
-
-    public static void WriteNames(Utf8JsonWriter json, string property, IEnumerable<string> names)
-    {
-        json.WriteStartArray(property);
-        WriteValues(json, names);
     }
 
     /// <summary>A list of strings, or nothing where the property is missing or null.</summary>
@@ -178,18 +119,5 @@ internal static class FaultJson
         return text.ValueKind is JsonValueKind.String && text.TryGetDateTimeOffset(out var time)
             ? time
             : throw JsonInput.Wrong(property, "a time such as 2026-01-31T12:00:00.000Z");
-    }
-
-    private static string TimeText(DateTimeOffset time) =>
-        time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
-
-    private static void WriteValues(Utf8JsonWriter json, IEnumerable<string> names)
-    {
-        foreach (var name in names)
-        {
-            json.WriteStringValue(name);
-        }
-
-        json.WriteEndArray();
     }
 }

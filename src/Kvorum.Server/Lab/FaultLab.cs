@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text.Json;
 using Kvorum.Node;
 using Microsoft.Extensions.Logging;
@@ -88,21 +87,9 @@ internal sealed class FaultLab : IDisposable
     }
 
     /// <summary>This node's own view of itself, and all faults it knows, for another node.</summary>
-    public byte[] Book()
-    {
-        var buffer = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(buffer))
-        {
-            json.WriteStartObject();
-            json.WriteString("name"u8, Name);
-            json.WriteNumber("pid"u8, Environment.ProcessId);
-            json.WriteBoolean("running"u8, IsRunning);
-            FaultJson.WriteBook(json, Faults.All, _time.GetUtcNow());
-            json.WriteEndObject();
-        }
-
-        return buffer.WrittenSpan.ToArray();
-    }
+    public byte[] Book() => ServerJson.ToBytes(new LabBook(
+        Name, Environment.ProcessId, IsRunning, _time.GetUtcNow(),
+        [.. Faults.All.Select(fault => FaultJson.ReportOf(fault) with { Ended = fault.HasEnded })]));
 
     /// <summary>Takes over the faults of another node's <see cref="Book"/>. True when some of it was news.</summary>
     /// <exception cref="Rest.ProblemException">It is none of ours.</exception>

@@ -45,20 +45,20 @@ internal sealed class FaultNotes(string node, Recording recording)
         json.WriteString("id"u8, fault.Id);
         json.WriteString("kind"u8, fault.Kind.Name);
         json.WriteString("text"u8, fault.Text);
-        FaultJson.WriteTarget(json, fault);
+        ServerJson.Write(json, "from", fault.From);
+        ServerJson.Write(json, "to", fault.To);
+        ServerJson.Write(json, "nodes", fault.Nodes);
+        if (fault.Groups.Count > 0)
+        {
+            ServerJson.Write(json, "groups", fault.Groups);
+        }
+
         if (fault.Amount is { } amount)
         {
             json.WriteNumber("amount"u8, amount);
         }
 
         json.WriteString("owner"u8, fault.Owner);
-        if (fault.Until is { } until)
-        {
-            json.WriteNumber("until"u8, until.ToUnixTimeMilliseconds());
-        }
-        else
-        {
-            json.WriteNull("until"u8);
-        }
+        ServerJson.Write(json, "until", fault.Until?.ToUnixTimeMilliseconds());
     }
 }

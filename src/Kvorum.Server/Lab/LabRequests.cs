@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 
@@ -60,31 +61,25 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
         }
     }
 
-    private static async Task TellAsync(HttpContext context, HttpResponseMessage answer, byte[] body)
+    private static Task TellAsync(HttpContext context, HttpResponseMessage answer, byte[] body)
     {
-        using var told = new ResponseBuffer();
-        using (var json = told.OpenJson())
+        var headers = new JsonObject();
+        foreach (var name in Headers)
         {
-            json.WriteStartObject();
-            json.WriteNumber("status"u8, (int)answer.StatusCode);
-            json.WriteStartObject("headers"u8);
-            foreach (var name in Headers)
+            if (answer.Headers.TryGetValues(name, out var values))
             {
-                if (answer.Headers.TryGetValues(name, out var values))
-                {
-                    json.WriteString(name, values.First());
-                }
+                headers[name] = values.First();
             }
-
-            json.WriteEndObject();
-            var isText = System.Text.Unicode.Utf8.IsValid(body);
-            json.WriteString("body"u8, isText ? Encoding.UTF8.GetString(body) : Convert.ToBase64String(body));
-            json.WriteString("bodyEncoding"u8, isText ? "utf-8"u8 : "base64"u8);
-            json.WriteEndObject();
         }
 
-        context.Response.Headers.CacheControl = "no-store";
-        await told.SendAsync(context, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+        var isText = System.Text.Unicode.Utf8.IsValid(body);
+        return JsonResponse.SendAsync(context, new JsonObject
+        {
+            ["status"] = (int)answer.StatusCode,
+            ["headers"] = headers,
+            ["body"] = isText ? Encoding.UTF8.GetString(body) : Convert.ToBase64String(body),
+            ["bodyEncoding"] = isText ? "utf-8" : "base64",
+        });
     }
 
     /// <summary>The membership may name any address: nothing is sent to one where no node has answered.</summary>

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 
@@ -56,26 +57,9 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     {
         Check(http, target);
         var others = await lab.News.TellAllAsync(LabLimits.AskMax).ConfigureAwait(false);
-        await AnswerAsync(http, json =>
-        {
-            json.WriteStartArray("nodes"u8);
-            foreach (var node in others.Append(lab.Self()).OrderBy(node => node.Name, StringComparer.Ordinal))
-            {
-                WriteNode(json, node);
-            }
-
-            json.WriteEndArray();
-            json.WriteStartArray("faults"u8);
-            foreach (var fault in lab.Faults.Active)
-            {
-                json.WriteStartObject();
-                FaultJson.Write(json, fault);
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteBoolean("owner"u8, lab.Owner.IsThere);
-        }).ConfigureAwait(false);
+        var nodes = others.Append(lab.Self()).OrderBy(node => node.Name, StringComparer.Ordinal).Select(ReportOf);
+        var view = new LabView([.. nodes], [.. lab.Faults.Active.Select(FaultJson.ReportOf)], lab.Owner.IsThere);
+        await JsonResponse.SendAsync(http, view).ConfigureAwait(false);
     }
 
     private async Task PostFaultAsync(HttpContext http, RequestTarget target)
@@ -138,7 +122,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
                 Problem.FaultRefused,
                 $"Nodes: expected fewer than {LabLimits.NodesMax}, found {taken.Count}. Remove one first.");
         lab.Owner.Ask("add", name, wish.Fault.Owner);
-        await AnswerAsync(http, json => json.WriteString("node"u8, name), StatusCodes.Status202Accepted)
+        await JsonResponse.SendAsync(http, new JsonObject { ["node"] = name }, StatusCodes.Status202Accepted)
             .ConfigureAwait(false);
     }
 
@@ -232,14 +216,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     {
         var (fault, others) = await MakeAsync(wish).ConfigureAwait(false);
         AskOwner(http, fault);
-        await AnswerAsync(
-            http,
-            json =>
-            {
-                FaultJson.Write(json, fault);
-                WriteMissed(json, others);
-            },
-            StatusOf(fault)).ConfigureAwait(false);
+        await AnswerAsync(http, FaultJson.ReportOf(fault), others, StatusOf(fault)).ConfigureAwait(false);
     }
 
     /// <summary>Begins a fault, tells the others, and waits until it is so here.</summary>
@@ -334,62 +311,23 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     private static int StatusOf(Fault fault) =>
         fault.Kind.NeedsOwner ? StatusCodes.Status202Accepted : StatusCodes.Status200OK;
 
-    private static Task AnswerOkAsync(HttpContext http) => AnswerAsync(http, json => json.WriteBoolean("ok"u8, true));
+    private static Task AnswerOkAsync(HttpContext http) =>
+        JsonResponse.SendAsync(http, new JsonObject { ["ok"] = true });
 
-    private static Task AnswerTreatedAsync(
-        HttpContext http, string? fault, NodeView[] others, int status) => AnswerAsync(
-        http,
-        json =>
-        {
-            json.WriteBoolean("ok"u8, true);
-            json.WriteString("fault"u8, fault);
-            WriteMissed(json, others);
-        },
-        status);
+    private static Task AnswerTreatedAsync(HttpContext http, string? fault, NodeView[] others, int status) =>
+        AnswerAsync(http, new JsonObject { ["ok"] = true, ["fault"] = fault }, others, status);
 
-    private static Task AnswerEndedAsync(HttpContext http, IEnumerable<Fault> ended, NodeView[] others) =>
-        AnswerAsync(http, json =>
-        {
-            FaultJson.WriteNames(json, "ended", ended.Select(fault => fault.Id));
-            WriteMissed(json, others);
-        });
+    private static Task AnswerEndedAsync(HttpContext http, IEnumerable<Fault> ended, NodeView[] others) => AnswerAsync(
+        http, new JsonObject { ["ended"] = new JsonArray([.. ended.Select(fault => fault.Id)]) }, others,
+        StatusCodes.Status200OK);
 
-    private static void WriteMissed(Utf8JsonWriter json, NodeView[] others) =>
-        FaultJson.WriteNames(json, "missed", others.Where(node => !node.IsUp).Select(node => node.Name));
-
-    private void WriteNode(Utf8JsonWriter json, NodeView node)
+    private static Task AnswerAsync(HttpContext http, object result, NodeView[] others, int status)
     {
-        json.WriteStartObject();
-        json.WriteString("name"u8, node.Name);
-        json.WriteString("url"u8, lab.ShownUrlOf(node.Name) ?? node.Url);
-        if (node.Pid is { } pid)
-        {
-            json.WriteNumber("pid"u8, pid);
-        }
-        else
-        {
-            json.WriteNull("pid"u8);
-        }
-
-        json.WriteBoolean("up"u8, node.IsUp);
-        json.WriteString("raft"u8, node.IsRunning ? "running"u8 : "stopped"u8);
-        json.WriteBoolean("paused"u8, lab.Faults.Active.Any(
-            fault => fault.Kind == FaultKind.Pause && fault.Nodes.Contains(node.Name)));
-        json.WriteEndObject();
+        var delivery = new LabDelivery([.. others.Where(node => !node.IsUp).Select(node => node.Name)]);
+        return JsonResponse.SendAsync(http, ServerJson.ToObject(result, delivery), status);
     }
 
-    private static async Task AnswerAsync(
-        HttpContext http, Action<Utf8JsonWriter> write, int status = StatusCodes.Status200OK)
-    {
-        using var body = new ResponseBuffer();
-        using (var json = body.OpenJson())
-        {
-            json.WriteStartObject();
-            write(json);
-            json.WriteEndObject();
-        }
-
-        http.Response.Headers.CacheControl = "no-store";
-        await body.SendAsync(http, status, "application/json").ConfigureAwait(false);
-    }
+    private LabMember ReportOf(NodeView node) => new(
+        node.Name, lab.ShownUrlOf(node.Name) ?? node.Url, node.Pid, node.IsUp, node.IsRunning ? "running" : "stopped",
+        Paused: lab.Faults.Active.Any(fault => fault.Kind == FaultKind.Pause && fault.Nodes.Contains(node.Name)));
 }

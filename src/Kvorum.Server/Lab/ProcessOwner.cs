@@ -1,6 +1,4 @@
-using System.Buffers;
-using System.Text;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 
 namespace Kvorum.Server.Lab;
 
@@ -29,18 +27,6 @@ internal sealed class ProcessOwner(Action<string>? ask)
         }
     }
 
-    public void Ask(string action, string node, string owner)
-    {
-        var line = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(line))
-        {
-            json.WriteStartObject();
-            json.WriteString("lab"u8, action);
-            json.WriteString("node"u8, node);
-            json.WriteString("owner"u8, owner);
-            json.WriteEndObject();
-        }
-
-        ask?.Invoke(Encoding.UTF8.GetString(line.WrittenSpan));
-    }
+    public void Ask(string action, string node, string owner) =>
+        ask?.Invoke(new JsonObject { ["lab"] = action, ["node"] = node, ["owner"] = owner }.ToJsonString());
 }

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 
@@ -18,14 +19,7 @@ internal sealed class MirrorRoutes(MirrorBoard? mirror)
                 Problem.MirrorNotFound, "This node was started without --mirror.");
         }
 
-        using var body = new ResponseBuffer();
-        using (var json = body.OpenJson())
-        {
-            json.WriteStartObject();
-            json.WriteNumber("comparison"u8, mirror.AskForComparison());
-            json.WriteEndObject();
-        }
-
-        await body.SendAsync(http, StatusCodes.Status202Accepted, "application/json").ConfigureAwait(false);
+        var response = new JsonObject { ["comparison"] = mirror.AskForComparison() };
+        await JsonResponse.WriteAsync(http, response, StatusCodes.Status202Accepted).ConfigureAwait(false);
     }
 }

@@ -1,15 +1,5 @@
 namespace Kvorum.Server.Mirror;
 
-/// <summary>What came of comparing a mirror with its node, key by key.</summary>
-/// <param name="Number">Counts comparisons that were asked for: it answers all up to this one.</param>
-/// <param name="Keys">Keys compared.</param>
-/// <param name="Repaired">Keys that were missing, or had another value or type.</param>
-/// <param name="Removed">Keys that should not have been there.</param>
-/// <param name="Revision">The node's revision when it ended.</param>
-/// <param name="At">When it ended.</param>
-internal sealed record MirrorComparison(
-    long Number, long Keys, long Repaired, long Removed, long Revision, DateTimeOffset At);
-
 /// <summary>A picture of a mirror; counters since the process started.</summary>
 internal sealed record MirrorStatus(string Target)
 {

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Kvorum.Kv;
 using Microsoft.AspNetCore.Http;
 
@@ -33,27 +34,14 @@ internal sealed class AlarmRoutes(MemberDirectory directory)
         await RespondAsync(http, alarms).ConfigureAwait(false);
     }
 
-    private async Task RespondAsync(HttpContext http, IReadOnlyList<Alarm> alarms)
+    private Task RespondAsync(HttpContext http, IReadOnlyList<Alarm> alarms)
     {
-        using var body = new ResponseBuffer();
-        using (var json = body.OpenJson())
+        var items = alarms.Select(alarm => new JsonObject
         {
-            json.WriteStartObject();
-            json.WriteStartArray("alarms"u8);
-            foreach (var alarm in alarms)
-            {
-                json.WriteStartObject();
-                json.WriteString("alarm"u8, HealthRoutes.NameOf(alarm.Kind));
-                json.WriteString("name"u8, directory.Find(alarm.Node)?.Name);
-                json.WriteString("id"u8, MembersJson.IdText(alarm.Node));
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        http.Response.Headers.CacheControl = "no-store";
-        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+            ["alarm"] = HealthRoutes.NameOf(alarm.Kind),
+            ["name"] = directory.Find(alarm.Node)?.Name,
+            ["id"] = MembersJson.IdText(alarm.Node),
+        });
+        return JsonResponse.SendAsync(http, new JsonObject { ["alarms"] = new JsonArray([.. items]) });
     }
 }

@@ -58,15 +58,5 @@ internal static class AuthRoutes
                 "Header 'Authorization': expected a simple token. To revoke a JWT, change the user's password.");
     }
 
-    private static async Task SendAsync(HttpContext http, JsonObject content)
-    {
-        using var body = new ResponseBuffer();
-        using (var json = body.OpenJson())
-        {
-            content.WriteTo(json);
-        }
-
-        http.Response.Headers.CacheControl = "no-store";
-        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
-    }
+    private static Task SendAsync(HttpContext http, JsonObject content) => JsonResponse.SendAsync(http, content);
 }

@@ -97,25 +97,12 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
             .Select(member => (ulong?)member.Node).FirstOrDefault();
     }
 
-    private async Task AnswerAsync(HttpContext http)
+    private Task AnswerAsync(HttpContext http)
     {
         var status = directory.Status;
-        using var body = new ResponseBuffer();
-        using (var json = body.OpenJson())
-        {
-            json.WriteStartObject();
-            json.WriteString("leader"u8, status.Leader is { } leader ? directory.NameOf(leader) : null);
-            json.WriteNumber("term"u8, status.Term);
-            json.WriteString("clientUrl"u8, status.Leader is { } found ? directory.ClientUrlOf(found) : null);
-            if (Preferred(status) is { } preferred)
-            {
-                json.WriteString("preferred"u8, directory.NameOf(preferred));
-            }
-
-            json.WriteEndObject();
-        }
-
-        http.Response.Headers.CacheControl = "no-store";
-        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+        return JsonResponse.SendAsync(http, new LeaderReport(
+            status.Leader is { } leader ? directory.NameOf(leader) : null, status.Term,
+            status.Leader is { } found ? directory.ClientUrlOf(found) : null,
+            Preferred(status) is { } preferred ? directory.NameOf(preferred) : null));
     }
 }

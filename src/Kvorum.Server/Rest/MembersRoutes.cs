@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Doctor;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
@@ -20,19 +21,8 @@ internal sealed class MembersRoutes(MemberDirectory directory)
         new(Verbs.Post, "/v1/members/{name}/update", Access.Root, UpdateAsync),
     ];
 
-    public static async Task SendMembersAsync(HttpContext http, MemberDirectory directory)
-    {
-        using var body = new ResponseBuffer();
-        using (var json = body.OpenJson())
-        {
-            json.WriteStartObject();
-            MembersJson.WriteCluster(json, directory, directory.Status);
-            json.WriteEndObject();
-        }
-
-        http.Response.Headers.CacheControl = "no-store";
-        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
-    }
+    public static Task SendMembersAsync(HttpContext http, MemberDirectory directory) =>
+        JsonResponse.SendAsync(http, MembersJson.ReportOf(directory));
 
     private async Task GetAsync(HttpContext http, RequestTarget target)
     {
@@ -254,7 +244,7 @@ internal sealed class MembersRoutes(MemberDirectory directory)
     private ProblemException Refusal(string why, MemberChangePlan? plan, MemberAddress? added) =>
         new(Problem.ChangeRefused, why)
         {
-            More = plan is null ? null : json => MembersJson.WritePlan(json, directory, plan, added),
+            More = plan is null ? null : ServerJson.ToObject(MembersJson.PlanOf(directory, plan, added)),
         };
 
     private async Task AnswerAsync(HttpContext http, bool isDryRun, MemberAddress? member, MemberChangePlan plan)
@@ -264,20 +254,11 @@ internal sealed class MembersRoutes(MemberDirectory directory)
             await ClientRequest.Of(http).TryCatchUpAsync().ConfigureAwait(false);
         }
 
-        using var body = new ResponseBuffer();
-        using (var json = body.OpenJson())
-        {
-            json.WriteStartObject();
-            json.WriteString("name"u8, member?.Name);
-            json.WriteString("id"u8, member is null ? null : MembersJson.IdText(member.Node));
-            json.WriteBoolean("dryRun"u8, isDryRun);
-            json.WriteBoolean("allowed"u8, plan.Refusal is null);
-            json.WriteString("refusal"u8, plan.Refusal);
-            MembersJson.WritePlan(json, directory, plan, member);
-            MembersJson.WriteCluster(json, directory, directory.Status);
-            json.WriteEndObject();
-        }
-
-        await body.SendAsync(http, http.Response.StatusCode, "application/json").ConfigureAwait(false);
+        var id = member is null ? null : MembersJson.IdText(member.Node);
+        var response = ServerJson.ToObject(
+            new ChangeResult(member?.Name, id, isDryRun, Allowed: plan.Refusal is null, plan.Refusal),
+            MembersJson.PlanOf(directory, plan, member),
+            MembersJson.ReportOf(directory));
+        await JsonResponse.WriteAsync(http, response, http.Response.StatusCode).ConfigureAwait(false);
     }
 }

@@ -38,27 +38,12 @@ internal sealed class MigrationRoutes(ServerContext context)
         await RespondAsync(http).ConfigureAwait(false);
     }
 
-    private async Task RespondAsync(HttpContext http)
+    private Task RespondAsync(HttpContext http)
     {
         var (migration, status) = (ClientRequest.Of(http).Migration, context.Status);
-        using var body = new ResponseBuffer();
-        using (var json = body.OpenJson())
-        {
-            json.WriteStartObject();
-            json.WriteString("cluster"u8, MembersJson.IdText(status.ClusterId));
-            json.WriteNumber("revision"u8, context.Gate.Revision);
-            json.WriteNumber("compactedRevision"u8, status.CompactedRevision);
-            json.WriteString("phase"u8, JsonNamingPolicy.CamelCase.ConvertName(migration?.Phase.ToString() ?? "none"));
-            if (migration is not null)
-            {
-                json.WriteNumber("phaseRevision"u8, migration.Revision);
-                json.WriteString("source"u8, MembersJson.IdText(migration.Source));
-            }
-
-            json.WriteEndObject();
-        }
-
-        http.Response.Headers.CacheControl = "no-store";
-        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+        var phase = JsonNamingPolicy.CamelCase.ConvertName(migration?.Phase.ToString() ?? "none");
+        return JsonResponse.SendAsync(http, new MigrationReport(
+            status.ClusterId, context.Gate.Revision, status.CompactedRevision, phase, migration?.Revision,
+            migration?.Source));
     }
 }

@@ -26,42 +26,15 @@ internal sealed class UpgradeRoutes(MemberDirectory directory)
         await RespondAsync(http).ConfigureAwait(false);
     }
 
-    private async Task RespondAsync(HttpContext http)
+    private Task RespondAsync(HttpContext http)
     {
         var status = directory.Status;
-        var isCurrent = status.ClusterVersion >= status.SupportedVersion;
-        using var body = new ResponseBuffer();
-        using (var json = body.OpenJson())
-        {
-            json.WriteStartObject();
-            json.WriteNumber("clusterVersion"u8, status.ClusterVersion);
-            json.WriteNumber("supportedVersion"u8, status.SupportedVersion);
-            json.WriteBoolean("rollbackPossible"u8, status.IsRollbackPossible);
-            json.WriteString("advice"u8, isCurrent ? null : status.UpgradeAdvice(status.SupportedVersion));
-            json.WriteStartArray("members"u8);
-            foreach (var member in status.Members.OrderBy(one => directory.NameOf(one.Node), StringComparer.Ordinal))
-            {
-                json.WriteStartObject();
-                json.WriteString("name"u8, directory.NameOf(member.Node));
-                json.WriteString("id"u8, MembersJson.IdText(member.Node));
-                if (member.SupportedVersion is { } version)
-                {
-                    json.WriteNumber("version"u8, version);
-                }
-                else
-                {
-                    json.WriteNull("version"u8);
-                }
-
-                json.WriteBoolean("connected"u8, member.IsConnected);
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        http.Response.Headers.CacheControl = "no-store";
-        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+        var members = status.Members.Select(member => new MemberVersion(
+            directory.NameOf(member.Node), MembersJson.IdText(member.Node), member.SupportedVersion,
+            member.IsConnected));
+        return JsonResponse.SendAsync(http, new UpgradeReport(
+            status.ClusterVersion, status.SupportedVersion, status.IsRollbackPossible,
+            status.ClusterVersion >= status.SupportedVersion ? null : status.UpgradeAdvice(status.SupportedVersion),
+            [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)]));
     }
 }

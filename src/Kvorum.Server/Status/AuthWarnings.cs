@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Kvorum.Server.Mirror;
 
 namespace Kvorum.Server.Rest;
@@ -6,11 +5,11 @@ namespace Kvorum.Server.Rest;
 /// <summary>The status field that lists ways around authentication. It is absent while authentication is off.</summary>
 internal static class AuthWarnings
 {
-    public static void Write(Utf8JsonWriter json, ServerContext context, StatusSources sources)
+    public static string[]? Of(ServerContext context, StatusSources sources)
     {
         if (!context.Gate.Auth.IsEnabled)
         {
-            return;
+            return null;
         }
 
         var options = context.Options;
@@ -28,13 +27,7 @@ internal static class AuthWarnings
             ("audit-log-failing", context.Gate.Audit is { IsFailing: true }),
             ("embedded-code-trusted", options.IsEmbedded),
         ];
-        json.WriteStartArray("auth_warnings"u8);
-        foreach (var (code, _) in warnings.Where(warning => warning.Applies))
-        {
-            json.WriteStringValue(code);
-        }
-
-        json.WriteEndArray();
+        return [.. warnings.Where(warning => warning.Applies).Select(warning => warning.Code)];
     }
 
     private static bool IsClearText(Uri url) => !SocketUrl.IsSecure(url);

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Kvorum.Node;
+using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server.Rest;
 
@@ -53,32 +54,23 @@ internal static class MembersJson
         return UrlOf(JsonInput.Required(root, "peerUrl", "Body"), "peerUrl");
     }
 
-    /// <summary>Cluster, leader, quorum and every member; into an object that is open.</summary>
-    public static void WriteCluster(Utf8JsonWriter json, MemberDirectory directory, NodeStatus status)
+    public static MembersReport ReportOf(MemberDirectory directory)
     {
+        var status = directory.Status;
         var voters = status.Members.Count(member => member.IsVoter);
-        json.WriteString("clusterId"u8, IdText(status.ClusterId));
-        json.WriteString("node"u8, status.Name);
-        json.WriteString("leader"u8, status.Leader is { } leader ? directory.NameOf(leader) : null);
-        json.WriteNumber("term"u8, status.Term);
-        json.WriteNumber("quorum"u8, QuorumOf(voters));
-        json.WriteNumber("failuresTolerated"u8, ToleratedOf(voters));
-        json.WriteStartArray("members"u8);
-        foreach (var member in status.Members.OrderBy(member => directory.NameOf(member.Node), StringComparer.Ordinal))
-        {
-            WriteMember(json, directory, status, member);
-        }
-
-        json.WriteEndArray();
+        var members = status.Members.Select(member => ReportOf(directory, status, member));
+        return new MembersReport(
+            IdText(status.ClusterId), status.Name, status.Leader is { } leader ? directory.NameOf(leader) : null,
+            status.Term, QuorumOf(voters), ToleratedOf(voters),
+            [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)]);
     }
 
-    public static void WritePlan(
-        Utf8JsonWriter json, MemberDirectory directory, MemberChangePlan plan, MemberAddress? added)
+    public static ChangePlan PlanOf(MemberDirectory directory, MemberChangePlan plan, MemberAddress? added)
     {
-        WriteNames(json, "votersBefore", directory, plan.VotersBefore, added);
-        WriteNames(json, "votersAfter", directory, plan.VotersAfter, added);
-        json.WriteNumber("quorumAfter"u8, plan.QuorumAfter);
-        json.WriteNumber("failuresToleratedAfter"u8, plan.FailuresToleratedAfter);
+        return new(Names(plan.VotersBefore), Names(plan.VotersAfter), plan.QuorumAfter, plan.FailuresToleratedAfter);
+
+        string[] Names(IEnumerable<ulong> nodes) =>
+            [.. nodes.Select(node => directory.NameOf(node, added)).Order(StringComparer.Ordinal)];
     }
 
     /// <summary>One word for what a member is.</summary>
@@ -90,54 +82,16 @@ internal static class MembersJson
         _ => "learner",
     };
 
-    private static void WriteMember(
-        Utf8JsonWriter json, MemberDirectory directory, NodeStatus status, MemberStatus member)
+    private static MemberReport ReportOf(MemberDirectory directory, NodeStatus status, MemberStatus member)
     {
-        var address = directory.AddressOf(member);
-        json.WriteStartObject();
-        json.WriteString("name"u8, address.Name);
-        json.WriteString("id"u8, IdText(member.Node));
-        json.WriteString("kind"u8, KindOf(member));
-        json.WriteBoolean("isLeader"u8, member.Node == status.Leader);
-        json.WriteString("peerUrl"u8, address.PeerUrl.Length > 0 ? MemberUrl.WithPort(address.PeerUrl) : null);
-        json.WriteStartArray("clientUrls"u8);
-        foreach (var url in address.ClientUrls)
-        {
-            json.WriteStringValue(MemberUrl.WithPort(url));
-        }
-
-        json.WriteEndArray();
-        json.WriteBoolean("isConnected"u8, member.IsConnected);
-        json.WriteBoolean("mayVote"u8, member.MayVote);
-        if (member.LeaderPriority is { } priority)
-        {
-            json.WriteNumber("leaderPriority"u8, priority);
-        }
-
-        if (member.Replaces is { } replaced)
-        {
-            json.WriteString("replaces"u8, directory.NameOf(replaced));
-        }
-
-        if (status.Role is NodeRole.Leader)
-        {
-            json.WriteNumber("matchIndex"u8, member.Match);
-            json.WriteNumber("entriesBehind"u8, status.LastLogIndex - Math.Min(member.Match, status.LastLogIndex));
-        }
-
-        json.WriteEndObject();
-    }
-
-    private static void WriteNames(
-        Utf8JsonWriter json, string name, MemberDirectory directory, IReadOnlyList<ulong> nodes, MemberAddress? added)
-    {
-        json.WriteStartArray(name);
-        foreach (var text in nodes.Select(node => directory.NameOf(node, added)).Order(StringComparer.Ordinal))
-        {
-            json.WriteStringValue(text);
-        }
-
-        json.WriteEndArray();
+        var (address, isLeader) = (directory.AddressOf(member), status.Role is NodeRole.Leader);
+        return new MemberReport(
+            address.Name, IdText(member.Node), KindOf(member), IsLeader: member.Node == status.Leader,
+            PeerUrl: address.PeerUrl.Length > 0 ? MemberUrl.WithPort(address.PeerUrl) : null,
+            [.. address.ClientUrls.Select(MemberUrl.WithPort)], member.IsConnected, member.MayVote,
+            member.LeaderPriority, member.Replaces is { } replaced ? directory.NameOf(replaced) : null,
+            MatchIndex: isLeader ? member.Match : null,
+            EntriesBehind: isLeader ? status.LastLogIndex - Math.Min(member.Match, status.LastLogIndex) : null);
     }
 
     private static bool FlagOf(JsonElement element, string where) => element.ValueKind switch

@@ -1,5 +1,4 @@
 using System.Text;
-using System.Text.Json;
 using Kvorum.Node;
 using Kvorum.Server.Doctor;
 using Kvorum.Server.Mirror;
@@ -23,10 +22,9 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
     /// <summary>The status as any user would get it, without the network: an embedded node may have no port.</summary>
     public static NodeReport OwnReport(ServerContext context, StatusSources sources, SelfReport health)
     {
-        using var body = new ResponseBuffer();
-        new StatusRoutes(context, sources, () => health).Write(body, health, isForRoot: !context.Gate.Auth.IsEnabled);
         var url = context.Members.ClientUrlOf(context.Members.Self.Node) is { } text ? new Uri(text) : null;
-        return NodeReport.Parse(url, body.ToArray(), context.Time.GetUtcNow());
+        return new StatusRoutes(context, sources, () => health).Report(isForRoot: !context.Gate.Auth.IsEnabled)
+            .ReceivedFrom(url, context.Time.GetUtcNow(), TimeSpan.Zero);
     }
 
     private Task GetRootAsync(HttpContext http, RequestTarget target, RequestDelegate page)
@@ -35,13 +33,11 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
         return RequestHeaders.PrefersHtml(http.Request) ? page(http) : GetJsonAsync(http, target);
     }
 
-    private async Task GetJsonAsync(HttpContext http, RequestTarget target)
+    private Task GetJsonAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        using var body = new ResponseBuffer();
-        Write(body, selfCheck(), ClientRequest.Of(http).Caller.Check(new Need(Access.Root)) is Refusal.None);
-        http.Response.Headers.CacheControl = "no-store";
-        await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
+        var isForRoot = ClientRequest.Of(http).Caller.Check(new Need(Access.Root)) is Refusal.None;
+        return JsonResponse.SendAsync(http, new StatusResponse(Report(isForRoot)));
     }
 
     private async Task GetTextAsync(HttpContext http, RequestTarget target)
@@ -54,122 +50,90 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
         await body.SendAsync(http, StatusCodes.Status200OK, "text/plain").ConfigureAwait(false);
     }
 
-    private void Write(ResponseBuffer body, SelfReport health, bool isForRoot)
+    private NodeReport Report(bool isForRoot)
     {
-        using var json = body.OpenJson();
-        var status = context.Status;
-        var isLeader = status.Role is NodeRole.Leader;
-        json.WriteStartObject();
-        json.WriteBoolean("ok"u8, true);
-        json.WriteStartObject("status"u8);
-        json.WriteString("id"u8, status.Name);
-        json.WriteString("leader"u8, status.Leader is { } leader ? context.Members.NameOf(leader) : null);
-        json.WriteBoolean("is_leader"u8, isLeader);
-        json.WriteString("state"u8, StateOf(status.Role));
-        json.WriteBoolean("up"u8, status.Role is not NodeRole.Stopped);
-        json.WriteNumber("commit_index"u8, status.CommitIndex);
-        json.WriteNumber("last_applied"u8, status.AppliedIndex);
-        json.WriteNumber("last_log_index"u8, status.LastLogIndex);
-        json.WriteNumber("last_log_term"u8, status.LastLogTerm);
-        json.WriteNumber("term"u8, status.Term);
-        WriteProgress(json, "next_index", status, member => member.Next);
-        WriteProgress(json, "match_index", status, member => member.Match);
-        WriteMembers(json, status);
-        WriteOwn(json, status, isForRoot);
-        WriteHistory(json, status);
-        WriteLatency(json, status);
-        AuthWarnings.Write(json, context, sources);
-        health.Write(json);
-        json.WriteEndObject();
-        json.WriteEndObject();
+        var (health, status, mirror) = (selfCheck(), context.Status, sources.Mirror?.Current);
+        var followers = status.Members.Where(member => status.Role is NodeRole.Leader && member.Node != status.Node);
+        return new NodeReport
+        {
+            Name = status.Name,
+            Leader = status.Leader is { } leader ? context.Members.NameOf(leader) : null,
+            IsLeader = status.Role is NodeRole.Leader,
+            State = StateOf(status.Role),
+            Up = status.Role is not NodeRole.Stopped,
+            CommitIndex = status.CommitIndex,
+            AppliedIndex = status.AppliedIndex,
+            LastLogIndex = status.LastLogIndex,
+            LastLogTerm = status.LastLogTerm,
+            Term = status.Term,
+            NextIndex = ByName(followers, member => member.Next),
+            MatchIndex = ByName(followers, member => member.Match),
+            Members = ByName(status.Members, AddressesOf),
+            Pid = Environment.ProcessId,
+            Version = ServerVersion.Text,
+            NodeId = MembersJson.IdText(status.Node),
+            ClusterId = MembersJson.IdText(status.ClusterId),
+            Revision = status.Revision,
+            CompactedRevision = status.CompactedRevision,
+            KeyCount = status.KeyCount,
+            LogStartIndex = status.LogStartIndex,
+            Engine = context.Options.Engine?.Name ?? StorageEngine.Memory,
+            EngineBytes = status.EngineBytes,
+            StoreBytesMax = status.EngineBytesMax == long.MaxValue ? null : status.EngineBytesMax,
+            WalBytes = status.WalBytes,
+            SegmentBytes = context.Options.WalSegmentBytes,
+            DiskFreeBytes = sources.DiskFreeBytes,
+            Sessions = status.SessionCount,
+            LeaderPriority = status.LeaderPriority,
+            ClusterVersion = status.ClusterVersion,
+            SupportedVersion = status.SupportedVersion,
+            RequiredVersion = status.RequiredVersion,
+            StateHash = $"{status.StateHash:x16}",
+            StateHashIndex = status.StateHashIndex,
+            HasQuorum = status.HasQuorum,
+            MayVote = status.MayVote,
+            NoVoteReason = status.MayVote ? null : NoVoteReason(status),
+            Alarms = [.. status.Alarms.Select(alarm => HealthRoutes.NameOf(alarm.Kind)).Distinct()],
+            Mirror = mirror is null ? null : MirrorJson.ReportOf(mirror, status.Revision, isForRoot),
+            Backup = sources.Backup(),
+            Time = context.Time.GetUtcNow(),
+            UptimeSeconds = context.Lifetime.UptimeSeconds,
+            ClientUrls = [.. context.Options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))],
+            Connected = ByName(status.Members, member => member.IsConnected),
+            MemberKinds = ByName(status.Members, MembersJson.KindOf),
+            LiveBytes = status.LiveBytes,
+            HistoryBytes = status.HistoryBytes,
+            OldestRevision = status.OldestRevision,
+            HistorySeconds = (long?)status.OldestRevisionAge?.TotalSeconds,
+            TrimsHistory = status.TrimsHistory,
+            ElectionTimeoutMs = (long)context.Options.ElectionTimeout.TotalMilliseconds,
+            PeerRoundTripsMs = RoundTripsOf(status),
+            AuthWarnings = AuthWarnings.Of(context, sources),
+            SelfCheck = health,
+        };
     }
 
-    /// <summary>What the shape above does not have: members of our own.</summary>
-    private void WriteOwn(Utf8JsonWriter json, NodeStatus status, bool isForRoot)
+    private SortedDictionary<string, T> ByName<T>(IEnumerable<MemberStatus> members, Func<MemberStatus, T> valueOf)
     {
-        json.WriteNumber("pid"u8, Environment.ProcessId);
-        json.WriteString("version"u8, ServerVersion.Text);
-        json.WriteString("node_id"u8, Hexadecimal(status.Node));
-        json.WriteString("cluster_id"u8, Hexadecimal(status.ClusterId));
-        json.WriteNumber("revision"u8, status.Revision);
-        json.WriteNumber("compacted_revision"u8, status.CompactedRevision);
-        json.WriteNumber("keys"u8, status.KeyCount);
-        json.WriteNumber("log_start_index"u8, status.LogStartIndex);
-        json.WriteString("engine"u8, context.Options.Engine?.Name ?? StorageEngine.Memory);
-        json.WriteNumber("engine_bytes"u8, status.EngineBytes);
-        long? engineBytesMax = status.EngineBytesMax == long.MaxValue ? null : status.EngineBytesMax;
-        WriteNumberOrNull(json, "engine_bytes_max"u8, engineBytesMax);
-        json.WriteNumber("wal_bytes"u8, status.WalBytes);
-        json.WriteNumber("wal_segment_bytes"u8, context.Options.WalSegmentBytes);
-        WriteNumberOrNull(json, "disk_free_bytes"u8, sources.DiskFreeBytes);
-        json.WriteNumber("sessions"u8, status.SessionCount);
-        json.WriteNumber("leader_priority"u8, status.LeaderPriority);
-
-        // As text: a number of 64 bits does not survive most readers of JSON.
-        json.WriteNumber("cluster_version"u8, status.ClusterVersion);
-        json.WriteNumber("supported_version"u8, status.SupportedVersion);
-        json.WriteNumber("required_version"u8, status.RequiredVersion);
-        json.WriteString("state_hash"u8, Hexadecimal(status.StateHash));
-        json.WriteNumber("state_hash_index"u8, status.StateHashIndex);
-        json.WriteBoolean("has_quorum"u8, status.HasQuorum);
-        json.WriteBoolean("may_vote"u8, status.MayVote);
-        json.WriteString("no_vote_reason"u8, status.MayVote ? null : NoVoteReason(status));
-        json.WriteStartArray("alarms"u8);
-        foreach (var alarm in status.Alarms.Select(alarm => HealthRoutes.NameOf(alarm.Kind)).Distinct())
+        var values = new SortedDictionary<string, T>(StringComparer.Ordinal);
+        foreach (var member in members)
         {
-            json.WriteStringValue(alarm);
+            values[context.Members.NameOf(member.Node)] = valueOf(member);
         }
 
-        json.WriteEndArray();
-        MirrorJson.Write(json, sources.Mirror?.Current, status.Revision, isForRoot);
-        sources.Backup()?.Write(json);
-        json.WriteString("time"u8, context.Time.GetUtcNow());
-        json.WriteNumber("uptime_seconds"u8, context.Lifetime.UptimeSeconds);
-        json.WriteStartArray("client_urls"u8);
-        foreach (var url in context.Options.AdvertiseClientUrls)
-        {
-            json.WriteStringValue(url.AbsoluteUri.TrimEnd('/'));
-        }
-
-        json.WriteEndArray();
-        json.WriteStartObject("connected"u8);
-        foreach (var member in InOrderOfNames(status))
-        {
-            json.WriteBoolean(context.Members.NameOf(member.Node), member.IsConnected);
-        }
-
-        json.WriteEndObject();
-        json.WriteStartObject("member_kinds"u8);
-        foreach (var member in InOrderOfNames(status))
-        {
-            json.WriteString(context.Members.NameOf(member.Node), MembersJson.KindOf(member));
-        }
-
-        json.WriteEndObject();
+        return values;
     }
 
-    private static void WriteHistory(Utf8JsonWriter json, NodeStatus status)
-    {
-        json.WriteNumber("live_bytes"u8, status.LiveBytes);
-        json.WriteNumber("history_bytes"u8, status.HistoryBytes);
-        json.WriteNumber("oldest_revision"u8, status.OldestRevision);
-        WriteNumberOrNull(json, "history_seconds"u8, (long?)status.OldestRevisionAge?.TotalSeconds);
-        json.WriteBoolean("trims_history"u8, status.TrimsHistory);
-    }
+    private Dictionary<string, long> RoundTripsOf(NodeStatus status) =>
+        ByName(status.Members, member => member.IsConnected ? context.Metrics.RecentRoundTripOf(member.Node) : null)
+            .Where(peer => peer.Value is not null)
+            .ToDictionary(peer => peer.Key, peer => (long)peer.Value.GetValueOrDefault().TotalMilliseconds);
 
-    private void WriteLatency(Utf8JsonWriter json, NodeStatus status)
+    private object?[] AddressesOf(MemberStatus member)
     {
-        json.WriteNumber("election_timeout_ms"u8, (long)context.Options.ElectionTimeout.TotalMilliseconds);
-        json.WriteStartObject("round_trip_ms"u8);
-        foreach (var member in InOrderOfNames(status))
-        {
-            if (member.IsConnected && context.Metrics.RecentRoundTripOf(member.Node) is { } time)
-            {
-                json.WriteNumber(context.Members.NameOf(member.Node), (long)time.TotalMilliseconds);
-            }
-        }
-
-        json.WriteEndObject();
+        var peer = context.Members.PeerUrlOf(member.Node);
+        var client = context.Members.ClientUrlOf(member.Node) is { } text ? new Uri(text) : null;
+        return [peer?.Host, peer?.Port, client?.Host, client?.Port];
     }
 
     /// <summary>Without names of files: anybody may ask here.</summary>
@@ -185,23 +149,6 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
 
     private string NamesOf(IEnumerable<ulong> nodes) => string.Join(", ", nodes.Select(context.Members.NameOf));
 
-    private static void WriteNumberOrNull(Utf8JsonWriter json, ReadOnlySpan<byte> name, long? number)
-    {
-        if (number is { } known)
-        {
-            json.WriteNumber(name, known);
-        }
-        else
-        {
-            json.WriteNull(name);
-        }
-    }
-
-    private IEnumerable<MemberStatus> InOrderOfNames(NodeStatus status) =>
-        status.Members.OrderBy(member => context.Members.NameOf(member.Node), StringComparer.Ordinal);
-
-    private static string Hexadecimal(ulong number) => number.ToString("x16", null);
-
     /// <summary>A pre-candidate is a candidate that has not yet raised its term (thesis §9.6).</summary>
     private static string StateOf(NodeRole role) => role switch
     {
@@ -210,48 +157,4 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
         NodeRole.Stopped => "Stopped",
         _ => "Follower",
     };
-
-    private void WriteProgress(Utf8JsonWriter json, string name, NodeStatus status, Func<MemberStatus, ulong> indexOf)
-    {
-        json.WriteStartObject(name);
-        foreach (var member in InOrderOfNames(status))
-        {
-            if (status.Role is NodeRole.Leader && member.Node != status.Node)
-            {
-                json.WriteNumber(context.Members.NameOf(member.Node), indexOf(member));
-            }
-        }
-
-        json.WriteEndObject();
-    }
-
-    /// <summary>
-    /// Name → peer host, peer port, client host, client port; the last two null until that node was heard.
-    /// </summary>
-    private void WriteMembers(Utf8JsonWriter json, NodeStatus status)
-    {
-        json.WriteStartObject("members"u8);
-        foreach (var member in InOrderOfNames(status))
-        {
-            json.WriteStartArray(context.Members.NameOf(member.Node));
-            WriteAddress(json, context.Members.PeerUrlOf(member.Node));
-            WriteAddress(json, context.Members.ClientUrlOf(member.Node) is { } text ? new Uri(text) : null);
-            json.WriteEndArray();
-        }
-
-        json.WriteEndObject();
-    }
-
-    private static void WriteAddress(Utf8JsonWriter json, Uri? url)
-    {
-        if (url is null)
-        {
-            json.WriteNullValue();
-            json.WriteNullValue();
-            return;
-        }
-
-        json.WriteStringValue(url.Host);
-        json.WriteNumberValue(url.Port);
-    }
 }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text.Json;
 using Kvorum.Server.Lab;
 
@@ -25,15 +24,9 @@ public sealed class FaultClockTests
             Until = Noon.AddSeconds(10),
         };
         var endless = fault with { Id = "n1-2", Nodes = ["n3"], Until = null };
-        var buffer = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(buffer))
-        {
-            json.WriteStartObject();
-            FaultJson.WriteBook(json, [fault, endless], Noon);
-            json.WriteEndObject();
-        }
+        var sent = new LabBook("n1", 1, Running: true, Noon, [FaultJson.ReportOf(fault), FaultJson.ReportOf(endless)]);
 
-        using var book = JsonDocument.Parse(buffer.WrittenMemory);
+        using var book = JsonDocument.Parse(ServerJson.ToBytes(sent));
         var there = Noon.AddSeconds(secondsAhead);
         var heard = FaultJson.ReadBook(book.RootElement, there);
         Assert.Equal(TimeSpan.FromSeconds(10), heard[0].Until - there);

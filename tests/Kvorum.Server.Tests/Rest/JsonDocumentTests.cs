@@ -46,7 +46,7 @@ public sealed partial class JsonDocumentTests
         await app.StartAsync(Cancel);
         using var http = new HttpClient { BaseAddress = new Uri(app.Urls.Single()) };
 
-        await PinAsync(http.GetAsync("/", Cancel), """
+        await PinAsync(http.GetAsync(http.BaseAddress, Cancel), """
             200 no-store {"ok":true,"status":{"id":"n1","leader":"n1","is_leader":true,"state":"Leader","up":true,
             "commit_index":100,"last_applied":99,"last_log_index":101,"last_log_term":7,"term":7,
             "next_index":{"0000000000000003":41,"n\"2\\\n":99},"match_index":{"0000000000000003":40,"n\"2\\\n":98},
@@ -69,7 +69,8 @@ public sealed partial class JsonDocumentTests
             "what":"é<&\"\n","to_do":"t","nodes":["n1"]}],"quota":{"full_in_seconds":1,"window_seconds":2},
             "disk":null}}}
             """);
-        await PinAsync(http.PostAsync("/v1/mirror/compare", null, Cancel), """202  {"comparison":1}""");
+        var compare = new Uri("/v1/mirror/compare", UriKind.Relative);
+        await PinAsync(http.PostAsync(compare, null, Cancel), """202  {"comparison":1}""");
     }
 
     [Fact]
@@ -204,8 +205,9 @@ public sealed partial class JsonDocumentTests
             note.Save(path);
             var (text, loaded) = (File.ReadAllText(Path.Combine(path, MemberNote.FileName)), MemberNote.Load(path));
             Directory.Delete(path, recursive: true);
-            Assert.Equal(note.Members, loaded?.Members);
-            Assert.Equal(note, loaded! with { Members = note.Members });
+            Assert.NotNull(loaded);
+            Assert.Equal(note.Members, loaded.Members);
+            Assert.Equal(note, loaded with { Members = note.Members });
             return text.ReplaceLineEndings("|");
         }
     }
@@ -218,11 +220,40 @@ public sealed partial class JsonDocumentTests
 
         var rows = SnapshotMember.ToRows([voter, learner]).Select(row => Encoding.UTF8.GetString(row.Value.Span));
 
+        Pin(Encoding.UTF8.GetString(SnapshotMember.ToConfState([voter])), """{"voters":[1],"auto_leave":false}""");
         Pin(string.Concat(rows), """
             {"id":1,"peerURLs":["http://h:1"],"name":"\u00E9\u003C\u0026\u0022\n",
             "clientURLs":["http://h:2"]}{"id":18446744073709551615,"peerURLs":["http://h:3"],"isLearner":true,"name":"",
             "clientURLs":[]}
             """);
+    }
+
+    [Fact]
+    public void A_status_with_missing_and_unknown_fields_is_read_with_defaults()
+    {
+        var report = NodeReport.Parse(null, """{"status":{"id":"n1","engine_bytes":7,"new":[{}]}}"""u8.ToArray());
+
+        Assert.Equal(("n1", null, 7, ""), (report.Name, report.Problem, report.StoreBytes, report.Version));
+        Assert.Equal((1, 1, 1), (report.ClusterVersion, report.SupportedVersion, report.LeaderPriority));
+        Assert.Empty(report.Alarms);
+        Assert.Empty(report.Connected);
+    }
+
+    [Theory]
+    [InlineData("<html>")]
+    [InlineData("null")]
+    [InlineData("{}")]
+    [InlineData("""{"status":null}""")]
+    [InlineData("""{"status":"ok"}""")]
+    [InlineData("""{"status":{"mirror":{}}}""")]
+    [InlineData(
+        """{"clusterId":"","node":"","leader":"","term":1,"quorum":1,"failuresTolerated":0,"members":[null]}""")]
+    public void Other_text_is_neither_a_status_nor_a_member_list(string text)
+    {
+        var body = Encoding.UTF8.GetBytes(text);
+
+        Assert.Equal("the response is not a Kvorum node status", NodeReport.Parse(null, body).Problem);
+        Assert.Throws<FormatException>(() => MembersReport.Parse(body));
     }
 
     private static async Task PinAsync(Task<HttpResponseMessage> request, string expected)

@@ -1,3 +1,4 @@
+using Kvorum.Server;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.SystemTests.Doctor;
@@ -12,12 +13,12 @@ public sealed class DiagnosisTests
     [Fact]
     public void Uncompacted_history_is_reported_at_half_the_quota_with_the_setting()
     {
-        var filling = Ward.Node(2) with { StoreBytes = 520 << 20, Revision = 9_000, KeyCount = 100 };
+        var filling = Ward.Node(2) with { LiveBytes = 520 << 20, Revision = 9_000, KeyCount = 100 };
         Assert.Contains("--auto-compaction-retention", Only(filling).ToDo, StringComparison.Ordinal);
         Assert.Equal("history-uncompacted", Only(filling with { CompactedRevision = 1_000 }).Code);
         Assert.All(
             [
-                filling with { StoreBytes = 500 << 20 }, filling with { StoreBytesMax = null },
+                filling with { LiveBytes = 500 << 20 }, filling with { StoreBytesMax = null },
                 filling with { CompactedRevision = 8_950 },
             ],
             node => Assert.Empty(Diagnosis.Of(Ward.Checkup(Ward.Node(1), node, Ward.Node(3)))));
@@ -53,7 +54,7 @@ public sealed class DiagnosisTests
         Assert.Equal("node-stopped", Only(well with { State = "Stopped" }).Code);
         Assert.Equal("alarm-nospace", Only(well with { Alarms = ["NOSPACE"] }).Code);
         Assert.Equal("alarm-corrupt", Only(well with { Alarms = ["CORRUPT"] }).Code);
-        Assert.Equal("quota-nearly-used", Only(well with { StoreBytes = 1000L << 20 }).Code);
+        Assert.Equal("quota-nearly-used", Only(well with { LiveBytes = 1000L << 20 }).Code);
         Assert.Equal("disk-full", Only(well with { DiskFreeBytes = 1 << 20 }).Code);
         Assert.Equal("disk-nearly-full", Only(well with { DiskFreeBytes = 100 << 20 }).Code);
         Assert.Equal("versions-differ", Only(well with { Version = "1.0.1" }).Code);
@@ -68,7 +69,7 @@ public sealed class DiagnosisTests
     [Fact]
     public void A_mirror_that_stands_still_falls_behind_or_is_written_by_others_is_told()
     {
-        var mirror = new MirrorReport("redis://127.0.0.1:6379/0", "following", null, 100, 0, null);
+        var mirror = new MirrorReport("redis://127.0.0.1:6379/0", "following", null, null, 100, 0);
         var well = Ward.Node(2) with { Mirror = mirror };
         Assert.Empty(Diagnosis.Of(Ward.Checkup(Ward.Node(1), well, Ward.Node(3))));
 
@@ -76,7 +77,7 @@ public sealed class DiagnosisTests
         Assert.Equal(("mirror-down", "n2"), (full.Code, full.Nodes.Single()));
         Assert.Contains("redis://127.0.0.1:6379/0 is stalled: it has no room.", full.What, StringComparison.Ordinal);
         Assert.Equal("mirror-behind", Only(well with { Mirror = mirror with { Lag = 10_000 } }).Code);
-        var last = new MirrorComparisonReport(1, 100, Keys: 5, Repaired: 0, Removed: 2);
+        var last = new MirrorComparison(1, Keys: 5, Repaired: 0, Removed: 2, Revision: 100, At: default);
         var evicting = mirror with { EvictionPolicy = "allkeys-lru" };
         Assert.Equal("mirror-evicted", Only(well with { Mirror = evicting }).Code);
         Assert.Equal("mirror-written", Only(well with { Mirror = mirror with { LastComparison = last } }).Code);

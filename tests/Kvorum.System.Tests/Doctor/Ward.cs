@@ -21,7 +21,7 @@ internal static class Ward
         StateHashIndex = 50_000,
         HasQuorum = true,
         MayVote = true,
-        StoreBytes = 1 << 20,
+        LiveBytes = 1 << 20,
         StoreBytesMax = 1L << 30,
         DiskFreeBytes = 10L << 30,
         SegmentBytes = 64 << 20,
@@ -63,6 +63,6 @@ internal static class Ward
     public static MembersReport Members(params MemberReport[] members)
     {
         var voters = members.Count(member => member.Kind is "voter" or "leaving");
-        return new MembersReport("c", "n1", "n1", (voters / 2) + 1, (voters - 1) / 2, members);
+        return new MembersReport("c", "n1", "n1", Term: 2, (voters / 2) + 1, (voters - 1) / 2, members);
     }
 }

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Text.Json;
 using Kvorum.Kv;
 using Kvorum.Node;
 
@@ -111,7 +110,7 @@ internal sealed class SnapshotFile : IDisposable
         EtcdRow.WriteRevision(compacted, new Revision(compactedRevision, 0), isTombstone: false);
         List<BucketRow> rows =
         [
-            new("confState"u8.ToArray(), ConfStateOf(members)),
+            new("confState"u8.ToArray(), SnapshotMember.ToConfState(members)),
             new("consistent_index"u8.ToArray(), NumberOf(capture.State.AppliedIndex)),
         ];
         if (compactedRevision > 0)
@@ -122,38 +121,6 @@ internal sealed class SnapshotFile : IDisposable
 
         rows.Add(new("term"u8.ToArray(), NumberOf(capture.Term)));
         return rows;
-    }
-
-    /// <summary>raftpb.ConfState as JSON.</summary>
-    private static byte[] ConfStateOf(IReadOnlyList<MemberStatus> members)
-    {
-        using var bytes = new MemoryStream();
-        using (var json = new Utf8JsonWriter(bytes))
-        {
-            json.WriteStartObject();
-            WriteNodes(json, "voters", members.Where(member => member.IsVoter));
-            WriteNodes(json, "learners", members.Where(member => !member.IsVoter));
-            json.WriteBoolean("auto_leave", false);
-            json.WriteEndObject();
-        }
-
-        return bytes.ToArray();
-    }
-
-    private static void WriteNodes(Utf8JsonWriter json, string name, IEnumerable<MemberStatus> members)
-    {
-        if (!members.Any())
-        {
-            return;
-        }
-
-        json.WriteStartArray(name);
-        foreach (var member in members)
-        {
-            json.WriteNumberValue(member.Node);
-        }
-
-        json.WriteEndArray();
     }
 
     private static byte[] NumberOf(ulong number)

@@ -16,11 +16,22 @@ internal static class SnapshotMember
         {
             if (member.Address is { PeerUrl.Length: > 0 } address)
             {
-                rows.Add(member.Node.ToString("x", CultureInfo.InvariantCulture), ToJson(member, address));
+                var row = new MemberRow(
+                    member.Node, [address.PeerUrl], !member.IsVoter, address.Name, address.ClientUrls);
+                rows.Add(member.Node.ToString("x", CultureInfo.InvariantCulture), ServerJson.ToBytes(row));
             }
         }
 
         return [.. rows.Select(row => new BucketRow(Encoding.ASCII.GetBytes(row.Key), row.Value))];
+    }
+
+    public static byte[] ToConfState(IReadOnlyList<MemberStatus> members)
+    {
+        return ServerJson.ToBytes(new ConfStateRow(Ids(isVoter: true), Ids(isVoter: false)));
+
+        ulong[]? Ids(bool isVoter) => members.Any(member => member.IsVoter == isVoter)
+            ? [.. members.Where(member => member.IsVoter == isVoter).Select(member => member.Node)]
+            : null;
     }
 
     /// <summary>Reads what any etcd or Kvorum wrote; what is not there stays empty.</summary>
@@ -29,17 +40,10 @@ internal static class SnapshotMember
     {
         try
         {
-            using var document = JsonDocument.Parse(row.Value);
-            var root = document.RootElement;
-            return new EtcdSnapshotMember(
-                root.GetProperty("id").GetUInt64(),
-                root.TryGetProperty("name", out var name) ? name.GetString() ?? "" : "",
-                Texts(root, "peerURLs"),
-                Texts(root, "clientURLs"),
-                root.TryGetProperty("isLearner", out var isLearner) && isLearner.GetBoolean());
+            var member = ServerJson.Read<MemberRow>(row.Value.Span);
+            return new(member.Id, member.Name ?? "", Urls(member.PeerURLs), Urls(member.ClientURLs), member.IsLearner);
         }
-        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException
-            or FormatException)
+        catch (JsonException e)
         {
             throw new InvalidDataException($"{path}: expected a member of a cluster, found {e.Message}", e);
         }
@@ -51,51 +55,17 @@ internal static class SnapshotMember
     {
         try
         {
-            using var document = JsonDocument.Parse(json);
-            return [.. Of("voters", isLearner: false), .. Of("learners", isLearner: true)];
+            var state = ServerJson.Read<ConfStateRow>(json.Span);
+            return [.. Of(state.Voters, isLearner: false), .. Of(state.Learners, isLearner: true)];
 
-            IEnumerable<EtcdSnapshotMember> Of(string name, bool isLearner) =>
-                document.RootElement.TryGetProperty(name, out var ids) && ids.ValueKind == JsonValueKind.Array
-                    ? ids.EnumerateArray().Select(id => new EtcdSnapshotMember(id.GetUInt64(), "", [], [], isLearner))
-                    : [];
+            static IEnumerable<EtcdSnapshotMember> Of(ulong[]? ids, bool isLearner) =>
+                (ids ?? []).Select(id => new EtcdSnapshotMember(id, "", [], [], isLearner));
         }
-        catch (Exception e) when (e is JsonException or InvalidOperationException or FormatException)
+        catch (JsonException e)
         {
             throw new InvalidDataException($"{path}: expected voters and learners, found {e.Message}", e);
         }
     }
 
-    private static byte[] ToJson(in MemberStatus member, MemberAddress address)
-    {
-        using var bytes = new MemoryStream();
-        using (var json = new Utf8JsonWriter(bytes))
-        {
-            json.WriteStartObject();
-            json.WriteNumber("id", member.Node);
-            json.WriteStartArray("peerURLs");
-            json.WriteStringValue(address.PeerUrl);
-            json.WriteEndArray();
-            if (!member.IsVoter)
-            {
-                json.WriteBoolean("isLearner", true);
-            }
-
-            json.WriteString("name", address.Name);
-            json.WriteStartArray("clientURLs");
-            foreach (var url in address.ClientUrls)
-            {
-                json.WriteStringValue(url);
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        return bytes.ToArray();
-    }
-
-    private static string[] Texts(JsonElement member, string name) =>
-        member.TryGetProperty(name, out var texts) && texts.ValueKind == JsonValueKind.Array
-            ? [.. texts.EnumerateArray().Select(text => text.GetString() ?? "")]
-            : [];
+    private static string[] Urls(IReadOnlyList<string?>? urls) => [.. (urls ?? []).Select(url => url ?? "")];
 }

@@ -1,0 +1,23 @@
+using System.Text.Json.Serialization;
+using static System.Text.Json.Serialization.JsonIgnoreCondition;
+
+namespace Kvorum.Server;
+
+/// <summary>The response of <c>/v1/leader</c>.</summary>
+/// <param name="Preferred">A connected voter whose priority is higher than the leader's.</param>
+internal sealed record LeaderReport(
+    string? Leader = null, ulong Term = 0, string? ClientUrl = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? Preferred = null);
+
+/// <summary>The response of <c>/v1/upgrade</c>.</summary>
+internal sealed record UpgradeReport(
+    int ClusterVersion, int SupportedVersion, bool RollbackPossible, string? Advice,
+    IReadOnlyList<MemberVersion> Members);
+
+internal sealed record MemberVersion(string Name, string Id, int? Version, bool Connected);
+
+/// <summary>The response of <c>/v1/migration</c>.</summary>
+internal sealed record MigrationReport(
+    [property: JsonConverter(typeof(HexConverter))] ulong Cluster, long Revision, long CompactedRevision, string Phase,
+    [property: JsonIgnore(Condition = WhenWritingNull)] long? PhaseRevision = null,
+    [property: JsonIgnore(Condition = WhenWritingNull), JsonConverter(typeof(HexConverter))] ulong? Source = null);

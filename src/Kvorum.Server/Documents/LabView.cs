@@ -1,0 +1,54 @@
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using static System.Text.Json.Serialization.JsonIgnoreCondition;
+
+namespace Kvorum.Server;
+
+/// <summary>The response of <c>GET /lab/status</c>.</summary>
+/// <param name="HasOwner">A parent process can kill, pause and start the nodes.</param>
+internal sealed record LabView(
+    IReadOnlyList<LabMember> Nodes, IReadOnlyList<LabFault> Faults,
+    [property: JsonPropertyName("owner")] bool HasOwner);
+
+/// <param name="Pid">Null when it does not respond.</param>
+/// <param name="Raft">"running" or "stopped".</param>
+internal sealed record LabMember(string Name, string? Url, int? Pid, bool Up, string Raft, bool Paused)
+{
+    [JsonIgnore]
+    public Uri? Endpoint => Uri.TryCreate(Url, UriKind.Absolute, out var url) ? url : null;
+
+    /// <summary>One word for people.</summary>
+    public string State => Paused ? "paused" : !Up ? "down" : Raft == "running" ? "up" : "stopped";
+}
+
+/// <param name="Text">A sentence without its subject: "cuts n1 → n2".</param>
+/// <param name="Until">Null: until somebody ends it.</param>
+/// <param name="Ended">Only in a <see cref="LabBook"/>.</param>
+internal sealed record LabFault(
+    string Id, string Kind, IReadOnlyList<string> From, IReadOnlyList<string> To, IReadOnlyList<string> Nodes,
+    [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<IReadOnlyList<string>>? Groups = null,
+    double? Amount = null, string Text = "", string Owner = "",
+    [property: JsonConverter(typeof(MillisecondsConverter))] DateTimeOffset Started = default,
+    [property: JsonConverter(typeof(MillisecondsConverter))] DateTimeOffset? Until = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] bool? Ended = null);
+
+/// <summary>The last field of a response to a change: the nodes that have not heard of it.</summary>
+internal sealed record LabDelivery(IReadOnlyList<string>? Missed = null);
+
+/// <summary>A node's state and all faults that it knows, for another node.</summary>
+/// <param name="Now">The sender's clock, by which the faults end.</param>
+internal sealed record LabBook(
+    string Name, int Pid, bool Running, [property: JsonConverter(typeof(MillisecondsConverter))] DateTimeOffset Now,
+    IReadOnlyList<LabFault> Faults);
+
+/// <summary>A time in UTC with three decimal places.</summary>
+internal sealed class MillisecondsConverter : JsonConverter<DateTimeOffset>
+{
+    public override DateTimeOffset Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+        reader.GetDateTimeOffset();
+
+    public override void Write(Utf8JsonWriter writer, DateTimeOffset value, JsonSerializerOptions options) =>
+        writer.WriteStringValue(
+            value.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture));
+}

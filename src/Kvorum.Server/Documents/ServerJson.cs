@@ -1,0 +1,74 @@
+using System.Buffers;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Server;
+
+/// <summary>Reads and writes the JSON documents without reflection.</summary>
+/// <remarks>
+/// Fields appear in the order of their declaration. A constructor parameter without a default is required, and unknown
+/// fields are ignored. The generated code resets a missing <c>init</c> property to zero or null, whatever its
+/// initializer says, so an optional field is a parameter with a default or has a setter.
+/// </remarks>
+[JsonSourceGenerationOptions(
+    GenerationMode = JsonSourceGenerationMode.Metadata, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    UseStringEnumConverter = true, IgnoreReadOnlyProperties = true, RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(ChangePlan))]
+[JsonSerializable(typeof(ChangeResult))]
+[JsonSerializable(typeof(ConfStateRow))]
+[JsonSerializable(typeof(JsonArray))]
+[JsonSerializable(typeof(JsonNode))]
+[JsonSerializable(typeof(JsonObject))]
+[JsonSerializable(typeof(LabBook))]
+[JsonSerializable(typeof(LabDelivery))]
+[JsonSerializable(typeof(LabView))]
+[JsonSerializable(typeof(LeaderReport))]
+[JsonSerializable(typeof(MemberNote))]
+[JsonSerializable(typeof(MemberRow))]
+[JsonSerializable(typeof(MembersReport))]
+[JsonSerializable(typeof(MigrationReport))]
+[JsonSerializable(typeof(StatusResponse))]
+[JsonSerializable(typeof(UpgradeReport))]
+internal sealed partial class ServerJson : JsonSerializerContext
+{
+    private static ServerJson? _snakeCase;
+
+    /// <exception cref="JsonException">The text is not such a document.</exception>
+    public static T Read<T>(ReadOnlySpan<byte> json) =>
+        (T?)JsonSerializer.Deserialize(json, typeof(T), ContextOf(typeof(T)))
+        ?? throw new JsonException("Expected an object, found null.");
+
+    /// <summary>Escapes text as the writer's options say.</summary>
+    public static void Write<T>(Utf8JsonWriter json, T value) =>
+        JsonSerializer.Serialize(json, value, typeof(T), ContextOf(typeof(T)));
+
+    public static void Write<T>(Utf8JsonWriter json, string name, T value)
+    {
+        json.WritePropertyName(name);
+        Write(json, value);
+    }
+
+    public static byte[] ToBytes<T>(T document, bool isIndented = false)
+    {
+        var buffer = new ArrayBufferWriter<byte>();
+        using var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = isIndented });
+        Write(json, document);
+        return buffer.WrittenSpan.ToArray();
+    }
+
+    /// <summary>One object with the fields of all <paramref name="documents"/>, in order.</summary>
+    public static JsonObject ToObject(params object[] documents) => new(
+        documents.Select(document => JsonSerializer.SerializeToNode(
+                document, document.GetType(), ContextOf(document.GetType())))
+            .OfType<JsonObject>().SelectMany(fields => fields)
+            .Select(pair => KeyValuePair.Create(pair.Key, pair.Value?.DeepClone())));
+
+    /// <summary>The status has snake_case names; all other documents have camelCase names.</summary>
+    private static ServerJson ContextOf(Type type) => type == typeof(StatusResponse) || type == typeof(BackupStatus)
+        ? LazyInitializer.EnsureInitialized(
+            ref _snakeCase, () => new(new(Default.Options) { PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower }))
+        : Default;
+}

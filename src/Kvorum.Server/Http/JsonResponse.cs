@@ -1,0 +1,26 @@
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server.Rest;
+
+/// <summary>Responds with a document of <see cref="ServerJson"/>.</summary>
+internal static class JsonResponse
+{
+    /// <summary>Forbids caching.</summary>
+    public static Task SendAsync<T>(HttpContext http, T document, int status = StatusCodes.Status200OK)
+    {
+        http.Response.Headers.CacheControl = "no-store";
+        return WriteAsync(http, document, status);
+    }
+
+    /// <summary>Leaves Cache-Control as it is.</summary>
+    public static async Task WriteAsync<T>(HttpContext http, T document, int status)
+    {
+        using var body = new ResponseBuffer();
+        using (var json = body.OpenJson())
+        {
+            ServerJson.Write(json, document);
+        }
+
+        await body.SendAsync(http, status, "application/json").ConfigureAwait(false);
+    }
+}
