@@ -6,6 +6,38 @@ using BenchmarkDotNet.Jobs;
 using BenchmarkDotNet.Loggers;
 using BenchmarkDotNet.Running;
 using BenchmarkDotNet.Toolchains.InProcess.Emit;
+using Kvorum.Benchmarks;
+
+var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
+{
+    ["append"] = _ => Task.FromResult(AppendScenario.Run()),
+    ["auth"] = AuthScenario.RunAsync,
+    ["compare-dotnext"] = DotNextComparison.RunAsync,
+    ["compare-etcd"] = arguments => Task.FromResult(EtcdComparison.Run(arguments)),
+    ["engines"] = arguments => Task.FromResult(EnginesScenario.Run(arguments)),
+    ["kubernetes"] = KubernetesScenario.RunAsync,
+    ["leases"] = LeasesScenario.RunAsync,
+    ["locks"] = LocksScenario.RunAsync,
+    ["migrate"] = MigrateScenario.RunAsync,
+    ["mirror"] = MirrorScenario.RunAsync,
+    ["orleans"] = OrleansScenario.RunAsync,
+    ["placement"] = PlacementScenario.RunAsync,
+    ["thin-links"] = ThinLinksScenario.RunAsync,
+    ["tracing"] = TracingScenario.RunAsync,
+};
+if (args is [not ['-', ..] and var name, .. var rest])
+{
+    try
+    {
+        return scenarios.TryGetValue(name, out var run) ? await run(new Arguments(rest)) : throw new UsageException(
+            $"Expected one of {string.Join(", ", scenarios.Keys)}, or options of BenchmarkDotNet, found '{name}'.");
+    }
+    catch (UsageException error)
+    {
+        Console.Error.WriteLine(error.Message);
+        return 2;
+    }
+}
 
 // In this process: the usual second build would not be the one the repository's settings describe.
 var job = Job.ShortRun.WithToolchain(InProcessEmitToolchain.Instance);
@@ -15,4 +47,5 @@ var config = ManualConfig.CreateEmpty()
     .AddColumnProvider(DefaultColumnProviders.Instance)
     .AddDiagnoser(MemoryDiagnoser.Default)
     .AddExporter(MarkdownExporter.GitHub);
-BenchmarkSwitcher.FromAssembly(typeof(Program).Assembly).Run(args, config);
+BenchmarkSwitcher.FromAssembly(typeof(Arguments).Assembly).Run(args, config);
+return 0;

@@ -1,0 +1,24 @@
+using System.Globalization;
+
+namespace Kvorum.Benchmarks;
+
+/// <summary>The positional arguments after a scenario's name.</summary>
+internal sealed class Arguments(string[] values)
+{
+    public string[] Values => values;
+
+    public string Text(int index, string fallback) => values.ElementAtOrDefault(index) ?? fallback;
+
+    public int Count(int index, int fallback) =>
+        index < values.Length ? int.Parse(values[index], NumberStyles.AllowThousands, null) : fallback;
+
+    public TimeSpan Seconds(int index, double fallback) =>
+        TimeSpan.FromSeconds(index < values.Length ? double.Parse(values[index], null) : fallback);
+
+    public string Program(int index) => index < values.Length && File.Exists(values[index])
+        ? Path.GetFullPath(values[index])
+        : throw new UsageException($"Expected the path of a program as argument {index + 1}.");
+}
+
+/// <summary>Ends the run with its message and exit code 2.</summary>
+internal sealed class UsageException(string message) : Exception(message);
