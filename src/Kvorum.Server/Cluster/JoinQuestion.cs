@@ -1,6 +1,9 @@
 using System.Globalization;
 using System.Net.Http.Headers;
+using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using Kvorum.Server.Doctor;
 using Kvorum.Server.Rest;
 using Microsoft.Extensions.Logging;
 
@@ -57,13 +60,10 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
     {
         try
         {
-            using var document = JsonDocument.Parse(answer);
-            var root = document.RootElement;
-            var members = root.GetProperty("members").EnumerateArray()
-                .Select(member => new ServerMember(
-                    member.GetProperty("name").GetString() ?? "",
-                    IdOf(member),
-                    member.GetProperty("peerUrl").GetString() is { } url ? new Uri(url) : null))
+            var body = Encoding.UTF8.GetBytes(answer);
+            var report = MembersReport.Parse(body);
+            var members = report.Members
+                .Select(one => new ServerMember(one.Name, IdOf(one.Id), one.PeerUrl is { } url ? new Uri(url) : null))
                 .ToList();
 
             // One that was added by its address alone has no name until it starts: it goes by its id.
@@ -75,26 +75,22 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
             }
 
             var node = members.FirstOrDefault(member => member.Name == name)?.Node
-                ?? (root.TryGetProperty("id", out _) ? IdOf(root) : 0);
+                ?? IdOf(ServerJson.Read<ChangeResult>(body).Id ?? "0");
             if (node != 0 && members.All(member => member.Node != node))
             {
                 members.Add(new ServerMember(name, node, own));
             }
 
-            return new MemberNote(name, node, Number(root, "clusterId"), Token: null, members);
+            return new MemberNote(name, node, IdOf(report.ClusterId), Token: null, members);
         }
-        catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
-            or UriFormatException)
+        catch (Exception error) when (error is JsonException or FormatException or OverflowException)
         {
             throw new FormatException("the response is not from a Kvorum node", error);
         }
     }
 
-    private static ulong IdOf(JsonElement element) => Number(element, "id");
-
-    private static ulong Number(JsonElement element, string name) =>
-        ulong.Parse(
-            element.GetProperty(name).GetString() ?? "", NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
+    private static ulong IdOf(string hex) =>
+        ulong.Parse(hex, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 
     private async Task<(MemberNote? Note, string Problem)> TryAsync(
         HttpClient http, Uri url, byte[] body, CancellationToken cancel)
@@ -130,24 +126,10 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
         }
     }
 
-    private byte[] BodyOf(Uri own)
+    private byte[] BodyOf(Uri own) => ServerJson.ToBytes(new JsonObject
     {
-        using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer))
-        {
-            json.WriteStartObject();
-            json.WriteString("name", options.Name);
-            json.WriteString("peerUrl", own.AbsoluteUri.TrimEnd('/'));
-            json.WriteStartArray("clientUrls");
-            foreach (var url in options.AdvertiseClientUrls)
-            {
-                json.WriteStringValue(url.AbsoluteUri.TrimEnd('/'));
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        return buffer.ToArray();
-    }
+        ["name"] = options.Name,
+        ["peerUrl"] = own.AbsoluteUri.TrimEnd('/'),
+        ["clientUrls"] = new JsonArray([.. options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))]),
+    });
 }
