@@ -160,6 +160,46 @@ public sealed class KvorumOptions
         return this;
     }
 
+    /// <summary>The property behind each flag that has no row in <see cref="ScalarSettings"/>.</summary>
+    internal static readonly Dictionary<string, string> PropertyNames = new()
+    {
+        ["name"] = nameof(Name),
+        ["data-dir"] = nameof(DataPath),
+        ["initial-advertise-peer-urls"] = nameof(PeerUrl),
+        ["listen-peer-urls"] = nameof(PeerListenUrl),
+        ["initial-cluster"] = nameof(Members),
+        ["initial-cluster-token"] = nameof(ClusterToken),
+        ["join"] = nameof(JoinUrls),
+        ["listen-client-urls"] = nameof(ClientUrls),
+        ["advertise-client-urls"] = nameof(AdvertiseClientUrls),
+        ["quota-backend-bytes"] = nameof(EngineBytesMax),
+        ["auto-compaction-retention"] = $"{nameof(HistoryAge)} or {nameof(HistoryRevisions)}",
+        ["backup-dir"] = nameof(BackupPath),
+        ["backup-interval"] = nameof(BackupInterval),
+        ["backup-keep"] = nameof(BackupsKept),
+        ["auth-token"] = $"{nameof(Auth)}.{nameof(AuthOptions.Token)}",
+        ["auth-token-ttl"] = $"{nameof(Auth)}.{nameof(AuthOptions.TokenTtl)}",
+        ["bcrypt-cost"] = $"{nameof(Auth)}.{nameof(AuthOptions.BcryptCost)}",
+        ["audit-log"] = $"{nameof(Auth)}.{nameof(AuthOptions.AuditLogPath)}",
+        ["audit-writes"] = $"{nameof(Auth)}.{nameof(AuthOptions.AuditsWrites)}",
+        ["require-auth"] = $"{nameof(Auth)}.{nameof(AuthOptions.IsRequired)}",
+        ["await-auth"] = $"{nameof(Auth)}.{nameof(AuthOptions.IsAwaited)}",
+        ["join-user"] = $"{nameof(Auth)}.{nameof(AuthOptions.JoinUser)}",
+        ["join-password-file"] = $"{nameof(Auth)}.{nameof(AuthOptions.JoinPassword)}",
+        ["cors"] = nameof(AllowedOrigins),
+        ["allow-insecure"] = nameof(AllowInsecure),
+        ["cert-file"] = $"{nameof(ClientTls)}.{nameof(TlsFiles.CertificatePath)}",
+        ["key-file"] = $"{nameof(ClientTls)}.{nameof(TlsFiles.KeyPath)}",
+        ["trusted-ca-file"] = $"{nameof(ClientTls)}.{nameof(TlsFiles.TrustedCaPath)}",
+        ["client-cert-auth"] = $"{nameof(ClientTls)}.{nameof(TlsFiles.DemandsCertificate)}",
+        ["client-cert-allowed-cn"] = $"{nameof(ClientTls)}.{nameof(TlsFiles.AllowedCommonName)}",
+        ["peer-cert-file"] = $"{nameof(PeerTls)}.{nameof(TlsFiles.CertificatePath)}",
+        ["peer-key-file"] = $"{nameof(PeerTls)}.{nameof(TlsFiles.KeyPath)}",
+        ["peer-trusted-ca-file"] = $"{nameof(PeerTls)}.{nameof(TlsFiles.TrustedCaPath)}",
+        ["peer-client-cert-auth"] = $"{nameof(PeerTls)}.{nameof(TlsFiles.DemandsCertificate)}",
+        ["peer-cert-allowed-cn"] = $"{nameof(PeerTls)}.{nameof(TlsFiles.AllowedCommonName)}",
+    };
+
     /// <summary>The settings that the server takes unchanged.</summary>
     internal ServerOptions ToServerOptions() => ServerOptions.Defaults with
     {
