@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text;
+using Kvorum.Commands;
 
 namespace Kvorum.SystemTests.Running;
 
@@ -58,7 +59,7 @@ internal sealed class PseudoTerminal : IDisposable
 
         return new PseudoTerminal(
             Process.Start(start) ?? throw new InvalidOperationException($"'{Program}' did not start."),
-            new Screen(columns, Rows));
+            new Screen(columns, Rows, element => ShownText.CellsOf(element)));
     }
 
     public async Task TypeAsync(string keys)

@@ -4,7 +4,6 @@ using System.Text.RegularExpressions;
 using Kvorum.Commands;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
-using Kvorum.SystemTests.Input;
 
 namespace Kvorum.SystemTests.Settings;
 

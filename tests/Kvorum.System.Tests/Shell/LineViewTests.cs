@@ -1,5 +1,4 @@
 using Kvorum.Commands.Shell;
-using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Shell;
 
@@ -22,7 +21,7 @@ public sealed class LineViewTests
     public void A_line_is_broken_into_rows_and_the_cursor_stands_at_its_place(
         string text, int cursor, string expected, int row, int column)
     {
-        var screen = new Screen(columns: 10, Height);
+        var screen = NewScreen();
         screen.Write(new LineView().Draw(Prompt, text, cursor, screen.Columns, Height));
         Assert.Equal(expected, screen.Text);
         Assert.Equal((row, column), screen.Cursor);
@@ -31,7 +30,7 @@ public sealed class LineViewTests
     [Fact]
     public void Whatever_is_typed_the_screen_shows_the_line_once()
     {
-        var screen = new Screen(columns: 10, Height);
+        var screen = NewScreen();
         screen.Write("before\r\n");
         var view = new LineView();
         const string Typed = "insert 漢字 é😀 \"1234567890\" end";
@@ -53,7 +52,7 @@ public sealed class LineViewTests
     [Fact]
     public void Of_a_line_larger_than_the_screen_the_part_with_the_cursor_is_shown()
     {
-        var screen = new Screen(columns: 10, Height);
+        var screen = NewScreen();
         var view = new LineView();
         var text = string.Concat(Enumerable.Range(0, 10).Select(row => new string((char)('a' + row), 10)));
         foreach (var cursor in new[] { text.Length, 0, text.Length, 55 })
@@ -70,9 +69,11 @@ public sealed class LineViewTests
     [Fact]
     public void A_full_last_row_leaves_no_empty_one_behind()
     {
-        var screen = new Screen(columns: 10, Height);
+        var screen = NewScreen();
         var view = new LineView();
         screen.Write(view.Draw(Prompt, "1234567", 7, screen.Columns, Height) + view.Leave() + "after");
         Assert.Equal(">> 1234567\nafter", screen.Text);
     }
+
+    private static Screen NewScreen() => new(columns: 10, Height, element => ShownText.CellsOf(element));
 }

@@ -1,14 +1,14 @@
 using System.Globalization;
 using System.Text;
-using Kvorum.Commands;
 
-namespace Kvorum.SystemTests.Running;
+namespace Kvorum.TestSupport;
 
 /// <summary>
 /// What a person sees: takes what a program writes to a terminal, and keeps rows of cells. Knows what this project
 /// writes and the runtime with it; an unknown sequence fails the test.
 /// </summary>
-internal sealed class Screen(int columns, int height)
+/// <param name="cellsOf">The width of a text element.</param>
+public sealed class Screen(int columns, int height, Func<string, int> cellsOf)
 {
     private readonly List<string[]> _rows = [new string[columns]];
     private readonly StringBuilder _pending = new();
@@ -85,7 +85,7 @@ internal sealed class Screen(int columns, int height)
 
     private void Put(string element)
     {
-        var cells = ShownText.CellsOf(element);
+        var cells = cellsOf(element);
         if (_column + cells > columns)
         {
             _column = 0; // The cursor waits at the right edge until the next character comes.

@@ -1,9 +1,9 @@
 using System.Text;
 
-namespace Kvorum.SystemTests.Input;
+namespace Kvorum.TestSupport;
 
 /// <summary>The ways in which editors and shells save the same text.</summary>
-internal static class SavedForms
+public static class SavedForms
 {
     public static IEnumerable<byte[]> Of(string text) =>
         from ending in (string[])["\n", "\r\n", "\r"]
