@@ -39,7 +39,7 @@ public sealed class TestClock(TimeSpan uptime = default) : TimeProvider
         return (long)advanced + (IsRunning ? base.GetTimestamp() : 0);
     }
 
-    public override DateTimeOffset GetUtcNow() => Now ?? base.GetUtcNow() + DateShift;
+    public override DateTimeOffset GetUtcNow() => Now ?? (base.GetUtcNow() + DateShift);
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {

@@ -59,7 +59,7 @@ internal sealed class PseudoTerminal : IDisposable
 
         return new PseudoTerminal(
             Process.Start(start) ?? throw new InvalidOperationException($"'{Program}' did not start."),
-            new Screen(columns, Rows, element => ShownText.CellsOf(element)));
+            new Screen(columns, Rows, ShownText.CellsOf));
     }
 
     public async Task TypeAsync(string keys)

@@ -1,11 +1,10 @@
 using System.Text;
-using Kvorum.Commands;
 using Kvorum.Commands.Serve;
 using Kvorum.Commands.Shell;
 using Kvorum.Commands.Up;
 using Kvorum.Server;
 
-namespace Kvorum.SystemTests.Input;
+namespace Kvorum.Commands.Tests.Input;
 
 /// <summary>A value or file gives the result of its clean form, or a message that names the cause.</summary>
 public sealed class TypedSettingsTests : IDisposable

@@ -1,6 +1,6 @@
 using Kvorum.Commands.Shell;
 
-namespace Kvorum.SystemTests.Shell;
+namespace Kvorum.Commands.Tests.Shell;
 
 /// <summary>The file of earlier lines.</summary>
 public sealed class HistoryTests

@@ -1,6 +1,6 @@
 using Kvorum.Server.Doctor;
 
-namespace Kvorum.SystemTests.Doctor;
+namespace Kvorum.Commands.Tests.Doctor;
 
 /// <summary>A healthy cluster of three as 'kvorum doctor' sees it, to be made ill.</summary>
 internal static class Ward

@@ -1,11 +1,10 @@
 using System.CommandLine;
 using System.Text;
 using Kvorum.Cli;
-using Kvorum.Commands;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Up;
 
-namespace Kvorum.SystemTests.Input;
+namespace Kvorum.Commands.Tests.Input;
 
 /// <summary>Where the command line gets passwords and certificates.</summary>
 public sealed class CredentialTests : IDisposable

@@ -1,6 +1,6 @@
 using Kvorum.Harness.Bench.Http2;
 
-namespace Kvorum.SystemTests.Bench;
+namespace Kvorum.Commands.Tests.Bench;
 
 /// <summary>Messages of a call, however the network cuts them.</summary>
 public sealed class GrpcStreamTests

@@ -1,6 +1,6 @@
 using Kvorum.Commands.Shell;
 
-namespace Kvorum.SystemTests.Shell;
+namespace Kvorum.Commands.Tests.Shell;
 
 /// <summary>What is drawn, as a terminal shows it.</summary>
 public sealed class LineViewTests
@@ -75,5 +75,5 @@ public sealed class LineViewTests
         Assert.Equal(">> 1234567\nafter", screen.Text);
     }
 
-    private static Screen NewScreen() => new(columns: 10, Height, element => ShownText.CellsOf(element));
+    private static Screen NewScreen() => new(columns: 10, Height, ShownText.CellsOf);
 }

@@ -1,11 +1,10 @@
 using Kvorum.Cli;
 using Kvorum.Client;
-using Kvorum.Commands;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Lab;
 using Kvorum.Commands.Serve;
 
-namespace Kvorum.SystemTests.Settings;
+namespace Kvorum.Commands.Tests.Settings;
 
 /// <summary>The grammar of sizes and durations, and that every setting and command uses it.</summary>
 public sealed class AmountTests

@@ -2,7 +2,7 @@ using Kvorum.Client;
 using Kvorum.Commands.Up;
 using Kvorum.Harness.Report;
 
-namespace Kvorum.SystemTests.Lab;
+namespace Kvorum.Commands.Tests.Lab;
 
 /// <summary>The parts of the report that need no cluster; above all: that a verdict can be bad.</summary>
 public sealed class ReportPartsTests

@@ -1,7 +1,7 @@
 using System.Text;
 using Kvorum.Commands.Serve;
 
-namespace Kvorum.SystemTests.Settings;
+namespace Kvorum.Commands.Tests.Settings;
 
 /// <summary>The manual lists every setting, and every flag of etcd, as the program has it.</summary>
 public sealed class SettingsPageTests

@@ -1,7 +1,7 @@
 using Kvorum.Server;
 using Kvorum.Server.Doctor;
 
-namespace Kvorum.SystemTests.Doctor;
+namespace Kvorum.Commands.Tests.Doctor;
 
 /// <summary>Reports in, findings out.</summary>
 public sealed class DiagnosisTests

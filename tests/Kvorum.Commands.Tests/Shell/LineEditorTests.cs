@@ -1,6 +1,6 @@
 using Kvorum.Commands.Shell;
 
-namespace Kvorum.SystemTests.Shell;
+namespace Kvorum.Commands.Tests.Shell;
 
 /// <summary>Keys in, text and cursor out.</summary>
 public sealed class LineEditorTests

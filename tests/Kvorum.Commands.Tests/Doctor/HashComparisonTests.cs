@@ -1,6 +1,6 @@
 using Kvorum.Commands.Doctor;
 
-namespace Kvorum.SystemTests.Doctor;
+namespace Kvorum.Commands.Tests.Doctor;
 
 /// <summary>Hashes told at different times become one answer.</summary>
 public sealed class HashComparisonTests

@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 using Kvorum.Cli;
 using Kvorum.Commands.Serve;
 
-namespace Kvorum.SystemTests.Commands;
+namespace Kvorum.Commands.Tests;
 
 /// <summary>The manual and the examples of --help agree with the command tree.</summary>
 public sealed partial class CommandPageTests

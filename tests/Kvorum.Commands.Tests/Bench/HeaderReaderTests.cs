@@ -1,6 +1,6 @@
 using Kvorum.Harness.Bench.Http2;
 
-namespace Kvorum.SystemTests.Bench;
+namespace Kvorum.Commands.Tests.Bench;
 
 /// <summary>Header blocks as servers write them; the examples are those of RFC 7541, appendix C.</summary>
 public sealed class HeaderReaderTests

@@ -1,9 +1,8 @@
-using Kvorum.Commands;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.SystemTests.Settings;
+namespace Kvorum.Commands.Tests.Settings;
 
 /// <summary>Settings of 'serve' without a process: sources, precedence, and what a wrong value is told.</summary>
 public sealed class ServeSettingsTests : IDisposable

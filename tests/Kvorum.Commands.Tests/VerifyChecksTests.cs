@@ -2,7 +2,7 @@ using Kvorum.Commands.Serve;
 using Kvorum.Harness.Verify;
 using Kvorum.Simulator;
 
-namespace Kvorum.SystemTests;
+namespace Kvorum.Commands.Tests;
 
 /// <summary>The parts of 'verify cluster' that need no processes.</summary>
 public sealed class VerifyChecksTests

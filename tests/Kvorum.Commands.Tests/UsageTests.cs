@@ -1,9 +1,8 @@
 using Kvorum.Cli;
-using Kvorum.Commands;
 using Kvorum.Commands.Shell;
 using Spectre.Console;
 
-namespace Kvorum.SystemTests.Commands;
+namespace Kvorum.Commands.Tests;
 
 /// <summary>What a new user sees after a typo, and on a narrow terminal.</summary>
 public sealed class UsageTests

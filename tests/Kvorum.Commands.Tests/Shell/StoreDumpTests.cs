@@ -1,8 +1,7 @@
 using Kvorum.Client;
-using Kvorum.Commands;
 using Kvorum.Commands.Shell;
 
-namespace Kvorum.SystemTests.Shell;
+namespace Kvorum.Commands.Tests.Shell;
 
 /// <summary>Copies of several nodes side by side.</summary>
 public sealed class StoreDumpTests

@@ -1,7 +1,7 @@
 using Kvorum.Commands.Members;
 using Kvorum.Server.Doctor;
 
-namespace Kvorum.SystemTests;
+namespace Kvorum.Commands.Tests;
 
 /// <summary>What 'member add' and 'member replace' print.</summary>
 public sealed class StartLineTests

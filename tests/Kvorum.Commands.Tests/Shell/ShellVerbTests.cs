@@ -1,6 +1,6 @@
 using Kvorum.Commands.Shell;
 
-namespace Kvorum.SystemTests.Shell;
+namespace Kvorum.Commands.Tests.Shell;
 
 /// <summary>The commands of the shell, and what Tab makes of a line.</summary>
 public sealed class ShellVerbTests

@@ -1,6 +1,6 @@
 using Kvorum.Commands.Shell;
 
-namespace Kvorum.SystemTests.Shell;
+namespace Kvorum.Commands.Tests.Shell;
 
 /// <summary>How a line of the shell is taken apart.</summary>
 public sealed class CommandWordsTests

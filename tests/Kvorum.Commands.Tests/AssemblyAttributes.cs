@@ -1,0 +1,1 @@
+[assembly: NeedsLinux("these tests use its paths and file modes")]
