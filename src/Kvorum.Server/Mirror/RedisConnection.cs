@@ -121,20 +121,34 @@ internal sealed class RedisConnection : IDisposable
 
     private async Task SendAsync(RedisRequest[] requests, CancellationToken cancel)
     {
-        _unsent.ResetWrittenCount();
-        Array.ForEach(requests, request => RespWriter.Write(_unsent, request.ToValue()));
         try
         {
-            for (var sent = 0; sent < _unsent.WrittenCount; sent += TransferBytesMax)
+            foreach (var request in requests)
             {
-                var part = _unsent.WrittenMemory.Slice(sent, Math.Min(TransferBytesMax, _unsent.WrittenCount - sent));
-                await WithTimeoutAsync(token => _stream.WriteAsync(part, token), cancel).ConfigureAwait(false);
+                RespWriter.Write(_unsent, request.ToValue());
+                if (_unsent.WrittenCount >= TransferBytesMax)
+                {
+                    await FlushAsync(cancel).ConfigureAwait(false);
+                }
             }
+
+            await FlushAsync(cancel).ConfigureAwait(false);
         }
         catch (IOException)
         {
             // Reading fails too, but first it receives the server's reason.
         }
+    }
+
+    private async Task FlushAsync(CancellationToken cancel)
+    {
+        for (var sent = 0; sent < _unsent.WrittenCount; sent += TransferBytesMax)
+        {
+            var part = _unsent.WrittenMemory.Slice(sent, Math.Min(TransferBytesMax, _unsent.WrittenCount - sent));
+            await WithTimeoutAsync(token => _stream.WriteAsync(part, token), cancel).ConfigureAwait(false);
+        }
+
+        _unsent.ResetWrittenCount();
     }
 
     private async ValueTask<RespValue> ReceiveAsync(CancellationToken cancel)
