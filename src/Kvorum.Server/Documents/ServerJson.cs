@@ -15,7 +15,8 @@ namespace Kvorum.Server;
 [JsonSourceGenerationOptions(
     GenerationMode = JsonSourceGenerationMode.Metadata, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     UseStringEnumConverter = true, IgnoreReadOnlyProperties = true, RespectNullableAnnotations = true,
-    RespectRequiredConstructorParameters = true)]
+    RespectRequiredConstructorParameters = true,
+    ReadCommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true)] // People edit member.json.
 [JsonSerializable(typeof(ChangePlan))]
 [JsonSerializable(typeof(ChangeResult))]
 [JsonSerializable(typeof(ConfStateRow))]

@@ -99,6 +99,21 @@ public sealed class JoinTests
     }
 
     [Fact]
+    public async Task A_note_that_was_edited_may_have_a_comment_and_a_trailing_comma()
+    {
+        await using var cluster = new TestCluster(1);
+        var first = await cluster.StartAsync(cluster.Options(1));
+        var id = first.Node.Status.ClusterId;
+        await first.StopAsync();
+        var path = Path.Combine(cluster.Options(1).DataPath, MemberNote.FileName);
+        var text = await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken);
+        await File.WriteAllTextAsync(
+            path, $"{text[..text.LastIndexOf('}')]}, // moved\n}}", TestContext.Current.CancellationToken);
+
+        Assert.Equal(id, (await cluster.StartAsync(cluster.Options(1))).Node.Status.ClusterId);
+    }
+
+    [Fact]
     public async Task A_removed_node_says_so_and_again_when_it_is_started()
     {
         await using var cluster = new TestCluster(3);
