@@ -9,6 +9,7 @@ internal sealed class LabCalls(KvorumClient client)
     /// <summary>Faults carry it, so that people in front of the dashboard know who did it.</summary>
     private const string Owner = "kvorum lab";
 
+    private const string RouteNotFound = "urn:kvorum:problem:route-not-found";
     private const int NotFoundStatus = 404;
     private const int WrongStatus = 400;
 
@@ -18,8 +19,9 @@ internal sealed class LabCalls(KvorumClient client)
         ("from:", "FROM:"), ("to:", "TO:"), ("nodes:", "NODE:"), ("groups:", "GROUP:"), ("Fault:", "FAULT:"),
     ];
 
-    public Task<byte[]> StatusAsync(CancellationToken cancel) =>
-        SendAsync(RestRequest.Get("/lab/status"), cancel);
+    private static RestRequest Status => RestRequest.Get("/lab/status");
+
+    public Task<byte[]> StatusAsync(CancellationToken cancel) => SendAsync(Status, cancel);
 
     /// <param name="wish">Writes what makes this fault, into an open object.</param>
     /// <param name="lasts">Null: until somebody ends it.</param>
@@ -56,7 +58,8 @@ internal sealed class LabCalls(KvorumClient client)
         }
 
         var text = answer.Error;
-        if (answer.ProblemType is "urn:kvorum:problem:route-not-found")
+        if (answer.ProblemType is RouteNotFound
+            && await client.SendAsync(Status, cancel).ConfigureAwait(false) is { ProblemType: RouteNotFound })
         {
             throw new CommandFailedException(
                 ExitCode.Failed,

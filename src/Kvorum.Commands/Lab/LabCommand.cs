@@ -59,7 +59,7 @@ internal static class LabCommand
             using var client = common.Connect(parsed);
             var answer = await new LabCalls(client).StatusAsync(cancel).ConfigureAwait(false);
             var reports = await Task.WhenAll(
-                LabResponse.Read<LabView>(answer).Nodes.Where(node => node.Up).Select(node => node.Endpoint)
+                NodeResponse.Read<LabView>(answer).Nodes.Where(node => node.Up).Select(node => node.Endpoint)
                     .OfType<Uri>().Select(url => NodeQuestion.AskAsync(client, url, AskMax, cancel)))
                 .ConfigureAwait(false);
             LabOutput.Status(common.Format(parsed), answer, reports);
@@ -178,7 +178,7 @@ internal static class LabCommand
 
     private static async Task<string[]> NamesAsync(LabCalls lab, CancellationToken cancel)
     {
-        var view = LabResponse.Read<LabView>(await lab.StatusAsync(cancel).ConfigureAwait(false));
+        var view = NodeResponse.Read<LabView>(await lab.StatusAsync(cancel).ConfigureAwait(false));
         return [.. view.Nodes.Select(node => node.Name)];
     }
 

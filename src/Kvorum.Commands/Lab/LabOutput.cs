@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
+using Kvorum.Commands.Client;
 using Kvorum.Server;
 using Kvorum.Server.Doctor;
 using Spectre.Console;
@@ -46,7 +47,7 @@ internal static class LabOutput
     /// <summary>"n1-7 cuts n1 → n2 for 30 s."</summary>
     public static string Begun(byte[] answer)
     {
-        var fault = LabResponse.Read<LabFault>(answer);
+        var fault = NodeResponse.Read<LabFault>(answer);
         return $"{fault.Id} {fault.Text}{(fault.Until is { } until ? $" for {Seconds(until - fault.Started)}" : "")}.";
     }
 
@@ -58,7 +59,7 @@ internal static class LabOutput
             return;
         }
 
-        var view = LabResponse.Read<LabView>(answer);
+        var view = NodeResponse.Read<LabView>(answer);
         if (format == OutputFormat.Simple)
         {
             foreach (var node in view.Nodes)
@@ -162,7 +163,7 @@ internal static class LabOutput
 
     private static void SayWhoMissedIt(byte[] answer)
     {
-        var missed = string.Join(", ", LabResponse.Read<LabDelivery>(answer).Missed ?? []);
+        var missed = string.Join(", ", NodeResponse.Read<LabDelivery>(answer).Missed ?? []);
         if (missed.Length > 0)
         {
             Console.Error.WriteLine($"{missed} did not respond and will be updated on reconnecting.");

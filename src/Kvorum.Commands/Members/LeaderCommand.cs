@@ -57,7 +57,7 @@ internal static class LeaderCommand
 
             MemberCalls.Demand(answer);
             var code = Print(answer, parsed.Format(), leader => $"{leader} is the leader.");
-            if (ServerJson.Read<LeaderReport>(answer.Body).Preferred is { } preferred)
+            if (NodeResponse.Read<LeaderReport>(answer.Body).Preferred is { } preferred)
             {
                 await Console.Error.WriteLineAsync(
                     $"{preferred} has a higher leader priority, so leadership will move there in a few seconds if it "
@@ -101,7 +101,7 @@ internal static class LeaderCommand
 
     private static int Print(RestResponse answer, string format, Func<string, string> text)
     {
-        var leader = ServerJson.Read<LeaderReport>(answer.Body).Leader;
+        var leader = NodeResponse.Read<LeaderReport>(answer.Body).Leader;
         if (format == OutputFormat.Json)
         {
             Console.WriteLine(ChangeText.Json(answer.Body));

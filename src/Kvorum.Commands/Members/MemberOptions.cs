@@ -75,7 +75,7 @@ internal sealed class MemberOptions
 
     private static int PrintDryRun(ParseResult parsed, byte[] answer)
     {
-        var refusal = ServerJson.Read<ChangeResult>(answer).Refusal;
+        var refusal = NodeResponse.Read<ChangeResult>(answer).Refusal;
         if (parsed.Format() is not OutputFormat.Table and var format)
         {
             OutputFormat.Print(format, ChangeText.Json(answer, membersAfter: null));

@@ -54,7 +54,7 @@ internal static class UpgradeCommand
 
     private static void Print(byte[] body, string format)
     {
-        var status = ServerJson.Read<UpgradeReport>(body);
+        var status = NodeResponse.Read<UpgradeReport>(body);
         if (format != OutputFormat.Table)
         {
             Console.WriteLine(format == OutputFormat.Json ? ChangeText.Json(body) : $"{status.ClusterVersion}");

@@ -1,4 +1,5 @@
 using Kvorum.Client;
+using Kvorum.Commands.Client;
 using Kvorum.Commands.Members;
 using Kvorum.Kv;
 using Kvorum.Server.Rest;
@@ -31,7 +32,7 @@ internal sealed class MigrationTarget(KvorumClient client)
         }
 
         MemberCalls.Demand(response);
-        return Server.ServerJson.Read<Server.MigrationReport>(response.Body);
+        return NodeResponse.Read<Server.MigrationReport>(response.Body);
     }
 
     /// <exception cref="CommandFailedException">The migration has failed.</exception>

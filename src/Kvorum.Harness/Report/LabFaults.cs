@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Kvorum.Client;
+using Kvorum.Commands.Client;
 using Kvorum.Commands.Lab;
 using Kvorum.Server;
 
@@ -28,7 +29,7 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
     {
         _isSplit = true;
         var answer = await _lab.PartitionAsync(groups, lasts: null, cancel).ConfigureAwait(false);
-        _partition = LabResponse.Read<LabFault>(answer).Id;
+        _partition = NodeResponse.Read<LabFault>(answer).Id;
     }
 
     public async Task ReconnectAsync(CancellationToken cancel)
@@ -99,7 +100,7 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
     {
         try
         {
-            var view = LabResponse.Read<LabView>(await _lab.StatusAsync(cancel).ConfigureAwait(false));
+            var view = NodeResponse.Read<LabView>(await _lab.StatusAsync(cancel).ConfigureAwait(false));
             return [.. view.Nodes.Where(node => !node.Up && nodes.Contains(node.Name)).Select(node => node.Name)];
         }
         catch (KvorumUnavailableException)

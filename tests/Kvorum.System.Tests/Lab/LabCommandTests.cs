@@ -116,6 +116,14 @@ public sealed class LabCommandTests(LabCluster cluster) : IClassFixture<LabClust
     }
 
     [Fact]
+    public async Task A_path_that_the_lab_lacks_does_not_count_as_a_disabled_lab()
+    {
+        var (code, _, errors) = await cluster.TryAsync("end", "");
+        Assert.Equal(1, code);
+        Assert.StartsWith("kvorum: Path: expected", errors, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task The_report_finds_all_eleven_experiments_as_expected()
     {
         var (code, output, errors) = await cluster.TryAsync("report", cluster.At("report"));

@@ -1,0 +1,31 @@
+using System.Text.Json;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Client;
+
+/// <summary>Reads the JSON documents that a node responds with.</summary>
+internal static class NodeResponse
+{
+    /// <exception cref="CommandFailedException">The body is not such a document.</exception>
+    public static T Read<T>(byte[] body)
+    {
+        try
+        {
+            var document = ServerJson.Read<T>(body);
+            IEnumerable<object?> items = document switch
+            {
+                LabView view => view.Nodes.Concat<object?>(view.Faults),
+                UpgradeReport report => report.Members,
+                _ => [],
+            };
+            return items.Contains(null) ? throw new JsonException("A list holds null.") : document;
+        }
+        catch (JsonException e)
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed,
+                $"Cannot parse the node's response: {e.Message} Check that the node and this command have the same "
+                + "version.");
+        }
+    }
+}
