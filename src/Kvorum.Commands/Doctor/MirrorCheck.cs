@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Text.Json;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
@@ -44,8 +43,7 @@ internal sealed class MirrorCheck(KvorumClient client, IReadOnlyList<Uri> endpoi
             return new MirrorResult(node.Name, node.Mirror?.Url ?? "", null, attempt.Problem);
         }
 
-        using var document = JsonDocument.Parse(answer.Body);
-        var number = document.RootElement.GetProperty("comparison").GetInt64();
+        var number = NodeResponse.Read<ScheduledComparison>(answer.Body).Comparison;
         while (true)
         {
             var report = await NodeQuestion.AskAsync(client, endpoint, timeout, cancel).ConfigureAwait(false);

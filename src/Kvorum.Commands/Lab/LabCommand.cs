@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
@@ -41,8 +40,7 @@ internal static class LabCommand
         Other("add", "Start a new node that joins the cluster.", [], async (_, lab, cancel) =>
         {
             var answer = await lab.AddAsync(cancel).ConfigureAwait(false);
-            using var document = JsonDocument.Parse(answer);
-            var name = document.RootElement.GetProperty("node").GetString();
+            var name = NodeResponse.Read<LabAddition>(answer).Node;
             return [($"{name} started and is joining. Remove it with 'kvorum member remove {name}'.", answer)];
         }),
         report,

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kvorum.Commands.Client;
 using Kvorum.Server;
 using Kvorum.Server.Doctor;
 
@@ -24,10 +25,10 @@ internal static class ChangeText
     /// <summary>A node's response; that to a change gets the membership as it is after waiting.</summary>
     public static string Json(byte[] answer, byte[]? membersAfter = null)
     {
-        var document = JsonNode.Parse(answer)!.AsObject(); // A node's answer is an object.
+        var document = NodeResponse.Read<JsonObject>(answer);
         if (membersAfter is not null)
         {
-            foreach (var (name, value) in JsonNode.Parse(membersAfter)!.AsObject()) // And so is this one.
+            foreach (var (name, value) in NodeResponse.Read<JsonObject>(membersAfter))
             {
                 document[name] = value?.DeepClone();
             }

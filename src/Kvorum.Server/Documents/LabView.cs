@@ -36,6 +36,9 @@ internal sealed record LabFault(
 /// <summary>The last field of a response to a change: the nodes that have not heard of it.</summary>
 internal sealed record LabDelivery(IReadOnlyList<string>? Missed = null);
 
+/// <summary>The response of <c>POST /lab/nodes</c>.</summary>
+internal sealed record LabAddition(string Node);
+
 /// <summary>A node's state and all faults that it knows, for another node.</summary>
 /// <param name="Now">The sender's clock, by which the faults end.</param>
 internal sealed record LabBook(

@@ -27,3 +27,6 @@ internal sealed record MirrorComparison(
 {
     public bool IsEqual => Repaired + Removed == 0;
 }
+
+/// <summary>The number that a requested comparison will have.</summary>
+internal sealed record ScheduledComparison(long Comparison);

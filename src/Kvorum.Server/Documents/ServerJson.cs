@@ -23,6 +23,7 @@ namespace Kvorum.Server;
 [JsonSerializable(typeof(JsonArray))]
 [JsonSerializable(typeof(JsonNode))]
 [JsonSerializable(typeof(JsonObject))]
+[JsonSerializable(typeof(LabAddition))]
 [JsonSerializable(typeof(LabBook))]
 [JsonSerializable(typeof(LabDelivery))]
 [JsonSerializable(typeof(LabView))]
@@ -31,6 +32,7 @@ namespace Kvorum.Server;
 [JsonSerializable(typeof(MemberRow))]
 [JsonSerializable(typeof(MembersReport))]
 [JsonSerializable(typeof(MigrationReport))]
+[JsonSerializable(typeof(ScheduledComparison))]
 [JsonSerializable(typeof(StatusResponse))]
 [JsonSerializable(typeof(UpgradeReport))]
 internal sealed partial class ServerJson : JsonSerializerContext

@@ -122,7 +122,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
                 Problem.FaultRefused,
                 $"Nodes: expected fewer than {LabLimits.NodesMax}, found {taken.Count}. Remove one first.");
         lab.Owner.Ask("add", name, wish.Fault.Owner);
-        await JsonResponse.SendAsync(http, new JsonObject { ["node"] = name }, StatusCodes.Status202Accepted)
+        await JsonResponse.SendAsync(http, new LabAddition(name), StatusCodes.Status202Accepted)
             .ConfigureAwait(false);
     }
 

@@ -1,4 +1,3 @@
-using System.Text.Json.Nodes;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 
@@ -19,7 +18,7 @@ internal sealed class MirrorRoutes(MirrorBoard? mirror)
                 Problem.MirrorNotFound, "This node was started without --mirror.");
         }
 
-        var response = new JsonObject { ["comparison"] = mirror.AskForComparison() };
+        var response = new ScheduledComparison(mirror.AskForComparison());
         await JsonResponse.WriteAsync(http, response, StatusCodes.Status202Accepted).ConfigureAwait(false);
     }
 }
