@@ -30,7 +30,7 @@ internal sealed class StoreNode(Workspace workspace, string program, string name
     public static string Endpoints(StoreNode[] nodes) => string.Join(',', nodes.Select(node => node.Url));
 
     public void Start(string flags) => _process = program == Programs.Etcd
-        ? workspace.Start(program, $"{Flags} {flags} --logger zap --log-outputs \"{DataPath}.log\"")
+        ? workspace.Start(program, $"{Flags} {flags} --logger zap --log-level error")
         : workspace.Start(program, $"serve {Flags} {flags} --log-level error", readsOutput: true);
 
     public void Kill()
