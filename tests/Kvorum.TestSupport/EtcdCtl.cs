@@ -38,8 +38,9 @@ public static class EtcdCtl
     /// <summary>The same, for some nodes.</summary>
     public static async Task<string> RunAsync(string[] endpoints, params string[] arguments)
     {
-        using var process = Start(endpoints, ["--command-timeout=20s", .. arguments]);
-        var exit = await process.WaitForExitAsync(Wait.Usual);
+        var isSnapshot = arguments is ["snapshot", ..];
+        using var process = Start(endpoints, isSnapshot ? arguments : ["--command-timeout=20s", .. arguments]);
+        var exit = await process.WaitForExitAsync(isSnapshot ? 2 * Wait.Usual : Wait.Usual);
         Assert.True(exit == 0, $"etcdctl {string.Join(' ', arguments)}: {exit}\n{process.Errors}");
         return process.Output;
     }

@@ -46,9 +46,9 @@ public sealed class EtcdProcess : IDisposable
         var etcd = new EtcdProcess(version == "3.5" ? Tool.OfEtcd35("etcd") : Require(), flags);
         try
         {
-            await Wait.UntilAsync(
-                "etcd to start", Wait.Usual,
-                () => etcd.Process.Errors.Contains("ready to serve client requests", StringComparison.Ordinal));
+            await Wait.UntilAsync("etcd to start", 2 * Wait.Usual, () => etcd.Process.HasExited
+                || etcd.Process.Errors.Contains("ready to serve client requests", StringComparison.Ordinal));
+            Assert.False(etcd.Process.HasExited, etcd.Process.Errors);
             return etcd;
         }
         catch

@@ -37,14 +37,14 @@ public static class FreePorts
         throw new InvalidOperationException($"No {count} free ports in a row from {First} to {Last}.");
     }
 
-    /// <summary>Tries 20,000 to 31,999 first: the Aspire integration picks its ports from 10,000 to 19,999.</summary>
-    private static UdpClient ClaimRange(int first = 20_000)
+    /// <summary>Tries 20,000 to 29,999 last, because KvorumTestCluster picks its ports there at random.</summary>
+    private static UdpClient ClaimRange(int first = 30_000)
     {
         try
         {
             return new UdpClient(new IPEndPoint(IPAddress.Loopback, first));
         }
-        catch (SocketException) when (first + RangePorts != 20_000)
+        catch (SocketException) when (first + RangePorts != 30_000)
         {
             return ClaimRange(first + RangePorts == 32_000 ? 10_000 : first + RangePorts);
         }
