@@ -8,7 +8,7 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
 {
     /// <summary>Both runs use this server, and the second opens the first one's embedded node.</summary>
     [Theory]
-    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    [ClassData(typeof(ReleasedCommits))]
     public async Task A_program_compiled_against_the_release_runs_with_its_libraries_and_with_these_packages(
         string commit)
     {

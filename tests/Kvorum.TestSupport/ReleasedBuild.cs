@@ -8,8 +8,6 @@ public static class ReleasedBuild
     private const int NoSuchCommit = 3;
 
     /// <summary>The commits of releases 0.1 and 0.2.</summary>
-    public static TheoryData<string> Commits { get; } = [First, Second];
-
     /// <summary>The released program, with its libraries beside it. Skips the test in a clone without it.</summary>
     public static async Task<string> ProgramAsync(string commit, string? clone = null)
     {
@@ -22,3 +20,5 @@ public static class ReleasedBuild
         return build.Output;
     }
 }
+
+public sealed class ReleasedCommits() : TheoryData<string>(ReleasedBuild.First, ReleasedBuild.Second);

@@ -55,7 +55,7 @@ public sealed class ReleasedBuildTests
 
     [Theory]
     [Trait("Campaign", "long")]
-    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    [ClassData(typeof(ReleasedCommits))]
     public async Task Upgrade_rollback_and_finalization_pass_under_load(string commit)
     {
         using var directory = new TemporaryDirectory();

@@ -11,12 +11,12 @@ public sealed class ReleasedInterfaceTests
 {
     [Theory]
     [Trait("Campaign", "sample")]
-    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    [ClassData(typeof(ReleasedCommits))]
     public Task Commands_flags_routes_fields_metrics_and_codes_are_kept(string commit) =>
         AssertKeptAsync(commit, KvorumProcess.Binary, _ => true);
 
     [Theory]
-    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    [ClassData(typeof(ReleasedCommits))]
     public void Every_released_flag_of_serve_is_also_a_variable_and_a_file_key(string commit) => Assert.All(
         Recorded(commit).Single(entry => entry.Probe == "kvorum serve --help").Names
             .Except(["exit=0", "-h", "--help", "--config-file=", "kvorum/serve"]).Select(flag => flag.Trim('-', '=')),
@@ -25,7 +25,7 @@ public sealed class ReleasedInterfaceTests
 
     [Theory]
     [Trait("Campaign", "sample")]
-    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    [ClassData(typeof(ReleasedCommits))]
     public async Task The_released_command_line_works_against_this_server(string commit) =>
         await AssertKeptAsync(
             commit, await ReleasedBuild.ProgramAsync(commit), probe => !Regex.IsMatch(probe, "--help|^kvorum sim"));
@@ -33,7 +33,7 @@ public sealed class ReleasedInterfaceTests
     /// <summary>KVORUM_REWRITE=1 records the names of a new probe.</summary>
     [Theory]
     [Trait("Campaign", "long")]
-    [MemberData(nameof(ReleasedBuild.Commits), MemberType = typeof(ReleasedBuild))]
+    [ClassData(typeof(ReleasedCommits))]
     public async Task The_list_is_what_the_released_program_returns(string commit)
     {
         var program = await ReleasedBuild.ProgramAsync(commit);
