@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
