@@ -29,8 +29,16 @@ public sealed partial class JsonDocumentTests
         var mirror = new MirrorBoard("redis://r:1/0");
         mirror.Update(status => new(status.Target)
         {
-            State = MirrorState.NodeAway, Problem = Odd, Revision = 70, AppliedIndex = 2, StateHash = 0xAB,
-            KeysFilled = 3, Resynchronisations = 4, Failures = 5, Repaired = 6, Removed = 7,
+            State = MirrorState.NodeAway,
+            Problem = Odd,
+            Revision = 70,
+            AppliedIndex = 2,
+            StateHash = 0xAB,
+            KeysFilled = 3,
+            Resynchronisations = 4,
+            Failures = 5,
+            Repaired = 6,
+            Removed = 7,
             LastComparison = new(1, 2, 3, 4, 5, DateTimeOffset.UnixEpoch.AddMilliseconds(120)),
         });
         var sources = new StatusSources(() => 9) { Mirror = mirror, Backup = () => new(Odd, 60, null, null, "x", 1) };
