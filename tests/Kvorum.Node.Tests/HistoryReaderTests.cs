@@ -86,6 +86,52 @@ public sealed class HistoryReaderTests : IDisposable
         Assert.Null(watcher.Plan);
     }
 
+    [Theory]
+    [InlineData(32 << 20, 1)]
+    [InlineData(0, 20)]
+    public void Watchers_that_resume_on_one_range_share_a_scan_if_its_result_fits(int planBytes, int scans)
+    {
+        using var view = new CountingView(_engine.OpenView());
+        var reader = new HistoryReader(new ReadableEngine(_engine), planBytes);
+        for (var from = view.Revision - 20; from < view.Revision; from++)
+        {
+            var watcher = Watch();
+            watcher.Next = from;
+            using var uncounted = _engine.OpenView();
+            Assert.Equal(
+                new HistoryQuery(Key(100), new byte[1], from).Execute(uncounted)!.Events.Select(Show),
+                Read(reader, watcher, view).Events.Select(Show));
+        }
+
+        Assert.Equal(scans, view.Scans);
+    }
+
+    [Fact]
+    public void A_shared_scan_serves_no_other_range_filter_or_revision_and_hides_no_compaction()
+    {
+        var cache = new HistoryCache(1 << 20);
+        var options = new WatchOptions(Key(1), Key(2), 0);
+        using var view = _engine.OpenView();
+        cache.Add(options, 10, view, new HistoryResult([], 20));
+
+        Assert.NotNull(cache.Find(options with { Key = Key(1) }, 20, view));
+        Assert.Null(cache.Find(options, 9, view));
+        Assert.Null(cache.Find(options, 21, view));
+        Assert.Null(cache.Find(options with { Key = Key(0) }, 10, view));
+        Assert.Null(cache.Find(options with { RangeEnd = Key(3) }, 10, view));
+        Assert.Null(cache.Find(options with { SkipsPuts = true }, 10, view));
+        Apply(new Compact(15));
+        using var compacted = _engine.OpenView();
+        Assert.Null(cache.Find(options, 10, compacted));
+
+        for (var i = 0; i < HistoryCache.ScansMax; i++)
+        {
+            cache.Add(options, 30, view, new HistoryResult([], 40));
+        }
+
+        Assert.Null(cache.Find(options, 10, view));
+    }
+
     private static byte[] Key(int number) => System.Text.Encoding.ASCII.GetBytes($"k{number:d5}");
 
     private static string Show(KeyEvent found) =>

@@ -425,6 +425,30 @@ public class WatchHubTests
         Assert.InRange(index.Steps / watchers.Count, 1, 100);
     }
 
+    [Fact]
+    public void Writes_go_on_while_a_watcher_holds_the_lock()
+    {
+        using var world = new World();
+        var first = world.Watch("a", "", 0);
+        world.TakeAll(first);
+        var applier = new Thread(() =>
+        {
+            world.Put("a", "1");
+            world.Apply(new Append(Bytes("list"), Bytes("x")));
+            world.Apply(new Append(Bytes("list"), Bytes("y")));
+            world.Publish(turns: false);
+        });
+
+        // The callback runs under the watchers' lock.
+        world.Watch("b", "", 0, onReady: _ =>
+        {
+            applier.Start();
+            Assert.True(applier.Join(TimeSpan.FromSeconds(30)));
+        });
+
+        Assert.Equal(["a=1@2"], world.TakeAll(first));
+    }
+
     public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 60)];
 
     /// <summary>An applier and a hub, played by hand.</summary>
@@ -449,7 +473,7 @@ public class WatchHubTests
 
         public Watcher Watch(
             string key, string end, long from, bool skipsPuts = false, bool skipsDeletes = false,
-            int historyBytesMax = WatchLimits.BatchBytesMax) =>
+            int historyBytesMax = WatchLimits.BatchBytesMax, Action<Watcher>? onReady = null) =>
             _hub.Add(
                 new WatchOptions(Bytes(key), Bytes(end), from)
                 {
@@ -457,7 +481,7 @@ public class WatchHubTests
                     SkipsDeletes = skipsDeletes,
                     HistoryBytesMax = historyBytesMax,
                 },
-                static _ => { });
+                onReady ?? (static _ => { }));
 
         public void Put(string key, string value)
         {

@@ -3,10 +3,20 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>The newest events, in order, as many as the limits allow. Not thread-safe.</summary>
+/// <remarks>
+/// The first watcher that passes a complete block of events indexes it by key. A watcher that resumes does one binary
+/// search per block, and compares its range with every event only in the partial blocks at both ends.
+/// </remarks>
 internal sealed class EventRing(int eventsMax, long bytesMax)
 {
-    /// <summary>Null before <see cref="_first"/>, and only there.</summary>
+    private readonly int _blockEvents = 2 * (int)Math.Sqrt(eventsMax);
+
+    /// <summary>Null before <see cref="_first"/>, and only there. A block begins at index 0.</summary>
     private readonly List<KeyEvent?> _events = [];
+
+    /// <summary>For each complete block, the offsets of its events in key order; null until needed.</summary>
+    private readonly List<int[]?> _keyOrders = [];
+
     private int _first;
     private long _bytes;
 
@@ -16,40 +26,63 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     /// <summary>Every event from this revision on is here.</summary>
     public long FirstRevision { get; private set; } = 1;
 
+    /// <summary>How often an event was looked at, by which tests bound the work.</summary>
+    internal long Lookups { get; private set; }
+
     private int Count => _events.Count - _first;
 
-    private KeyEvent this[int index] => _events[_first + index]!; // See _events.
-
-    /// <summary>The events from a revision on, found by binary search.</summary>
-    public IEnumerable<KeyEvent> From(long revision)
+    /// <summary>The events of a key range from a revision on, in order.</summary>
+    public IEnumerable<KeyEvent> From(long revision, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd)
     {
-        var (low, high) = (0, Count);
-        while (low < high)
+        var (index, high) = (_first, _events.Count);
+        while (index < high)
         {
-            var middle = (low + high) / 2;
-            (low, high) = this[middle].Revision < revision ? (middle + 1, high) : (low, middle);
+            var middle = (index + high) / 2;
+            (index, high) = At(middle).Revision < revision ? (middle + 1, high) : (index, middle);
         }
 
-        return Enumerable.Range(low, Count - low).Select(index => this[index]);
+        while (index < _events.Count)
+        {
+            if (index % _blockEvents == 0 && index + _blockEvents <= _events.Count)
+            {
+                foreach (var offset in Search(index, key.Span, rangeEnd.Span))
+                {
+                    yield return At(index + offset);
+                }
+
+                index += _blockEvents;
+            }
+            else if (At(index++) is var next && RangeQuery.Contains(key.Span, rangeEnd.Span, next.Row.Key))
+            {
+                yield return next;
+            }
+        }
     }
 
     public void Add(KeyEvent happened)
     {
         _events.Add(happened);
         _bytes += happened.Bytes;
+        if (_events.Count % _blockEvents == 0)
+        {
+            _keyOrders.Add(null);
+        }
+
         while (Count > eventsMax || (_bytes > bytesMax && Count > 1))
         {
-            var oldest = this[0];
+            var oldest = At(_first);
             _events[_first++] = null;
             _bytes -= oldest.Bytes;
             BytesDropped += oldest.Bytes;
             FirstRevision = oldest.Revision + 1; // The rest of its revision is of no use any more.
         }
 
-        if (_first > Count)
+        if (_first > Count && _first >= _blockEvents)
         {
-            _events.RemoveRange(0, _first);
-            _first = 0;
+            var removed = _first - (_first % _blockEvents);
+            _events.RemoveRange(0, removed);
+            _keyOrders.RemoveRange(0, removed / _blockEvents);
+            _first -= removed;
         }
     }
 
@@ -57,8 +90,45 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     public void Reset(long revision)
     {
         _events.Clear();
+        _keyOrders.Clear();
         _first = 0;
         _bytes = 0;
         FirstRevision = revision;
+    }
+
+    private KeyEvent At(int index)
+    {
+        Lookups++;
+        return _events[index]!; // See _events.
+    }
+
+    private int[] Sort(int block)
+    {
+        int[] order = [.. Enumerable.Range(0, _blockEvents)];
+        var keys = Array.ConvertAll(order, offset => At(block + offset).Row.Key);
+        keys.AsSpan().Sort(order.AsSpan(), static (left, right) => left.AsSpan().SequenceCompareTo(right));
+        return order;
+    }
+
+    /// <summary>The offsets of a complete block's events in a key range, ascending.</summary>
+    private int[] Search(int block, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
+    {
+        var order = _keyOrders[block / _blockEvents] ??= Sort(block);
+        var (start, end) = (0, order.Length);
+        while (start < end)
+        {
+            var middle = (start + end) / 2;
+            var isBefore = key.SequenceCompareTo(At(block + order[middle]).Row.Key) > 0;
+            (start, end) = isBefore ? (middle + 1, end) : (start, middle);
+        }
+
+        while (end < order.Length && RangeQuery.Contains(key, rangeEnd, At(block + order[end]).Row.Key))
+        {
+            end++;
+        }
+
+        var offsets = order[start..end];
+        Array.Sort(offsets);
+        return offsets;
     }
 }

@@ -8,6 +8,7 @@ internal sealed class HistoryReader(ReadableEngine readable, long planBytesMax)
 {
     private readonly Lock _lock = new();
     private readonly Lock _largeRead = new();
+    private readonly HistoryCache _cache = new(planBytesMax / 4);
     private long _planBytesLeft = planBytesMax;
 
     /// <returns>Null if the watcher's next revision is compacted.</returns>
@@ -25,9 +26,22 @@ internal sealed class HistoryReader(ReadableEngine readable, long planBytesMax)
         }
 
         var hasFailed = Release(watcher);
+        if (_cache.Find(watcher.Options, watcher.Next, view) is { } shared)
+        {
+            return shared;
+        }
+
         var found = Query(watcher, view, bytesMax);
-        if (found is { IsNextTooLarge: false } && found.CompleteTo < view.Revision && !hasFailed
-            && !watcher.Options.RangeEnd.IsEmpty)
+        if (found is not { IsNextTooLarge: false } || watcher.Options.RangeEnd.IsEmpty)
+        {
+            return found;
+        }
+
+        if (found.CompleteTo == view.Revision)
+        {
+            _cache.Add(watcher.Options, watcher.Next, view, found);
+        }
+        else if (!hasFailed)
         {
             Plan(watcher, view, found.CompleteTo + 1);
         }

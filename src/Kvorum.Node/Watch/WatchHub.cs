@@ -19,7 +19,15 @@ internal sealed class WatchHub
     /// <summary>A reference in a queue that doubles when it is full.</summary>
     private const int QueueSlotBytes = 16;
 
+    /// <summary>An empty queue up to this capacity is kept for the watcher's next events.</summary>
+    private const int KeptQueueSlotsMax = 16;
+
+    /// <summary>The applier takes it only to begin or stop keeping events, and as backpressure.</summary>
     private readonly Lock _lock = new();
+
+    /// <summary>Guards the handover of published events to the worker. Taken after <see cref="_lock"/>.</summary>
+    private readonly Lock _publishLock = new();
+
     private readonly HistoryReader _history;
     private readonly long _bytesMax;
     private readonly EventRing _recent;
@@ -27,6 +35,10 @@ internal sealed class WatchHub
     private readonly IEngine _engine;
     private readonly ReadableEngine _readable;
     private readonly List<Watcher> _found = [];
+    private readonly List<Watcher> _foundByApplier = [];
+
+    /// <summary>Watchers whose queues were empty before this turn.</summary>
+    private readonly List<Watcher> _woken = [];
 
     /// <summary>Watchers that have all there is, and wait until events are kept.</summary>
     private readonly List<Watcher> _waiting = [];
@@ -72,6 +84,11 @@ internal sealed class WatchHub
     /// <summary>Between two batches: is somebody interested in the next one? Applier thread.</summary>
     public bool BeginBatch(long revision)
     {
+        if (_isKeeping == (Volatile.Read(ref _watchers) > 0))
+        {
+            return _isKeeping;
+        }
+
         lock (_lock)
         {
             if (_watchers > 0 && !_isKeeping)
@@ -117,15 +134,18 @@ internal sealed class WatchHub
             return;
         }
 
-        lock (_lock)
+        bool isWorkerBehind;
+        lock (_publishLock)
         {
             _published.AddRange(_staged);
             _publishedRevision = revision;
             _publishedBytes += _stagedBytes;
-            if (_publishedBytes > _bytesMax)
-            {
-                Turn(); // Backpressure: the worker does not keep up.
-            }
+            isWorkerBehind = _publishedBytes > _bytesMax;
+        }
+
+        if (isWorkerBehind)
+        {
+            Turn(); // Backpressure.
         }
 
         _staged.Clear();
@@ -160,12 +180,24 @@ internal sealed class WatchHub
     {
         lock (_lock)
         {
-            (_matching, _published) = (_published, _matching);
+            long revision;
+            lock (_publishLock)
+            {
+                (_matching, _published) = (_published, _matching);
+                (revision, _publishedBytes) = (_publishedRevision, 0);
+            }
+
+            byte[]? foundKey = null;
             foreach (var happened in _matching)
             {
                 _recent.Add(happened);
-                _found.Clear();
-                _index.Find(happened.Row.Key, _found);
+                if (foundKey is null || !foundKey.AsSpan().SequenceEqual(happened.Row.Key))
+                {
+                    foundKey = happened.Row.Key;
+                    _found.Clear();
+                    _index.Find(foundKey, _found);
+                }
+
                 foreach (var watcher in _found)
                 {
                     Give(watcher, happened);
@@ -173,9 +205,10 @@ internal sealed class WatchHub
             }
 
             _matching.Clear();
-            _publishedBytes = 0;
-            _matchedRevision = _publishedRevision;
+            _matchedRevision = revision;
             SweepQueues();
+            _woken.ForEach(static watcher => watcher.Tell()); // Last, because their owners need this lock.
+            _woken.Clear();
         }
     }
 
@@ -299,12 +332,10 @@ internal sealed class WatchHub
 
     private bool HasSyncedWatcher(ReadOnlySpan<byte> key)
     {
-        lock (_lock)
-        {
-            _found.Clear();
-            _index.Find(key.ToArray(), _found);
-            return _found.Count > 0;
-        }
+        _index.Find(key, _foundByApplier);
+        var isFound = _foundByApplier.Count > 0;
+        _foundByApplier.Clear();
+        return isFound;
     }
 
     private WatchProgress TakeQueued(Watcher watcher, List<KeyEvent> events)
@@ -325,7 +356,11 @@ internal sealed class WatchHub
             bytes += size;
         }
 
-        watcher.Queued = null;
+        if (watcher.Queued?.Capacity > KeptQueueSlotsMax)
+        {
+            watcher.Queued = null;
+        }
+
         return new WatchProgress(Math.Max(_matchedRevision, watcher.Taken), IsCurrent: true, 0);
     }
 
@@ -336,11 +371,10 @@ internal sealed class WatchHub
     private WatchProgress TakeRecent(Watcher watcher, List<KeyEvent> events)
     {
         _history.Release(watcher);
-        var (key, end) = (watcher.Options.Key, watcher.Options.RangeEnd);
         var bytes = 0;
-        foreach (var happened in _recent.From(watcher.Next))
+        foreach (var happened in _recent.From(watcher.Next, watcher.Options.Key, watcher.Options.RangeEnd))
         {
-            if (!watcher.Wants(happened) || !RangeQuery.Contains(key.Span, end.Span, happened.Row.Key))
+            if (!watcher.Wants(happened))
             {
                 continue;
             }
@@ -403,7 +437,7 @@ internal sealed class WatchHub
 
     private void Give(Watcher watcher, KeyEvent happened)
     {
-        if (!watcher.Wants(happened))
+        if (!watcher.IsSynced || !watcher.Wants(happened))
         {
             return;
         }
@@ -418,7 +452,10 @@ internal sealed class WatchHub
 
         watcher.Queued.Enqueue(happened);
         _queueSlots++;
-        watcher.Tell();
+        if (watcher.Queued.Count == 1)
+        {
+            _woken.Add(watcher);
+        }
     }
 
     /// <summary>

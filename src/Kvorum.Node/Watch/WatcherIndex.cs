@@ -2,10 +2,11 @@ namespace Kvorum.Node;
 
 /// <summary>
 /// Finds the watchers of a key: an interval tree, kept balanced as a treap, so that adding and removing a watcher take
-/// logarithmic time. A watcher of one key is an interval that includes its end.
+/// logarithmic time. A watcher of one key is an interval that includes its end. Thread-safe.
 /// </summary>
 internal sealed class WatcherIndex
 {
+    private readonly Lock _lock = new();
     private Interval? _root;
     private ulong _added;
 
@@ -14,22 +15,40 @@ internal sealed class WatcherIndex
 
     public void Add(Watcher watcher)
     {
-        watcher.IndexNumber = ++_added;
-        var (before, after) = Split(_root, watcher.Options.Key.Span, watcher.IndexNumber);
-        _root = Join(Join(before, new Interval(watcher)), after);
+        lock (_lock)
+        {
+            watcher.IndexNumber = ++_added;
+            var (before, after) = Split(_root, watcher.Options.Key.Span, watcher.IndexNumber);
+            _root = Join(Join(before, new Interval(watcher)), after);
+        }
     }
 
     public void Remove(Watcher watcher)
     {
-        var (before, rest) = Split(_root, watcher.Options.Key.Span, watcher.IndexNumber);
-        _root = Join(before, Split(rest, watcher.Options.Key.Span, watcher.IndexNumber + 1).After);
+        lock (_lock)
+        {
+            var (before, rest) = Split(_root, watcher.Options.Key.Span, watcher.IndexNumber);
+            _root = Join(before, Split(rest, watcher.Options.Key.Span, watcher.IndexNumber + 1).After);
+        }
     }
 
     /// <summary>Gathers all watchers.</summary>
-    public void CopyTo(List<Watcher> all) => CopyTo(_root, all);
+    public void CopyTo(List<Watcher> all)
+    {
+        lock (_lock)
+        {
+            CopyTo(_root, all);
+        }
+    }
 
     /// <summary>Gathers the watchers whose key or range this key is.</summary>
-    public void Find(ReadOnlyMemory<byte> key, List<Watcher> found) => Find(_root, key.Span, found);
+    public void Find(ReadOnlySpan<byte> key, List<Watcher> found)
+    {
+        lock (_lock)
+        {
+            Find(_root, key, found);
+        }
+    }
 
     private static void CopyTo(Interval? tree, List<Watcher> all)
     {
