@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Kvorum.Node;
 using V3 = Kvorum.Protocol.Etcd;
 
@@ -9,6 +10,9 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
     private readonly long _startRevision = create.StartRevision;
 
     public long Id { get; } = id;
+
+    /// <summary>The id as a field of a watch response.</summary>
+    public byte[] IdField { get; } = new V3.WatchResponse { WatchId = id }.ToByteArray();
 
     public Watcher Watcher { get; set; } = watcher;
 

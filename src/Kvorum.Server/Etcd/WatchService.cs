@@ -8,6 +8,9 @@ internal sealed class WatchService(EtcdNode node)
 {
     private const string Name = "etcdserverpb.Watch";
 
+    private readonly SharedEvents _events =
+        new(Math.Min(node.Context.Budget.BytesMax / 16, WatchStreamLimits.SharedEventBytesMax));
+
     public IEnumerable<GrpcMethod> Methods()
     {
         yield return GrpcMethod.Stream<V3.WatchRequest, V3.WatchResponse>(
@@ -19,7 +22,7 @@ internal sealed class WatchService(EtcdNode node)
     {
         using var guard = node.GuardLeaderIfAsked(call);
         using var impairment = node.GuardAgainstImpairment(call);
-        using var stream = new WatchStream(node, responses, call);
+        using var stream = new WatchStream(node, new WatchWriter(node, _events, responses, call), call);
         await stream.RunAsync(requests).ConfigureAwait(false);
     }
 }

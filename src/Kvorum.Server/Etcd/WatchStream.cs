@@ -26,7 +26,8 @@ internal sealed class WatchStream : IDisposable
     private static readonly object AuthMark = new();
 
     private readonly EtcdNode _node;
-    private readonly MessageWriter<V3.WatchResponse> _responses;
+    private readonly WatchWriter _responses;
+
     /// <summary>
     /// Requests of the caller, watchers with something to take (each is in it at most once), and ticks.
     /// </summary>
@@ -45,9 +46,12 @@ internal sealed class WatchStream : IDisposable
     private readonly HashSet<long> _ended = [];
 
     private readonly GrpcCall _call;
+
+    /// <summary>Reused by the watchers of one turn.</summary>
+    private List<KeyEvent>? _taken;
+
     private long _lastId = -1;
     private int _lagging;
-    private long _unflushedBytes;
     private bool _isProgressAsked;
 
     /// <summary>Clients apply the stream's progress to every watcher, so it is never below what one was told.</summary>
@@ -59,7 +63,7 @@ internal sealed class WatchStream : IDisposable
     private volatile bool _isAuthMarkQueued;
     private ulong _checkedAuthRevision;
 
-    public WatchStream(EtcdNode node, MessageWriter<V3.WatchResponse> responses, GrpcCall call)
+    public WatchStream(EtcdNode node, WatchWriter responses, GrpcCall call)
     {
         _node = node;
         _responses = responses;
@@ -157,6 +161,12 @@ internal sealed class WatchStream : IDisposable
 
             await FlushAsync(cancel).ConfigureAwait(false);
         }
+    }
+
+    private ValueTask FlushAsync(CancellationToken cancel)
+    {
+        _taken = null;
+        return _responses.FlushAsync(cancel);
     }
 
     private async ValueTask DoAsync(object item, CancellationToken cancel)
@@ -355,7 +365,7 @@ internal sealed class WatchStream : IDisposable
             await _call.Memory.Response.GrowAsync(neededBytes, waitingBytes: 0, cancel).ConfigureAwait(false);
         }
 
-        if (_unflushedBytes > WatchStreamLimits.UnflushedBytesMax)
+        if (_responses.ShouldFlush)
         {
             await FlushAsync(cancel).ConfigureAwait(false);
         }
@@ -365,7 +375,8 @@ internal sealed class WatchStream : IDisposable
     /// <returns>Zero, or the bytes to reserve before the next try; the events are not held meanwhile.</returns>
     private long TakeEvents(StreamWatcher watcher)
     {
-        var events = new List<KeyEvent>();
+        var events = _taken ??= [];
+        events.Clear();
         var progress = watcher.Watcher.Take(events);
         if (EndIfRefused(watcher))
         {
@@ -378,7 +389,7 @@ internal sealed class WatchStream : IDisposable
             return 0;
         }
 
-        var (told, bytes) = Convert(watcher, events);
+        var (count, bytes) = _responses.Prepare(watcher, events);
         if (bytes > _call.Memory.Budget.ReservationBytesMax)
         {
             // As after a compaction, clients read the keys again and watch from there.
@@ -386,54 +397,25 @@ internal sealed class WatchStream : IDisposable
             return 0;
         }
 
-        if (told.Count < events.Count)
+        if (count < events.Count)
         {
-            Rewind(watcher, events[told.Count].Revision);
-            progress = new WatchProgress(events[told.Count].Revision - 1, IsCurrent: false, 0);
+            Rewind(watcher, events[count].Revision);
+            progress = new WatchProgress(events[count].Revision - 1, IsCurrent: false, 0);
         }
 
         _lagging += (watcher.IsCurrent ? 1 : 0) - (progress.IsCurrent ? 1 : 0);
         watcher.IsCurrent = progress.IsCurrent;
         watcher.Revision = Math.Max(watcher.Revision, progress.Revision);
-        if (told.Count == 0)
+        if (count == 0)
         {
             return bytes;
         }
 
-        watcher.Revision = Math.Max(watcher.Revision, told[^1].Kv.ModRevision);
+        watcher.Revision = Math.Max(watcher.Revision, events[count - 1].Revision);
         _toldRevision = Math.Max(_toldRevision, watcher.Revision);
         watcher.ToldAt = _node.Context.Time.GetTimestamp();
-        _unflushedBytes += bytes;
-        AddResponses(watcher, told);
+        _responses.AddPrepared(watcher);
         return 0;
-    }
-
-    /// <returns>Whole revisions from the front and their cost; only the cost if it could not be reserved.</returns>
-    private (List<V3.Event> Told, long Bytes) Convert(StreamWatcher watcher, List<KeyEvent> events)
-    {
-        var told = new List<V3.Event>(events.Count);
-        var (bytes, previousBytes, isReserved) = (0L, 0L, true);
-        for (var i = 0; i < events.Count && bytes <= _call.Memory.Budget.ReservationBytesMax; i++)
-        {
-            if (previousBytes > WatchStreamLimits.PreviousBytesMax && events[i].Revision != events[i - 1].Revision)
-            {
-                break;
-            }
-
-            var next = ToPb(watcher, events[i]);
-            var previous = next.PrevKv is { } row ? row.Key.Length + row.Value.Length + MemoryCosts.RowBytes : 0;
-            previousBytes += previous;
-            bytes += _call.IsJson
-                ? Json.JsonPipe.StreamCopies * (events[i].Bytes + previous)
-                : (2 * events[i].Bytes) + previous; // As an event and as a message.
-            isReserved = isReserved && _call.Memory.Response.TryGrow(_unflushedBytes + bytes);
-            if (isReserved)
-            {
-                told.Add(next);
-            }
-        }
-
-        return (isReserved ? told : [], bytes);
     }
 
     /// <summary>Replaces the node's watcher by one that delivers the events from a revision on once more.</summary>
@@ -493,55 +475,6 @@ internal sealed class WatchStream : IDisposable
         });
     }
 
-    private void AddResponses(StreamWatcher watcher, List<V3.Event> events)
-    {
-        var response = Begin(watcher);
-        var bytes = 0;
-        foreach (var told in events)
-        {
-            var size = watcher.IsFragmented ? told.CalculateSize() : 0;
-            if (bytes > 0 && bytes + size > WatchStreamLimits.FragmentBytesMax)
-            {
-                response.Fragment = true;
-                _responses.Add(response);
-                response = Begin(watcher);
-                bytes = 0;
-            }
-
-            response.Events.Add(told);
-            bytes += size;
-        }
-
-        _responses.Add(response);
-    }
-
-    private async ValueTask FlushAsync(CancellationToken cancel)
-    {
-        _unflushedBytes = 0;
-        await _responses.FlushAsync(cancel).ConfigureAwait(false);
-        _call.Memory.ReleaseResponse();
-    }
-
-    private V3.WatchResponse Begin(StreamWatcher watcher) =>
-        new() { Header = _node.Header(watcher.Revision), WatchId = watcher.Id };
-
-    private V3.Event ToPb(StreamWatcher watcher, KeyEvent happened)
-    {
-        var told = new V3.Event
-        {
-            Type = happened.IsDelete ? V3.Event.Types.EventType.Delete : V3.Event.Types.EventType.Put,
-            Kv = EtcdMapping.ToPb(happened.Row),
-        };
-        if (watcher.WantsPrevious && (happened.IsDelete || happened.Row.Version > 1))
-        {
-            told.PrevKv = _call.ReadBefore(happened.Row.Key, happened.Revision) is { } previous
-                ? EtcdMapping.ToPb(previous)
-                : null;
-        }
-
-        return told;
-    }
-
     /// <summary>How far all watchers of the stream are; they have all there is.</summary>
     private void TellProgress()
     {
@@ -584,7 +517,7 @@ internal sealed class WatchStream : IDisposable
                 watcher.ToldAt = time.GetTimestamp();
                 watcher.Revision = Math.Max(watcher.Revision, watcher.Watcher.CurrentRevision);
                 _toldRevision = Math.Max(_toldRevision, watcher.Revision);
-                _responses.Add(Begin(watcher));
+                _responses.Add(new V3.WatchResponse { Header = _node.Header(watcher.Revision), WatchId = watcher.Id });
             }
         }
     }

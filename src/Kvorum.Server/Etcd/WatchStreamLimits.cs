@@ -21,6 +21,9 @@ internal static class WatchStreamLimits
     /// <summary>Bytes of events that are written before the caller must have taken them: 256 KiB.</summary>
     public const int UnflushedBytesMax = 256 * 1024;
 
+    /// <summary>Encoded events kept for other watchers, if the node's memory allows.</summary>
+    public const long SharedEventBytesMax = 8 << 20;
+
     /// <summary>Requests and watchers served before what was written is sent.</summary>
     public const int WorkPerTurnMax = 1_024;
 

@@ -7,18 +7,14 @@ namespace Kvorum.Server.Grpc;
 /// <param name="copies">How many times its size a message occupies while it is sent.</param>
 internal abstract class BudgetedPipe(GrpcCall call, int copies) : MessagePipe
 {
-    private List<IMessage>? _messages;
+    private List<OutgoingMessage>? _messages;
     private long _bytes;
 
     public MethodCounters? Counters { get; init; }
 
     protected GrpcCall Call { get; } = call;
 
-    public override void Add(IMessage message)
-    {
-        (_messages ??= []).Add(message);
-        _bytes += message.CalculateSize();
-    }
+    public override void Add(IMessage message) => Enqueue(new OutgoingMessage(message, null, message.CalculateSize()));
 
     public override async ValueTask FlushAsync(CancellationToken cancel)
     {
@@ -35,9 +31,15 @@ internal abstract class BudgetedPipe(GrpcCall call, int copies) : MessagePipe
         Call.Memory.ReleaseResponse();
     }
 
+    protected void Enqueue(OutgoingMessage message)
+    {
+        (_messages ??= []).Add(message);
+        _bytes += message.Bytes;
+    }
+
     /// <summary>Encodes and sends messages; waits while the client does not read.</summary>
     protected abstract ValueTask SendAsync(
-        List<IMessage> messages, TransferDeadline? deadline, CancellationToken cancel);
+        List<OutgoingMessage> messages, TransferDeadline? deadline, CancellationToken cancel);
 
     protected static void RequireReader(FlushResult flushed)
     {

@@ -34,23 +34,31 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
         return default;
     }
 
+    public override void AddEncoded(ReadOnlyMemory<byte>[] parts)
+    {
+        var bytes = 0;
+        foreach (var part in parts)
+        {
+            bytes = checked(bytes + part.Length);
+        }
+
+        Enqueue(new OutgoingMessage(null, parts, bytes));
+    }
+
     protected override async ValueTask SendAsync(
-        List<IMessage> messages, TransferDeadline? deadline, CancellationToken cancel)
+        List<OutgoingMessage> messages, TransferDeadline? deadline, CancellationToken cancel)
     {
         var unflushed = 0;
         try
         {
-            foreach (var message in messages)
+            foreach (var written in FrameSlices.Write(_output, messages))
             {
-                foreach (var written in FrameSlices.Write(_output, message, message.CalculateSize()))
+                unflushed += written;
+                if (unflushed >= ServerLimits.SliceBytes)
                 {
-                    unflushed += written;
-                    if (unflushed >= ServerLimits.SliceBytes)
-                    {
-                        deadline?.Extend(unflushed);
-                        unflushed = 0;
-                        RequireReader(await _output.FlushAsync(cancel).ConfigureAwait(false));
-                    }
+                    deadline?.Extend(unflushed);
+                    unflushed = 0;
+                    RequireReader(await _output.FlushAsync(cancel).ConfigureAwait(false));
                 }
             }
         }

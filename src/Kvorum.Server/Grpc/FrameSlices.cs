@@ -20,6 +20,25 @@ internal static class FrameSlices
         return WriteMessage(output, message, size);
     }
 
+    /// <summary>The same for a sequence of frames.</summary>
+    public static IEnumerable<int> Write(IBufferWriter<byte> output, List<OutgoingMessage> messages)
+    {
+        EncodedFrames? encoded = null;
+        for (var index = 0; index < messages.Count;)
+        {
+            if (messages[index].Decoded is not { } message)
+            {
+                yield return (encoded ??= new EncodedFrames(messages)).WriteSlice(output, ref index);
+                continue;
+            }
+
+            foreach (var written in Write(output, message, messages[index++].Bytes))
+            {
+                yield return written;
+            }
+        }
+    }
+
     private static IEnumerable<int> WriteMessage(IBufferWriter<byte> output, IMessage message, int size)
     {
         if (size > ServerLimits.SliceBytes)

@@ -122,6 +122,9 @@ internal readonly struct MessageWriter<TResponse>(MessagePipe pipe)
     /// <summary>Puts a message into the buffer; it leaves with the next flush.</summary>
     public void Add(TResponse message) => pipe.Add(message);
 
+    /// <inheritdoc cref="MessagePipe.AddEncoded"/>
+    public void AddEncoded(ReadOnlyMemory<byte>[] parts) => pipe.AddEncoded(parts);
+
     /// <summary>Sends what was added; waits while the caller does not read.</summary>
     public ValueTask FlushAsync(CancellationToken cancel) => pipe.FlushAsync(cancel);
 }

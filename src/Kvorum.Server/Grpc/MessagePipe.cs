@@ -17,6 +17,11 @@ internal abstract class MessagePipe
     /// <summary>Puts a message into the buffer of what is to be sent.</summary>
     public abstract void Add(IMessage message);
 
+    /// <summary>The same for a message that is the concatenation of these parts. Only gRPC takes them.</summary>
+    /// <param name="parts">Protobuf, without a frame header. They must not change until the flush completes.</param>
+    public virtual void AddEncoded(ReadOnlyMemory<byte>[] parts) =>
+        throw new NotSupportedException("Expected a pipe that sends protobuf.");
+
     /// <summary>Sends what was added; waits while the caller does not read.</summary>
     public abstract ValueTask FlushAsync(CancellationToken cancel);
 

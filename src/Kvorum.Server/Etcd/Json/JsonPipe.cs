@@ -146,9 +146,9 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     /// Each write becomes one HTTP/1.1 chunk. Clients such as etcd3gw parse every chunk of a stream as a message.
     /// </summary>
     protected override async ValueTask SendAsync(
-        List<IMessage> messages, TransferDeadline? deadline, CancellationToken cancel)
+        List<OutgoingMessage> messages, TransferDeadline? deadline, CancellationToken cancel)
     {
-        foreach (var message in messages)
+        foreach (var message in messages.Select(outgoing => outgoing.Message))
         {
             foreach (var (text, _) in isStream ? [(Line(message), true)] : Encode(message, isStream: false))
             {

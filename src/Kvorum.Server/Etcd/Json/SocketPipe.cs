@@ -97,9 +97,9 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
     }
 
     protected override async ValueTask SendAsync(
-        List<IMessage> messages, TransferDeadline? deadline, CancellationToken cancel)
+        List<OutgoingMessage> messages, TransferDeadline? deadline, CancellationToken cancel)
     {
-        foreach (var (text, isLast) in messages.SelectMany(message => JsonPipe.Encode(message, isStream)))
+        foreach (var (text, isLast) in messages.SelectMany(next => JsonPipe.Encode(next.Message, isStream)))
         {
             deadline?.Extend(text.Length);
             await socket.SendAsync(text, WebSocketMessageType.Text, isLast, cancel).ConfigureAwait(false);

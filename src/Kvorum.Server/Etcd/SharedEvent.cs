@@ -1,0 +1,47 @@
+using Google.Protobuf;
+using Kvorum.Kv;
+using V3 = Kvorum.Protocol.Etcd;
+
+namespace Kvorum.Server.Etcd;
+
+/// <summary>An event in the form that all its watchers are sent. Immutable.</summary>
+internal sealed class SharedEvent
+{
+    /// <summary>A larger event is not copied: its values go from the rows straight to the web server.</summary>
+    public const int EncodedBytesMax = ServerLimits.SliceBytes;
+
+    /// <summary>This object and its place in <see cref="SharedEvents"/>.</summary>
+    private const int EntryBytes = 160;
+
+    public SharedEvent(KeyEvent change, KeyValue? previous)
+    {
+        (Change, Previous) = (change, previous);
+        PreviousBytes = previous is null ? 0 : previous.Key.Length + previous.Value.Length + MemoryCosts.RowBytes;
+        var message = ToMessage();
+        MessageBytes = message.CalculateSize();
+        Encoded = MessageBytes > EncodedBytesMax ? null : new V3.WatchResponse { Events = { message } }.ToByteArray();
+    }
+
+    public KeyEvent Change { get; }
+
+    public KeyValue? Previous { get; }
+
+    /// <summary>The memory of <see cref="Previous"/>.</summary>
+    public int PreviousBytes { get; }
+
+    /// <summary>The size of <see cref="ToMessage"/> in protobuf.</summary>
+    public int MessageBytes { get; }
+
+    /// <summary>The event as a field of a watch response; null if it is large.</summary>
+    public byte[]? Encoded { get; }
+
+    /// <summary>All memory that it keeps alive.</summary>
+    public long Bytes => (long)Change.Bytes + PreviousBytes + (Encoded?.Length ?? 0) + EntryBytes;
+
+    public V3.Event ToMessage() => new()
+    {
+        Type = Change.IsDelete ? V3.Event.Types.EventType.Delete : V3.Event.Types.EventType.Put,
+        Kv = EtcdMapping.ToPb(Change.Row),
+        PrevKv = Previous is null ? null : EtcdMapping.ToPb(Previous),
+    };
+}

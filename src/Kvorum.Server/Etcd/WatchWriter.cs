@@ -1,0 +1,160 @@
+using System.Runtime.InteropServices;
+using Google.Protobuf;
+using Kvorum.Kv;
+using Kvorum.Server.Grpc;
+using V3 = Kvorum.Protocol.Etcd;
+
+namespace Kvorum.Server.Etcd;
+
+/// <summary>
+/// Writes the responses of one watch stream, and reserves memory for their events until they are sent. A protobuf
+/// message is the concatenation of its fields, so a response is put together from fields that are encoded already.
+/// </summary>
+internal sealed class WatchWriter(
+    EtcdNode node, SharedEvents shared, MessageWriter<V3.WatchResponse> responses, GrpcCall call)
+{
+    /// <summary>The reservation grows in steps, so that most events touch no shared counter.</summary>
+    private const int ReservationStepBytes = 16 * 1024;
+
+    private static readonly byte[] FragmentField = new V3.WatchResponse { Fragment = true }.ToByteArray();
+
+    private Func<ReadOnlyMemory<byte>, long, KeyValue?>? _readBefore;
+
+    /// <summary>The header of the last response since the flush; the watchers of one turn mostly share it.</summary>
+    private (long Revision, byte[]? Field) _header;
+
+    private List<SharedEvent>? _batch;
+    private long _unflushedBytes;
+
+    public bool ShouldFlush => _unflushedBytes > WatchStreamLimits.UnflushedBytesMax;
+
+    /// <summary>Adds a response without events.</summary>
+    public void Add(V3.WatchResponse response) => responses.Add(response);
+
+    /// <summary>Reserves memory for whole revisions from the front, which <see cref="AddPrepared"/> sends.</summary>
+    /// <returns>The number of events and their cost; no events if that could not be reserved.</returns>
+    public (int Count, long Bytes) Prepare(StreamWatcher watcher, List<KeyEvent> events)
+    {
+        var batch = _batch ??= [];
+        var readBefore = watcher.WantsPrevious ? _readBefore ??= call.ReadBefore : null;
+        var (bytes, previousBytes, isReserved) = (0L, 0L, true);
+        var bytesMax = call.Memory.Budget.ReservationBytesMax;
+        for (var i = 0; i < events.Count && bytes <= bytesMax; i++)
+        {
+            if (previousBytes > WatchStreamLimits.PreviousBytesMax && events[i].Revision != events[i - 1].Revision)
+            {
+                break;
+            }
+
+            var next = shared.Of(events[i], readBefore);
+            previousBytes += next.PreviousBytes;
+            bytes += CostOf(next);
+            isReserved = isReserved && TryReserve(_unflushedBytes + bytes);
+            if (isReserved)
+            {
+                batch.Add(next);
+            }
+        }
+
+        if (!isReserved)
+        {
+            batch.Clear();
+        }
+
+        _unflushedBytes += isReserved ? bytes : 0;
+        return (batch.Count, bytes);
+    }
+
+    /// <summary>Adds the prepared events as one response, or as its fragments.</summary>
+    public void AddPrepared(StreamWatcher watcher)
+    {
+        var events = CollectionsMarshal.AsSpan(_batch);
+        var (first, bytes) = (0, 0);
+        for (var i = 0; watcher.IsFragmented && i < events.Length; i++)
+        {
+            if (bytes > 0 && bytes + events[i].MessageBytes > WatchStreamLimits.FragmentBytesMax)
+            {
+                AddEvents(watcher, events[first..i], isFragment: true);
+                (first, bytes) = (i, 0);
+            }
+
+            bytes += events[i].MessageBytes;
+        }
+
+        AddEvents(watcher, events[first..], isFragment: false);
+        _batch?.Clear();
+    }
+
+    public async ValueTask FlushAsync(CancellationToken cancel)
+    {
+        call.Memory.Response.Shrink(_unflushedBytes);
+        (_unflushedBytes, _header, _batch) = (0, default, null);
+        await responses.FlushAsync(cancel).ConfigureAwait(false);
+        call.Memory.ReleaseResponse();
+    }
+
+    /// <summary>A slow stream may be the last to hold a shared event, so each pays in full.</summary>
+    private long CostOf(SharedEvent next)
+    {
+        var (own, previous) = ((long)next.Change.Bytes, next.PreviousBytes);
+        return call.IsJson ? Json.JsonPipe.StreamCopies * (own + previous) : (2 * own) + previous;
+    }
+
+    private bool TryReserve(long bytes)
+    {
+        var reservation = call.Memory.Response;
+        return bytes <= Math.Max(MemoryCosts.IncludedBytes, reservation.Bytes)
+            || reservation.TryGrow(bytes + ReservationStepBytes) || reservation.TryGrow(bytes);
+    }
+
+    private void AddEvents(StreamWatcher watcher, ReadOnlySpan<SharedEvent> events, bool isFragment)
+    {
+        if (!call.IsJson && Encode(watcher, events, isFragment) is { } fields)
+        {
+            responses.AddEncoded(fields);
+            return;
+        }
+
+        var response = new V3.WatchResponse
+        {
+            Header = node.Header(watcher.Revision),
+            WatchId = watcher.Id,
+            Fragment = isFragment,
+        };
+        foreach (var next in events)
+        {
+            response.Events.Add(next.ToMessage());
+        }
+
+        responses.Add(response);
+    }
+
+    /// <returns>Null if an event is too large to have an encoding.</returns>
+    private ReadOnlyMemory<byte>[]? Encode(StreamWatcher watcher, ReadOnlySpan<SharedEvent> events, bool isFragment)
+    {
+        if (_header.Field is null || _header.Revision != watcher.Revision)
+        {
+            _header = (watcher.Revision, new V3.WatchResponse { Header = node.Header(watcher.Revision) }.ToByteArray());
+        }
+
+        var first = isFragment ? 3 : 2;
+        var fields = new ReadOnlyMemory<byte>[first + events.Length];
+        (fields[0], fields[1]) = (_header.Field, watcher.IdField);
+        if (isFragment)
+        {
+            fields[2] = FragmentField;
+        }
+
+        for (var i = 0; i < events.Length; i++)
+        {
+            if (events[i].Encoded is not { } encoded)
+            {
+                return null;
+            }
+
+            fields[first + i] = encoded;
+        }
+
+        return fields;
+    }
+}
