@@ -6,6 +6,9 @@ namespace Kvorum.RocksDb;
 internal sealed partial class NativeOptions
 {
     private const int Lz4 = 4;
+    private const int Zstd = 7;
+    private const int ZstdLevel = 1;
+    private const int DefaultWindowBits = -14;
     private const int WarningsOnly = 2;
     private const int TableFormat = 5;
     private const int TwoLevelIndex = 2;
@@ -29,7 +32,15 @@ internal sealed partial class NativeOptions
         rocksdb_options_set_max_open_files(Handle, options.OpenFilesMax);
         rocksdb_options_set_max_background_jobs(Handle, options.BackgroundThreadsMax);
         rocksdb_options_set_level_compaction_dynamic_level_bytes(Handle, 1);
-        rocksdb_options_set_compression(Handle, options.IsCompressed ? Lz4 : 0);
+        if (options.IsCompressed)
+        {
+            Compress();
+        }
+        else
+        {
+            rocksdb_options_set_compression(Handle, 0);
+        }
+
         rocksdb_options_set_bytes_per_sync(Handle, 1 << 20); // No long stall at the end of a file.
         rocksdb_options_set_info_log_level(Handle, WarningsOnly);
         rocksdb_options_set_keep_log_file_num(Handle, 3);
@@ -69,6 +80,14 @@ internal sealed partial class NativeOptions
         rocksdb_cache_destroy(_cache);
     }
 
+    /// <summary>Nine tenths of the data rest in the last level. The levels above it are rewritten often.</summary>
+    private void Compress()
+    {
+        rocksdb_options_set_compression(Handle, Lz4);
+        rocksdb_options_set_bottommost_compression(Handle, Zstd);
+        rocksdb_options_set_bottommost_compression_options(Handle, DefaultWindowBits, ZstdLevel, 0, 0, isEnabled: 1);
+    }
+
     [LibraryImport(RocksLibrary.Name)]
     private static partial nint rocksdb_options_create();
 
@@ -104,6 +123,13 @@ internal sealed partial class NativeOptions
 
     [LibraryImport(RocksLibrary.Name)]
     private static partial void rocksdb_options_set_compression(nint options, int kind);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_options_set_bottommost_compression(nint options, int kind);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_options_set_bottommost_compression_options(
+        nint options, int windowBits, int level, int strategy, int dictionaryBytes, byte isEnabled);
 
     [LibraryImport(RocksLibrary.Name)]
     private static partial void rocksdb_options_set_bytes_per_sync(nint options, ulong bytes);
