@@ -184,7 +184,11 @@ public sealed partial class KvorumNode
         };
         var snapshots = new SnapshotWorker(
             NodeRecovery.Group, _recovery, new SnapshotPace(_time, _options.SnapshotBytesPerSecond), _room, Metrics,
-            Post, Install, compactor, _time, _logger);
+            Post, Install, compactor, _time, _logger)
+        {
+            KeptBodyBytesMax = _options.WalSegmentBytes,
+        };
+        snapshots.Start();
         var log = new ReplicaLog(writer, _writerWorker, snapshots, _snapshotWorker, compactor, _room, _syncs);
         var replica = NewReplica(raft, log, applier, now);
         snapshots.RequestSnapshot = replica.RequestSnapshot;

@@ -11,6 +11,11 @@ public sealed partial class RaftNode
     /// <summary>The same in bytes, or twice the snapshot's size if that is more.</summary>
     private const long LaggardBytesMax = 1024L * 1024 * 1024;
 
+    /// <summary>A peer whose transfer is interrupted is awaited one election timeout for each so many bytes.</summary>
+    private const ulong BytesPerTimeoutAwaited = 4 << 20;
+
+    private const ulong TimeoutsAwaitedMax = 600;
+
     private SnapshotDescriptor? _snapshot;
 
     /// <summary>The transfer this replica receives; another leader or another snapshot replaces it.</summary>
@@ -57,19 +62,24 @@ public sealed partial class RaftNode
         }
 
         var floor = cut.Value > LaggardEntriesMax ? new LogIndex(cut.Value - LaggardEntriesMax) : LogIndex.Zero;
-        floor = LogIndex.Max(floor, _log.Sizes.CutFor(cut, Math.Max(LaggardBytesMax, 2 * snapshotBytes)));
         var kept = cut;
         foreach (var peer in lead.Peers)
         {
             var needed = peer.Snapshot?.LastIncluded.Index ?? peer.Match;
-            if (IsActive(peer) && needed >= _log.Start.Index)
+            if (IsAwaited(peer) && needed >= _log.Start.Index && needed < cut)
             {
                 kept = LogIndex.Min(kept, needed);
+                snapshotBytes = Math.Max(snapshotBytes, (long)peer.SnapshotBytes); // The new one may have no body.
             }
         }
 
+        floor = LogIndex.Max(floor, _log.Sizes.CutFor(cut, Math.Max(LaggardBytesMax, 2 * snapshotBytes)));
         return LogIndex.Max(kept, floor);
     }
+
+    /// <summary>The larger a transfer, the more it costs to start again, and the longer a restart may take.</summary>
+    private bool IsAwaited(PeerProgress peer) => _now - peer.HeardAt < (ulong)_options.ElectionTicks
+        * Math.Clamp((peer.Snapshot?.Length ?? 0) / BytesPerTimeoutAwaited, 1, TimeoutsAwaitedMax);
 
     private void OfferSnapshot(PeerProgress peer)
     {

@@ -23,6 +23,7 @@ public sealed class FuzzTests
         ["peer-messages"] = () => new PeerMessageTarget(),
         ["redis-values"] = () => new RespTarget(),
         ["rest-transactions"] = () => new RestTransactionTarget(),
+        ["snapshot-blocks"] = () => new CompressedBodyTarget(),
         ["state-snapshots"] = () => new StateSnapshotTarget(),
     };
 

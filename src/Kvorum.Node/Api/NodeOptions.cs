@@ -102,10 +102,10 @@ public sealed record NodeOptions
     internal bool DefersCommitNotices { get; init; } = true;
 
     /// <summary>
-    /// The total rate limit for sending snapshots to peers, which leaves bandwidth for replication. Default 64 MiB per
-    /// second.
+    /// The total rate limit for sending snapshots to peers. Lower it to leave bandwidth for replication on a slow link.
+    /// Default 1 GiB per second.
     /// </summary>
-    public long SnapshotBytesPerSecond { get; init; } = 64L * 1024 * 1024;
+    public long SnapshotBytesPerSecond { get; init; } = 1024L * 1024 * 1024;
 
     /// <summary>
     /// A leader whose log syncs take longer than this, and than half an election timeout, hands over to a voter that is

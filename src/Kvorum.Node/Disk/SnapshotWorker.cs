@@ -24,9 +24,6 @@ internal sealed class SnapshotWorker(
     /// <summary>How long to wait before asking a full disk for room again.</summary>
     private static readonly TimeSpan RoomRetry = TimeSpan.FromSeconds(2);
 
-    /// <summary>A transfer of which nothing was asked for this long keeps no file.</summary>
-    private static readonly TimeSpan TransferIdleMax = TimeSpan.FromSeconds(30);
-
     /// <summary>
     /// Named as sender of a chunk that could not be stored: nobody is answered, the leader asks again.
     /// </summary>
@@ -36,23 +33,32 @@ internal sealed class SnapshotWorker(
     private readonly Queue<Action> _jobs = new();
     private readonly Queue<FetchEntries> _fetches = new();
     private readonly List<ReadChunk> _deferred = [];
+    private readonly TransferHold _hold = new(time);
     private volatile bool _hasDeferred;
     private bool _isSegmentQueued;
     private long? _segmentFailedAt;
     private long? _receiveFailedAt;
-    private SnapshotDescriptor? _sending;
-    private long _sentAt;
 
     /// <summary>Taken, and not written yet.</summary>
     private readonly List<KvCapture> _captures = [];
 
-    /// <summary>When a peer last needed a snapshot with a body, and this node had none; 0: never.</summary>
-    private long _bodyWantedAt;
+    /// <summary>A peer needs a snapshot with a body, so the next one gets it.</summary>
+    private bool _isBodyWanted;
 
     private bool _isBodyOnItsWay;
 
-    /// <summary>Whether chunks wait for the pace to allow them.</summary>
-    public bool HasDeferred => _hasDeferred;
+    /// <summary>A snapshot without a body that waits until the leader has offered the one with a body.</summary>
+    private (EntryId LastIncluded, Membership Membership)? _postponed;
+
+    /// <summary>Whether chunks wait for the pace to allow them, or a transfer's file is due for removal.</summary>
+    public bool HasDeferred => _hasDeferred || _hold.HasExpired;
+
+    /// <summary>Beside an engine on disk, a snapshot above this size is replaced once no transfer needs it.</summary>
+    public long KeptBodyBytesMax { get; init; } = long.MaxValue;
+
+    /// <summary>The newest snapshot is a large copy of the engine's data, which every start would read.</summary>
+    public bool HasRedundantBody =>
+        files.Machine.Engine.KeepsRecords && files.Snapshots.Newest?.Length > (ulong)KeptBodyBytesMax;
 
     /// <summary>Asks for a snapshot of the state as it is, in place of one that turned out damaged.</summary>
     public Action RequestSnapshot { get; set; } = static () => { };
@@ -98,6 +104,19 @@ internal sealed class SnapshotWorker(
 
     public void Write(WriteChunk write) => Add(() => Store(write));
 
+    /// <summary>A peer needs the snapshot that ends at this entry no longer.</summary>
+    public void OnSent(EntryId lastIncluded) => Add(() => _hold.OnSent(lastIncluded));
+
+    /// <summary>Before the first turn: a transfer that this node's restart interrupted may still resume.</summary>
+    public void Start()
+    {
+        if (HasRedundantBody && files.Snapshots.Newest is { } newest)
+        {
+            _hold.OnRead(newest);
+            _hold.OnSent(newest.LastIncluded);
+        }
+    }
+
     /// <summary>Runs a job with the bytes that the log and the newest snapshot take on disk.</summary>
     public void WithFileBytes(Action<long> job) =>
         Add(() => job(files.Wal.BytesOnDisk + (long)(files.Snapshots.Newest?.Length ?? 0)));
@@ -122,9 +141,9 @@ internal sealed class SnapshotWorker(
     /// </summary>
     public void Take(EntryId lastIncluded, Membership membership)
     {
-        if (files.Machine.Engine.KeepsRecords && !IsBodyWanted)
+        if (files.Machine.Engine.KeepsRecords && !Interlocked.Exchange(ref _isBodyWanted, false))
         {
-            Add(() => Take(() => WriteWithoutBody(lastIncluded, membership), lastIncluded));
+            Add(() => TakeWithoutBody(lastIncluded, membership));
             return;
         }
 
@@ -169,6 +188,30 @@ internal sealed class SnapshotWorker(
         }
 
         _hasDeferred = _deferred.Count > 0;
+        if (_hold.HasExpired)
+        {
+            ReleaseHold();
+        }
+
+        if (_postponed is { } postponed && !_hold.IsUnread)
+        {
+            _postponed = null;
+            TakeWithoutBody(postponed.LastIncluded, postponed.Membership);
+        }
+    }
+
+    private void ReleaseHold()
+    {
+        var isSuperseded = _hold.Snapshot != files.Snapshots.Newest;
+        _hold.Release();
+        if (isSuperseded)
+        {
+            DeleteOld();
+        }
+        else if (HasRedundantBody)
+        {
+            RequestSnapshot();
+        }
     }
 
     private void FetchNext()
@@ -217,7 +260,11 @@ internal sealed class SnapshotWorker(
         }
 
         pace.Spend(data.Length);
-        (_sending, _sentAt) = (read.Snapshot, time.GetTimestamp());
+        if (data.Length > 0)
+        {
+            _hold.OnRead(read.Snapshot);
+        }
+
         post(new ChunkRead(read.Peer, read.Snapshot, read.Offset, data));
     }
 
@@ -229,10 +276,14 @@ internal sealed class SnapshotWorker(
             return []; // Asked for again while the one with a body was written.
         }
 
-        Volatile.Write(ref _bodyWantedAt, time.GetTimestamp());
-        if (!_isBodyOnItsWay && !compactor.HasFailed)
+        if (!_isBodyOnItsWay)
         {
             _isBodyOnItsWay = true;
+            Volatile.Write(ref _isBodyWanted, true);
+        }
+
+        if (Volatile.Read(ref _isBodyWanted) && !compactor.HasFailed)
+        {
             RequestSnapshot();
         }
 
@@ -292,7 +343,12 @@ internal sealed class SnapshotWorker(
     private SnapshotDescriptor WriteWhole(KvCapture capture, EntryId lastIncluded, Membership membership)
     {
         _isBodyOnItsWay = false;
-        using var writer = files.Snapshots.Create(lastIncluded, membership);
+        _postponed = null;
+
+        // The memory engine writes snapshots regularly, and sends few: compression would mostly cost it time.
+        var isForPeer = files.Machine.Engine.KeepsRecords;
+        using var writer = files.Snapshots.Create(
+            lastIncluded, membership, isCompressed: isForPeer && capture.ClusterVersion >= ClusterVersion.Unattended);
         capture.WriteTo(bytes =>
         {
             writer.Write(bytes);
@@ -301,7 +357,31 @@ internal sealed class SnapshotWorker(
                 FetchNext();
             }
         });
-        return writer.Publish();
+        var snapshot = writer.Publish();
+        if (isForPeer)
+        {
+            _hold.Expect(snapshot);
+        }
+
+        return snapshot;
+    }
+
+    /// <summary>A leader offers only its newest snapshot, so one that a peer waits for must stay the newest.</summary>
+    private void TakeWithoutBody(EntryId lastIncluded, Membership membership)
+    {
+        if (_hold.IsUnread)
+        {
+            _postponed = (lastIncluded, membership);
+        }
+        else if (files.Snapshots.Newest is { } newest && (newest.LastIncluded.Index > lastIncluded.Index
+            || (newest.LastIncluded == lastIncluded && newest == _hold.Snapshot)))
+        {
+            compactor.OnTaken(newest); // It covers as much, and would lose its file to one of the same name.
+        }
+        else
+        {
+            Take(() => WriteWithoutBody(lastIncluded, membership), lastIncluded);
+        }
     }
 
     private void LetGo(KvCapture capture)
@@ -365,12 +445,7 @@ internal sealed class SnapshotWorker(
     }
 
     /// <summary>A file that a peer is being sent stays, so that its transfer can end: one at most.</summary>
-    private void DeleteOld() =>
-        files.Snapshots.DeleteOld(time.GetElapsedTime(_sentAt) < TransferIdleMax ? _sending : null);
-
-    /// <summary>For a while after a peer asked: it must find the snapshot when it is offered.</summary>
-    private bool IsBodyWanted =>
-        Volatile.Read(ref _bodyWantedAt) is not 0 and var at && time.GetElapsedTime(at) < TransferIdleMax;
+    private void DeleteOld() => files.Snapshots.DeleteOld(_hold.Snapshot);
 
     private bool IsTooSoon(long? failedAt) => failedAt is { } at && time.GetElapsedTime(at) < RoomRetry;
 

@@ -410,6 +410,11 @@ internal sealed class Replica
                 // The core has decided how much of the log to keep; the files follow.
                 _log.Writer.Cut(_raft.LogStart);
                 _log.WriterWorker.Wake();
+                if (input is SnapshotInstalled && _log.Snapshots.HasRedundantBody)
+                {
+                    RequestSnapshot();
+                }
+
                 break;
             default:
                 if (effects.Append.Count > 0 && _raft.AppliedIndex >= _replayEnd
@@ -482,6 +487,12 @@ internal sealed class Replica
                 Log.SnapshotTransfer(
                     logger, transfer.IsSending ? "to" : "from", names.NameOrId(transfer.Peer.Value),
                     transfer.LastIncluded.ToString(), transfer.IsDone ? "done" : "begins");
+                if (transfer is { IsSending: true, IsDone: true })
+                {
+                    _log.Snapshots.OnSent(transfer.LastIncluded);
+                    _log.SnapshotsWorker.Wake();
+                }
+
                 break;
             default: break;
         }

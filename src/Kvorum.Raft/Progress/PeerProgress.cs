@@ -78,6 +78,9 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     /// <summary>What is being sent in state <see cref="ProgressState.Snapshot"/>.</summary>
     public SnapshotDescriptor? Snapshot { get; private set; }
 
+    /// <summary>The size of the snapshot offered last. The peer still lags after it has installed that.</summary>
+    public ulong SnapshotBytes { get; private set; }
+
     /// <summary>How far the transfer of <see cref="Snapshot"/> is.</summary>
     public SnapshotStream Stream { get; } = new(options.SnapshotChunksInflightMax, options.SnapshotChunkBytesMax);
 
@@ -156,6 +159,7 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     {
         State = ProgressState.Snapshot;
         Snapshot = snapshot;
+        SnapshotBytes = snapshot.Length;
         Stream.Begin(snapshot.Length);
         MovedAt = now;
         Inflight.Clear();

@@ -61,7 +61,7 @@ public sealed record ServerOptions
     /// <summary>Largest size of a log segment. Default 64 MiB.</summary>
     public long WalSegmentBytes { get; init; } = NodeDefaults.WalSegmentBytes;
 
-    /// <summary>The total rate limit for sending snapshots to peers. Default 64 MiB per second.</summary>
+    /// <summary>The total rate limit for sending snapshots to peers. Default 1 GiB per second.</summary>
     public long SnapshotBytesPerSecond { get; init; } = NodeDefaults.SnapshotBytesPerSecond;
 
     /// <summary>

@@ -20,7 +20,8 @@ internal static class SnapshotFormat
     public const int NoteBytesMax = FixedNoteBytes + MembershipCodec.BytesMax;
 
     private const uint Version = 2;
-    private const uint BodyFormat = 1;
+    private const uint PlainFormat = 1;
+    private const uint CompressedFormat = 2;
     private const int FixedHeaderBytes = 48;
     private const int FixedNoteBytes = 56;
     private const int ChecksumAt = 12;
@@ -48,13 +49,14 @@ internal static class SnapshotFormat
     }
 
     /// <summary>The header's bytes; <paramref name="salt"/> is its checksum.</summary>
-    public static byte[] WriteHeader(GroupId group, EntryId lastIncluded, Membership membership, out uint salt)
+    public static byte[] WriteHeader(
+        GroupId group, EntryId lastIncluded, Membership membership, bool isCompressed, out uint salt)
     {
         var bytes = new byte[FixedHeaderBytes + MembershipCodec.Size(membership)];
         Magic.CopyTo(bytes);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(8), Version);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(16), group.Value);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(20), BodyFormat);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(20), isCompressed ? CompressedFormat : PlainFormat);
         WalBodies.Write(bytes.AsSpan(24), lastIncluded);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(40), ChunkBytes);
         WriteMembership(bytes.AsSpan(44), membership);
@@ -93,7 +95,7 @@ internal static class SnapshotFormat
         }
 
         if (version is < 1 or > Version
-            || BinaryPrimitives.ReadUInt32LittleEndian(input[20..]) != BodyFormat
+            || BinaryPrimitives.ReadUInt32LittleEndian(input[20..]) is not (PlainFormat or CompressedFormat)
             || BinaryPrimitives.ReadUInt32LittleEndian(input[40..]) != ChunkBytes)
         {
             return "written by a version this one does not know";
@@ -107,6 +109,9 @@ internal static class SnapshotFormat
         lastIncluded = WalBodies.ReadEntryId(input[24..]);
         return TryReadMembership(version, input[44..length], out membership) ? null : "a membership that cannot be";
     }
+
+    public static bool IsCompressed(ReadOnlySpan<byte> header) =>
+        BinaryPrimitives.ReadUInt32LittleEndian(header[20..]) == CompressedFormat;
 
     public static void WriteFooter(Span<byte> output, uint salt, long bodyBytes, uint fileChecksum)
     {

@@ -12,6 +12,7 @@ public sealed class SnapshotReader : IDisposable
     private readonly uint _salt;
     private readonly EntryId _lastIncluded;
     private readonly Membership _membership;
+    private readonly CompressedBody? _compressed;
     private int _chunkLength;
     private int _chunkRead;
     private long _position;
@@ -38,6 +39,7 @@ public sealed class SnapshotReader : IDisposable
                 bytes.AsSpan(0, count), group, out _lastIncluded, out var membership, out var length, out _salt);
             _membership = membership ?? throw Corrupt(wrong ?? "no membership");
             Advance(bytes.AsSpan(0, length));
+            _compressed = SnapshotFormat.IsCompressed(bytes) ? new CompressedBody() : null;
         }
         catch
         {
@@ -53,19 +55,17 @@ public sealed class SnapshotReader : IDisposable
     /// Fills <paramref name="buffer"/> as far as the body goes; 0 at its end, and only after the whole checksum
     /// matched.
     /// </summary>
-    /// <exception cref="SnapshotCorruptException">A checksum does not match.</exception>
+    /// <exception cref="SnapshotCorruptException">A checksum does not match, or a block is malformed.</exception>
     public int Read(Span<byte> buffer)
     {
-        var done = 0;
-        while (done < buffer.Length && (_chunkRead < _chunkLength || TryReadChunk()))
+        try
         {
-            var count = Math.Min(buffer.Length - done, _chunkLength - _chunkRead);
-            _chunk.AsSpan(SnapshotFormat.ChunkHeaderBytes + _chunkRead, count).CopyTo(buffer[done..]);
-            _chunkRead += count;
-            done += count;
+            return _compressed?.Read(buffer, ReadStored) ?? ReadStored(buffer);
         }
-
-        return done;
+        catch (InvalidDataException e)
+        {
+            throw Corrupt(e.Message);
+        }
     }
 
     /// <summary>Reads what is left only to verify it.</summary>
@@ -86,7 +86,22 @@ public sealed class SnapshotReader : IDisposable
         {
             ArrayPool<byte>.Shared.Return(_chunk);
             _chunk = [];
+            _compressed?.Dispose();
         }
+    }
+
+    private int ReadStored(Span<byte> buffer)
+    {
+        var done = 0;
+        while (done < buffer.Length && (_chunkRead < _chunkLength || TryReadChunk()))
+        {
+            var count = Math.Min(buffer.Length - done, _chunkLength - _chunkRead);
+            _chunk.AsSpan(SnapshotFormat.ChunkHeaderBytes + _chunkRead, count).CopyTo(buffer[done..]);
+            _chunkRead += count;
+            done += count;
+        }
+
+        return done;
     }
 
     private bool TryReadChunk()

@@ -66,7 +66,8 @@ public sealed class SnapshotStore
     internal GroupId Group { get; }
 
     /// <summary>Begins a snapshot of this replica's own state; the body follows in chunks. One at a time.</summary>
-    public SnapshotWriter Create(EntryId lastIncluded, Membership membership)
+    /// <param name="isCompressed">Only builds that support cluster version 5 can read such a file.</param>
+    public SnapshotWriter Create(EntryId lastIncluded, Membership membership, bool isCompressed = false)
     {
         lock (_gate)
         {
@@ -80,7 +81,7 @@ public sealed class SnapshotStore
 
         try
         {
-            return new SnapshotWriter(this, _writingPath, lastIncluded, membership);
+            return new SnapshotWriter(this, _writingPath, lastIncluded, membership, isCompressed);
         }
         catch
         {

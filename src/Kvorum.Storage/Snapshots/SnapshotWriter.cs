@@ -13,22 +13,28 @@ public sealed class SnapshotWriter : IDisposable
     private readonly Membership _membership;
     private readonly uint _salt;
     private readonly byte[] _chunk = LargeArray.Rent(SnapshotFormat.FrameBytes);
+    private readonly CompressedBody? _compressed;
+    private readonly Action<ReadOnlySpan<byte>> _append;
     private int _chunkLength;
+    private long _storedBytes;
     private long _position;
     private uint _register = uint.MaxValue;
     private bool _isDone;
 
-    internal SnapshotWriter(SnapshotStore store, string path, EntryId lastIncluded, Membership membership)
+    internal SnapshotWriter(
+        SnapshotStore store, string path, EntryId lastIncluded, Membership membership, bool isCompressed)
     {
         _store = store;
         _path = path;
         _lastIncluded = lastIncluded;
         _membership = membership;
         _file = store.Disk.Open(path, create: true);
+        _compressed = isCompressed ? new CompressedBody() : null;
+        _append = Append;
         try
         {
             _file.SetLength(0);
-            Put(SnapshotFormat.WriteHeader(store.Group, lastIncluded, membership, out _salt));
+            Put(SnapshotFormat.WriteHeader(store.Group, lastIncluded, membership, isCompressed, out _salt));
         }
         catch
         {
@@ -37,7 +43,7 @@ public sealed class SnapshotWriter : IDisposable
         }
     }
 
-    /// <summary>Bytes of the body written so far.</summary>
+    /// <summary>Bytes of the body written so far, before compression.</summary>
     public long BodyBytes { get; private set; }
 
     /// <summary>Appends bytes of the body.</summary>
@@ -47,17 +53,14 @@ public sealed class SnapshotWriter : IDisposable
     public void Write(ReadOnlySpan<byte> bytes)
     {
         ObjectDisposedException.ThrowIf(_isDone, this);
-        while (!bytes.IsEmpty)
+        BodyBytes += bytes.Length;
+        if (_compressed is null)
         {
-            var count = Math.Min(bytes.Length, SnapshotFormat.ChunkBytes - _chunkLength);
-            bytes[..count].CopyTo(_chunk.AsSpan(SnapshotFormat.ChunkHeaderBytes + _chunkLength));
-            bytes = bytes[count..];
-            _chunkLength += count;
-            BodyBytes += count;
-            if (_chunkLength == SnapshotFormat.ChunkBytes)
-            {
-                PutChunk();
-            }
+            Append(bytes);
+        }
+        else
+        {
+            _compressed.Write(bytes, _append);
         }
     }
 
@@ -66,13 +69,14 @@ public sealed class SnapshotWriter : IDisposable
     public SnapshotDescriptor Publish()
     {
         ObjectDisposedException.ThrowIf(_isDone, this);
+        _compressed?.Flush(_append);
         if (_chunkLength > 0)
         {
             PutChunk();
         }
 
         var footer = new byte[SnapshotFormat.FooterBytes];
-        SnapshotFormat.WriteFooter(footer, _salt, BodyBytes, ~_register);
+        SnapshotFormat.WriteFooter(footer, _salt, _storedBytes, ~_register);
         Put(footer);
         _file.Sync();
 
@@ -105,12 +109,29 @@ public sealed class SnapshotWriter : IDisposable
     {
         _isDone = true;
         _file.Dispose();
+        _compressed?.Dispose();
         ArrayPool<byte>.Shared.Return(_chunk);
+    }
+
+    private void Append(ReadOnlySpan<byte> bytes)
+    {
+        while (!bytes.IsEmpty)
+        {
+            var count = Math.Min(bytes.Length, SnapshotFormat.ChunkBytes - _chunkLength);
+            bytes[..count].CopyTo(_chunk.AsSpan(SnapshotFormat.ChunkHeaderBytes + _chunkLength));
+            bytes = bytes[count..];
+            _chunkLength += count;
+            _storedBytes += count;
+            if (_chunkLength == SnapshotFormat.ChunkBytes)
+            {
+                PutChunk();
+            }
+        }
     }
 
     private void PutChunk()
     {
-        SnapshotFormat.WriteChunkHeader(_chunk, _salt, BodyBytes - _chunkLength, _chunkLength);
+        SnapshotFormat.WriteChunkHeader(_chunk, _salt, _storedBytes - _chunkLength, _chunkLength);
         Put(_chunk.AsSpan(0, SnapshotFormat.ChunkHeaderBytes + _chunkLength));
         _chunkLength = 0;
     }

@@ -199,6 +199,31 @@ public sealed class SnapshotTests
         Assert.Equal(again, Sent<InstallSnapshot>(effects.Send, 3).Snapshot);
     }
 
+    [Theory]
+    [InlineData(100UL, 12, false)]
+    [InlineData(8UL << 30, 12, true)]
+    [InlineData(8UL << 30, 6_100, false)]
+    public void Leader_keeps_the_log_for_a_while_after_a_large_transfer_is_interrupted(
+        ulong length, int heartbeats, bool isKept)
+    {
+        var node = LeaderWithSnapshot(out var snapshot, length: length);
+        node.Step(new Receive(Messages.HeartbeatReply(3, 1)));
+        node.Step(new Receive(Messages.InstallReply(3, 1, snapshot.LastIncluded, 40)));
+        node.Step(new ConnectionLost(new NodeId(3)));
+        node.Step(Propose("e"));
+        node.Step(new Persisted(new WriteId(4)));
+        node.Step(new Receive(Messages.Accept(2, 1, 5)));
+        node.Step(new Applied(new LogIndex(5)));
+        for (var i = 0; i < heartbeats; i++)
+        {
+            TickFor(node, 10);
+            node.Step(new Receive(Messages.HeartbeatReply(2, 1)));
+        }
+
+        node.Step(new SnapshotTaken(Five));
+        Assert.Equal(isKept ? snapshot.LastIncluded : Five.LastIncluded, node.LogStart);
+    }
+
     [Fact]
     public void Lost_chunk_is_asked_for_again_after_two_heartbeats()
     {

@@ -251,6 +251,68 @@ public sealed class SnapshotStoreTests : IDisposable
         Assert.Null(new SnapshotStore(_disk, _directory.At("snap"), new GroupId(2)).Newest);
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(CompressedBody.BlockBytes - 1)]
+    [InlineData(CompressedBody.BlockBytes)]
+    [InlineData(CompressedBody.BlockBytes + 1)]
+    public void A_compressed_body_is_read_as_it_was_written(int bytes)
+    {
+        foreach (var body in new[] { Body(bytes), Text(bytes), [.. Text(bytes), .. Body(bytes), .. Text(bytes)] })
+        {
+            var written = Write(Open(), Logs.Id(3, 100), body, isCompressed: true);
+            Assert.Equal(written, Open().Newest);
+            Assert.Equal(body, ReadBody(Open(), written));
+            Assert.InRange(written.Length, 1UL, (ulong)body.Length + 1_000);
+        }
+    }
+
+    [Fact]
+    public void A_compressed_transfer_is_smaller_and_resumes_after_a_restart()
+    {
+        var (body, sender) = (Text(2_000_000), new SnapshotStore(_disk, _directory.At("sender"), Logs.Group));
+        var sent = Write(sender, Logs.Id(3, 100), body, isCompressed: true);
+        Assert.InRange(sent.Length, 100_000UL, (ulong)body.Length / 3);
+        for (var offset = 0UL; offset < sent.Length; offset = Open().ReceivedLength(sent))
+        {
+            Open().Receive(sent, offset, sender.ReadRaw(sent, offset, 99_991));
+        }
+
+        Assert.True(Open().TryPublishReceived(sent));
+        Assert.Equal(body, ReadBody(Open(), sent));
+    }
+
+    [Theory]
+    [InlineData("11000000 64000000 28b52ffd004845000010787801003f012c", true)]
+    [InlineData("03000000 03000000 787878", true)]
+    [InlineData("11000000 63000000 28b52ffd004845000010787801003f012c", false)] // It is longer than it says.
+    [InlineData("11000000 65000000 28b52ffd004845000010787801003f012c", false)]
+    [InlineData("03000000 01000400 787878", false)] // Above the largest block.
+    [InlineData("03000000 64000000 787878", false)]
+    [InlineData("04000000 03000000 78787878", false)]
+    [InlineData("ffffffff 03000000 787878", false)]
+    [InlineData("03000000 03000000 7878", false)]
+    [InlineData("00000000 00000000", false)]
+    [InlineData("030000", false)]
+    public void A_stored_block_must_hold_exactly_what_it_announces(string hex, bool isValid)
+    {
+        using var input = new MemoryStream(Convert.FromHexString(hex.Replace(" ", "", StringComparison.Ordinal)));
+        using var body = new CompressedBody();
+        var buffer = new byte[1_000];
+        if (isValid)
+        {
+            Assert.Equal(Enumerable.Repeat((byte)'x', input.ToArray()[4]), buffer[..body.Read(buffer, input.Read)]);
+        }
+        else
+        {
+            Assert.Throws<InvalidDataException>(() => body.Read(buffer, input.Read));
+        }
+    }
+
+    /// <summary>Two bits of entropy in each byte.</summary>
+    private static byte[] Text(int bytes) => new Random(bytes).GetItems("acgt"u8, bytes);
+
     private static byte[] Body(int bytes)
     {
         var body = new byte[bytes];
@@ -271,9 +333,9 @@ public sealed class SnapshotStoreTests : IDisposable
         return [.. body];
     }
 
-    private static SnapshotDescriptor Write(SnapshotStore store, EntryId id, byte[] body)
+    private static SnapshotDescriptor Write(SnapshotStore store, EntryId id, byte[] body, bool isCompressed = false)
     {
-        using var writer = store.Create(id, _membership);
+        using var writer = store.Create(id, _membership, isCompressed);
         for (var i = 0; i < body.Length; i += 7_777)
         {
             writer.Write(body.AsSpan(i, Math.Min(7_777, body.Length - i)));

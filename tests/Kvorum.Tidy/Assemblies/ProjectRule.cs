@@ -26,7 +26,7 @@ internal sealed record ProjectRule(
             [.. PureFrameworks, "System.Security.Cryptography"]), // SHA-256
         new("Kvorum.RocksDb", "Kvorum.RocksDb",
             ["Kvorum.Kv", "Kvorum.Raft", "Kvorum.Storage", "Kvorum.Server"], ["RocksDB"]),
-        new("Kvorum.Storage", "Kvorum.Storage", ["Kvorum.Raft"], []),
+        new("Kvorum.Storage", "Kvorum.Storage", ["Kvorum.Raft"], ["ZstdSharp.Port"]),
         new("Kvorum.Node", "Kvorum.Node",
             ["Kvorum.Raft", "Kvorum.Kv", "Kvorum.Storage"], ["Microsoft.Extensions.Logging.Abstractions"]),
         new("Kvorum.Retries", "Kvorum.Retries", [], []),
@@ -43,7 +43,7 @@ internal sealed record ProjectRule(
             ["Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Protocol", "Kvorum.Client"],
             [
                 "BCrypt.Net-Next", "Google.Protobuf", "Microsoft.AspNetCore.OpenApi",
-                "Microsoft.IdentityModel.JsonWebTokens",
+                "Microsoft.IdentityModel.JsonWebTokens", "ZstdSharp.Port",
             ]),
         new("Kvorum.Orleans", "Kvorum.Orleans", ["Kvorum.Client"], ["Microsoft.Orleans.Reminders"]),
         new("Kvorum.Testing", "Kvorum.Testing", ["Kvorum.Server", "Kvorum.Node", "Kvorum.Client"], []),

@@ -1,0 +1,65 @@
+using ZstdSharp;
+
+namespace Kvorum.Storage;
+
+/// <summary>Compresses independent blocks with Zstandard (RFC 8878). One thread at a time.</summary>
+public sealed class BlockCodec : IDisposable
+{
+    private const int Level = 1;
+
+    /// <summary>After a block that does not compress, so many times its size is not tried.</summary>
+    private const int SkipFactor = 15;
+
+    private Compressor? _compressor;
+    private Decompressor? _decompressor;
+    private long _skippedBytes;
+
+    /// <summary>Writes the block compressed if that saves a quarter, and otherwise as it is.</summary>
+    /// <param name="output">At least as long as the block, and not overlapping it.</param>
+    /// <returns>The bytes written, which are fewer than the block's only if it was compressed.</returns>
+    public int Encode(ReadOnlySpan<byte> block, Span<byte> output)
+    {
+        if (_skippedBytes > 0)
+        {
+            _skippedBytes -= block.Length;
+        }
+        else if ((_compressor ??= new Compressor(Level)).TryWrap(block, output[..block.Length], out var written)
+            && written <= block.Length / 4 * 3)
+        {
+            return written;
+        }
+        else
+        {
+            _skippedBytes = (long)SkipFactor * block.Length;
+        }
+
+        block.CopyTo(output);
+        return block.Length;
+    }
+
+    /// <summary>Reverses <see cref="Encode"/>. Its memory does not depend on the input.</summary>
+    /// <returns>False unless <paramref name="stored"/> holds a block of exactly that length.</returns>
+    public bool TryDecode(ReadOnlySpan<byte> stored, Span<byte> block)
+    {
+        if (stored.Length >= block.Length)
+        {
+            return stored.TryCopyTo(block);
+        }
+
+        try
+        {
+            return (_decompressor ??= new Decompressor()).TryUnwrap(stored, block, out var written)
+                && written == block.Length;
+        }
+        catch (ZstdException)
+        {
+            return false;
+        }
+    }
+
+    public void Dispose()
+    {
+        _compressor?.Dispose();
+        _decompressor?.Dispose();
+    }
+}

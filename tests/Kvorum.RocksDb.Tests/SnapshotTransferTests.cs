@@ -1,0 +1,169 @@
+using Kvorum.Kv;
+using Kvorum.Node;
+using Kvorum.Raft;
+using Kvorum.Storage;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Kvorum.RocksDb.Tests;
+
+/// <summary>The snapshot worker of a leader on RocksDB. The test plays the replica, the applier and the peer.</summary>
+public sealed class SnapshotTransferTests : IDisposable
+{
+    private const int ValueBytes = 100_000;
+
+    private readonly TemporaryDirectory _directory = new();
+    private readonly TestClock _time = new();
+    private readonly List<Input> _posted = [];
+    private readonly NodeRecovery _files;
+    private readonly SnapshotWorker _worker;
+
+    public SnapshotTransferTests()
+    {
+        var options = new NodeOptions
+        {
+            Name = "n1",
+            Node = 1,
+            ClusterId = 77,
+            Voters = [1, 2, 3],
+            DataPath = _directory.At("n1"),
+            WalSegmentBytes = 1 << 20,
+            OpenEngine = () => RocksEngine.Open(_directory.At("n1/engine"), new RocksOptions()),
+        };
+        _files = NodeRecovery.Open(options, new FileDisk(), newIncarnation: 5, NullLogger.Instance);
+        _worker = new SnapshotWorker(
+            NodeRecovery.Group, _files, new SnapshotPace(_time, long.MaxValue), new LogRoom(0), new NodeMetrics(),
+            _posted.Add, _ => Assert.Fail("Nothing was received."), new LogCompactor(1, 0, 0, _time), _time,
+            NullLogger.Instance)
+        {
+            KeptBodyBytesMax = 1_000,
+            RequestSnapshot = Take,
+        };
+    }
+
+    private SnapshotDescriptor Newest => _posted.OfType<SnapshotTaken>().Last().Snapshot;
+
+    private long FileBytes => Directory.GetFiles(_files.Directory.SnapshotPath).Sum(path => new FileInfo(path).Length);
+
+    public void Dispose()
+    {
+        _files.Dispose();
+        _directory.Dispose();
+    }
+
+    [Theory]
+    [InlineData(ClusterVersion.Migration, false)]
+    [InlineData(ClusterVersion.Unattended, true)]
+    public void A_body_is_compressed_only_once_every_member_can_read_it(int version, bool isCompressed)
+    {
+        Apply(new SetClusterVersion(version));
+        var snapshot = AskForBody();
+        _worker.Turn();
+
+        Assert.NotEqual(snapshot, Newest);
+        Assert.Equal(isCompressed, Newest.Length < ValueBytes / 2);
+        var peer = new KvMachine(MemoryEngine.Create(), new KvOptions());
+        EngineSnapshots.Restore(peer, _files.Snapshots);
+        Assert.Equal(_files.Machine.StateHash, peer.StateHash);
+        Assert.Equal(1, peer.Engine.KeyCount);
+        peer.Engine.Dispose();
+    }
+
+    [Fact]
+    public void A_body_stays_the_newest_until_the_peer_reads_it_and_is_then_kept_while_writes_continue()
+    {
+        AskForBody();
+        WriteAndTake(); // The log has grown while the body was being written.
+        _worker.Turn();
+        var body = Newest;
+        Assert.InRange(body.Length, (ulong)ValueBytes, 2UL * ValueBytes);
+
+        Assert.False(Read(body, 0).IsEmpty);
+        Assert.Equal(_files.Machine.Applied, Newest.LastIncluded.Index);
+        WriteAndTake();
+        _worker.Turn();
+        Assert.InRange(Newest.Length, 1UL, 1_000UL);
+        Assert.False(Read(body, 1_000).IsEmpty);
+
+        PassTime();
+        Assert.Equal((long)Newest.Length, FileBytes);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void An_idle_node_removes_a_body_that_no_transfer_needs(bool isRead)
+    {
+        AskForBody();
+        _worker.Turn();
+        if (isRead)
+        {
+            Assert.False(Read(Newest, 0).IsEmpty);
+            Take(); // It would have the same name.
+            _worker.Turn();
+        }
+
+        Assert.InRange(FileBytes, ValueBytes, 2 * ValueBytes);
+        PassTime();
+        Assert.InRange(FileBytes, 1, 1_000);
+    }
+
+    [Fact]
+    public void A_large_file_is_kept_for_minutes_unless_its_transfer_has_ended()
+    {
+        var large = new SnapshotDescriptor(new EntryId(new Term(1), new LogIndex(9)), Membership.Empty, 8UL << 30, 0);
+        var hold = new TransferHold(_time);
+        hold.OnRead(large);
+        _time.Advance(TimeSpan.FromMinutes(9));
+        Assert.False(hold.HasExpired);
+        _time.Advance(TimeSpan.FromMinutes(1));
+        Assert.True(hold.HasExpired);
+
+        hold.OnRead(large);
+        hold.OnSent(large.LastIncluded);
+        _time.Advance(TimeSpan.FromSeconds(30));
+        Assert.True(hold.HasExpired);
+    }
+
+    /// <returns>The snapshot without a body that the peer was offered.</returns>
+    private SnapshotDescriptor AskForBody()
+    {
+        WriteAndTake();
+        _worker.Turn();
+        var offered = Newest;
+        Assert.True(Read(offered, 0).IsEmpty);
+        return offered;
+    }
+
+    private void PassTime()
+    {
+        Assert.False(_worker.HasDeferred);
+        _time.Advance(TimeSpan.FromSeconds(30));
+        Assert.True(_worker.HasDeferred);
+        _worker.Turn();
+        _worker.Turn();
+    }
+
+    private ReadOnlyMemory<byte> Read(SnapshotDescriptor snapshot, ulong offset)
+    {
+        _worker.Read(new ReadChunk(new NodeId(2), snapshot, offset, 1_000));
+        _worker.Turn();
+        return _posted.OfType<ChunkRead>().Last().Data;
+    }
+
+    private void WriteAndTake()
+    {
+        Apply(new Put("key"u8.ToArray(), new Random(1).GetItems("ab"u8, ValueBytes)));
+        Take();
+    }
+
+    private void Take() => _worker.Take(new EntryId(new Term(1), _files.Machine.Applied), _files.State.Membership);
+
+    private void Apply(Command command)
+    {
+        var bytes = new byte[CommandCodec.Size(command)];
+        CommandCodec.Encode(command, bytes);
+        var id = new EntryId(new Term(1), _files.Machine.Applied.Next);
+        _files.Machine.Apply(new LogEntry(id, EntryKind.Command, bytes));
+        _files.Machine.Publish();
+    }
+}
