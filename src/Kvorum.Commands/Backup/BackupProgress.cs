@@ -15,7 +15,9 @@ internal sealed class BackupProgress : IProgress<EtcdSnapshotProgress>, IProgres
     public ProgressLine Show(string what) => ProgressLine.Bar(
         what,
         () => (double)Volatile.Read(ref _done) / Volatile.Read(ref _total),
-        () => $"{SizeText.Of(Volatile.Read(ref _done))} of {SizeText.Of(Volatile.Read(ref _total))}");
+        () => Volatile.Read(ref _done) == 0
+            ? "preparing"
+            : $"{SizeText.Of(Volatile.Read(ref _done))} of {SizeText.Of(Volatile.Read(ref _total))}");
 
     public void Report(EtcdSnapshotProgress value) => Report(new SnapshotProgress(value.BytesDone, value.BytesTotal));
 

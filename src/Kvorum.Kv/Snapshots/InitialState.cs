@@ -18,11 +18,18 @@ public sealed class InitialState : IDisposable
     /// <summary>If set, the cluster starts at <see cref="ClusterVersion.Authentication"/>.</summary>
     public AuthState? Auth { get; set; }
 
+    /// <summary>If set, every row is added by <see cref="PutReference"/>, and no value stays in memory.</summary>
+    public ValueResolver? Resolver { get; init; }
+
     /// <summary>Adds a version of a key. Its revision is above all earlier ones.</summary>
-    public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header)
+    public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header) =>
+        PutReference(key, value, value.Length, header);
+
+    /// <summary>As <see cref="Put"/>, with what <see cref="Resolver"/> needs in place of the value.</summary>
+    public void PutReference(ReadOnlySpan<byte> key, ReadOnlySpan<byte> reference, int valueLength, in RowHeader header)
     {
-        _hasLargeValue |= value.Length > KvLimits.ValueBytesMax;
-        _engine.Put(key, value, header);
+        _hasLargeValue |= valueLength > KvLimits.ValueBytesMax;
+        _engine.Put(key, reference, header);
     }
 
     /// <summary>Adds a tombstone; nothing happens when what it deleted is not there (any more).</summary>
@@ -42,7 +49,7 @@ public sealed class InitialState : IDisposable
 
     public bool HasLease(long id) => _leases.ContainsKey(id);
 
-    /// <summary>Visits the newest row of every key.</summary>
+    /// <summary>Visits the newest row of every key, without resolving references.</summary>
     public void ScanNewest<TVisitor>(ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct => _engine.ScanNewest(KeyRange.From(default), ref visitor);
 
@@ -53,11 +60,14 @@ public sealed class InitialState : IDisposable
     {
         _engine.Compact(compactedRevision);
         _engine.Publish(Applied, revision);
-        var view = _engine.OpenView();
 
         // Nodes that began with different states must differ for ever.
         var hash = default(StateHash);
-        hash.Add(new HashQuery(revision).Execute(view).Hash, revision);
+        using (var view = OpenView())
+        {
+            hash.Add(new HashQuery(revision).Execute(view).Hash, revision);
+        }
+
         foreach (var lease in _leases.Values)
         {
             hash.Add(lease.Id, lease.TtlSeconds);
@@ -68,7 +78,8 @@ public sealed class InitialState : IDisposable
             hash.Add(id, content);
         }
 
-        return new KvCapture(view, new SessionTable(new KvOptions()).Capture(), [.. _leases.Values], [], hash.Value)
+        return new KvCapture(
+            OpenView(), new SessionTable(new KvOptions()).Capture(), [.. _leases.Values], [], hash.Value)
         {
             Auth = Auth ?? AuthState.Empty,
             ClusterVersion = _hasLargeValue ? ClusterVersion.Migration
@@ -77,4 +88,7 @@ public sealed class InitialState : IDisposable
     }
 
     public void Dispose() => _engine.Dispose();
+
+    private IEngineView OpenView() =>
+        Resolver is null ? _engine.OpenView() : new ResolvingView(_engine.OpenView(), Resolver);
 }

@@ -31,7 +31,7 @@ public sealed record EtcdSnapshot(
         string path, bool mayLackHash = false, IProgress<EtcdSnapshotProgress>? progress = null)
     {
         using var content = new SnapshotContent(path, mayLackHash, progress);
-        using var loaded = content.Load();
+        using var loaded = content.Summarize();
         var auth = loaded.State.Auth;
         return new EtcdSnapshot(
             loaded.State.Revision, loaded.State.CompactedRevision, loaded.KeyCount, loaded.State.Leases.Count,

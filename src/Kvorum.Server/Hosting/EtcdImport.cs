@@ -118,6 +118,7 @@ public static class EtcdImport
             RevisionIncrease = import.RevisionIncrease,
         };
         directory.Write(loaded.State);
+        content.ReportEnd();
         if (import.RevisionIncrease > 0)
         {
             RestoreRecord.SaveInside(options.DataPath, result.Revision);

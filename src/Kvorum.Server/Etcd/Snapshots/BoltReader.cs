@@ -45,12 +45,12 @@ internal sealed class BoltReader
     public IEnumerable<BucketRow> Read(string bucket)
     {
         var name = Encoding.ASCII.GetBytes(bucket);
-        var value = ReadOnlyMemory<byte>.Empty;
+        var (value, offset) = (ReadOnlyMemory<byte>.Empty, 0L);
         foreach (var row in Walk(_extent.RootPage))
         {
             if (row.Key.Span.SequenceEqual(name))
             {
-                value = row.Value;
+                (value, offset) = (row.Value, row.ValueOffset);
                 break;
             }
         }
@@ -64,7 +64,17 @@ internal sealed class BoltReader
         var root = BinaryPrimitives.ReadUInt64LittleEndian(value.Span);
 
         // A small bucket stands in the value itself, as a page without a number.
-        return root == 0 ? RowsOf(Check(value[BoltFormat.BucketBytes..], 0)) : Walk(root);
+        return root == 0
+            ? RowsOf(Check(value[BoltFormat.BucketBytes..], 0, offset + BoltFormat.BucketBytes))
+            : Walk(root);
+    }
+
+    /// <summary>Reads the value of a row again, from its <see cref="BucketRow.ValueOffset"/>.</summary>
+    /// <exception cref="InvalidDataException">The file has become shorter.</exception>
+    public void ReadValue(Span<byte> value, long offset)
+    {
+        ReadAt(value, (ulong)(offset / _pageBytes), offset);
+        BytesRead += value.Length;
     }
 
     /// <summary>The newer of the two first pages that is whole. The second one stands where the first says.</summary>
@@ -134,7 +144,10 @@ internal sealed class BoltReader
                 $"rows within {NameOf(page.Number)}", "one that is longer");
             yield return new BucketRow(
                 page.Bytes.Slice((int)key, (int)keyLength),
-                page.Bytes.Slice((int)(key + keyLength), (int)valueLength));
+                page.Bytes.Slice((int)(key + keyLength), (int)valueLength))
+            {
+                ValueOffset = page.Offset + key + keyLength,
+            };
         }
     }
 
@@ -142,7 +155,8 @@ internal sealed class BoltReader
     {
         Require(number >= 2 && number < _extent.PageCount, $"a page below {_extent.PageCount}", $"page {number}");
         var header = new byte[BoltFormat.PageHeaderBytes];
-        ReadAt(header, number);
+        var offset = (long)number * _pageBytes;
+        ReadAt(header, number, offset);
         var found = BinaryPrimitives.ReadUInt64LittleEndian(header);
         Require(found == number, NameOf(number), $"page {found} in its place");
         var pages = 1 + (ulong)BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(12));
@@ -150,12 +164,12 @@ internal sealed class BoltReader
             number + pages <= _extent.PageCount && pages * (ulong)_pageBytes <= LongPageBytesMax,
             $"{NameOf(number)} within the file", $"{pages} pages");
         var bytes = new byte[(int)pages * _pageBytes];
-        ReadAt(bytes, number);
+        ReadAt(bytes, number, offset);
         BytesRead += bytes.Length;
-        return Check(bytes, number);
+        return Check(bytes, number, offset);
     }
 
-    private Page Check(ReadOnlyMemory<byte> bytes, ulong number)
+    private Page Check(ReadOnlyMemory<byte> bytes, ulong number, long offset)
     {
         Require(bytes.Length >= BoltFormat.PageHeaderBytes, NameOf(number), $"{bytes.Length} bytes");
         var kind = BinaryPrimitives.ReadUInt16LittleEndian(bytes.Span[8..]);
@@ -166,12 +180,11 @@ internal sealed class BoltReader
         Require(
             BoltFormat.PageHeaderBytes + (count * BoltFormat.ElementBytes) <= bytes.Length,
             $"{NameOf(number)} with room for its elements", $"{count} of them");
-        return new Page(number, bytes, kind == BoltFormat.LeafKind, count);
+        return new Page(number, offset, bytes, kind == BoltFormat.LeafKind, count);
     }
 
-    private void ReadAt(Span<byte> buffer, ulong page)
+    private void ReadAt(Span<byte> buffer, ulong page, long offset)
     {
-        var offset = (long)page * _pageBytes;
         while (buffer.Length > 0)
         {
             var read = RandomAccess.Read(_file, buffer, offset);
@@ -193,5 +206,5 @@ internal sealed class BoltReader
         }
     }
 
-    private sealed record Page(ulong Number, ReadOnlyMemory<byte> Bytes, bool IsLeaf, int Count);
+    private sealed record Page(ulong Number, long Offset, ReadOnlyMemory<byte> Bytes, bool IsLeaf, int Count);
 }

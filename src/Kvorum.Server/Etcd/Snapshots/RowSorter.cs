@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using Kvorum.Kv;
+using Kvorum.Storage;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
@@ -8,19 +9,26 @@ namespace Kvorum.Server.Etcd.Snapshots;
 /// Brings rows from the order of keys into that of revisions. As many as fit into memory are sorted and written to a
 /// file, again and again; <see cref="SortedRows"/> reads them as one.
 /// </summary>
-internal sealed class RowSorter(ScratchFile file, int batchBytes, CancellationToken cancel) : IRowVisitor
+internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchBytes, CancellationToken cancel)
+    : IRowVisitor
 {
     /// <summary>Rows sorted at a time; where they lie may take as much again.</summary>
     public const int BatchBytes = 16 << 20;
 
-    /// <summary>Before a row in the file: the length of its value (u32) and of its revision (u8).</summary>
-    public const int HeadBytes = 5;
+    /// <summary>Before a row in the file: its value's length and stored length (u32), its revision's (u8).</summary>
+    public const int HeadBytes = 9;
+
+    /// <summary>Shorter values gain too little from compression, and longer ones would need a second buffer.</summary>
+    private const int CompressedBytesMin = 1 << 10;
+
+    private const int CompressedBytesMax = 1 << 20;
 
     private const int WriteBytes = 1 << 20;
 
     private readonly List<SortedRun> _runs = [];
     private readonly List<Place> _places = [];
     private byte[] _batch = new byte[batchBytes];
+    private byte[] _value = [];
     private int _used;
 
     public bool Visit(in Row row)
@@ -40,8 +48,10 @@ internal sealed class RowSorter(ScratchFile file, int batchBytes, CancellationTo
         var revisionLength = EtcdRow.WriteRevision(output[HeadBytes..], row.Header.Mod, row.Header.IsTombstone);
         var valueLength = EtcdRow.WriteValue(output[(HeadBytes + revisionLength)..], row);
         BinaryPrimitives.WriteInt32LittleEndian(output, valueLength);
+        var storedLength = Compress(output.Slice(HeadBytes + revisionLength, valueLength));
+        BinaryPrimitives.WriteInt32LittleEndian(output[sizeof(int)..], storedLength);
         output[HeadBytes - 1] = (byte)revisionLength;
-        var length = HeadBytes + revisionLength + valueLength;
+        var length = HeadBytes + revisionLength + storedLength;
         _places.Add(new Place(row.Header.Mod, _used, length));
         _used += length;
         return true;
@@ -53,6 +63,23 @@ internal sealed class RowSorter(ScratchFile file, int batchBytes, CancellationTo
         WriteRun();
         _batch = [];
         return new SortedRows(file, _runs);
+    }
+
+    /// <returns>The length of what has replaced the value.</returns>
+    private int Compress(Span<byte> value)
+    {
+        if (value.Length is < CompressedBytesMin or > CompressedBytesMax)
+        {
+            return value.Length;
+        }
+
+        if (_value.Length < value.Length)
+        {
+            _value = new byte[Math.Min(2 * value.Length, CompressedBytesMax)];
+        }
+
+        value.CopyTo(_value);
+        return codec.Encode(_value.AsSpan(0, value.Length), value);
     }
 
     private void WriteRun()

@@ -9,6 +9,12 @@ namespace Kvorum.Server.Etcd.Snapshots;
 /// <summary>An etcd snapshot as the state that a cluster can begin with.</summary>
 internal sealed class SnapshotContent : IDisposable
 {
+    /// <summary>A row's offset in the file (i64) and its length (i32), which an import keeps in place of it.</summary>
+    private const int ReferenceBytes = 12;
+
+    /// <summary>An import reads rows to index them, to hash them and to write them.</summary>
+    private const int ImportPasses = 3;
+
     private readonly string _path;
     private readonly FileStream _source;
     private readonly BoltReader _file;
@@ -16,6 +22,9 @@ internal sealed class SnapshotContent : IDisposable
 
     /// <summary>Of checking and reading together.</summary>
     private readonly long _bytesTotal;
+
+    private int _passes = 1;
+    private byte[] _row = [];
 
     /// <param name="mayLackHash">Take a file that was copied from a data directory, too.</param>
     /// <param name="scratchPath">Where pipes and archives are unpacked; by default the temporary directory.</param>
@@ -104,25 +113,7 @@ internal sealed class SnapshotContent : IDisposable
 
     /// <summary>Every version of every key, by rising revision. That of a delete is 0.</summary>
     /// <exception cref="InvalidDataException">A row cannot be stored.</exception>
-    public IEnumerable<(Revision At, V3.KeyValue Row)> Rows()
-    {
-        var (last, compacted) = (default(Revision), CompactedRevision);
-        foreach (var row in _file.Read("key"))
-        {
-            // The first write of an empty store makes revision 2.
-            var at = RevisionOf(row.Key.Span);
-            Require(at.Main >= 2 && at.CompareTo(last) > 0, $"a revision above {last.Main}", $"{at.Main}");
-            last = at;
-
-            // 'etcdutl snapshot restore --bump-revision' leaves an empty row, and compacts up to it.
-            if (!row.Value.IsEmpty || at.Main > compacted)
-            {
-                yield return (at, Read(row, at));
-            }
-
-            Report(Math.Min(FileBytes + _file.BytesRead, _bytesTotal));
-        }
-    }
+    public IEnumerable<(Revision At, V3.KeyValue Row)> Rows() => StoredRows().Select(row => (row.At, row.Row));
 
     /// <summary>SHA-256 of the data alone: it is the same for all members that were restored from one file.</summary>
     /// <exception cref="InvalidDataException">A restore would reject the file.</exception>
@@ -140,29 +131,24 @@ internal sealed class SnapshotContent : IDisposable
         return Convert.ToHexStringLower(hash.GetHashAndReset());
     }
 
-    /// <summary>Reads all rows, leases, users and roles.</summary>
+    /// <summary>
+    /// Reads all rows, leases, users and roles. Values stay in the file, which must be open while the state is used.
+    /// </summary>
     /// <param name="revisionIncrease">By how much the next revision is higher than in the snapshot.</param>
     /// <param name="isCompacted">What was before the newest revision is forgotten.</param>
     /// <exception cref="InvalidDataException">Something in it cannot be stored; the message names it.</exception>
     public LoadedSnapshot Load(long revisionIncrease = 0, bool isCompacted = false)
     {
-        using var first = new InitialState();
-        var (revision, compacted) = Fill(first, []);
-        Require(
-            revision <= long.MaxValue / 2 - revisionIncrease, "a revision below the maximum", $"revision {revision}");
-        revision += revisionIncrease;
-        compacted = isCompacted ? revision : compacted;
-        var live = new LiveKeys(first);
-        first.ScanNewest(ref live);
-        if (live.Strays.Count == 0)
-        {
-            return new LoadedSnapshot(first.Capture(revision, compacted), live.Count, 0);
-        }
-
-        using var second = new InitialState();
-        Fill(second, live.Strays);
-        return new LoadedSnapshot(second.Capture(revision, compacted), live.Count, live.Strays.Count);
+        _passes = ImportPasses;
+        return Load(Resolve, revisionIncrease, isCompacted);
     }
+
+    /// <summary>As an import would check and count it, in one pass. The state's values and hash mean nothing.</summary>
+    /// <exception cref="InvalidDataException">Something in it cannot be stored; the message names it.</exception>
+    public LoadedSnapshot Summarize() => Load(resolver: null, revisionIncrease: 0, isCompacted: false);
+
+    /// <summary>Completes the progress, which the rows that an import left out have not advanced.</summary>
+    public void ReportEnd() => Report(_bytesTotal);
 
     public void Dispose() => _source.Dispose();
 
@@ -172,6 +158,60 @@ internal sealed class SnapshotContent : IDisposable
             cancel.ThrowIfCancellationRequested();
             progress?.Report(done);
         };
+
+    private LoadedSnapshot Load(ValueResolver? resolver, long revisionIncrease, bool isCompacted)
+    {
+        long revision, compacted;
+        LiveKeys live;
+        using (var first = new InitialState { Resolver = resolver })
+        {
+            (revision, compacted) = Fill(first, []);
+            Require(
+                revision <= long.MaxValue / 2 - revisionIncrease, "a revision below the maximum",
+                $"revision {revision}");
+            revision += revisionIncrease;
+            compacted = isCompacted ? revision : compacted;
+            live = new LiveKeys(first);
+            first.ScanNewest(ref live);
+            if (live.Strays.Count == 0)
+            {
+                return new LoadedSnapshot(first.Capture(revision, compacted), live.Count, 0);
+            }
+        }
+
+        using var second = new InitialState { Resolver = resolver };
+        Fill(second, live.Strays);
+        return new LoadedSnapshot(second.Capture(revision, compacted), live.Count, live.Strays.Count);
+    }
+
+    private IEnumerable<(Revision At, V3.KeyValue Row, BucketRow Stored)> StoredRows()
+    {
+        var (last, compacted) = (default(Revision), CompactedRevision);
+        foreach (var row in _file.Read("key"))
+        {
+            // The first write of an empty store makes revision 2.
+            var at = RevisionOf(row.Key.Span);
+            Require(at.Main >= 2 && at.CompareTo(last) > 0, $"a revision above {last.Main}", $"{at.Main}");
+            last = at;
+
+            // 'etcdutl snapshot restore --bump-revision' leaves an empty row, and compacts up to it.
+            if (!row.Value.IsEmpty || at.Main > compacted)
+            {
+                yield return (at, Read(row, at), row);
+            }
+
+            ReportRead();
+        }
+    }
+
+    private ReadOnlySpan<byte> Resolve(ReadOnlySpan<byte> reference)
+    {
+        var length = BinaryPrimitives.ReadInt32LittleEndian(reference[sizeof(long)..]);
+        _row = _row.Length < length ? new byte[length] : _row;
+        _file.ReadValue(_row.AsSpan(0, length), BinaryPrimitives.ReadInt64LittleEndian(reference));
+        ReportRead();
+        return Parse(_row.AsMemory(0, length)).Value.Span;
+    }
 
     /// <param name="detached">Rows that are put on no lease, whatever they say.</param>
     private (long Revision, long Compacted) Fill(InitialState? state, HashSet<Revision> detached)
@@ -187,7 +227,8 @@ internal sealed class SnapshotContent : IDisposable
         }
 
         var revision = 1L;
-        foreach (var (at, row) in Rows())
+        Span<byte> reference = stackalloc byte[ReferenceBytes];
+        foreach (var (at, row, stored) in StoredRows())
         {
             revision = at.Main;
             if (row.Version == 0)
@@ -197,12 +238,18 @@ internal sealed class SnapshotContent : IDisposable
             }
 
             var lease = detached.Contains(at) ? 0 : row.Lease;
-            state?.Put(row.Key.Span, row.Value.Span, new RowHeader(at, row.CreateRevision, row.Version, lease, false));
+            BinaryPrimitives.WriteInt64LittleEndian(reference, stored.ValueOffset);
+            BinaryPrimitives.WriteInt32LittleEndian(reference[sizeof(long)..], stored.Value.Length);
+            state?.PutReference(
+                row.Key.Span, reference, row.Value.Length,
+                new RowHeader(at, row.CreateRevision, row.Version, lease, false));
         }
 
         var compacted = CompactedRevision;
         return (Math.Max(revision, compacted), compacted);
     }
+
+    private void ReportRead() => Report(Math.Min(FileBytes + (_file.BytesRead / _passes), _bytesTotal));
 
     private void Report(long bytesDone) => _onProgress(new(bytesDone, _bytesTotal));
 

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Storage;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
@@ -70,7 +71,8 @@ internal sealed class SnapshotFile : IDisposable
         {
             using (capture)
             {
-                var sorter = new RowSorter(scratch, batchBytes, cancel);
+                using var codec = new BlockCodec();
+                var sorter = new RowSorter(scratch, codec, batchBytes, cancel);
                 var compacted = capture.State.Export(expansionBytesMax, ref sorter);
                 var meta = MetaOf(capture, members, compacted);
                 var rows = sorter.End();

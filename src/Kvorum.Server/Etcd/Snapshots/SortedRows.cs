@@ -1,10 +1,15 @@
 using System.Buffers.Binary;
 using Kvorum.Kv;
+using Kvorum.Storage;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>A row of a bucket; its bytes are valid until the next one is asked for.</summary>
-internal readonly record struct BucketRow(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value);
+internal readonly record struct BucketRow(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
+{
+    /// <summary>Where the value starts in its file, if a <see cref="BoltReader"/> read the row.</summary>
+    public long ValueOffset { get; init; }
+}
 
 /// <summary>The rows of a <see cref="RowSorter"/> by rising revision; may be read more than once.</summary>
 internal sealed class SortedRows(ScratchFile file, IReadOnlyList<SortedRun> runs)
@@ -29,15 +34,23 @@ internal sealed class SortedRows(ScratchFile file, IReadOnlyList<SortedRun> runs
             }
         }
 
-        var value = new byte[readAhead];
+        using var codec = new BlockCodec();
+        var (stored, value) = (new byte[readAhead], new byte[readAhead]);
         while (next.TryPeek(out var reader, out _))
         {
-            if (value.Length < reader.ValueLength)
+            if (reader.StoredLength == reader.ValueLength)
             {
-                value = new byte[Math.Max(2 * value.Length, reader.ValueLength)];
+                reader.Read(Room(ref value, reader.ValueLength));
+            }
+            else
+            {
+                reader.Read(Room(ref stored, reader.StoredLength));
+                if (!codec.TryDecode(stored.AsSpan(0, reader.StoredLength), Room(ref value, reader.ValueLength)))
+                {
+                    throw new IOException("Scratch file: a compressed row is corrupt. Check the data disk.");
+                }
             }
 
-            reader.ReadValue(value);
             yield return new BucketRow(reader.Key, value.AsMemory(0, reader.ValueLength));
             if (reader.MoveNext())
             {
@@ -48,6 +61,16 @@ internal sealed class SortedRows(ScratchFile file, IReadOnlyList<SortedRun> runs
                 next.Dequeue();
             }
         }
+    }
+
+    private static Span<byte> Room(ref byte[] buffer, int length)
+    {
+        if (buffer.Length < length)
+        {
+            buffer = new byte[Math.Max(2 * buffer.Length, length)];
+        }
+
+        return buffer.AsSpan(0, length);
     }
 
     /// <summary>Reads one run, a row at a time: its revision first, then its value.</summary>
@@ -64,6 +87,8 @@ internal sealed class SortedRows(ScratchFile file, IReadOnlyList<SortedRun> runs
 
         public int ValueLength { get; private set; }
 
+        public int StoredLength { get; private set; }
+
         public Revision Revision => new(
             BinaryPrimitives.ReadInt64BigEndian(_key), (int)BinaryPrimitives.ReadInt64BigEndian(_key.AsSpan(9)));
 
@@ -77,15 +102,14 @@ internal sealed class SortedRows(ScratchFile file, IReadOnlyList<SortedRun> runs
             Span<byte> head = stackalloc byte[RowSorter.HeadBytes];
             Read(head);
             ValueLength = BinaryPrimitives.ReadInt32LittleEndian(head);
+            StoredLength = BinaryPrimitives.ReadInt32LittleEndian(head[sizeof(int)..]);
             _keyLength = head[^1];
             Read(_key.AsSpan(0, _keyLength));
             return true;
         }
 
-        /// <summary>Once for each row.</summary>
-        public void ReadValue(Span<byte> value) => Read(value[..ValueLength]);
-
-        private void Read(Span<byte> output)
+        /// <summary>Reads the next bytes. After each move, the caller must read the stored value.</summary>
+        public void Read(Span<byte> output)
         {
             while (output.Length > 0)
             {
