@@ -16,6 +16,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["compare-etcd"] = arguments => Task.FromResult(EtcdComparison.Run(arguments)),
     ["engines"] = arguments => Task.FromResult(EnginesScenario.Run(arguments)),
     ["kubernetes"] = KubernetesScenario.RunAsync,
+    ["large-store"] = LargeStoreScenario.RunAsync,
     ["leases"] = LeasesScenario.RunAsync,
     ["locks"] = LocksScenario.RunAsync,
     ["migrate"] = MigrateScenario.RunAsync,
