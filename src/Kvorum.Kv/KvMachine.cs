@@ -250,7 +250,6 @@ public sealed class KvMachine
         _engine.LoadCompacted(header.CompactedRevision);
         _kv.Auth.Load(reader.Auth);
         _kv.Migration = reader.Migration;
-        _engine.UseClusterVersion(ClusterVersion);
         _engine.Publish(header.Applied, header.Revision);
         TellLeases();
     }

@@ -1,3 +1,5 @@
+using Kvorum.Kv;
+
 namespace Kvorum.RocksDb;
 
 /// <summary>
@@ -9,9 +11,10 @@ internal sealed class Moment
     private readonly nint _snapshot;
     private int _holders = 1;
 
-    public Moment(Database database, in EngineState state)
+    public Moment(Database database, in EngineState state, KeyCounter counter)
     {
         Database = database;
+        Counter = counter;
         State = state;
         database.Hold();
         _snapshot = Native.rocksdb_create_snapshot(database.Handle);
@@ -23,14 +26,18 @@ internal sealed class Moment
 
     public EngineState State { get; }
 
+    public KeyCounter Counter { get; }
+
     /// <summary>Read options that see this moment.</summary>
     public nint Reads { get; }
 
-    public RowReader Reader => field ??= new RowReader(State.Generation, () =>
-    {
-        ObjectDisposedException.ThrowIf(Volatile.Read(ref _holders) == 0, this); // A row has outlived its view.
-        return Database.OpenCursor(Reads);
-    });
+    public RowReader Reader => field ??= new RowReader(
+        State.Generation, () => Database.OpenCursor(HeldReads),
+        (stored, destination) => Database.TryCopy(HeldReads, stored, destination));
+
+    /// <summary>Throws if a row has outlived its view.</summary>
+    private nint HeldReads =>
+        Volatile.Read(ref _holders) > 0 ? Reads : throw new ObjectDisposedException(nameof(Moment));
 
     /// <summary>Read options for a walk over everything: it leaves the cache to others.</summary>
     public nint CreateWalkReads()

@@ -139,7 +139,7 @@ public sealed partial class RocksEngine
         }
 
         _sizes = _count is null ? default : _sizes;
-        _count ??= (new Moment(_database, _newest.State), Keys.Plain(_generation, Table.Newest, []));
+        _count ??= (new Moment(_database, _newest.State, _counter), Keys.Plain(_generation, Table.Newest, []));
         var (moment, next) = _count.Value;
         using (var cursor = _database.OpenCursor(moment.Reads))
         {

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
@@ -96,6 +97,7 @@ public sealed partial class RocksEngine
         EndCount();
         _stagedSizes = default;
         _generation++;
+        _counter = new KeyCounter(0); // The views of the old generation keep theirs.
         (_keyCount, _compacted, _supersededFrom) = (0, 0, 0);
     }
 
@@ -111,7 +113,7 @@ public sealed partial class RocksEngine
         row.Key.CopyTo(_loadedKey);
         _loadedKeyLength = row.Key.Length;
         _loadedHeader = row.Header;
-        _loadedRowLength = Rows.Write(ref _loadedRow, row.Header, row.Value).Length;
+        _loadedRowLength = WriteRow(ref _loadedRow, row.Key, row.Value, row.Header, isLoaded: true).Length;
         _hasLoaded = true;
     }
 
@@ -129,7 +131,15 @@ public sealed partial class RocksEngine
     /// <returns>The number of history rows deleted.</returns>
     private int Drop(Obsolete kind, ReadOnlySpan<byte> entry)
     {
-        entry = (kind & Obsolete.Sized) == 0 ? entry : entry[..^sizeof(uint)];
+        var isSized = (kind & Obsolete.Sized) != 0;
+        var mayBeSeparate = !isSized
+            || BinaryPrimitives.ReadUInt32LittleEndian(entry[^sizeof(uint)..]) > Rows.InlineBytesMax;
+        entry = isSized ? entry[..^sizeof(uint)] : entry;
+        if (mayBeSeparate)
+        {
+            _batch.Delete(Keys.ValueOf((kind & Obsolete.Chain) == 0 ? entry : entry[..(entry.Length / 2)]));
+        }
+
         if ((kind & Obsolete.Chain) == 0)
         {
             _batch.Delete(entry);

@@ -32,6 +32,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     private readonly Batch _batch = new();
 
     private Moment _newest;
+    private KeyCounter _counter;
 
     /// <summary>Rows are written under this one; the published one but while a snapshot is loaded.</summary>
     private uint _generation;
@@ -69,7 +70,8 @@ public sealed partial class RocksEngine : IDeltaEngine
             }
 
             DropOtherGenerations();
-            _newest = new Moment(database, state);
+            _counter = new KeyCounter(state.Revision);
+            _newest = new Moment(database, state, _counter);
             _trimming = NativeHeap.StartTrimming();
         }
         catch
@@ -113,8 +115,9 @@ public sealed partial class RocksEngine : IDeltaEngine
 
     private bool IsLoading => _generation != _newest.State.Generation;
 
-    private RowReader StagedReader =>
-        field?.Generation == _generation ? field : field = new RowReader(_generation, _staging.OpenCursor);
+    private RowReader StagedReader => field?.Generation == _generation
+        ? field
+        : field = new RowReader(_generation, _staging.OpenCursor, _staging.TryCopy);
 
     private Moment Newest => Volatile.Read(ref _newest);
 
@@ -194,9 +197,10 @@ public sealed partial class RocksEngine : IDeltaEngine
         else
         {
             _keyCount++;
+            _counter.Record(key, header.Mod.Main, isCreated: true);
         }
 
-        PutNewest(key, Rows.Write(ref _row, header, value));
+        PutNewest(key, WriteRow(ref _row, key, value, header, isLoaded: false));
     }
 
     public void PutDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header)
@@ -219,6 +223,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         _staging.Delete(_foundKey);
         _foundKey = null;
         _keyCount--;
+        _counter.Record(key, revision.Main, isCreated: false);
         AddTombstone(_staging.Put, key, revision);
     }
 
@@ -232,6 +237,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         if (isLoaded)
         {
             EndLoading();
+            _counter = new KeyCounter(revision);
         }
 
         var state = new EngineState(_generation, applied, revision, _compacted, _keyCount, _supersededFrom);
@@ -319,12 +325,26 @@ public sealed partial class RocksEngine : IDeltaEngine
     private void Enter(in EngineState state)
     {
         var before = _newest;
-        Volatile.Write(ref _newest, new Moment(_database, state));
+        Volatile.Write(ref _newest, new Moment(_database, state, _counter));
         before.LetGo();
     }
 
     private void CheckStaged(long main) => Invariant.Holds(
         IsLoading || main > _newest.State.Revision, "What is staged lies above the published revision.");
+
+    /// <summary>Encodes a row, and stores a large value apart from it.</summary>
+    private ReadOnlySpan<byte> WriteRow(
+        ref byte[] buffer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isLoaded)
+    {
+        if (!_mayStoreSizes || value.Length <= Rows.InlineBytesMax)
+        {
+            return Rows.Write(ref buffer, header, value);
+        }
+
+        PutBytes put = isLoaded ? _batch.Put : _staging.Put;
+        put(Keys.Value(_generation, key, header.Mod), value);
+        return Rows.WriteSeparate(ref buffer, header, value.Length);
+    }
 
     private void PutNewest(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row)
     {

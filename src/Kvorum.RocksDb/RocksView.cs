@@ -65,6 +65,8 @@ internal sealed class RocksView(Moment moment) : IEngineView
         }
     }
 
+    public long Count(in KeyRange range, long atRevision) => Check(atRevision).Counter.Count(this, range, atRevision);
+
     public bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
@@ -73,9 +75,20 @@ internal sealed class RocksView(Moment moment) : IEngineView
         using var cursor = open.Database.OpenCursor(open.Reads);
         var end = range.IsUnbounded ? null : range.End.ToArray();
         var newest = KeyBefore(cursor, generation, Table.Newest, end);
+        if (atRevision == open.State.Revision)
+        {
+            var isAtKey = newest is not null;
+            while (isAtKey && cursor.Key[Keys.PrefixBytes..] is var key && range.Start.SequenceCompareTo(key) <= 0
+                && visitor.Visit(open.Reader.Read(key, cursor.Value)))
+            {
+                isAtKey = cursor.MovePrevious() && Keys.IsIn(cursor.Key, generation, Table.Newest);
+            }
+
+            return true;
+        }
 
         // A key that was deleted after the revision is in the history only.
-        var old = atRevision < open.State.Revision ? KeyBefore(cursor, generation, Table.History, end) : null;
+        var old = KeyBefore(cursor, generation, Table.History, end);
         while (true)
         {
             var order = newest.AsSpan().SequenceCompareTo(old);
@@ -103,7 +116,9 @@ internal sealed class RocksView(Moment moment) : IEngineView
         {
             using var history = open.Database.OpenCursor(reads);
             using var newest = open.Database.OpenCursor(reads);
-            var walk = new RowWalk(history, newest, open.Reader, range);
+            using var values = open.Database.OpenCursor(reads);
+            var isEveryRow = fromRevision <= open.State.Compacted + 1;
+            var walk = new RowWalk(history, newest, isEveryRow ? open.Reader.InOrder(values) : open.Reader, range);
             ScanHistory(walk, open.State.Compacted, fromRevision, ref visitor);
             HistorySteps += walk.Steps;
         }

@@ -4,30 +4,71 @@ namespace Kvorum.RocksDb;
 
 /// <summary>Decodes the stored rows of one view, or of the writer.</summary>
 /// <param name="openCursor">Reads the same state that the rows come from.</param>
-internal sealed class RowReader(uint generation, Func<Cursor> openCursor)
+/// <param name="copy">So does this.</param>
+internal sealed class RowReader(uint generation, Func<Cursor> openCursor, RowReader.TryCopy copy)
 {
+    /// <summary>False unless the stored key has exactly as many bytes as the destination.</summary>
+    public delegate bool TryCopy(ReadOnlySpan<byte> stored, Span<byte> destination);
+
     public uint Generation => generation;
+
+    /// <summary>A reader for all rows in stored order, whose values are adjacent.</summary>
+    public RowReader InOrder(Cursor values)
+    {
+        const int stepsMax = 4;
+        var isAtKey = false;
+        return new RowReader(generation, openCursor, (stored, destination) =>
+        {
+            for (var steps = 0; isAtKey && steps < stepsMax && values.Key.SequenceCompareTo(stored) < 0; steps++)
+            {
+                isAtKey = values.MoveNext();
+            }
+
+            isAtKey = (isAtKey && values.Key.SequenceEqual(stored)) || values.Seek(stored);
+            return isAtKey && values.Key.SequenceEqual(stored) && values.Value.Length == destination.Length
+                && values.Value.TryCopyTo(destination);
+        });
+    }
 
     public Row Read(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isTombstone = false)
     {
         var header = Rows.Header(stored, isTombstone);
+        if (Rows.IsSeparate(stored))
+        {
+            return new Row(key, header, new SeparateValue(this, Rows.ValueLength(stored)));
+        }
+
         if (!Rows.IsDelta(stored))
         {
             return new Row(key, stored[Rows.HeaderBytes..], header);
         }
 
-        var chain = new Chain(Keys.History(generation, key, Rows.ChainStart(stored)), openCursor);
+        var chain = new Chain(this, Keys.History(generation, key, Rows.ChainStart(stored)), openCursor);
         return new Row(key, Rows.Delta(stored).Encoded, header, chain);
     }
 
+    private void CopyValue(byte[] stored, Span<byte> destination)
+    {
+        if (!copy(stored, destination))
+        {
+            throw new EngineCorruptException("The engine's files are corrupt: a value is missing.");
+        }
+    }
+
+    private sealed class SeparateValue(RowReader reader, int length) : LazyValue(length)
+    {
+        public override void CopyTo(ReadOnlySpan<byte> key, Revision revision, Span<byte> destination) =>
+            reader.CopyValue(Keys.Value(reader.Generation, key, revision), destination);
+    }
+
     /// <summary>The rows before a delta are adjacent in the history table, so one seek finds them all.</summary>
-    private sealed class Chain(byte[] start, Func<Cursor> openCursor) : DeltaChain
+    private sealed class Chain(RowReader reader, byte[] start, Func<Cursor> openCursor) : DeltaChain
     {
         public override void CopyTo(Span<byte> prefix)
         {
             using var cursor = openCursor();
             Check(cursor.Seek(start) && cursor.Key.SequenceEqual(start));
-            var first = cursor.Value[Rows.HistoryHeaderBytes..^1];
+            var first = WholeValue(cursor.Value[8..])[..^1];
             Check(first.TryCopyTo(prefix));
             for (var filled = first.Length; filled < prefix.Length;)
             {
@@ -38,6 +79,18 @@ internal sealed class RowReader(uint generation, Func<Cursor> openCursor)
                 Check(delta.Offset == filled && delta.Suffix[..^1].TryCopyTo(prefix[filled..]));
                 filled += delta.Suffix.Length - 1;
             }
+        }
+
+        private ReadOnlySpan<byte> WholeValue(ReadOnlySpan<byte> row)
+        {
+            if (!Rows.IsSeparate(row))
+            {
+                return row[Rows.HeaderBytes..];
+            }
+
+            var value = LargeArray.Allocate(Rows.ValueLength(row));
+            reader.CopyValue(Keys.ValueOf(start), value);
+            return value;
         }
 
         private static void Check(bool condition)

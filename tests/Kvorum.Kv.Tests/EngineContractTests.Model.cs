@@ -13,7 +13,12 @@ public abstract partial class EngineContractTests
     [InlineData(4)]
     [InlineData(5)]
     [InlineData(6)]
-    public void Agrees_with_a_simple_model_over_random_operations(int seed) => new ModelRun(Open(), seed).Play();
+    public void Agrees_with_a_simple_model_over_random_operations(int seed)
+    {
+        var engine = Open();
+        engine.UseClusterVersion(seed > 2 ? ClusterVersion.Latest : ClusterVersion.Initial);
+        new ModelRun(engine, seed).Play();
+    }
 
     private sealed class ModelRun(IEngine engine, int seed)
     {
@@ -98,7 +103,7 @@ public abstract partial class EngineContractTests
         private void Put(byte[] key)
         {
             var before = _model.Newest(key);
-            var value = new byte[_random.Next(400)];
+            var value = new byte[_random.Next(_random.Next(4) == 0 ? 2_000 : 400)];
             _random.NextBytes(value);
             var header = new RowHeader(
                 NextRevision(), before?.Header.CreateRevision ?? _revision + 1, before?.Header.Version + 1 ?? 1, seed, false);

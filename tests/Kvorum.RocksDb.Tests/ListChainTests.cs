@@ -76,22 +76,5 @@ public sealed class ListChainTests : IDisposable
         return test;
     }
 
-    private List<string> HistoryAndWorkList()
-    {
-        var rows = new List<string>();
-        var database = new Database(_directory.Path, TestDirectory.Options);
-        using (var cursor = database.OpenCursor(database.NewestReads))
-        {
-            for (var isAtKey = cursor.Seek(Keys.Generation(1)); isAtKey; isAtKey = cursor.MoveNext())
-            {
-                if ((Table)cursor.Key[4] is Table.History or Table.Superseded)
-                {
-                    rows.Add($"{Convert.ToHexString(cursor.Key)}={Convert.ToHexString(cursor.Value)}");
-                }
-            }
-        }
-
-        database.LetGo();
-        return rows;
-    }
+    private List<string> HistoryAndWorkList() => _directory.Stored(Table.History, Table.Superseded);
 }

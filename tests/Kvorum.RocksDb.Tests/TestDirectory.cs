@@ -20,5 +20,25 @@ internal sealed class TestDirectory : IDisposable
 
     public IEngine OpenNew() => RocksEngine.Open(System.IO.Path.Combine(Path, $"{++_engines}"), Options);
 
+    /// <summary>The rows of some tables of the closed engine in <see cref="Path"/>, in hexadecimal.</summary>
+    public List<string> Stored(params Table[] tables)
+    {
+        var rows = new List<string>();
+        var database = new Database(Path, Options);
+        using (var cursor = database.OpenCursor(database.NewestReads))
+        {
+            for (var isAtKey = cursor.Seek(Keys.Generation(1)); isAtKey; isAtKey = cursor.MoveNext())
+            {
+                if (tables.Contains((Table)cursor.Key[4]))
+                {
+                    rows.Add($"{Convert.ToHexString(cursor.Key)}={Convert.ToHexString(cursor.Value)}");
+                }
+            }
+        }
+
+        database.LetGo();
+        return rows;
+    }
+
     public void Dispose() => Directory.Delete(Path, recursive: true);
 }

@@ -47,7 +47,7 @@ public interface IEngine : IDisposable
     {
     }
 
-    /// <summary>Permits the stored layouts of a <see cref="ClusterVersion"/>, from the next publish on.</summary>
+    /// <summary>Permits the stored layouts of a <see cref="ClusterVersion"/>, from the next write on.</summary>
     void UseClusterVersion(int version)
     {
     }
@@ -213,6 +213,9 @@ public interface IEngineView : IDisposable
     /// <summary>Visits live rows of a range in key order as of a revision.</summary>
     void Scan<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct;
+
+    /// <summary>The number of rows that <see cref="Scan"/> would visit.</summary>
+    long Count(in KeyRange range, long atRevision) => KeyCounter.Scan(this, range, atRevision);
 
     /// <summary>As <see cref="Scan"/>, from the last key to the first.</summary>
     /// <returns>False, with nothing visited, if the engine cannot do it.</returns>

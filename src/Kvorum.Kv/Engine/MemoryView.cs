@@ -48,6 +48,9 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         open.Store.Scan(range, atRevision, ref visitor);
     }
 
+    public long Count(in KeyRange range, long atRevision) =>
+        Check(atRevision).Store.Counter.Count(this, range, atRevision);
+
     public bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {

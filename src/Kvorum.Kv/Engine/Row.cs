@@ -5,18 +5,25 @@ public readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
 {
     private readonly ReadOnlySpan<byte> _stored = value;
     private readonly DeltaChain? _chain;
+    private readonly LazyValue? _lazy;
 
     /// <summary>A row of an <see cref="IDeltaEngine"/>. Its value is assembled only if it is read.</summary>
     /// <param name="stored">An encoded <see cref="ListDelta"/>, or the value if there is no chain.</param>
     public Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, RowHeader header, DeltaChain? chain)
         : this(key, stored, header) => _chain = chain;
 
+    /// <summary>A row whose value is fetched only if it is read.</summary>
+    public Row(ReadOnlySpan<byte> key, RowHeader header, LazyValue value)
+        : this(key, default, header) => _lazy = value;
+
     public ReadOnlySpan<byte> Key { get; } = key;
 
-    public ReadOnlySpan<byte> Value => _chain is null ? _stored : _chain.Value ??= CopyValue();
+    public ReadOnlySpan<byte> Value => _lazy is not null ? _lazy.Value ??= CopyValue()
+        : _chain is not null ? _chain.Value ??= CopyValue()
+        : _stored;
 
-    /// <summary>The length of <see cref="Value"/>, without assembling it.</summary>
-    public int ValueLength => _chain is null ? _stored.Length : Delta.ListLength;
+    /// <summary>The length of <see cref="Value"/>, without fetching or assembling it.</summary>
+    public int ValueLength => _lazy?.Length ?? (_chain is null ? _stored.Length : Delta.ListLength);
 
     public RowHeader Header { get; } = header;
 
@@ -29,27 +36,40 @@ public readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
     /// <summary>Whether this is a delta whose previous version is still visible after a compaction.</summary>
     internal bool IsDeltaAfter(long compactedRevision) => IsDelta && Header.Mod.Main > compactedRevision;
 
-    internal byte[] CopyValue()
+    public byte[] CopyValue()
     {
-        if (_chain is null)
-        {
-            return LargeArray.Copy(_stored);
-        }
-
         var copy = LargeArray.Allocate(ValueLength);
         CopyValueTo(copy);
         return copy;
     }
 
-    internal void CopyValueTo(Span<byte> destination)
+    /// <summary>Writes <see cref="Value"/> without an intermediate copy.</summary>
+    public void CopyValueTo(Span<byte> destination)
     {
-        if (_chain is null)
+        if (_lazy is not null)
+        {
+            _lazy.CopyTo(Key, Header.Mod, destination[.._lazy.Length]);
+        }
+        else if (_chain is not null)
+        {
+            _chain.CopyTo(destination[..Delta.Offset]);
+            Delta.Suffix.CopyTo(destination[Delta.Offset..]);
+        }
+        else
         {
             _stored.CopyTo(destination);
-            return;
         }
-
-        _chain.CopyTo(destination[..Delta.Offset]);
-        Delta.Suffix.CopyTo(destination[Delta.Offset..]);
     }
+}
+
+/// <summary>A value that an engine stores apart from its row. Valid as long as the spans of that row.</summary>
+public abstract class LazyValue(int length)
+{
+    public int Length => length;
+
+    /// <summary>The value, once it has been fetched.</summary>
+    internal byte[]? Value { get; set; }
+
+    /// <summary>Copies the value of the row that has this key and revision.</summary>
+    public abstract void CopyTo(ReadOnlySpan<byte> key, Revision revision, Span<byte> destination);
 }

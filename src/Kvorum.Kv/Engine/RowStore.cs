@@ -37,6 +37,8 @@ internal sealed class RowStore
 
     public KeyTree Tree { get; }
 
+    public KeyCounter Counter { get; } = new(0);
+
     /// <summary>Keys whose newest row, staged or not, is no tombstone.</summary>
     public long LiveKeys { get; private set; }
 
@@ -242,6 +244,11 @@ internal sealed class RowStore
         }
 
         LiveKeys += (header.IsTombstone ? 0 : 1) - (wasLive ? 1 : 0);
+        if (header.IsTombstone || !wasLive)
+        {
+            Counter.Record(key, header.Mod.Main, isCreated: !header.IsTombstone);
+        }
+
         if (isDelta)
         {
             HasHadDeltas = true;

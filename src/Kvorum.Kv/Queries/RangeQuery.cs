@@ -163,13 +163,10 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
             return parts.ToResult(view.Revision, view.CompactedRevision, ref budget);
         }
 
-        if (this is { SkipsCount: true, SortTarget: SortTarget.Key, IsSorted: true, RangeEnd.IsEmpty: false })
+        if (!RangeEnd.IsEmpty && (SortTarget is SortTarget.Key || CountOnly)
+            && (SkipsCount || VisitMax == long.MaxValue) && ReadPage(view, atRevision, ref budget) is { } page)
         {
-            var backward = new RangeCollector(this with { SortOrder = SortOrder.None }, budget);
-            if (view.TryScanBackward(Ranges.Of(Key.Span, RangeEnd.Span), atRevision, ref backward))
-            {
-                return backward.ToResult(view.Revision, view.CompactedRevision, ref budget);
-            }
+            return page;
         }
 
         var collector = new RangeCollector(this, budget);
@@ -194,6 +191,31 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
         }
 
         return collector.ToResult(kv.Revision, kv.CompactedRevision, ref kv.Budget);
+    }
+
+    /// <summary>Visits only the rows that it returns, and asks the engine for the count.</summary>
+    /// <returns>Null if the range has to be scanned and sorted.</returns>
+    private RangeResult? ReadPage(IEngineView view, long atRevision, ref ResponseBudget budget)
+    {
+        var range = Ranges.Of(Key.Span, RangeEnd.Span);
+        if (CountOnly)
+        {
+            return VisitMax < long.MaxValue ? null : new RangeResult(
+                CommandStatus.Ok, view.Revision, view.CompactedRevision, [], view.Count(range, atRevision), false);
+        }
+
+        var rows = new RangeCollector(this with { SortOrder = SortOrder.None, SkipsCount = true }, budget);
+        if (!IsSorted)
+        {
+            view.Scan(range, atRevision, ref rows);
+        }
+        else if (!(HasLimit || SkipsCount) || !view.TryScanBackward(range, atRevision, ref rows))
+        {
+            return null;
+        }
+
+        var page = rows.ToResult(view.Revision, view.CompactedRevision, ref budget);
+        return page.HasMore && !SkipsCount ? page with { Count = view.Count(range, atRevision) } : page;
     }
 }
 

@@ -31,6 +31,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
     public SnapshotHeader ReadTo(IEngine engine, SessionTable sessions, LeaseTable leases, AlarmTable alarms)
     {
         var header = ReadHeader();
+        engine.UseClusterVersion(header.ClusterVersion);
         ReadRows(engine, header);
         ReadSessions(sessions, header);
         Check(Take(1)[0] == SnapshotFormat.EndTag, "the end mark after the sessions is missing");

@@ -12,8 +12,8 @@ internal readonly record struct DataSizes(long Live, long History)
     public long Total => Live + History;
 
     /// <summary>What a stored row counts. The last delta of a list stands for the whole list.</summary>
-    public static long Of(int keyLength, ReadOnlySpan<byte> row) => RowOverheadBytes + keyLength
-        + (Rows.IsDelta(row) ? Rows.Delta(row).ListLength : row.Length - Rows.HeaderBytes);
+    public static long Of(int keyLength, ReadOnlySpan<byte> row) =>
+        RowOverheadBytes + keyLength + Rows.ValueLength(row);
 
     /// <exception cref="EngineCorruptException">The record has another length.</exception>
     public static DataSizes Decode(ReadOnlySpan<byte> bytes, string path) => bytes.Length == Bytes

@@ -17,6 +17,9 @@ internal enum Table : byte
 
     /// <summary>The first of the tables for records; one each.</summary>
     Records = 16,
+
+    /// <summary>Key and revision → a large value. It comes last, so that no other scan runs into it.</summary>
+    Values = 64,
 }
 
 /// <summary>What an entry of compaction's work list drops.</summary>
@@ -79,6 +82,17 @@ internal static class Keys
         WriteRevision(stored.AsSpan(stored.Length - RevisionBytes), revision);
         return stored;
     }
+
+    public static byte[] Value(uint generation, ReadOnlySpan<byte> key, Revision revision)
+    {
+        var stored = History(generation, key, revision);
+        WritePrefix(stored, generation, Table.Values);
+        return stored;
+    }
+
+    /// <summary>The key of the large value that belongs to a history key.</summary>
+    public static byte[] ValueOf(ReadOnlySpan<byte> history) =>
+        [.. history[..(PrefixBytes - 1)], (byte)Table.Values, .. history[PrefixBytes..]];
 
     /// <summary>
     /// Where the history of a key begins, with room behind it. A zero byte is stored as 0 and 255, and the key ends

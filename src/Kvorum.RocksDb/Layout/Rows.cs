@@ -15,10 +15,14 @@ internal static class Rows
     /// <summary>In that place for a tombstone: it may never be superseded.</summary>
     public const long Tombstone = -1;
 
-    /// <summary>Set in the last byte of the sub revision, which is never negative.</summary>
-    private const byte DeltaFlag = 0x80;
+    /// <summary>From cluster version 5, a longer value is stored in <see cref="Table.Values"/>.</summary>
+    public const int InlineBytesMax = 1_024;
 
-    private const int DeltaFlagOffset = 11;
+    /// <summary>No value follows the header. It is the sign bit of the sub revision.</summary>
+    private const byte IndirectFlag = 0x80;
+
+    private const int IndirectFlagOffset = 11;
+    private const int SeparateBytes = HeaderBytes + sizeof(int);
     private const int DeltaHeaderBytes = HeaderBytes + Keys.RevisionBytes;
 
     /// <summary>Writes a row into a buffer that is made longer when it must.</summary>
@@ -31,19 +35,35 @@ internal static class Rows
         return bytes;
     }
 
+    /// <summary>Writes a row that has the length of its value in place of the value.</summary>
+    public static ReadOnlySpan<byte> WriteSeparate(ref byte[] buffer, in RowHeader header, int valueLength)
+    {
+        var bytes = Room(ref buffer, SeparateBytes);
+        WriteHeader(bytes, header);
+        bytes[IndirectFlagOffset] |= IndirectFlag;
+        BinaryPrimitives.WriteInt32LittleEndian(bytes[HeaderBytes..], valueLength);
+        return bytes;
+    }
+
     /// <param name="chainStart">The <see cref="ChainStart"/> of the previous row.</param>
     public static ReadOnlySpan<byte> WriteDelta(
         ref byte[] buffer, in RowHeader header, Revision chainStart, ListDelta delta)
     {
         var bytes = Room(ref buffer, DeltaHeaderBytes + delta.Encoded.Length);
         WriteHeader(bytes, header);
-        bytes[DeltaFlagOffset] |= DeltaFlag;
+        bytes[IndirectFlagOffset] |= IndirectFlag;
         WriteRevision(bytes[HeaderBytes..], chainStart);
         delta.Encoded.CopyTo(bytes[DeltaHeaderBytes..]);
         return bytes;
     }
 
-    public static bool IsDelta(ReadOnlySpan<byte> row) => (row[DeltaFlagOffset] & DeltaFlag) != 0;
+    public static bool IsDelta(ReadOnlySpan<byte> row) => IsIndirect(row) && row.Length != SeparateBytes;
+
+    public static bool IsSeparate(ReadOnlySpan<byte> row) => IsIndirect(row) && row.Length == SeparateBytes;
+
+    public static int ValueLength(ReadOnlySpan<byte> row) => IsDelta(row) ? Delta(row).ListLength
+        : IsSeparate(row) ? BinaryPrimitives.ReadInt32LittleEndian(row[HeaderBytes..])
+        : row.Length - HeaderBytes;
 
     public static ListDelta Delta(ReadOnlySpan<byte> row) => new(row[DeltaHeaderBytes..]);
 
@@ -66,6 +86,8 @@ internal static class Rows
         BinaryPrimitives.ReadInt64LittleEndian(row[20..]),
         BinaryPrimitives.ReadInt64LittleEndian(row[28..]),
         isTombstone);
+
+    private static bool IsIndirect(ReadOnlySpan<byte> row) => (row[IndirectFlagOffset] & IndirectFlag) != 0;
 
     private static Revision ReadRevision(ReadOnlySpan<byte> bytes) => new(
         BinaryPrimitives.ReadInt64LittleEndian(bytes),

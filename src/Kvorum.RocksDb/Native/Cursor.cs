@@ -50,19 +50,17 @@ internal sealed unsafe class Cursor(Database database, nint handle) : IDisposabl
     }
 
     /// <summary>Goes to the last key before <paramref name="key"/>. False: there is none.</summary>
-    public bool SeekBefore(ReadOnlySpan<byte> key)
-    {
-        if (SeekBack(key) && Key.SequenceEqual(key))
-        {
-            Native.rocksdb_iter_prev(_handle);
-        }
-
-        return IsAtKey();
-    }
+    public bool SeekBefore(ReadOnlySpan<byte> key) => SeekBack(key) && (!Key.SequenceEqual(key) || MovePrevious());
 
     public bool MoveNext()
     {
         Native.rocksdb_iter_next(_handle);
+        return IsAtKey();
+    }
+
+    public bool MovePrevious()
+    {
+        Native.rocksdb_iter_prev(_handle);
         return IsAtKey();
     }
 

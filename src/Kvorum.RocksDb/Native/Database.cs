@@ -85,24 +85,27 @@ internal sealed unsafe class Database
     /// <summary>A copy of what stands under a key; null when nothing does.</summary>
     public byte[]? Get(nint readOptions, ReadOnlySpan<byte> key)
     {
-        byte* error = null;
-        nint slice;
-        fixed (byte* bytes = key)
-        {
-            slice = Native.rocksdb_get_pinned(Handle, readOptions, bytes, (nuint)key.Length, &error);
-        }
-
-        Check(error);
-        if (slice == 0)
+        if (Pin(readOptions, key, out var value) is not (not 0 and var slice))
         {
             return null;
         }
 
-        nuint length;
-        var value = Native.rocksdb_pinnableslice_value(slice, &length);
-        var copy = LargeArray.Copy(new ReadOnlySpan<byte>(value, (int)length));
+        var copy = LargeArray.Copy(value);
         Native.rocksdb_pinnableslice_destroy(slice);
         return copy;
+    }
+
+    /// <summary>False unless the key has exactly as many bytes as the destination.</summary>
+    public bool TryCopy(nint readOptions, ReadOnlySpan<byte> key, Span<byte> destination)
+    {
+        if (Pin(readOptions, key, out var value) is not (not 0 and var slice))
+        {
+            return false;
+        }
+
+        var isCopied = value.Length == destination.Length && value.TryCopyTo(destination);
+        Native.rocksdb_pinnableslice_destroy(slice);
+        return isCopied;
     }
 
     public Cursor OpenCursor(nint readOptions) => new(this, Native.rocksdb_create_iterator(Handle, readOptions));
@@ -162,5 +165,22 @@ internal sealed unsafe class Database
         var text = System.Runtime.InteropServices.Marshal.PtrToStringUTF8((nint)value);
         Native.rocksdb_free(value);
         return text ?? "";
+    }
+
+    /// <returns>The slice that holds the value until it is destroyed; 0 if the key does not exist.</returns>
+    private nint Pin(nint readOptions, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
+    {
+        byte* error = null;
+        nint slice;
+        fixed (byte* bytes = key)
+        {
+            slice = Native.rocksdb_get_pinned(Handle, readOptions, bytes, (nuint)key.Length, &error);
+        }
+
+        Check(error);
+        nuint length = 0;
+        var first = slice == 0 ? null : Native.rocksdb_pinnableslice_value(slice, &length);
+        value = new ReadOnlySpan<byte>(first, (int)length);
+        return slice;
     }
 }

@@ -31,17 +31,18 @@ internal sealed unsafe class Staging(Database database) : IDisposable
     public bool Find(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
         FreeFound();
-        byte* error = null;
-        nuint length;
-        fixed (byte* bytes = key)
-        {
-            _found = Native.rocksdb_writebatch_wi_get_from_batch_and_db(
-                Handle, database.Handle, database.NewestReads, bytes, (nuint)key.Length, &length, &error);
-        }
-
-        database.Check(error);
-        _foundLength = (int)length;
+        _found = Get(key, out _foundLength);
         return FoundLast(out value);
+    }
+
+    /// <summary>False unless the key has exactly as many bytes as the destination. Keeps the last find.</summary>
+    public bool TryCopy(ReadOnlySpan<byte> key, Span<byte> destination)
+    {
+        var value = Get(key, out var length);
+        var isCopied = value != null && length == destination.Length
+            && new ReadOnlySpan<byte>(value, length).TryCopyTo(destination);
+        Native.rocksdb_free(value);
+        return isCopied;
     }
 
     /// <summary>What the last find returned, again.</summary>
@@ -65,6 +66,22 @@ internal sealed unsafe class Staging(Database database) : IDisposable
             Native.rocksdb_writebatch_wi_destroy(Handle);
             Handle = 0;
         }
+    }
+
+    private byte* Get(ReadOnlySpan<byte> key, out int length)
+    {
+        byte* error = null;
+        byte* value;
+        nuint found;
+        fixed (byte* bytes = key)
+        {
+            value = Native.rocksdb_writebatch_wi_get_from_batch_and_db(
+                Handle, database.Handle, database.NewestReads, bytes, (nuint)key.Length, &found, &error);
+        }
+
+        database.Check(error);
+        length = (int)found;
+        return value;
     }
 
     private void FreeFound()

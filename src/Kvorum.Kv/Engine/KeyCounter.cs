@@ -1,0 +1,221 @@
+using System.Buffers.Binary;
+
+namespace Kvorum.Kv;
+
+/// <summary>
+/// Counts the keys of ranges exactly, without visiting all of them each time. The first count of a large range keeps
+/// evenly spaced keys as samples. A later count within that range visits only the keys outside its first and last
+/// sample, and corrects the rest by the creations and deletions between the two revisions.
+/// </summary>
+/// <remarks><see cref="Record"/> belongs to the engine's writer; any thread may count.</remarks>
+/// <param name="revision">No key was created or deleted after this one so far.</param>
+public sealed class KeyCounter(long revision)
+{
+    private const int StrideMin = 128;
+    private const int SampledRangesMax = 128;
+    private const int SampleBytesMax = 256 << 10;
+    private const int TotalBytesMax = 4 << 20;
+    private const int SampleOverheadBytes = 32;
+
+    /// <summary>The most recently used first.</summary>
+    private volatile Samples[] _ranges = [];
+
+    private long _lastChange = revision;
+    private volatile ChangeLog? _log;
+    private volatile bool _isLogWanted;
+
+    /// <summary>Notes that a key is created or deleted, before that revision is published.</summary>
+    public void Record(ReadOnlySpan<byte> key, long revision, bool isCreated)
+    {
+        if (_log?.TryAppend(key, revision, isCreated) is not true && (_isLogWanted || _log is not null))
+        {
+            var next = _isLogWanted ? new ChangeLog(_lastChange) : null;
+            next?.TryAppend(key, revision, isCreated);
+            (_log, _isLogWanted) = (next, false);
+        }
+
+        Volatile.Write(ref _lastChange, Math.Max(_lastChange, revision));
+    }
+
+    /// <inheritdoc cref="IEngineView.Count"/>
+    public long Count(IEngineView view, in KeyRange range, long atRevision)
+    {
+        foreach (var samples in _ranges)
+        {
+            if (!samples.Covers(range))
+            {
+                continue;
+            }
+
+            var first = samples.CountBefore(range.Start);
+            var last = (range.IsUnbounded ? samples.Keys.Count : samples.CountBefore(range.End)) - 1;
+            if (first >= last)
+            {
+                continue;
+            }
+
+            var (from, to) = (samples.Keys[first], samples.Keys[last]);
+            if (GrowthOf(KeyRange.Between(from, to), samples.Revision, atRevision) is { } growth)
+            {
+                Keep(samples);
+                return Scan(view, KeyRange.Between(range.Start, from), atRevision)
+                    + ((last - first) * samples.Stride) + growth
+                    + Scan(view, range.IsUnbounded ? KeyRange.From(to) : KeyRange.Between(to, range.End), atRevision);
+            }
+        }
+
+        var sampler = new Sampler(new Samples(range, atRevision));
+        view.Scan(range, atRevision, ref sampler);
+        if (sampler.Count >= 4 * StrideMin)
+        {
+            Keep(sampler.Samples);
+        }
+
+        return sampler.Count;
+    }
+
+    internal static long Scan(IEngineView view, in KeyRange range, long atRevision)
+    {
+        var counter = default(Counter);
+        view.Scan(range, atRevision, ref counter);
+        return counter.Count;
+    }
+
+    /// <summary>Of two concurrent calls one may be lost, which costs only another count.</summary>
+    private void Keep(Samples samples)
+    {
+        _isLogWanted = true;
+        var bytes = 0L;
+        _ranges =
+        [
+            .. _ranges.Where(other => other != samples).Prepend(samples).Take(SampledRangesMax)
+                .TakeWhile(kept => (bytes += kept.Bytes) <= TotalBytesMax),
+        ];
+    }
+
+    /// <summary>How many more keys a range has at one published revision than at another; null if unknown.</summary>
+    private long? GrowthOf(in KeyRange range, long from, long to)
+    {
+        var earlier = Math.Min(from, to);
+        return from == to || Volatile.Read(ref _lastChange) <= earlier ? 0
+            : _log is { } log && log.After <= earlier
+            ? Math.Sign(to - from) * log.Sum(range, earlier, Math.Max(from, to))
+            : null;
+    }
+
+    /// <summary>Every <see cref="Stride"/>-th key of a range at one revision.</summary>
+    private sealed class Samples(KeyRange range, long revision)
+    {
+        private readonly byte[] _start = range.Start.ToArray();
+        private readonly byte[]? _end = range.IsUnbounded ? null : range.End.ToArray();
+
+        public long Bytes { get; private set; } = range.Start.Length + range.End.Length;
+
+        public long Revision => revision;
+
+        public long Stride { get; private set; } = StrideMin;
+
+        public List<byte[]> Keys { get; private set; } = [];
+
+        public bool Covers(in KeyRange other) => other.Start.SequenceCompareTo(_start) >= 0
+            && (_end is null || (!other.IsUnbounded && other.End.SequenceCompareTo(_end) <= 0));
+
+        public int CountBefore(ReadOnlySpan<byte> key)
+        {
+            var (low, high) = (0, Keys.Count);
+            while (low < high)
+            {
+                var middle = (low + high) / 2;
+                (low, high) = key.SequenceCompareTo(Keys[middle]) > 0 ? (middle + 1, high) : (low, middle);
+            }
+
+            return low;
+        }
+
+        public void Add(ReadOnlySpan<byte> key)
+        {
+            Keys.Add(key.ToArray());
+            Bytes += key.Length + SampleOverheadBytes;
+            if (Bytes > SampleBytesMax)
+            {
+                Bytes -= Keys.Where((_, index) => index % 2 == 1).Sum(gone => gone.Length + SampleOverheadBytes);
+                (Keys, Stride) = ([.. Keys.Where((_, index) => index % 2 == 0)], 2 * Stride);
+            }
+        }
+    }
+
+    /// <summary>All creations and deletions after a revision. One thread appends while others read.</summary>
+    private sealed class ChangeLog(long after)
+    {
+        /// <summary>The revision, negated for a deletion, and the key's length.</summary>
+        private const int HeaderBytes = sizeof(long) + sizeof(ushort);
+
+        private readonly byte[] _bytes = LargeArray.Allocate(1 << 20);
+        private volatile int _length;
+
+        public long After => after;
+
+        public bool TryAppend(ReadOnlySpan<byte> key, long revision, bool isCreated)
+        {
+            var free = _bytes.AsSpan(_length);
+            if (free.Length < HeaderBytes + key.Length)
+            {
+                return false;
+            }
+
+            BinaryPrimitives.WriteInt64LittleEndian(free, isCreated ? revision : -revision);
+            BinaryPrimitives.WriteUInt16LittleEndian(free[sizeof(long)..], (ushort)key.Length);
+            key.CopyTo(free[HeaderBytes..]);
+            _length += HeaderBytes + key.Length;
+            return true;
+        }
+
+        /// <summary>Creations minus deletions in a range, after one revision and up to another.</summary>
+        public long Sum(in KeyRange range, long from, long to)
+        {
+            var sum = 0L;
+            for (ReadOnlySpan<byte> rest = _bytes.AsSpan(0, _length); !rest.IsEmpty;)
+            {
+                var revision = BinaryPrimitives.ReadInt64LittleEndian(rest);
+                var key = rest.Slice(HeaderBytes, BinaryPrimitives.ReadUInt16LittleEndian(rest[sizeof(long)..]));
+                if (Math.Abs(revision) > from && Math.Abs(revision) <= to
+                    && key.SequenceCompareTo(range.Start) >= 0 && !range.EndsBefore(key))
+                {
+                    sum += Math.Sign(revision);
+                }
+
+                rest = rest[(HeaderBytes + key.Length)..];
+            }
+
+            return sum;
+        }
+    }
+
+    private struct Counter : IRowVisitor
+    {
+        public long Count;
+
+        public bool Visit(in Row row)
+        {
+            Count++;
+            return true;
+        }
+    }
+
+    private struct Sampler(Samples samples) : IRowVisitor
+    {
+        public long Count;
+
+        public readonly Samples Samples => samples;
+
+        public bool Visit(in Row row)
+        {
+            if ((Count++ & (samples.Stride - 1)) == 0)
+            {
+                samples.Add(row.Key);
+            }
+
+            return true;
+        }
+    }
+}

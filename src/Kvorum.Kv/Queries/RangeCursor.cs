@@ -1,0 +1,75 @@
+namespace Kvorum.Kv;
+
+/// <summary>
+/// Reads a range in steps, in key order at one revision, without holding its rows. Each step may use another view that
+/// has the revision. A copy continues independently.
+/// </summary>
+/// <param name="query">A range of keys, sorted by key if at all. It is not subject to the limits of a response.</param>
+public struct RangeCursor(RangeQuery query, long revision)
+{
+    /// <summary>Bounds the time of a step whose rows are filtered out or cost the visitor nothing.</summary>
+    private const int VisitsPerStepMax = 16_384;
+
+    /// <summary>The key at which the next step begins.</summary>
+    private byte[]? _next;
+
+    private long _visited;
+    private long _rowsLeft = query.Limit > 0 ? query.Limit : long.MaxValue;
+
+    public bool IsDone { readonly get; private set; }
+
+    /// <summary>The limit has left out a row.</summary>
+    public bool HasMore { readonly get; private set; }
+
+    /// <summary>Visits further rows. The row at which the visitor stops is visited again by the next step.</summary>
+    /// <exception cref="NotSupportedException">Descending, on an engine that cannot scan backward.</exception>
+    public void Read<TVisitor>(IEngineView view, ref TVisitor visitor)
+        where TVisitor : IRowVisitor
+    {
+        var step = new Step<TVisitor>(query, _rowsLeft, visitor);
+        var range = Ranges.Of(query.Key.Span, query.RangeEnd.Span);
+        if (query.SortOrder is not SortOrder.Descend)
+        {
+            view.Scan(_next is null ? range : Ranges.Of(_next, query.RangeEnd.Span), revision, ref step);
+        }
+        else if (!view.TryScanBackward(
+            _next is null ? range : KeyRange.Between(range.Start, (byte[])[.. _next, 0]), revision, ref step))
+        {
+            throw new NotSupportedException("The engine cannot scan backward.");
+        }
+
+        (visitor, _next, HasMore, IsDone) = (step.Visitor, step.Next, step.HasMore, step.Next is null);
+        _rowsLeft -= step.Rows;
+        _visited += step.Visited;
+    }
+
+    /// <summary>The <see cref="RangeResult.Count"/> of the whole range.</summary>
+    public readonly long Count(IEngineView view) => (IsDone && !HasMore) || query.SkipsCount
+        ? _visited + (HasMore ? 1 : 0)
+        : view.Count(Ranges.Of(query.Key.Span, query.RangeEnd.Span), revision);
+
+    private struct Step<TVisitor>(RangeQuery query, long rowsMax, TVisitor visitor) : IRowVisitor
+        where TVisitor : IRowVisitor
+    {
+        public TVisitor Visitor = visitor;
+        public byte[]? Next;
+        public bool HasMore;
+        public int Rows;
+        public int Visited;
+
+        public bool Visit(in Row row)
+        {
+            var isWanted = query.Passes(row.Header);
+            HasMore = isWanted && Rows == rowsMax;
+            if (HasMore || Visited == VisitsPerStepMax || (isWanted && !Visitor.Visit(row)))
+            {
+                Next = HasMore ? null : row.Key.ToArray();
+                return false;
+            }
+
+            Visited++;
+            Rows += isWanted ? 1 : 0;
+            return true;
+        }
+    }
+}
