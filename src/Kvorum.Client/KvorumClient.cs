@@ -86,7 +86,7 @@ public sealed partial class KvorumClient : IDisposable
     }
 
     /// <summary>
-    /// Reads a range of any size in key order, page by page. All pages come from one revision, by default the latest.
+    /// Reads a range of any size in key order, as a stream. All keys come from one revision, by default the latest.
     /// </summary>
     /// <exception cref="KvorumCompactedException">The revision was compacted during the scan; start again.</exception>
     public async IAsyncEnumerable<KeyValue> ScanAsync(
@@ -182,30 +182,65 @@ public sealed partial class KvorumClient : IDisposable
     /// <summary>Closes all connections, which ends calls and watches in progress.</summary>
     public void Dispose() => _caller.Dispose();
 
-    /// <summary>Reads a range in key order at one revision, in one or more pages; only the first has a count.</summary>
+    /// <summary>
+    /// Reads a range in key order at one revision; only the first page has a count. The rest is streamed. A stream that
+    /// breaks is continued by a page, and then by another stream unless it delivered nothing.
+    /// </summary>
     internal async IAsyncEnumerable<KeyPage> PagesAsync(
         KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken cancel)
     {
         var left = options.Limit ?? long.MaxValue;
-        var replaced = CancellationToken.None;
+        var (replaced, mayStream) = (CancellationToken.None, true);
         while (true)
         {
             var page = await ListAsync(range, options with { Limit = Math.Min(left, ScanPageMax) }, cancel)
                 .ConfigureAwait(false);
-            replaced = !replaced.IsCancellationRequested
-                ? ClusterReplaced
-                : throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };
+            RequireSameCluster();
             yield return page;
-            left -= page.Items.Count;
-            if (!page.HasMore || left <= 0 || page.Items.Count == 0)
+            if (!Advance(page))
             {
                 yield break;
             }
 
-            byte[] next = [.. page.Items[^1].Key.Span, 0]; // The first key that can come after it.
-            range = range with { From = next };
             var consistency = ReadConsistency.AtLeast(page.Revision);
             options = options with { AtRevision = page.Revision, Consistency = consistency, SkipsCount = true };
+            if (!mayStream)
+            {
+                continue;
+            }
+
+            // A stream names its cluster only at its end, and the caller may have paused since the page.
+            await CountAsync(KeyRange.Of(range.From), options, cancel).ConfigureAwait(false);
+            RequireSameCluster();
+            mayStream = false;
+            var request = Messages.ToPb(range, options with { Limit = options.Limit is null ? null : left });
+            await foreach (var chunk in RangeStream.ReadAsync(
+                _caller, request, options.Timeout ?? _options.Timeout, cancel).ConfigureAwait(false))
+            {
+                (mayStream, chunk.More, chunk.Count) = (true, chunk.More || chunk.Header is null, 0);
+                page = Messages.FromPb(chunk, page.Revision);
+                yield return page;
+                if (chunk is not { Header: null, Kvs.Count: 0 } && !Advance(page))
+                {
+                    yield break;
+                }
+            }
+        }
+
+        void RequireSameCluster() => replaced = !replaced.IsCancellationRequested
+            ? ClusterReplaced
+            : throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };
+
+        bool Advance(KeyPage page)
+        {
+            left -= page.Items.Count;
+            if (!page.HasMore || left <= 0 || page.Items.Count == 0)
+            {
+                return false;
+            }
+
+            range = range with { From = (byte[])[.. page.Items[^1].Key.Span, 0] }; // The first key that can follow.
+            return true;
         }
     }
 

@@ -24,6 +24,9 @@ internal static class EtcdMethods
     public static readonly GrpcMethod<RangeResponse> UncountedRange =
         Range with { Metadata = (KvorumMetadata.SkipCount, "true") };
 
+    public static readonly GrpcMethod<RangeStreamResponse> RangeStream =
+        new(Kv, "RangeStream", RangeStreamResponse.Parser);
+
     public static readonly GrpcMethod<PutResponse> Put = new(Kv, "Put", PutResponse.Parser);
 
     public static readonly GrpcMethod<DeleteRangeResponse> DeleteRange =

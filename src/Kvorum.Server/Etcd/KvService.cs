@@ -14,32 +14,12 @@ internal sealed class KvService(EtcdNode node)
 
     public IEnumerable<GrpcMethod> Methods()
     {
-        yield return GrpcMethod.Unary(Name, "Range", V3.RangeRequest.Parser, RangeAsync);
+        yield return new RangeMethod(node, Name, isStream: false);
+        yield return new RangeMethod(node, Name, isStream: true);
         yield return GrpcMethod.Unary(Name, "Put", V3.PutRequest.Parser, PutAsync);
         yield return GrpcMethod.Unary(Name, "DeleteRange", V3.DeleteRangeRequest.Parser, DeleteRangeAsync);
         yield return GrpcMethod.Unary(Name, "Txn", V3.TxnRequest.Parser, TxnAsync);
         yield return GrpcMethod.Unary(Name, "Compact", V3.CompactionRequest.Parser, CompactAsync);
-    }
-
-    private async ValueTask<V3.RangeResponse> RangeAsync(V3.RangeRequest request, GrpcCall call)
-    {
-        node.RequireLeaderIfAsked(call);
-        var query = EtcdMapping.ToQuery(request);
-        if (request.Limit > 0 && call.Metadata(KvorumMetadata.SkipCount) == "true")
-        {
-            query = query with { SkipsCount = true };
-        }
-
-        var consistency = request.Serializable ? Consistency.Local : Consistency.Linearizable;
-        var result = await call.ReadAsync(query, consistency).ConfigureAwait(false);
-        EtcdErrors.Check(result.Status);
-        if (request.Limit <= 0 && result.HasMore)
-        {
-            // The caller asked for all of it, and would take this for all.
-            EtcdErrors.Check(CommandStatus.ResponseTooLarge);
-        }
-
-        return EtcdMapping.ToPb(result, node.Header(result.Revision));
     }
 
     private async ValueTask<V3.PutResponse> PutAsync(V3.PutRequest request, GrpcCall call)

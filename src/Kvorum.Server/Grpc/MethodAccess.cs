@@ -7,7 +7,7 @@ internal static class MethodAccess
     {
         ("Health", "Check" or "Watch") or ("ServerReflection", "ServerReflectionInfo") => Access.Open,
         ("Watch", "Watch") => Access.Open, // As in etcd, each watcher is refused separately.
-        ("KV", "Range" or "Put" or "DeleteRange" or "Txn") => Access.User,
+        ("KV", "Range" or "RangeStream" or "Put" or "DeleteRange" or "Txn") => Access.User,
         ("KV", "Compact") => Access.Root,
         ("Lease", "LeaseGrant" or "LeaseRevoke" or "LeaseKeepAlive" or "LeaseTimeToLive" or "LeaseLeases") =>
             Access.User,

@@ -187,6 +187,37 @@ internal class ClientRequest : IRequestDeadline, IDisposable
         }
     }
 
+    /// <summary>A view for a range that the front end reads itself, step by step.</summary>
+    public async ValueTask<IEngineView> OpenViewAsync(RangeQuery query, Consistency consistency)
+    {
+        var need = Need.Read(query.Key, query.RangeEnd);
+        await Caller.RequireAsync(need).ConfigureAwait(false);
+        var probe = new RangeQuery(query.Key, default) { CountOnly = true };
+        await Node.ReadAsync(probe, consistency, _timing.EnterNode(query.Key), Cancel).ConfigureAwait(false);
+        var view = OpenView();
+        try
+        {
+            await Caller.RequireAsync(need).ConfigureAwait(false);
+            return view;
+        }
+        catch
+        {
+            view.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>For further steps at a revision that <see cref="OpenViewAsync"/> has permitted.</summary>
+    public IEngineView OpenView() => Node.OpenView();
+
+    /// <summary>Reserves the memory for sending what such a view holds.</summary>
+    /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
+    public ValueTask ReserveResultAsync(long bytes)
+    {
+        _timing.LeaveNode(bytes > MemoryCosts.IncludedBytes);
+        return Memory.Response.GrowAsync(bytes, MemoryCosts.WaiterBytes, Cancel);
+    }
+
     /// <summary>One of many reads of a request, whose query bounds its rows: it reserves nothing.</summary>
     public Task<RangeResult> ReadStepAsync(RangeQuery query, Consistency consistency) =>
         ReadPermittedAsync(query, consistency, _gate.Timeout, Cancel).AsTask();

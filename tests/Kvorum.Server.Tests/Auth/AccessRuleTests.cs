@@ -25,7 +25,7 @@ public sealed class AccessRuleTests
         user: GET /dashboard/info, GET /lab/status, KV/Range, KV/Put, KV/DeleteRange, KV/Txn, Lease/LeaseGrant
         user: Lease/LeaseRevoke, Lease/LeaseKeepAlive, Lease/LeaseTimeToLive, Lease/LeaseLeases, Lock/Lock, Lock/Unlock
         user: Election/Campaign, Election/Proclaim, Election/Leader, Election/Observe, Election/Resign
-        user: Cluster/MemberList, Maintenance/Status, Maintenance/Alarm, Auth/UserGet, Auth/RoleGet
+        user: Cluster/MemberList, Maintenance/Status, Maintenance/Alarm, Auth/UserGet, Auth/RoleGet, KV/RangeStream
         root: POST /v1/compact, POST /v1/members, DELETE /v1/members/x, POST /v1/members/x/promote, POST /v1/leader
         root: POST /v1/members/x/replace, POST /v1/upgrade/finalize, POST /v1/mirror/compare, POST /lab/faults
         root: DELETE /lab/faults/x, POST /lab/partition, POST /lab/heal, POST /lab/requests, POST /lab/nodes

@@ -30,7 +30,7 @@ public class EtcdProtocolTests(EtcdNodeFixture node)
         FileDescriptor[] files =
             [RpcReflection.Descriptor, LockReflection.Descriptor, ElectionReflection.Descriptor];
         var methods = files.SelectMany(file => file.Services).SelectMany(service => service.Methods).ToArray();
-        Assert.Equal(48, methods.Length);
+        Assert.Equal(49, methods.Length);
         foreach (var method in methods.Where(method => method.Name is not "Snapshot"))
         {
             using var call = await _etcd.Grpc.OpenAsync(
@@ -112,15 +112,6 @@ public class EtcdProtocolTests(EtcdNodeFixture node)
     {
         Assert.NotEqual(0, (await _etcd.RangeAsync(new RangeRequest { Key = Bytes("1.16") }, ("host", authority)))
             .Header.Revision);
-    }
-
-    /// <summary>It came with etcd 3.7. A client of that version asks with Range after this answer.</summary>
-    [Fact]
-    public async Task Etcd_2_16_range_stream_is_unknown_as_it_is_to_the_version_spoken()
-    {
-        var refused = await Assert.ThrowsAsync<GrpcException>(() => _etcd.Grpc.UnaryAsync(
-            "/etcdserverpb.KV/RangeStream", new RangeRequest { Key = Bytes("2.16") }, RangeResponse.Parser));
-        Assert.Equal(GrpcStatusCode.Unimplemented, refused.Code);
     }
 
     [Fact]

@@ -54,6 +54,8 @@ public sealed class EncodingOverKestrelTests : IAsyncLifetime
             var read = new V3.RangeRequest { Key = row.Key };
             var range = new V3.RangeResponse { Header = header, Count = 1, Kvs = { row } };
             await AssertGrpcAsync("KV/Range", read, range);
+            await AssertGrpcAsync("KV/Range", RangeOf(row), range);
+            await AssertGrpcAsync("KV/RangeStream", RangeOf(row), new V3.RangeStreamResponse { RangeResponse = range });
             await AssertGrpcAsync("Watch/Watch", WatchOf(row), Created(header), EventOf(row, header));
 
             // Nested and repeated, so that boundaries fall inside later rows.
@@ -74,10 +76,13 @@ public sealed class EncodingOverKestrelTests : IAsyncLifetime
     {
         await foreach (var (row, header) in RowsAsync(usesTls: false))
         {
-            using var range = await PostAsync("/v3/kv/range", new V3.RangeRequest { Key = row.Key });
-            AssertJson(
-                new V3.RangeResponse { Header = header, Count = 1, Kvs = { row } },
-                JsonNode.Parse(await range.Content.ReadAsStringAsync(Cancel)));
+            foreach (var request in new[] { new V3.RangeRequest { Key = row.Key }, RangeOf(row) })
+            {
+                using var range = await PostAsync("/v3/kv/range", request);
+                AssertJson(
+                    new V3.RangeResponse { Header = header, Count = 1, Kvs = { row } },
+                    JsonNode.Parse(await range.Content.ReadAsStringAsync(Cancel)));
+            }
 
             using var watch = await PostAsync("/v3/watch", WatchOf(row));
             using var lines = new StreamReader(await watch.Content.ReadAsStreamAsync(Cancel));
@@ -154,6 +159,10 @@ public sealed class EncodingOverKestrelTests : IAsyncLifetime
             }
         }
     }
+
+    /// <summary>Unlike a single key, a range is sent while it is read. Keys begin with a number and a hyphen.</summary>
+    private static V3.RangeRequest RangeOf(V3.KeyValue row) =>
+        new() { Key = row.Key, RangeEnd = ByteString.CopyFromUtf8(row.Key.ToStringUtf8().Split('-')[0] + ".") };
 
     private static V3.WatchRequest WatchOf(V3.KeyValue row) =>
         new() { CreateRequest = new V3.WatchCreateRequest { Key = row.Key, StartRevision = row.ModRevision } };

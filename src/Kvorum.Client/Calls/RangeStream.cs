@@ -1,0 +1,56 @@
+using System.Runtime.CompilerServices;
+using Kvorum.Protocol.Etcd;
+using Kvorum.Protocol.Grpc;
+
+namespace Kvorum.Client;
+
+/// <summary>
+/// One attempt at <c>RangeStream</c>. It ends silently on any failure, because the caller can go on with a page, which
+/// has retries, logins and errors. That also covers servers that lack the method.
+/// </summary>
+internal static class RangeStream
+{
+    /// <param name="limit">For each message.</param>
+    /// <returns>The chunks. The range is complete if the last one has a header.</returns>
+    public static async IAsyncEnumerable<RangeResponse> ReadAsync(
+        Caller caller, RangeRequest request, TimeSpan limit, [EnumeratorCancellation] CancellationToken cancel)
+    {
+        var endpoints = await caller.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
+        var endpoint = endpoints[caller.Pool.Preferred % endpoints.Length];
+        var current = caller.Login.CurrentFor(endpoint);
+        var token = current is Login.Placeholder ? caller.Login.Basic : current;
+        using var body = new ByteArrayContent(MessageBody.Frame(request));
+        body.Headers.TryAddWithoutValidation("Content-Type", GrpcText.ContentType);
+        using var response = await TryAsync(async end =>
+            await endpoint.OpenAsync(EtcdMethods.RangeStream.Path, body, token, end).ConfigureAwait(false))
+            .ConfigureAwait(false);
+        if (response is null)
+        {
+            yield break;
+        }
+
+        var stream = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
+        var reader = new MessageReader<RangeStreamResponse>(response, stream, EtcdMethods.RangeStream.Parser);
+        while (await TryAsync(reader.ReadAsync).ConfigureAwait(false) is { RangeResponse: { } chunk })
+        {
+            yield return chunk;
+        }
+
+        async ValueTask<T?> TryAsync<T>(Func<CancellationToken, ValueTask<T?>> step)
+            where T : class
+        {
+            using var timeout = new CancellationTokenSource(limit, caller.Time);
+            using var end = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancel, caller.Closing);
+            try
+            {
+                return await step(end.Token).ConfigureAwait(false);
+            }
+            catch (Exception e) when (e is IOException or HttpRequestException or GrpcException
+                or OperationCanceledException or ObjectDisposedException)
+            {
+                cancel.ThrowIfCancellationRequested();
+                return null;
+            }
+        }
+    }
+}

@@ -1,0 +1,61 @@
+using Google.Protobuf;
+using Kvorum.Kv;
+using Kvorum.Node;
+using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Etcd.Json;
+using Kvorum.Server.Grpc;
+using Microsoft.AspNetCore.Http;
+using V3 = Kvorum.Protocol.Etcd;
+
+namespace Kvorum.Server.Etcd;
+
+/// <summary>etcd's <c>Range</c> and <c>RangeStream</c>. Rows in key order are sent while they are read.</summary>
+internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
+    : GrpcMethod(service, isStream ? "RangeStream" : "Range")
+{
+    private static readonly MessageParser<V3.RangeRequest> Parser =
+        V3.RangeRequest.Parser.WithDiscardUnknownFields(true);
+
+    public override bool IsStreaming => isStream;
+
+    public override string Kind => isStream ? "server_stream" : "unary";
+
+    public override async Task RunAsync(HttpContext http, GrpcCall call, MessagePipe pipe)
+    {
+        var request = await pipe.ReadOnlyAsync(Parser).ConfigureAwait(false);
+        var query = QueryOf(request, call);
+        var consistency = request.Serializable ? Consistency.Local : Consistency.Linearizable;
+        if (query is { RangeEnd.IsEmpty: false, CountOnly: false, SortTarget: SortTarget.Key }
+            && pipe is BudgetedPipe { Counters: var counters } and not SocketPipe)
+        {
+            var view = await call.OpenViewAsync(query, consistency).ConfigureAwait(false);
+            using var reader = new RangeReader(query, view, call.OpenView, node.Context.Time);
+            var (sender, header) = (new RangeSender(http, call, counters, query, reader), node.Header(reader.Revision));
+            await (isStream ? sender.SendChunksAsync(header) : sender.SendWholeAsync(header)).ConfigureAwait(false);
+            return;
+        }
+
+        // A caller that asked for all rows would take a part for all.
+        var result = await call.ReadAsync(query, consistency).ConfigureAwait(false);
+        EtcdErrors.Check(request.Limit <= 0 && result.HasMore ? CommandStatus.ResponseTooLarge : result.Status);
+        var response = EtcdMapping.ToPb(result, node.Header(result.Revision));
+        await pipe.SendOnlyAsync(isStream ? new V3.RangeStreamResponse { RangeResponse = response } : response, call)
+            .ConfigureAwait(false);
+    }
+
+    private RangeQuery QueryOf(V3.RangeRequest request, GrpcCall call)
+    {
+        node.RequireLeaderIfAsked(call);
+        var query = EtcdMapping.ToQuery(request);
+        if (isStream && (query.SortTarget is not SortTarget.Key || query.SortOrder is SortOrder.Descend
+            || request is not { MinModRevision: 0, MaxModRevision: 0, MinCreateRevision: 0, MaxCreateRevision: 0 }))
+        {
+            throw new GrpcException(
+                GrpcStatusCode.Unimplemented, "kvorum: RangeStream has no sorting and no revision filters; use Range");
+        }
+
+        return request.Limit > 0 && call.Metadata(KvorumMetadata.SkipCount) == "true"
+            ? query with { SkipsCount = true }
+            : query;
+    }
+}

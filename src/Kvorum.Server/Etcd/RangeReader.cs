@@ -1,0 +1,79 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Server.Etcd;
+
+/// <summary>
+/// Reads a range step by step at one revision. It keeps its first view for a few seconds, so that a compaction does not
+/// disturb a prompt client. After that each step opens a view of its own, so that a slow client holds no history.
+/// </summary>
+internal sealed class RangeReader : IDisposable
+{
+    public static readonly TimeSpan HoldMax = TimeSpan.FromSeconds(5);
+
+    private readonly Func<IEngineView> _openView;
+    private readonly TimeProvider _time;
+    private readonly long _atRevision;
+    private readonly Lock _lock = new();
+    private IEngineView? _held;
+    private ITimer? _timer;
+
+    /// <param name="view">Disposed with the reader.</param>
+    public RangeReader(RangeQuery query, IEngineView view, Func<IEngineView> openView, TimeProvider time)
+    {
+        (_openView, _held, _time, Revision) = (openView, view, time, view.Revision);
+        _atRevision = query.AtRevision > 0 ? query.AtRevision : Revision;
+        Start = new RangeCursor(query, _atRevision);
+    }
+
+    /// <summary>The store's revision when the read began.</summary>
+    public long Revision { get; }
+
+    public RangeCursor Start { get; }
+
+    /// <inheritdoc cref="RangeCursor.Read"/>
+    public void Read<TVisitor>(ref RangeCursor cursor, ref TVisitor visitor)
+        where TVisitor : IRowVisitor
+    {
+        lock (_lock)
+        {
+            using var own = _held is null ? _openView() : null;
+            cursor.Read(Checked(_held ?? own!), ref visitor);
+        }
+    }
+
+    public long Count(in RangeCursor cursor)
+    {
+        lock (_lock)
+        {
+            using var own = _held is null ? _openView() : null;
+            return cursor.Count(Checked(_held ?? own!));
+        }
+    }
+
+    /// <summary>Called before waiting for the client. A small response never does, and so needs no timer.</summary>
+    public void LimitHold() =>
+        _timer ??= _time.CreateTimer(_ => Release(), null, HoldMax, Timeout.InfiniteTimeSpan);
+
+    public void Dispose()
+    {
+        _timer?.Dispose();
+        Release();
+    }
+
+    private void Release()
+    {
+        lock (_lock)
+        {
+            _held?.Dispose();
+            _held = null;
+        }
+    }
+
+    private IEngineView Checked(IEngineView view)
+    {
+        EtcdErrors.Check(_atRevision > view.Revision ? CommandStatus.FutureRevision
+            : _atRevision < view.CompactedRevision ? CommandStatus.Compacted
+            : CommandStatus.Ok);
+        return view;
+    }
+}
