@@ -18,6 +18,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["kubernetes"] = KubernetesScenario.RunAsync,
     ["large-store"] = LargeStoreScenario.RunAsync,
     ["leases"] = LeasesScenario.RunAsync,
+    ["lists"] = ListComparison.RunAsync,
     ["locks"] = LocksScenario.RunAsync,
     ["migrate"] = MigrateScenario.RunAsync,
     ["mirror"] = MirrorScenario.RunAsync,

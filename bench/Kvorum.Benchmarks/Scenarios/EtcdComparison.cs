@@ -11,6 +11,7 @@ namespace Kvorum.Benchmarks;
 internal sealed class EtcdComparison(int rounds, ResultsPage page, string[] parts)
 {
     private const string Put = "put --key-size 8 --val-size 256 --key-space-size 100000 --sequential-keys";
+    private const string LargePut = "put --key-size 8 --val-size 8192 --key-space-size 100000 --sequential-keys";
     private const string Read = "range a";
     private const string Watch = "--conns 10 --clients 10 watch --streams 10 --watch-per-stream 100 "
         + "--watched-key-total 1 --put-total 1000 --put-rate 100000";
@@ -70,6 +71,7 @@ internal sealed class EtcdComparison(int rounds, ResultsPage page, string[] part
         var put = ByTurns(both, store => store.Load(Put, 2_000));
         var puts100 = ByTurns(both, store => store.Load($"{Put} --clients 100 --conns 100", 15_000, atLeader: false));
         var puts1000 = ByTurns(both, store => store.Load($"{Put} --clients 1000 --conns 100", 40_000));
+        var largePuts = ByTurns(both, store => store.Load($"{LargePut} --clients 1000 --conns 100", 15_000));
         var read = ByTurns(both, store => store.Load(Read, 3_000));
         var reads = ByTurns(both, ManyReads);
         var events = ByTurns(both, store => store.Measure(Watch, calls: 1_000_000));
@@ -79,6 +81,7 @@ internal sealed class EtcdComparison(int rounds, ResultsPage page, string[] part
             Row("put, 100 callers on 100 connections: per second", puts100, result => result.Rate),
             Row("put, 1,000 callers at the leader: per second", puts1000, result => result.Rate),
             Row("put, 1,000 callers at the leader: server CPU (µs)", puts1000, result => result.Cpu),
+            Row("put of 8 KiB, 1,000 callers at the leader: server CPU (µs)", largePuts, result => result.Cpu),
             Row("linearizable read, 1 caller: median latency (µs)", read, result => result.Median),
             Row("linearizable read, 1,000 callers, before any puts: per second", firstReads, result => result.Rate),
             Row("linearizable read, 1,000 callers: per second", reads, result => result.Rate),
