@@ -25,6 +25,7 @@ internal static class SnapshotFormat
     private const int FixedHeaderBytes = 48;
     private const int FixedNoteBytes = 56;
     private const int ChecksumAt = 12;
+    private const int UnsyncedBytesMax = 32 << 20;
 
     private static ReadOnlySpan<byte> Magic => "KVSNAP1\0"u8;
 
@@ -46,6 +47,19 @@ internal static class SnapshotFormat
 
         id = new EntryId(new Term(term), new LogIndex(index));
         return NameOf(group, id) == name;
+    }
+
+    /// <summary>
+    /// Writes a part of a snapshot, and syncs after every 32 MiB of the file. One sync of gigabytes would hold up the
+    /// log's syncs on the same disk for seconds.
+    /// </summary>
+    public static void WritePart(IDiskFile file, ReadOnlySpan<byte> bytes, long offset)
+    {
+        file.Write(bytes, offset);
+        if ((offset + bytes.Length) / UnsyncedBytesMax > offset / UnsyncedBytesMax)
+        {
+            file.Sync();
+        }
     }
 
     /// <summary>The header's bytes; <paramref name="salt"/> is its checksum.</summary>

@@ -5,7 +5,7 @@ namespace Kvorum.Storage;
 /// <summary>
 /// The bytes of one incoming snapshot, and a note which one they belong to, so that a transfer can go on.
 /// </summary>
-/// <remarks>Nothing here is synced before it is complete: what a crash spoils, the checksums find.</remarks>
+/// <remarks>Nothing here counts as durable before it is complete: what a crash spoils, the checksums find.</remarks>
 internal sealed class SnapshotReception
 {
     private readonly IDisk _disk;
@@ -60,7 +60,7 @@ internal sealed class SnapshotReception
         data = data[(int)(_length - offset)..];
         data = data[..(int)Math.Min((ulong)data.Length, snapshot.Length - _length)];
         _file ??= _disk.Open(BytesPath, create: true);
-        _file.Write(data, (long)_length);
+        SnapshotFormat.WritePart(_file, data, (long)_length);
         _length += (ulong)data.Length;
         return _length;
     }
@@ -126,7 +126,7 @@ internal sealed class SnapshotReception
                 return; // Shorter than it was: the checksums find it.
             }
 
-            file.Write(buffer.AsSpan(0, count), (long)offset);
+            SnapshotFormat.WritePart(file, buffer.AsSpan(0, count), (long)offset);
             offset += (ulong)count;
         }
 

@@ -138,7 +138,7 @@ public sealed class SnapshotWriter : IDisposable
 
     private void Put(ReadOnlySpan<byte> bytes)
     {
-        _file.Write(bytes, _position);
+        SnapshotFormat.WritePart(_file, bytes, _position);
         _position += bytes.Length;
         _register = Crc32C.Continue(_register, bytes);
     }
