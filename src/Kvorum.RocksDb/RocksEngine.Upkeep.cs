@@ -9,7 +9,7 @@ public sealed partial class RocksEngine
     /// <summary>Rows that one piece of background work drops.</summary>
     private const int DroppedRowsMax = 1_024;
 
-    /// <summary>Loaded rows are written in batches of this size.</summary>
+    /// <summary>The work list of a snapshot is written in batches of this size.</summary>
     private const long LoadedBytesMax = 1 << 20;
 
     /// <summary>The row loaded last: whether it is a key's newest is known when the next one comes.</summary>
@@ -92,6 +92,7 @@ public sealed partial class RocksEngine
         // What is loaded from now on is under a new generation, so that the state before stays until it is published.
         _staging.Clear();
         _batch.Clear();
+        Array.ForEach(_loaders, loader => loader.Discard());
         _foundKey = null;
         _hasLoaded = false;
         EndCount();
@@ -165,6 +166,7 @@ public sealed partial class RocksEngine
     {
         WriteLoaded(isNewest: true, default);
         _hasLoaded = false;
+        Array.ForEach(_loaders, loader => loader.Flush());
         if (!_batch.IsEmpty)
         {
             _database.Write(_batch);
@@ -181,22 +183,33 @@ public sealed partial class RocksEngine
         var key = _loadedKey.AsSpan(0, _loadedKeyLength);
         if (_loadedHeader.IsTombstone)
         {
-            AddTombstone(_batch.Put, key, _loadedHeader.Mod);
+            AddTombstone(PutLoaded, key, _loadedHeader.Mod);
         }
         else if (isNewest)
         {
-            _batch.Put(Keys.Plain(_generation, Table.Newest, key), _loadedRow.AsSpan(0, _loadedRowLength));
+            PutLoaded(Keys.Plain(_generation, Table.Newest, key), _loadedRow.AsSpan(0, _loadedRowLength));
             _stagedSizes = _stagedSizes.Plus(DataSizes.Of(key.Length, _loadedRow.AsSpan(0, _loadedRowLength)), 0);
             _keyCount++;
         }
         else
         {
-            AddHistory(_batch.Put, key, _loadedRow.AsSpan(0, _loadedRowLength), since, isExtended);
+            AddHistory(PutLoaded, key, _loadedRow.AsSpan(0, _loadedRowLength), since, isExtended);
         }
 
         if (_batch.Bytes >= LoadedBytesMax)
         {
             _database.Write(_batch);
+        }
+    }
+
+    private void PutLoaded(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        switch ((Table)key[Keys.PrefixBytes - 1])
+        {
+            case Table.Newest: _loaders[0].Put(key, value); break;
+            case Table.History: _loaders[1].Put(key, value); break;
+            case Table.Values: _loaders[2].Put(key, value); break;
+            default: _batch.Put(key, value); break;
         }
     }
 
@@ -208,7 +221,13 @@ public sealed partial class RocksEngine
             _batch.DeleteRange(Keys.Generation(1), Keys.Generation(_generation));
         }
 
-        _batch.DeleteRange(Keys.Generation(_generation + 1), Keys.Generation(uint.MaxValue));
+        // A needless range tombstone would keep the next snapshot's files out of the last level.
+        using var cursor = _database.OpenCursor(_database.NewestReads);
+        if (cursor.Seek(Keys.Generation(_generation + 1)))
+        {
+            _batch.DeleteRange(Keys.Generation(_generation + 1), Keys.Generation(uint.MaxValue));
+        }
+
         _database.Write(_batch);
     }
 }

@@ -28,8 +28,11 @@ public sealed partial class RocksEngine : IDeltaEngine
     private readonly long _reclaimAboveBytes;
     private readonly bool _isCompressed;
 
-    /// <summary>What goes around the staging: loaded rows, and what compaction drops.</summary>
+    /// <summary>What goes around the staging: a snapshot's work list, and what compaction drops.</summary>
     private readonly Batch _batch = new();
+
+    /// <summary>For the tables that a snapshot fills in key order: newest rows, history and large values.</summary>
+    private readonly TableLoader[] _loaders;
 
     private Moment _newest;
     private KeyCounter _counter;
@@ -57,6 +60,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         _buffersBytesMax = options.WriteBuffersMax * options.WriteBufferBytes;
         (_database, _isCompressed) = (database, options.IsCompressed);
         _staging = new Staging(database);
+        _loaders = [.. Enumerable.Range(0, 3).Select(i => new TableLoader(database, Path.Combine(path, $"{i}.load")))];
         (_reclaimer, _reclaimAboveBytes) = (new SpaceReclaimer(database), options.ReclaimAboveBytes);
         try
         {
@@ -69,6 +73,7 @@ public sealed partial class RocksEngine : IDeltaEngine
                 (_sizes, _isCounted) = (DataSizes.Decode(sizes, path), true);
             }
 
+            Array.ForEach(_loaders, loader => loader.Discard());
             DropOtherGenerations();
             _counter = new KeyCounter(state.Revision);
             _newest = new Moment(database, state, _counter);
@@ -303,6 +308,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         _trimming?.Dispose();
         _reclaimer.Dispose();
         EndCount();
+        Array.ForEach(_loaders, loader => loader.Dispose());
         _staging.Dispose();
         _batch.Dispose();
         _newest.LetGo();
@@ -341,7 +347,7 @@ public sealed partial class RocksEngine : IDeltaEngine
             return Rows.Write(ref buffer, header, value);
         }
 
-        PutBytes put = isLoaded ? _batch.Put : _staging.Put;
+        PutBytes put = isLoaded ? PutLoaded : _staging.Put;
         put(Keys.Value(_generation, key, header.Mod), value);
         return Rows.WriteSeparate(ref buffer, header, value.Length);
     }

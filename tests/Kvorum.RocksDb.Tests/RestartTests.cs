@@ -58,6 +58,45 @@ public sealed class RestartTests : IDisposable
     }
 
     [Fact]
+    public void A_large_snapshot_goes_straight_to_the_last_level_and_an_interrupted_one_leaves_no_row()
+    {
+        var value = new byte[1 << 20];
+        new Random(1).NextBytes(value);
+        var path = Path.Combine(_directory.Path, "engine");
+        using (var engine = RocksEngine.Open(path, TestDirectory.Options))
+        {
+            Load(engine, count: 70);
+        }
+
+        var database = new Database(path, TestDirectory.Options);
+        var levels = Enumerable.Range(0, 7).Select(i => database.TextProperty($"rocksdb.num-files-at-level{i}"));
+        Assert.Equal("0000001", string.Concat(levels));
+        database.LetGo();
+
+        using (var engine = RocksEngine.Open(path, TestDirectory.Options))
+        {
+            Assert.Empty(Directory.GetFiles(path, "*.load"));
+            Assert.Equal(0, engine.KeyCount);
+            Load(engine, count: 2);
+            engine.Publish(new LogIndex(7), 9);
+        }
+
+        using var again = RocksEngine.Open(path, TestDirectory.Options);
+        using var view = again.OpenView();
+        Assert.Equal(2, RangeQuery.Prefix(default).Execute(view).Rows.Count);
+        Assert.True(view.TryGet([1], 9, out var row) && row.Value.SequenceEqual(value));
+
+        void Load(IEngine engine, int count)
+        {
+            engine.Clear();
+            for (var i = 0; i < count; i++)
+            {
+                engine.Load(new Row([(byte)i], value, new RowHeader(new Revision(9, i), 9, 1, 0, false)));
+            }
+        }
+    }
+
+    [Fact]
     public void Sessions_leases_alarms_members_and_the_hash_come_back_with_the_rows()
     {
         var inMemory = new KvMachine(MemoryEngine.Create(), Limits);

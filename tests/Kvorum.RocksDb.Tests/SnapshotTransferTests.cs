@@ -11,7 +11,7 @@ public sealed class SnapshotTransferTests : IDisposable
 {
     private const int ValueBytes = 100_000;
 
-    private readonly TemporaryDirectory _directory = new();
+    private readonly TestDirectory _directory = new();
     private readonly TestClock _time = new();
     private readonly List<Input> _posted = [];
     private readonly NodeRecovery _files;
@@ -25,9 +25,9 @@ public sealed class SnapshotTransferTests : IDisposable
             Node = 1,
             ClusterId = 77,
             Voters = [1, 2, 3],
-            DataPath = _directory.At("n1"),
+            DataPath = _directory.Path,
             WalSegmentBytes = 1 << 20,
-            OpenEngine = () => RocksEngine.Open(_directory.At("n1/engine"), new RocksOptions()),
+            OpenEngine = () => RocksEngine.Open(Path.Combine(_directory.Path, "engine"), TestDirectory.Options),
         };
         _files = NodeRecovery.Open(options, new FileDisk(), newIncarnation: 5, NullLogger.Instance);
         _worker = new SnapshotWorker(

@@ -36,6 +36,8 @@ internal sealed unsafe class Database
 
     public nint Handle { get; }
 
+    public nint Options => _options.Handle;
+
     /// <summary>Read options that see everything written.</summary>
     public nint NewestReads { get; }
 

@@ -1,0 +1,128 @@
+using System.Runtime.InteropServices;
+
+namespace Kvorum.RocksDb;
+
+/// <summary>
+/// Writes rising keys of one table straight into files of the last level, without write buffers or merges. Views that
+/// are open see them at once, so the keys must be of a generation that nobody reads.
+/// </summary>
+/// <param name="path">The file that is being written, on the database's file system.</param>
+internal sealed unsafe partial class TableLoader(Database database, string path) : IDisposable
+{
+    /// <summary>RocksDB's own size for a file.</summary>
+    private const ulong FileBytesMax = 64 << 20;
+
+    private nint _writer;
+
+    public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        byte* error = null;
+        if (_writer == 0)
+        {
+            var environment = rocksdb_envoptions_create();
+            _writer = rocksdb_sstfilewriter_create(environment, database.Options);
+            rocksdb_envoptions_destroy(environment);
+            rocksdb_sstfilewriter_open(_writer, path, &error);
+            database.Check(error);
+        }
+
+        fixed (byte* keyBytes = key, valueBytes = value)
+        {
+            rocksdb_sstfilewriter_put(_writer, keyBytes, (nuint)key.Length, valueBytes, (nuint)value.Length, &error);
+        }
+
+        database.Check(error);
+        ulong bytes;
+        rocksdb_sstfilewriter_file_size(_writer, &bytes);
+        if (bytes >= FileBytesMax)
+        {
+            Flush();
+        }
+    }
+
+    /// <summary>Makes what was put a durable part of the database.</summary>
+    public void Flush()
+    {
+        if (_writer == 0)
+        {
+            return;
+        }
+
+        byte* error = null;
+        rocksdb_sstfilewriter_finish(_writer, &error);
+        Close();
+        database.Check(error);
+
+        var options = rocksdb_ingestexternalfileoptions_create();
+        rocksdb_ingestexternalfileoptions_set_move_files(options, 1);
+
+        // Hiding the keys from open views would take a sequence number, which RocksDB removes by rewriting the file.
+        rocksdb_ingestexternalfileoptions_set_snapshot_consistency(options, 0);
+        rocksdb_ingest_external_file(database.Handle, [path], 1, options, &error);
+        rocksdb_ingestexternalfileoptions_destroy(options);
+        database.Check(error);
+        Discard();
+    }
+
+    /// <summary>
+    /// Drops what was not flushed. Call it before the first put: a file that a crash left may be a second name of one
+    /// that the database uses.
+    /// </summary>
+    public void Discard()
+    {
+        Close();
+        File.Delete(path);
+    }
+
+    public void Dispose() => Close();
+
+    private void Close()
+    {
+        if (_writer != 0)
+        {
+            rocksdb_sstfilewriter_destroy(_writer);
+            _writer = 0;
+        }
+    }
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial nint rocksdb_envoptions_create();
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_envoptions_destroy(nint options);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial nint rocksdb_sstfilewriter_create(nint environmentOptions, nint options);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_sstfilewriter_destroy(nint writer);
+
+    [LibraryImport(RocksLibrary.Name, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial void rocksdb_sstfilewriter_open(nint writer, string path, byte** error);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_sstfilewriter_put(
+        nint writer, byte* key, nuint keyLength, byte* value, nuint valueLength, byte** error);
+
+    [LibraryImport(RocksLibrary.Name), SuppressGCTransition]
+    private static partial void rocksdb_sstfilewriter_file_size(nint writer, ulong* bytes);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_sstfilewriter_finish(nint writer, byte** error);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial nint rocksdb_ingestexternalfileoptions_create();
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_ingestexternalfileoptions_destroy(nint options);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_ingestexternalfileoptions_set_move_files(nint options, byte isOn);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_ingestexternalfileoptions_set_snapshot_consistency(nint options, byte isOn);
+
+    [LibraryImport(RocksLibrary.Name, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial void rocksdb_ingest_external_file(
+        nint database, string[] paths, nuint count, nint options, byte** error);
+}
