@@ -12,6 +12,9 @@ public sealed class LargeStoreTests
     private const long NodeBytesMax = 2L << 30;
     private const long CommandBytesMax = 512 << 20;
 
+    /// <summary>The last writes, made during the transfer: enough log for the next snapshot.</summary>
+    private const int LateWrites = (300 << 20) / Pods.BytesMean;
+
     private static readonly int Keys = Pods.CountFor(DataBytes);
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(10);
 
@@ -41,7 +44,7 @@ public sealed class LargeStoreTests
             var node = await cluster.LeaderAsync();
             using var client = new KvorumClient(
                 new KvorumClientOptions { Endpoints = [new(node.ClientUrl)], Timeout = Limit });
-            await WriteAsync(client, 0, 2 * Keys);
+            await WriteAsync(client, 0, (2 * Keys) - LateWrites);
             await AssertFootprintAsync(node);
             node.Kill();
             node.Start();
@@ -75,8 +78,8 @@ public sealed class LargeStoreTests
         var sent = Assert.Single(Directory.GetFiles(Path.Combine(node.DataDir, "snap"), "*.snap"));
         Assert.InRange(new FileInfo(sent).Length, DataBytes / 10, DataBytes / 3);
 
-        // Enough log for the next snapshot, which must cost the learner neither this file nor the entries after it.
-        await WriteAsync(client, 2 * Keys, (300 << 20) / Pods.BytesMean);
+        // The next snapshot must cost the learner neither this file nor the entries after it.
+        await WriteAsync(client, (2 * Keys) - LateWrites, LateWrites);
         await Wait.UntilAsync("a newer snapshot beside the one being sent", Limit, () =>
             Directory.GetFiles(Path.Combine(node.DataDir, "snap"), "*.snap").Length == 2);
         learner.Start();

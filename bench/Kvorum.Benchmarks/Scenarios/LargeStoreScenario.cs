@@ -99,6 +99,12 @@ internal sealed class LargeStoreScenario : IDisposable
             ? folder.GetFiles(pattern).Select(file => file.Exists ? file.Length : 0).DefaultIfEmpty().Max()
             : 0;
 
+    private static void Start(StoreNode node)
+    {
+        node.Start($"{Flags} {StoreNode.InitialCluster(node)}");
+        node.WaitUntilHealthy();
+    }
+
     private async Task FillAsync()
     {
         Start(Node);
@@ -176,12 +182,6 @@ internal sealed class LargeStoreScenario : IDisposable
         var clock = Stopwatch.StartNew();
         Start(restored);
         Add("restore: first start", $"{Time(clock)}, {Memory(restored)}");
-    }
-
-    private void Start(StoreNode node)
-    {
-        node.Start($"{Flags} {StoreNode.InitialCluster(node)}");
-        node.WaitUntilHealthy();
     }
 
     private void Command(string arguments) => Programs.Run(Programs.Built, $"{arguments} --endpoints {Node.Url}");
