@@ -90,5 +90,5 @@ public sealed class InitialState : IDisposable
     public void Dispose() => _engine.Dispose();
 
     private IEngineView OpenView() =>
-        Resolver is null ? _engine.OpenView() : new ResolvingView(_engine.OpenView(), Resolver);
+        Resolver is null ? _engine.OpenView() : new ResolvingView((MemoryView)_engine.OpenView(), Resolver);
 }

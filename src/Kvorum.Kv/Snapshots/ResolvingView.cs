@@ -6,7 +6,8 @@ namespace Kvorum.Kv;
 public delegate ReadOnlySpan<byte> ValueResolver(ReadOnlySpan<byte> reference);
 
 /// <summary>Shows the rows of a view that stores references with their values.</summary>
-internal sealed class ResolvingView(IEngineView references, ValueResolver resolve) : IEngineView
+/// <param name="references">Through the interface, the AOT compiler would nest visitors without end.</param>
+internal sealed class ResolvingView(MemoryView references, ValueResolver resolve) : IEngineView
 {
     public LogIndex Applied => references.Applied;
 
