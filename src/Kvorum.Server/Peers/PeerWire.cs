@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
-using System.Runtime.InteropServices;
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Storage;
 
 namespace Kvorum.Server;
 
@@ -98,7 +98,7 @@ internal static class PeerWire
         var bytes = new byte[TextLengthBytes + length + TextChecksumBytes];
         BinaryPrimitives.WriteUInt16LittleEndian(bytes, (ushort)length);
         utf8.AsSpan(0, length).CopyTo(bytes.AsSpan(TextLengthBytes));
-        var checksum = Checksum(bytes.AsSpan(0, TextLengthBytes + length));
+        var checksum = Crc32C.Of(bytes.AsSpan(0, TextLengthBytes + length));
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(TextLengthBytes + length), checksum);
         return bytes;
     }
@@ -115,7 +115,7 @@ internal static class PeerWire
     {
         text = null;
         var covered = block[..^TextChecksumBytes];
-        if (BinaryPrimitives.ReadUInt32LittleEndian(block[^TextChecksumBytes..]) != Checksum(covered))
+        if (BinaryPrimitives.ReadUInt32LittleEndian(block[^TextChecksumBytes..]) != Crc32C.Of(covered))
         {
             return false;
         }
@@ -147,23 +147,5 @@ internal static class PeerWire
 
     /// <summary>Over the length and the payload, so that a damaged length is found too.</summary>
     public static uint FrameChecksum(ReadOnlySpan<byte> payload) =>
-        ~Accumulate(BitOperations.Crc32C(uint.MaxValue, (uint)payload.Length), payload);
-
-    private static uint Checksum(ReadOnlySpan<byte> bytes) => ~Accumulate(uint.MaxValue, bytes);
-
-    private static uint Accumulate(uint checksum, ReadOnlySpan<byte> bytes)
-    {
-        foreach (var word in MemoryMarshal.Cast<byte, ulong>(bytes))
-        {
-            var ordered = BitConverter.IsLittleEndian ? word : BinaryPrimitives.ReverseEndianness(word);
-            checksum = BitOperations.Crc32C(checksum, ordered);
-        }
-
-        foreach (var value in bytes[(bytes.Length & ~7)..])
-        {
-            checksum = BitOperations.Crc32C(checksum, value);
-        }
-
-        return checksum;
-    }
+        Crc32C.Of(BitOperations.Crc32C(uint.MaxValue, (uint)payload.Length), payload);
 }

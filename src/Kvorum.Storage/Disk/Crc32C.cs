@@ -7,6 +7,13 @@ namespace Kvorum.Storage;
 /// <summary>CRC32C (Castagnoli), eight bytes per step; the processor has an instruction for it.</summary>
 internal static class Crc32C
 {
+    private const int LaneWords = 32;
+    private const int LaneBytes = LaneWords * sizeof(ulong);
+
+    /// <summary>For each byte of the register and each of its values: the register after a lane of zeros.</summary>
+    private static readonly uint[] ZeroLane =
+        [.. Enumerable.Range(0, 1_024).Select(i => Continue((uint)(i % 256) << (i / 256 * 8), new byte[LaneBytes]))];
+
     /// <summary>The checksum of <paramref name="bytes"/> alone.</summary>
     public static uint Of(ReadOnlySpan<byte> bytes) => ~Continue(uint.MaxValue, bytes);
 
@@ -20,28 +27,38 @@ internal static class Crc32C
     /// </summary>
     public static uint Continue(uint register, ReadOnlySpan<byte> bytes)
     {
-        if (BitConverter.IsLittleEndian)
+        // One chain would wait for its own instruction, so three run side by side and are then combined.
+        for (; bytes.Length >= 3 * LaneBytes; bytes = bytes[(3 * LaneBytes)..])
         {
-            foreach (var word in MemoryMarshal.Cast<byte, ulong>(bytes))
+            var words = MemoryMarshal.Cast<byte, ulong>(bytes[..(3 * LaneBytes)]);
+            var (second, third) = (0u, 0u);
+            for (var i = 0; i < LaneWords; i++)
             {
-                register = BitOperations.Crc32C(register, word);
+                register = Add(register, words[i]);
+                second = Add(second, words[LaneWords + i]);
+                third = Add(third, words[(2 * LaneWords) + i]);
             }
 
-            bytes = bytes[(bytes.Length & ~7)..];
-        }
-        else
-        {
-            for (; bytes.Length >= 8; bytes = bytes[8..])
-            {
-                register = BitOperations.Crc32C(register, BinaryPrimitives.ReadUInt64LittleEndian(bytes));
-            }
+            register = AddZeroLane(AddZeroLane(register) ^ second) ^ third;
         }
 
-        foreach (var value in bytes)
+        foreach (var word in MemoryMarshal.Cast<byte, ulong>(bytes))
+        {
+            register = Add(register, word);
+        }
+
+        foreach (var value in bytes[(bytes.Length & ~7)..])
         {
             register = BitOperations.Crc32C(register, value);
         }
 
         return register;
     }
+
+    private static uint Add(uint register, ulong word) =>
+        BitOperations.Crc32C(register, BitConverter.IsLittleEndian ? word : BinaryPrimitives.ReverseEndianness(word));
+
+    /// <summary>A CRC is linear, so the register's bytes can be looked up one by one.</summary>
+    private static uint AddZeroLane(uint register) => ZeroLane[(byte)register] ^ ZeroLane[256 + (byte)(register >> 8)]
+        ^ ZeroLane[512 + (byte)(register >> 16)] ^ ZeroLane[768 + (register >> 24)];
 }
