@@ -122,7 +122,8 @@ public sealed partial class RocksEngine
     {
         WriteLoaded(isNewest: false, header.Mod, isExtended: true);
         _loadedHeader = header;
-        _loadedRowLength = Rows.WriteDelta(ref _loadedRow, header, Rows.ChainStart(_loadedRow), delta).Length;
+        var chainStart = Rows.ChainStart(_loadedRow.AsSpan(0, _loadedRowLength));
+        _loadedRowLength = Rows.WriteDelta(ref _loadedRow, header, chainStart, delta).Length;
     }
 
     public void LoadCompacted(long revision) => _compacted = revision;

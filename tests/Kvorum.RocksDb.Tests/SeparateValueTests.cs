@@ -74,6 +74,7 @@ public sealed class SeparateValueTests : IDisposable
         {
             test.Apply(new SetClusterVersion(ClusterVersion.Unattended));
             "abcab".ToList().ForEach(key => test.Put($"{key}", Large + key));
+            test.Put("k", "a value that stays in its row");
             test.Append("l", Large + Large);
             test.Append("l", "y");
             snapshot = test.Snapshot();
