@@ -23,6 +23,8 @@ internal sealed class RangeSender(
     /// <summary>Written between two flushes, and the size of a message of <c>RangeStream</c>.</summary>
     private const int StepBytes = 256 << 10;
 
+    private const int ChunkRowsMax = 8_192;
+
     /// <summary>gRPC's limit, less the fields beside the rows.</summary>
     private const long MessageBytesMax = int.MaxValue - 1_024;
 
@@ -54,7 +56,10 @@ internal sealed class RangeSender(
         {
             reader.LimitHold();
             await call.Caller.RequireAsync(Need.Read(query.Key, query.RangeEnd)).ConfigureAwait(false);
-            var (end, size) = await MeasureAsync(cursor, new Size(query.KeysOnly, StepBytes)).ConfigureAwait(false);
+
+            // A chunk is one step, so that a slow client waits between messages, where a status can still follow.
+            var size = new Size(query.KeysOnly, StepBytes, ChunkRowsMax) { EndsAtLargeValue = true };
+            (var end, size) = await MeasureAsync(cursor, size).ConfigureAwait(false);
             await SendAsync(cursor, size, end.IsDone ? SummaryOf(end, header) : new(), isChunk: true)
                 .ConfigureAwait(false);
             cursor = end;
@@ -94,7 +99,7 @@ internal sealed class RangeSender(
                 await WriteFrameAsync(cursor, size, summary, isChunk, deadline).ConfigureAwait(false);
             }
         }
-        catch
+        catch when (!call.IsJson || http.Response.HasStarted)
         {
             call.Abort(); // No status can follow half a message.
             throw;
@@ -223,6 +228,7 @@ internal sealed class RangeSender(
         public long Bytes;
         public int LargestRowBytes;
         public bool IsFull;
+        public bool EndsAtLargeValue;
         private long _dataBytes;
 
         public readonly bool IsPage => rowsMax < long.MaxValue;
@@ -232,7 +238,8 @@ internal sealed class RangeSender(
             var valueLength = isKeysOnly ? 0 : row.ValueLength;
             var bytes = RangeEncoding.SizeOf(row, valueLength);
             _dataBytes += row.Key.Length + valueLength;
-            IsFull = Rows > 0 && (Bytes + bytes > bytesMax || Rows == rowsMax || _dataBytes > dataBytesMax);
+            IsFull = Rows > 0 && (Bytes + bytes > bytesMax || Rows == rowsMax || _dataBytes > dataBytesMax
+                || (EndsAtLargeValue && LargestRowBytes > ServerLimits.SliceBytes));
             if (!IsFull)
             {
                 (Rows, Bytes, LargestRowBytes) = (Rows + 1, Bytes + bytes, Math.Max(LargestRowBytes, bytes));

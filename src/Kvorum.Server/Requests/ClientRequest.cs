@@ -194,7 +194,7 @@ internal class ClientRequest : IRequestDeadline, IDisposable
         await Caller.RequireAsync(need).ConfigureAwait(false);
         var probe = new RangeQuery(query.Key, default) { CountOnly = true };
         await Node.ReadAsync(probe, consistency, _timing.EnterNode(query.Key), Cancel).ConfigureAwait(false);
-        var view = OpenView();
+        var view = Node.OpenView();
         try
         {
             await Caller.RequireAsync(need).ConfigureAwait(false);
@@ -208,7 +208,13 @@ internal class ClientRequest : IRequestDeadline, IDisposable
     }
 
     /// <summary>For further steps at a revision that <see cref="OpenViewAsync"/> has permitted.</summary>
-    public IEngineView OpenView() => Node.OpenView();
+    /// <exception cref="OverloadedException">A snapshot is being loaded.</exception>
+    public IEngineView OpenView()
+    {
+        // A local read throws at once during a load, whereas opening a view would block this thread until its end.
+        _ = Node.ReadAsync(RequestGate.AnyKey, Consistency.Local, _gate.Timeout, Cancel);
+        return Node.OpenView();
+    }
 
     /// <summary>Reserves the memory for sending what such a view holds.</summary>
     /// <exception cref="OverloadedException">The memory did not become free in time.</exception>

@@ -12,7 +12,7 @@ internal sealed class RequestGate
 {
     private static readonly TimeSpan BriefCatchUpMax = TimeSpan.FromSeconds(1);
 
-    private static readonly RangeQuery AnyKey = new(new byte[] { 0 }, default) { CountOnly = true };
+    public static readonly RangeQuery AnyKey = new(new byte[] { 0 }, default) { CountOnly = true };
 
     private readonly bool _requiresAuth;
     private volatile IKvorum _node;
