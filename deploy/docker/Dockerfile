@@ -16,15 +16,21 @@ FROM scratch AS program
 COPY --from=build /program/ /
 
 FROM ${SDK_IMAGE} AS empty
-RUN mkdir /data
+RUN mkdir /data /links && ln -s kvorum /links/etcd
 
 FROM ${BASE_IMAGE} AS node
 COPY --from=program /kvorum /librocksdb.so /usr/local/bin/
-# 1654 is the user that the official images of .NET bring along.
+# For charts and operators that start etcd. Its operator keeps the data in /var/lib/etcd, also without a volume.
+COPY --from=empty /links/ /usr/local/bin/
+COPY --from=empty --chown=1654:1654 /data /var/lib/etcd
 COPY --from=empty --chown=1654:1654 /data /var/lib/kvorum
-USER 1654:1654
+# 1654 is the user of the official .NET images. Manifests that were written for etcd's image may need 0:0.
+ARG RUN_AS=1654:1654
+USER ${RUN_AS}
 VOLUME /var/lib/kvorum
 ENV KVORUM_DATA_DIR=/var/lib/kvorum
+# Marks that directory as a default, which ETCD_DATA_DIR overrides.
+ENV KVORUM_IMAGE_DATA_DIR=/var/lib/kvorum
 EXPOSE 2379 2380
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["kvorum", "health"]
 ENTRYPOINT ["kvorum"]
@@ -36,3 +42,6 @@ USER 0
 RUN command -v nft > /dev/null \
     || { apt-get update && apt-get install -y --no-install-recommends nftables && rm -rf /var/lib/apt/lists/*; }
 USER 1654:1654
+
+# The default target.
+FROM node

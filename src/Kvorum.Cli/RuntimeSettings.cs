@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using Kvorum.Commands.Serve;
 
 namespace Kvorum.Cli;
 
@@ -28,7 +29,8 @@ internal static partial class RuntimeSettings
             }
         }
 
-        if (isIgnored && Execute(program, [program, .. args, null]) < 0)
+        if (isIgnored
+            && Execute(program, [EtcdCommandLine.IsProgramNamedEtcd() ? "etcd" : program, .. args, null]) < 0)
         {
             Console.Error.WriteLine("kvorum: warning: DOTNET_GC values that start with 0x are ignored; omit the 0x.");
         }

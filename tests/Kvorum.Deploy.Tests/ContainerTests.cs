@@ -12,6 +12,20 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task The_image_starts_as_etcd_on_the_directory_of_etcd()
+    {
+        using var sandbox = await image.StartAsync();
+        var (code, output) = await sandbox.RunAsync(
+            "podman run --detach --name etcd --network none --env ETCD_DATA_DIR=/var/lib/etcd "
+            + "--entrypoint /usr/local/bin/etcd kvorum && podman exec etcd kvorum put colour red --timeout 60s "
+            + "&& podman exec etcd sh -c 'test -f /var/lib/etcd/member.json && etcd --version' "
+            + "&& podman rm --force etcd");
+        Assert.True(code == 0, output);
+        Assert.Contains("etcd Version: 3.", output, StringComparison.Ordinal);
+    }
+
+    [Fact]
     [Trait("Campaign", "long")]
     public async Task The_guide_is_right_about_a_cluster_that_breaks_in_two()
     {

@@ -7,6 +7,9 @@ internal static class EtcdEnvironment
 {
     public const string Prefix = "ETCD_";
 
+    /// <summary>The container image repeats its KVORUM_DATA_DIR here, which marks that value as a default.</summary>
+    public const string ImageDirectory = "KVORUM_IMAGE_DATA_DIR";
+
     /// <summary>The settings that decide which data a node opens, and as whom.</summary>
     private static readonly string[] Identity =
     [
@@ -45,6 +48,11 @@ internal static class EtcdEnvironment
             warnings.Add($"unknown variables were ignored: {string.Join(", ", unknown.Select(TypedText.Quote))}");
         }
 
+        if (given.ContainsKey("data-dir"))
+        {
+            DropImageDirectory(environment.GetValueOrDefault(ImageDirectory), own);
+        }
+
         KeepExistingNode(own, given, warnings, errors);
         foreach (var (key, value) in given)
         {
@@ -58,6 +66,19 @@ internal static class EtcdEnvironment
         Ignore(
             given, [.. Identity.Where(key => given.ContainsKey(key) && !file.ContainsKey(key))],
             "the file alone names the node and its directories, as for etcd", warnings);
+
+    /// <summary>
+    /// A chart for etcd mounts its volume at ETCD_DATA_DIR. Data in the image's own directory would be lost with the
+    /// container.
+    /// </summary>
+    private static void DropImageDirectory(string? ofImage, Dictionary<string, GivenSetting> own)
+    {
+        if (own.GetValueOrDefault("data-dir") is { Origin: SettingOrigin.Variable, Text: var path }
+            && path == ofImage && !DataPathCheck.HoldsNode(path))
+        {
+            own.Remove("data-dir");
+        }
+    }
 
     /// <summary>
     /// If Kvorum's own sources alone open a node, variables that describe another member are an etcd's on this machine.
