@@ -75,6 +75,7 @@ internal static partial class Help
         kvorum member add n4 --peer-url http://127.0.0.1:2410
         kvorum member add n4 --peer-url http://127.0.0.1:2410 --learner --wait false
         kvorum member remove n2 --dry-run
+        kvorum member prune n4 n5
         kvorum member promote n4
         kvorum member replace n2 n4 --peer-url http://127.0.0.1:2410
         kvorum member update n2 --peer-url https://127.0.0.1:2390

@@ -20,6 +20,16 @@ internal static partial class Log
     [LoggerMessage(3070, LogLevel.Critical, "{Reason}")]
     public static partial void Failed(this ILogger log, string reason);
 
+    [LoggerMessage(3040, LogLevel.Warning,
+        "This node was removed, or its cluster never formed. Deleting its data in {Path} to start as a new node.")]
+    public static partial void DeletingObsoleteData(this ILogger log, string path);
+
+    [LoggerMessage(3041, LogLevel.Information, "Enabled authentication, because --root-password-file is set.")]
+    public static partial void AuthEnabled(this ILogger log);
+
+    [LoggerMessage(3042, LogLevel.Error, "Cannot enable authentication, so clients are refused: {Reason} Retrying.")]
+    public static partial void AuthNotEnabled(this ILogger log, string reason);
+
     [LoggerMessage(3020, LogLevel.Warning, "Cannot notify systemd at {Socket}: {Reason}")]
     public static partial void NotifyFailed(this ILogger log, string socket, string reason);
 

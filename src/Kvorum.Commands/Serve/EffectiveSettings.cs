@@ -74,6 +74,7 @@ internal static partial class EffectiveSettings
         "peer-client-cert-file" => options.PeerTls.CertificatePath,
         "peer-client-key-file" => options.PeerTls.KeyPath,
         "join-password" => options.Auth.JoinPassword is null ? null : Hidden,
+        "await-auth" => options.Auth.IsAwaited ? "true" : "false",
         "allow-insecure" => options.AllowInsecure ? "true" : "false",
         "leader-latency-moves" => options.MovesLeaderForLatency ? "true" : "false",
         "auto-compaction-retention" => settings.AutoCompactionRetention,

@@ -14,6 +14,12 @@ internal static class ServeRun
     /// </summary>
     public static readonly TimeSpan StopMax = TimeSpan.FromSeconds(15);
 
+    /// <summary>
+    /// A removed node with --auto-join would join again as soon as its supervisor restarts it. This is the time for
+    /// whoever removed it to stop it for good.
+    /// </summary>
+    private static readonly TimeSpan RejoinPause = TimeSpan.FromMinutes(1);
+
     /// <param name="serviceStop">Completes when a service manager asks for the stop, without a signal.</param>
     public static async Task<int> RunAsync(
         ServeSettings settings, IReadOnlyCollection<string> warnings, bool exitWhenStdinCloses,
@@ -57,32 +63,61 @@ internal static class ServeRun
         var options = settings.ToServerOptions(exitWhenStdinCloses ? Console.Out.WriteLine : null);
         var systemd = new SystemdNotifier(
             exitWhenStdinCloses ? null : Environment.GetEnvironmentVariable(SystemdNotifier.Variable), log);
-        if (await StartAsync(options, loggers, systemd, stop.Task).ConfigureAwait(false) is not { } server)
+        // There is no server if a stop was requested while it waited to join.
+        while (await StartAsync(options, loggers, systemd, stop.Task).ConfigureAwait(false) is { } server
+            && await RunUntilObsoleteAsync(server, settings, systemd, log, stop.Task).ConfigureAwait(false))
         {
-            return ExitCode.Done; // Asked to stop while it waited to be taken in.
+            log.DeletingObsoleteData(options.DataPath);
+            new FormerFiles(options).Delete();
         }
 
+        return ExitCode.Done;
+    }
+
+    /// <returns>True if the node has stopped because its data is obsolete, and false if it was asked to.</returns>
+    private static async Task<bool> RunUntilObsoleteAsync(
+        KvorumServer server, ServeSettings settings, SystemdNotifier systemd, ILogger log, Task<string> stop)
+    {
         await using var ownsServer = server.ConfigureAwait(false);
-        var ended = Task.WhenAny(stop.Task, server.Removed, server.Stopped);
+        using var running = new CancellationTokenSource();
+        var enabling = settings.Server.Auth.RootPassword is { } password
+            ? RootPassword.EnableAsync(server, password, log, running.Token)
+            : Task.CompletedTask;
+        var removed = RemovalOfAsync(server, running.Token);
+        var ended = Task.WhenAny(stop, removed, server.Stopped);
         await systemd.ReportReadyAsync(server, ended).ConfigureAwait(false);
         var first = await ended.ConfigureAwait(false);
+        await running.CancelAsync().ConfigureAwait(false);
+        await enabling.ConfigureAwait(false);
+        var removal = first == removed ? await removed.ConfigureAwait(false) : null;
+        if (first == removed && removal is null)
+        {
+            await StopAsync(server, log).ConfigureAwait(false);
+            return true;
+        }
+
         systemd.ReportStopping();
         if (first == server.Stopped)
         {
             throw await StoppedByItselfAsync(server, settings, log).ConfigureAwait(false);
         }
 
-        if (first == server.Removed)
+        if (removal is not null)
         {
             await StopAsync(server, log).ConfigureAwait(false);
-            throw new CommandFailedException(
-                ExitCode.Failed, $"kvorum serve: {await server.Removed.ConfigureAwait(false)}");
+            await Task.WhenAny(stop, Task.Delay(settings.Server.JoinsAutomatically ? RejoinPause : TimeSpan.Zero))
+                .ConfigureAwait(false);
+            throw new CommandFailedException(ExitCode.Failed, $"kvorum serve: {removal}");
         }
 
-        log.Stopping(await stop.Task.ConfigureAwait(false));
+        log.Stopping(await stop.ConfigureAwait(false));
         await StopAsync(server, log).ConfigureAwait(false);
-        return ExitCode.Done;
+        return false;
     }
+
+    /// <returns>The message about a removal while the node ran; null if its data was obsolete at the start.</returns>
+    private static async Task<string?> RemovalOfAsync(KvorumServer server, CancellationToken cancel) =>
+        await server.IsObsoleteAsync(cancel).ConfigureAwait(false) ? null : await server.Removed.ConfigureAwait(false);
 
     private static PosixSignalRegistration OnSignal(PosixSignal signal, string name, TaskCompletionSource<string> stop) =>
         PosixSignalRegistration.Create(signal, context =>

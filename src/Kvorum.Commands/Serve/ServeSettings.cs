@@ -126,11 +126,7 @@ internal sealed record ServeSettings
                     : ""));
         }
 
-        if (Server.JoinUrls.Count > 0 && (Server.InitialCluster.Count > 1 || Server.IsExistingCluster))
-        {
-            errors.Add("--join: cannot be combined with --initial-cluster or --initial-cluster-state existing");
-        }
-
+        CheckJoining(errors);
         if (Server.ListenClientUrls.Intersect(Server.ListenPeerUrls).FirstOrDefault(url => url.Port != 0) is { } both)
         {
             errors.Add(
@@ -166,6 +162,7 @@ internal sealed record ServeSettings
                 KeepsAllHistory = AutoCompactionRetention is not null,
                 AdvertiseClientUrls = Server.AdvertiseClientUrls is [_, ..] urls ? urls : Server.ListenClientUrls,
                 InitialCluster = cluster,
+                Auth = WithRootPassword(Server.Auth),
             },
             DataDir = DataDir ?? DefaultDataDir,
             InitialAdvertisePeerUrls = advertisedPeers,
@@ -198,6 +195,26 @@ internal sealed record ServeSettings
     /// <summary>A URL as people write it: without the slash at the end.</summary>
     public static string UrlText(Uri url) =>
         SocketUrl.IsUnix(url) ? url.OriginalString : url.GetLeftPart(UriPartial.Authority);
+
+    private static AuthOptions WithRootPassword(AuthOptions auth) => auth.RootPassword is null ? auth : auth with
+    {
+        IsAwaited = true,
+        JoinPassword = auth.JoinPassword ?? (auth.JoinUser == Kvorum.Client.AuthClient.Root ? auth.RootPassword : null),
+    };
+
+    private void CheckJoining(ICollection<string> errors)
+    {
+        if (Server.JoinUrls.Count > 0 && (Server.InitialCluster.Count > 1 || Server.IsExistingCluster))
+        {
+            errors.Add("--join: cannot be combined with --initial-cluster or --initial-cluster-state existing");
+        }
+
+        if (Server.JoinsAutomatically
+            && (Server.JoinUrls.Count > 0 || Server.IsExistingCluster || Server.WalPath is not null))
+        {
+            errors.Add("--auto-join: cannot be combined with --join, --initial-cluster-state existing or --wal-dir");
+        }
+    }
 
     /// <summary>
     /// etcd ignores the initial cluster of a node that has data, so runbooks keep the old entry when they rename the

@@ -60,6 +60,8 @@ internal static class ServeSettingsTable
         OfServer("join", "URLS", "Client URLs of a cluster to join; needed only at first start.", "none",
             (options, text) =>
                 options with { JoinUrls = SettingText.Endpoints(text, options.ListenClientUrls[0].Scheme == "https") }),
+        Switch("auto-join", "Join the cluster that runs at the --initial-cluster URLs, if any.",
+            (options, isOn) => options with { JoinsAutomatically = isOn }),
         OfServer("initial-cluster-state", "new|existing", "'existing' if this node was added to a running cluster.",
             "new",
             (options, text) =>
@@ -214,6 +216,9 @@ internal static class ServeSettingsTable
             (options, isOn) => options with { Auth = options.Auth with { IsRequired = isOn } }),
         Switch("await-auth", "Refuse clients until authentication is first enabled.",
             (options, isOn) => options with { Auth = options.Auth with { IsAwaited = isOn } }),
+        OfAuth("root-password-file", "FILE", "Enable authentication with this password for root, if it is off.",
+            "none",
+            (auth, text) => auth with { RootPassword = RootPassword.Read(SettingText.File(text)) }),
         OfAuth("join-user", "NAME", "User with the root role, for --join.", "root",
             (auth, text) => auth with { JoinUser = text }),
         OfAuth("join-password", "PASSWORD", "That user's password; prefer the variable or a file.", "none",

@@ -17,10 +17,13 @@ internal sealed class Admission(ServerOptions options, ServerTls tls, ILogger lo
 
         var made = options switch
         {
-            _ when options.JoinUrls.Count > 0 => await new JoinQuestion(options, tls, logger, time).AskAsync(cancel)
+            _ when options.JoinUrls.Count > 0 => await new JoinQuestion(options, logger, time).AskAsync(tls, cancel)
                 .ConfigureAwait(false),
             _ when options.IsExistingCluster && HoldsNothing() => await new PeerQuestion(options, tls, logger, time)
                 .AskAsync(cancel).ConfigureAwait(false),
+            _ when options.JoinsAutomatically && HoldsNothing() =>
+                await new AutoJoin(options, tls, logger, time).TryJoinAsync(cancel).ConfigureAwait(false)
+                ?? MemberNote.Initial(options, snapshot: null),
             _ => MemberNote.Initial(options, snapshot: null),
         };
         made.Save(options.DataPath);
@@ -46,7 +49,7 @@ internal sealed class Admission(ServerOptions options, ServerTls tls, ILogger lo
                 + "another --data-dir for another cluster.");
         }
 
-        if (note.Token is not null && note.Members.Count > 0 && note.Name == options.Name
+        if (note.Token is not null && note.Members.Count > 0 && note.Name == options.Name && !options.JoinsAutomatically
             && ServerIdentity.ClusterId(note.Token, options.InitialCluster, note.Snapshot) != note.ClusterId)
         {
             logger.InitialClusterIgnored(note.Name, note.ClusterId.ToString("x16", null));

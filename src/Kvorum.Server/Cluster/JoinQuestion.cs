@@ -10,27 +10,36 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Asks members of a running cluster, over their client URLs, to take this node in: one after the other, round after
-/// round, until one does or says why not.
+/// Asks members of a running cluster to add this node: one after the other, round after round, until one does or says
+/// why not.
 /// </summary>
-internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger logger, TimeProvider time)
+internal sealed class JoinQuestion(ServerOptions options, ILogger logger, TimeProvider time)
 {
     private readonly RepeatedReason _failures = new(time);
 
+    private string Flag => options.JoinsAutomatically ? "--auto-join" : "--join";
+
     /// <summary>What to write down: this node's id, the cluster's, and its members.</summary>
     /// <exception cref="IOException">It was refused, or nobody answered in time.</exception>
-    public async Task<MemberNote> AskAsync(CancellationToken cancel)
+    public async Task<MemberNote> AskAsync(ServerTls tls, CancellationToken cancel)
     {
-        var own = MemberUrl.OwnPeerUrl(options);
-        var body = BodyOf(own);
         using var http = MemberClient.Create(MemberClient.NewHandler(tls), options.Auth);
+        return await AskAsync(http, options.JoinUrls, root: null, cancel).ConfigureAwait(false);
+    }
+
+    /// <param name="root">The start of each request's URL, if the client itself knows where to connect.</param>
+    /// <exception cref="IOException">It was refused, or nobody answered in time.</exception>
+    public async Task<MemberNote> AskAsync(
+        HttpClient http, IReadOnlyList<Uri> urls, string? root, CancellationToken cancel)
+    {
+        var body = BodyOf(MemberUrl.OwnPeerUrl(options));
         var asked = time.GetTimestamp();
         while (true)
         {
             var problem = "";
-            foreach (var url in options.JoinUrls)
+            foreach (var url in urls)
             {
-                (var note, problem) = await TryAsync(http, url, body, cancel).ConfigureAwait(false);
+                (var note, problem) = await TryAsync(http, url, root, body, cancel).ConfigureAwait(false);
                 if (note is not null)
                 {
                     logger.Joined(note.Name, note.ClusterId.ToString("x16", null), url);
@@ -46,7 +55,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
             if (time.GetElapsedTime(asked) > ServerLimits.JoinTimeout)
             {
                 throw new IOException(
-                    $"--join: no member accepted this node within {ServerLimits.JoinTimeout.TotalSeconds} s: "
+                    $"{Flag}: no member accepted this node within {ServerLimits.JoinTimeout.TotalSeconds} s: "
                     + $"{problem}");
             }
 
@@ -93,13 +102,14 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
         ulong.Parse(hex, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 
     private async Task<(MemberNote? Note, string Problem)> TryAsync(
-        HttpClient http, Uri url, byte[] body, CancellationToken cancel)
+        HttpClient http, Uri url, string? root, byte[] body, CancellationToken cancel)
     {
         try
         {
             using var content = new ByteArrayContent(body);
             content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
-            var members = new Uri($"{url.AbsoluteUri.TrimEnd('/')}/v1/members"); // Below the path of an embedded node.
+            // Below the path of an embedded node.
+            var members = new Uri($"{root ?? url.AbsoluteUri.TrimEnd('/')}/v1/members");
             using var response = await http.PostAsync(members, content, cancel).ConfigureAwait(false);
             var answer = await response.Content.ReadAsStringAsync(cancel).ConfigureAwait(false);
             var status = (int)response.StatusCode;
@@ -114,7 +124,7 @@ internal sealed class JoinQuestion(ServerOptions options, ServerTls tls, ILogger
             var isRefused = MemberClient.FieldOf(answer, "type") == Problem.ChangeRefused.Type; // Perhaps soon.
             return isRefused || status is 429 or 500 or 503
                 ? (null, detail)
-                : throw new IOException($"--join: {url} refused node {options.Name}: {detail}");
+                : throw new IOException($"{Flag}: {url} refused node {options.Name}: {detail}");
         }
         catch (Exception error) when (error is HttpRequestException or FormatException)
         {

@@ -103,8 +103,10 @@ internal sealed class MembershipWatch(
 
     private void Tell(string source)
     {
-        var message = $"node {options.Name} {RemovedText} {node.Status.ClusterId:x16} ({source}). To add it "
-            + $"again as a new member, delete {options.DataPath} and start it with --join URL.";
+        var message = $"node {options.Name} {RemovedText} {node.Status.ClusterId:x16} ({source}). "
+            + (options.JoinsAutomatically
+                ? "With --auto-join, its next start deletes its data and joins as a new member."
+                : $"To add it again as a new member, delete {options.DataPath} and start it with --join URL.");
         logger.WasRemoved(message);
         _removed.TrySetResult(message);
     }

@@ -3,10 +3,11 @@ using Kvorum.Storage;
 
 namespace Kvorum.Server;
 
-/// <summary>Moves a node's data out of a restore's way, into a subdirectory that the operator deletes.</summary>
+/// <summary>Takes a node's former data out of its directory, in steps that resume after a crash.</summary>
 internal sealed class FormerFiles(ServerOptions options)
 {
     private const string Staging = "replaced.tmp";
+    private const string Obsolete = "obsolete.tmp";
 
     /// <summary>Certificates, audit logs and backups stay.</summary>
     private static readonly string[] Data =
@@ -20,13 +21,26 @@ internal sealed class FormerFiles(ServerOptions options)
     /// <summary>A move was interrupted, and must be finished before the directory is used.</summary>
     public bool IsBeingMoved => Directory.Exists(Path.Combine(options.DataPath, Staging));
 
+    /// <summary>A deletion was interrupted, and must be finished before the directory is used.</summary>
+    public bool IsBeingDeleted => Directory.Exists(Path.Combine(options.DataPath, Obsolete));
+
+    /// <summary>For data that no cluster needs. The log must be in the data directory.</summary>
+    /// <exception cref="IOException">The node runs, or a file cannot be renamed or deleted.</exception>
+    public void Delete()
+    {
+        using var held = Lock();
+        Move(options.DataPath, Obsolete, [.. Data, "member", DataPathCheck.EtcdRestoreFileName]);
+        Directory.Delete(Path.Combine(options.DataPath, Obsolete), recursive: true);
+        _disk.SyncDirectory(options.DataPath);
+    }
+
+    /// <summary>Makes room for a restore; the operator deletes the data later.</summary>
     /// <returns>The subdirectory.</returns>
     /// <exception cref="IOException">The node runs, or a file cannot be renamed.</exception>
     public string MoveAside()
     {
         var path = options.DataPath;
-        using var held = _disk.TryLock(Path.Combine(path, "lock"))
-            ?? throw new IOException($"{TypedText.Quote(path)} is in use by another process.");
+        using var held = Lock();
         var name = string.Create(CultureInfo.InvariantCulture, $"replaced-{DateTime.UtcNow:yyyyMMdd'T'HHmmss.fff}Z");
         Move(path, Staging, Data);
         if (options.WalPath is { } log && Directory.Exists(Path.Combine(log, "wal")))
@@ -38,6 +52,9 @@ internal sealed class FormerFiles(ServerOptions options)
         _disk.SyncDirectory(path);
         return Path.Combine(path, name);
     }
+
+    private IDisposable Lock() => _disk.TryLock(Path.Combine(options.DataPath, "lock"))
+        ?? throw new IOException($"{TypedText.Quote(options.DataPath)} is in use by another process.");
 
     private void Move(string directory, string subdirectory, string[] names)
     {

@@ -32,6 +32,11 @@ public sealed partial class KvorumServer
         ServerOptions options, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
         options = OptionCheck.Resolve(options);
+        if (new FormerFiles(options) is { IsBeingDeleted: true } obsolete)
+        {
+            obsolete.Delete();
+        }
+
         var restore = new EtcdRestore(options, loggers.CreateLogger<KvorumServer>());
         options = await Task.Run(() => restore.Apply(cancel), cancel).ConfigureAwait(false);
         RestoreTarget.RefuseIncomplete(options.DataPath);

@@ -100,6 +100,15 @@ public sealed partial class KvorumServer : IAsyncDisposable
         }
     }
 
+    /// <summary>With --auto-join, waits for a quorum to tell whether this node's data is obsolete.</summary>
+    internal async Task<bool> IsObsoleteAsync(CancellationToken cancel)
+    {
+        var options = _context.Options;
+        return options.JoinsAutomatically && MemberNote.Load(options.DataPath) is { } note
+            && await new AutoJoin(options, _tls, _logger, _context.Time)
+                .IsObsoleteAsync(note, () => Node.Status, cancel).ConfigureAwait(false);
+    }
+
     /// <summary>Some of the client listener's URLs, with the ports chosen where they said 0.</summary>
     internal IReadOnlyList<Uri> BoundUrls(IReadOnlyList<Uri> urls) =>
         _clients is null ? [] : Listeners.UrlsOf(_clients, urls);

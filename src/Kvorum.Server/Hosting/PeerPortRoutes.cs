@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>What the peer port serves over HTTP: the few reads that members need from each other.</summary>
+/// <summary>What the peer port serves over HTTP: the few requests that members need from each other.</summary>
 internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, ILoggerFactory loggers)
 {
     private readonly Lazy<RestApi> _rest = new(() => new(context.Gate, routes.RestRoutes(lab: null), loggers));
@@ -17,6 +17,7 @@ internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, I
         ("GET", "/v1/members") => GetMembersAsync(http),
         ("GET", "/metrics") => _metrics(http),
         ("GET", "/" or "/dashboard/feed" or "/dashboard/recording") => _rest.Value.HandleAsync(http),
+        ("POST", "/v1/members") when context.Options.JoinsAutomatically => _rest.Value.HandleAsync(http),
         _ => PortFilter.NotServedAsync(http),
     };
 

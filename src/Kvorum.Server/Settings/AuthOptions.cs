@@ -35,6 +35,9 @@ public sealed record AuthOptions
     /// <summary>That user's password. Default: none.</summary>
     public string? JoinPassword { get; init; }
 
+    /// <summary>The password with which 'serve' creates root and enables authentication.</summary>
+    internal string? RootPassword { get; init; }
+
     /// <summary>Omits the settings, which include a password.</summary>
     public override string ToString() => nameof(AuthOptions);
 

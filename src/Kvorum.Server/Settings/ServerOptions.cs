@@ -138,6 +138,9 @@ public sealed record ServerOptions
     /// <summary>Makes this node's data the initial state of a new cluster, of which it is the only member.</summary>
     internal bool ForcesNewCluster { get; init; }
 
+    /// <summary>Joins the cluster that runs at the URLs of <see cref="InitialCluster"/>, if there is one.</summary>
+    internal bool JoinsAutomatically { get; init; }
+
     /// <summary>Log entries after which a Raft snapshot is taken. Null: only bytes count.</summary>
     internal long? SnapshotEntries { get; init; }
 

@@ -1,0 +1,62 @@
+using System.Text;
+using Kvorum.Client;
+using Kvorum.Server;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>--root-password-file: a node enables authentication itself, before it serves any client.</summary>
+internal static class RootPassword
+{
+    /// <summary>The limit of bcrypt.</summary>
+    private const int BytesMax = 72;
+
+    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
+
+    /// <exception cref="FormatException">The password is too long.</exception>
+    public static string Read(string path) =>
+        PasswordFile.Read("--root-password-file", path) is var text && Encoding.UTF8.GetByteCount(text) <= BytesMax
+            ? text
+            : throw new FormatException($"a file with a password of at most {BytesMax} bytes");
+
+    /// <summary>Tries until authentication is on, or until it is cancelled.</summary>
+    public static async Task EnableAsync(KvorumServer server, string password, ILogger log, CancellationToken cancel)
+    {
+        using var client = new KvorumClient(InProcessListener.ClientOptions(server.InProcess.ConnectAsync));
+        var refusals = 0;
+        while (!cancel.IsCancellationRequested)
+        {
+            try
+            {
+                await EnableOnceAsync(client.Auth, password, log, cancel).ConfigureAwait(false);
+                return;
+            }
+            catch (KvorumRefusedException e) when (++refusals == 2) // The first may be a race with another member.
+            {
+                log.AuthNotEnabled(e.Message);
+            }
+            catch (Exception e) when (e is KvorumClientException or OperationCanceledException)
+            {
+                // The node itself logs that it has no quorum.
+            }
+
+            await Task.Delay(RetryPause, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private static async Task EnableOnceAsync(AuthClient auth, string password, ILogger log, CancellationToken cancel)
+    {
+        if ((await auth.GetStatusAsync(cancel).ConfigureAwait(false)).IsEnabled)
+        {
+            return;
+        }
+
+        if (!(await auth.ListUsersAsync(cancel).ConfigureAwait(false)).Contains(AuthClient.Root))
+        {
+            await auth.AddUserAsync(AuthClient.Root, password, cancel).ConfigureAwait(false);
+        }
+
+        await auth.EnableAsync(cancel).ConfigureAwait(false);
+        log.AuthEnabled();
+    }
+}

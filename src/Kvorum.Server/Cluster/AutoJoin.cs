@@ -1,0 +1,113 @@
+using Kvorum.Node;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// --auto-join: compares this node with the cluster that runs at the peer URLs of its initial cluster. Every response
+/// comes from a linearizable read, so the first one decides.
+/// </summary>
+/// <remarks>
+/// Without a response, a node starts as an initial member. That cannot split a cluster, because a new cluster elects a
+/// leader only after all its initial members have connected.
+/// </remarks>
+internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger logger, TimeProvider time)
+{
+    private const string Root = $"http://any{MemberDirectory.MemberDomain}";
+
+    /// <summary>Members without a quorum respond late, which would delay every new cluster.</summary>
+    private static readonly TimeSpan FirstLookTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>The identity of a node without data; null if no cluster responds.</summary>
+    /// <exception cref="IOException">The cluster refuses this node.</exception>
+    public async Task<MemberNote?> TryJoinAsync(CancellationToken cancel)
+    {
+        var others = options.InitialCluster.Where(member => member.Name != options.Name);
+        if (await FindAsync(others, FirstLookTimeout, cancel).ConfigureAwait(false) is not var (peer, cluster))
+        {
+            return null;
+        }
+
+        var own = MemberUrl.OwnPeerUrl(options);
+        if (cluster.Members.Any(member => member.Name == options.Name && (member.PeerUrl ?? own) == own))
+        {
+            return cluster; // A member that has lost its data needs no password.
+        }
+
+        using var http = Connect(peer, options.Auth);
+        return await new JoinQuestion(options, logger, time).AskAsync(http, [peer], Root, cancel).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Waits until that is known. A node is obsolete if its cluster has removed it, or if it holds nothing and waits
+    /// for a cluster that will not form.
+    /// </summary>
+    public async Task<bool> IsObsoleteAsync(MemberNote own, Func<NodeStatus> status, CancellationToken cancel)
+    {
+        if (IsEmpty() && own.ClusterId != MemberNote.Initial(options, snapshot: null).ClusterId)
+        {
+            return true; // The initial cluster has changed since the first start.
+        }
+
+        // A response may show a change that is not committed yet, so it takes two.
+        var wasMissing = false;
+        while (true)
+        {
+            var found = await FindAsync(options.InitialCluster, ServerLimits.JoinAttemptTimeout, cancel)
+                .ConfigureAwait(false);
+            if (found is var (_, cluster))
+            {
+                var isMissing = cluster.ClusterId == own.ClusterId
+                    ? cluster.Members.All(member => member.Node != own.Node)
+                    : IsEmpty();
+                if (!isMissing || wasMissing)
+                {
+                    return isMissing;
+                }
+            }
+
+            wasMissing = found is not null;
+            await Task.Delay(ServerLimits.MemberNewsTimeout, time, cancel).ConfigureAwait(false);
+        }
+
+        bool IsEmpty() => own is { IsJoined: false, Snapshot: null }
+            && status() is { AwaitedVoters.Count: > 0, LastLogIndex: 0, CommitIndex: 0 };
+    }
+
+    private async Task<(Uri Peer, MemberNote Cluster)?> FindAsync(
+        IEnumerable<ClusterMember> members, TimeSpan timeout, CancellationToken cancel)
+    {
+        using var limit = new CancellationTokenSource(timeout, time);
+        using var asking = CancellationTokenSource.CreateLinkedTokenSource(cancel, limit.Token);
+        (Uri, MemberNote)? first = null;
+        var questions = members.Select(member => TryAskAsync(member.PeerUrl, asking.Token));
+        await foreach (var question in Task.WhenEach(questions).ConfigureAwait(false))
+        {
+            first ??= await question.ConfigureAwait(false);
+            if (first is not null)
+            {
+                await asking.CancelAsync().ConfigureAwait(false);
+            }
+        }
+
+        cancel.ThrowIfCancellationRequested();
+        return first;
+    }
+
+    private async Task<(Uri, MemberNote)?> TryAskAsync(Uri peer, CancellationToken cancel)
+    {
+        try
+        {
+            using var http = Connect(peer, login: null);
+            var response = await http.GetStringAsync(new Uri($"{Root}/v1/members"), cancel).ConfigureAwait(false);
+            return (peer, JoinQuestion.Read(response, options.Name, MemberUrl.OwnPeerUrl(options)));
+        }
+        catch (Exception error) when (error is HttpRequestException or FormatException or OperationCanceledException)
+        {
+            return null; // The peer transport logs why a member cannot be reached.
+        }
+    }
+
+    private HttpClient Connect(Uri peer, AuthOptions? login) => MemberClient.Create(
+        MemberClient.NewPeerHandler((_, cancel) => PeerHttp.ConnectAsync(peer, tls.Peers, _ => true, cancel)), login);
+}
