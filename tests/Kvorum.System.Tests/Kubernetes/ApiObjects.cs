@@ -6,14 +6,14 @@ using System.Text.Json.Nodes;
 namespace Kvorum.SystemTests.Kubernetes;
 
 /// <summary>Numbered objects of 1 KiB in the default namespace.</summary>
-/// <param name="resource">"configmaps" or "secrets".</param>
+/// <param name="resource">"configmaps", "secrets" or "events".</param>
 internal sealed class ApiObjects(ApiServer server, string resource)
 {
     private const int Writers = 8;
 
     public string Path { get; } = $"/api/v1/namespaces/default/{resource}";
 
-    public static string NameOf(int number) => $"object-{number:D5}";
+    public static string NameOf(int number) => $"object-{number:D7}";
 
     /// <summary>The store's revision, for an object and for a list.</summary>
     public static long VersionOf(JsonNode? item) =>
@@ -23,11 +23,17 @@ internal sealed class ApiObjects(ApiServer server, string resource)
     public Task CreateAsync(int first, int count) => Parallel.ForAsync(
         first, first + count, new ParallelOptions { MaxDegreeOfParallelism = Writers }, async (number, _) =>
         {
-            var body = new JsonObject
+            var body = new JsonObject { ["metadata"] = new JsonObject { ["name"] = NameOf(number) } };
+            var text = new string('A', 1_024);
+            if (resource is "events")
             {
-                ["metadata"] = new JsonObject { ["name"] = NameOf(number) },
-                ["data"] = new JsonObject { ["value"] = new string('A', 1_024) },
-            };
+                (body["message"], body["involvedObject"]) = (text, new JsonObject { ["namespace"] = "default" });
+            }
+            else
+            {
+                body["data"] = new JsonObject { ["value"] = text };
+            }
+
             var mayExist = false;
             await Wait.UntilAsync($"creating {NameOf(number)}", ApiServer.Patience, async () =>
             {

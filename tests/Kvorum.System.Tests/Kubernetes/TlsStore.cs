@@ -12,9 +12,12 @@ internal sealed class TlsStore : IDisposable
     private readonly int _firstPort = FreePorts.Block(6);
     private readonly KvorumProcess[] _nodes;
     private readonly HttpClient _http;
+    private readonly string[] _flags;
 
-    public TlsStore()
+    /// <param name="flags">More flags of every node.</param>
+    public TlsStore(params string[] flags)
     {
+        _flags = flags;
         var client = _authority.Issue("kube-apiserver-etcd-client", purposes: TestCertificates.ForClients);
         Urls = [.. Enumerable.Range(0, 3).Select(node => $"https://127.0.0.1:{_firstPort + node}")];
         ApiServerFlags =
@@ -60,6 +63,11 @@ internal sealed class TlsStore : IDisposable
         _nodes[node] = Start(node);
     }
 
+    /// <summary>Waits until every node serves linearizable reads.</summary>
+    public Task ReadyAsync(TimeSpan limit) => Task.WhenAll(Urls.Select(url => Wait.UntilAsync(
+        $"{url} to be ready", limit,
+        async () => await Record.ExceptionAsync(() => _http.GetStringAsync(new Uri($"{url}/readyz"))) is null)));
+
     public void Dispose()
     {
         Client.Dispose();
@@ -75,11 +83,14 @@ internal sealed class TlsStore : IDisposable
     {
         var own = _authority.Issue($"n{node}");
         return KvorumProcess.Start(
+        [
             "serve", "--exit-when-stdin-closes", $"--name=n{node}", $"--data-dir={_directory.At($"n{node}")}",
             $"--listen-client-urls={Urls[node]}", $"--listen-peer-urls={PeerUrl(node)}",
             $"--initial-cluster=n0={PeerUrl(0)},n1={PeerUrl(1)},n2={PeerUrl(2)}", "--wal-segment-bytes=4MiB",
             $"--cert-file={own.CertificatePath}", $"--key-file={own.KeyPath}", "--client-cert-auth",
             $"--trusted-ca-file={own.TrustedCaPath}", $"--peer-trusted-ca-file={own.TrustedCaPath}",
-            $"--peer-cert-file={own.CertificatePath}", $"--peer-key-file={own.KeyPath}", "--peer-client-cert-auth");
+            $"--peer-cert-file={own.CertificatePath}", $"--peer-key-file={own.KeyPath}", "--peer-client-cert-auth",
+            .. _flags,
+        ]);
     }
 }
