@@ -42,7 +42,7 @@ install_packages() {
   local packages=(debian-archive-keyring libc6-dev '?name(^librocksdb[0-9])' netavark aardvark-dns python3-etcd3 wine64) pair
   for pair in strace curl zsh fish chromium git gcc openssl podman runc podman-compose iptables objdump:binutils \
     etcdctl:etcd-client redis-cli:redis-tools ip:iproute2 nft:nftables systemd-analyze:systemd \
-    kubectl:kubernetes-client zip unzip wine; do
+    zip unzip wine; do
     has "${pair%:*}" || packages+=("${pair#*:}")
   done
   fetch "${packages[*]}" apt_install "${packages[@]}"
@@ -95,9 +95,7 @@ from_conda() {
 
 install_packages
 has_node || from_conda node nodejs=22 # Debian 12's is too old for the dashboard's tools.
-if [[ " $* " == *" --long "* ]] && ! has kube-apiserver; then
-  from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34
-fi
+has kube-apiserver kubectl helm || from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4
 if [[ " $* " == *" --long "* ]]; then
   fetch qemu apt_install qemu-user libc6-arm64-cross libstdc++6-arm64-cross
   fetch "OpenSSL for arm64" unpack_arm_openssl

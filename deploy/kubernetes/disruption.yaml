@@ -1,4 +1,5 @@
-# Drains take one node at a time, so that a majority is always there.
+# Generated from deploy/helm/kvorum by ChartTests.
+# Drains evict one member at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,7 +1,8 @@
-# Three nodes in the namespace you choose: kubectl apply -k deploy/kubernetes. docs/guide/containers.md tells the rest.
+# Three nodes in the namespace you choose: kubectl apply -k deploy/kubernetes. See docs/guide/helm.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
+  - members.yaml
   - services.yaml
   - statefulset.yaml
   - disruption.yaml

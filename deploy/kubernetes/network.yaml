@@ -1,4 +1,5 @@
-# Whoever reaches the peer port may speak as a node: only nodes do. Clients are those of this namespace.
+# Generated from deploy/helm/kvorum by ChartTests.
+# Without peer TLS, whoever reaches the peer port can act as a member.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -12,9 +13,9 @@ spec:
     - from:
         - podSelector:
             matchLabels: { app.kubernetes.io/name: kvorum }
-      ports:
-        - { port: peer }
+      ports: [{ port: peer }, { port: client }]
     - from:
         - podSelector: {}
-      ports:
-        - { port: client }
+        - podSelector:
+            matchLabels: { app.kubernetes.io/name: kvorum-scale }
+      ports: [{ port: client }, { port: metrics }]

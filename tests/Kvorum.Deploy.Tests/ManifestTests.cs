@@ -6,41 +6,7 @@ public sealed class ManifestTests
     private const string Manifests = "deploy/kubernetes";
     private const string Unit = "deploy/systemd/kvorum.service";
 
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(10); // Packages may come over a slow line.
-
-    [Fact]
-    [Trait("Campaign", "sample")] // It downloads the schema.
-    public async Task Kubernetes_knows_every_field_of_the_manifests()
-    {
-        Tool.Require("npm", "Debian package npm");
-        using var folder = new TemporaryDirectory();
-        foreach (var file in Directory.GetFiles(Repository.At("tests/Kvorum.Deploy.Tests/Kubernetes")))
-        {
-            File.Copy(file, Path.Combine(folder.Path, Path.GetFileName(file)));
-        }
-
-        var (installed, log) = await Tool.TryRunAsync(
-            Limit, "npm",
-            [
-                "ci", "--no-audit", "--no-fund", "--fetch-retries", "1", "--fetch-timeout", "30000", "--prefix",
-                folder.Path,
-            ]);
-        Assert.SkipUnless(installed == 0, $"The schema of Kubernetes could not be installed: {log}");
-        var check = Path.Combine(folder.Path, "check.mjs");
-        string[] files =
-        [
-            .. Directory.GetFiles(Repository.At(Manifests), "*.yaml")
-                .Where(file => !file.EndsWith("kustomization.yaml", StringComparison.Ordinal)),
-        ];
-        Assert.Equal((0, ""), await Tool.TryRunAsync(Limit, "node", [check, .. files]));
-
-        // The check itself can fail.
-        var wrong = Path.Combine(folder.Path, "wrong.yaml");
-        var text = await File.ReadAllTextAsync(Repository.At($"{Manifests}/statefulset.yaml"));
-        await File.WriteAllTextAsync(wrong, text.Replace("serviceName:", "servicename:"));
-        var (code, output) = await Tool.TryRunAsync(Limit, "node", [check, wrong]);
-        Assert.Equal((1, $"{wrong}: StatefulSet.spec: there is no field 'servicename'"), (code, output));
-    }
+    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);
 
     [Fact]
     public async Task Kustomize_puts_all_manifests_together()
@@ -50,7 +16,7 @@ public sealed class ManifestTests
         Assert.True(code == 0, output);
         var kinds = output.Split('\n').Where(line => line.StartsWith("kind: ", StringComparison.Ordinal));
         Assert.Equal(
-            ["NetworkPolicy", "PodDisruptionBudget", "Service", "Service", "StatefulSet"],
+            ["ConfigMap", "NetworkPolicy", "PodDisruptionBudget", "Service", "Service", "StatefulSet"],
             kinds.Select(line => line["kind: ".Length..]).Order(StringComparer.Ordinal));
     }
 

@@ -38,7 +38,7 @@ internal sealed class ApiServer : IDisposable
             DefaultRequestHeaders = { Authorization = new AuthenticationHeaderValue("Bearer", _token) },
         };
         File.WriteAllText(_directory.At("tokens.csv"), $"{_token},admin,admin,system:masters\n");
-        File.WriteAllText(_directory.At("kubeconfig"), $$"""
+        File.WriteAllText(Kubeconfig, $$"""
             apiVersion: v1
             kind: Config
             clusters:
@@ -52,6 +52,8 @@ internal sealed class ApiServer : IDisposable
 
     /// <summary>Authenticated as an administrator.</summary>
     public HttpClient Http { get; }
+
+    public string Kubeconfig => _directory.At("kubeconfig");
 
     public string Log => _process?.Errors ?? "";
 
@@ -103,7 +105,7 @@ internal sealed class ApiServer : IDisposable
     /// <summary>The caller ends it.</summary>
     public KvorumProcess StartKubectl(params string[] arguments) => KvorumProcess.Start(
         "kubectl",
-        [$"--kubeconfig={_directory.At("kubeconfig")}", $"--cache-dir={_directory.At("cache")}", .. arguments],
+        [$"--kubeconfig={Kubeconfig}", $"--cache-dir={_directory.At("cache")}", .. arguments],
         new Dictionary<string, string>());
 
     /// <summary>Runs a command that must succeed.</summary>

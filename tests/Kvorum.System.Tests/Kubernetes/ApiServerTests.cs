@@ -28,7 +28,6 @@ public sealed class ApiServerTests
             await CreateListAndWatchAsync(store, [cached, direct]);
             await AssertBookmarksAsync(server, cached, direct);
             await AssertEventsHaveLeasesAsync(server, store.Client);
-            await AssertManifestsApplyAsync(server);
 
             var beforeRestart = await direct.PageAsync("limit=1");
             await server.StartAsync(
@@ -106,18 +105,6 @@ public sealed class ApiServerTests
         Assert.True(status is HttpStatusCode.Created, $"{body}");
         Assert.NotNull(await store.FindLeaseAsync(
             (await store.GetAsync("/registry/events/default/seen"))?.LeaseId ?? 0));
-    }
-
-    private static async Task AssertManifestsApplyAsync(ApiServer server)
-    {
-        await server.KubectlAsync("create", "namespace", "store");
-        await server.KubectlAsync("label", "namespace", "store", "pod-security.kubernetes.io/warn=restricted");
-
-        var applied = await server.KubectlAsync(
-            "apply", "--namespace=store", "--validate=strict", "--warnings-as-errors", "--kustomize",
-            Repository.At("deploy/kubernetes"));
-
-        Assert.Contains("statefulset.apps/kvorum created", applied, StringComparison.Ordinal);
     }
 
     private static async Task<bool> IsExpiredAsync(ApiServer server, ApiObjects kind, JsonNode page) =>

@@ -1,0 +1,126 @@
+{{/* It contains "kvorum", by which the alerts recognize a job. Pods' labels limit it to 52 characters. */}}
+{{- define "kvorum.name" -}}
+{{- $name := contains "kvorum" .Release.Name | ternary .Release.Name (print .Release.Name "-kvorum") }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" $name) }}
+{{- fail (printf "release name: expected a letter and at most 51 letters, digits or dashes, found %q" $name) }}
+{{- end }}
+{{- $name }}
+{{- end }}
+
+{{/* Also every selector, which cannot change in an existing installation. */}}
+{{- define "kvorum.labels" -}}
+{ app.kubernetes.io/name: {{ include "kvorum.name" . }} }
+{{- end }}
+
+{{/* Takes the root and "client" or "peer". The name of that port's Secret; empty without TLS. */}}
+{{- define "kvorum.tlsSecret" -}}
+{{- $root := first . }}
+{{- $tls := get $root.Values.tls (last .) }}
+{{- if and $tls.existingSecret $tls.issuerRef }}
+{{- fail (printf "tls.%s: expected existingSecret or issuerRef, found both" (last .)) }}
+{{- else if $tls.issuerRef }}
+{{- include "kvorum.name" $root }}-{{ last . }}-tls
+{{- else if and $tls.requireCertificate (not $tls.existingSecret) }}
+{{- fail "tls.client.requireCertificate: expected tls.client.existingSecret or issuerRef, found neither" }}
+{{- else }}
+{{- $tls.existingSecret }}
+{{- end }}
+{{- end }}
+
+{{- define "kvorum.clientScheme" -}}
+http{{ if include "kvorum.tlsSecret" (list . "client") }}s{{ end }}
+{{- end }}
+
+{{/* Takes the root and a pod's name. The container must define POD_NAMESPACE. */}}
+{{- define "kvorum.clientUrl" -}}
+{{ include "kvorum.clientScheme" (first .) }}://{{ last . }}.{{ include "kvorum.name" (first .) }}-nodes
+{{- ".$(POD_NAMESPACE).svc:2379" }}
+{{- end }}
+
+{{/* Takes the root and a pod's name. A wildcard certificate needs the longer name. */}}
+{{- define "kvorum.peerUrl" -}}
+{{- $root := first . }}
+{{- if include "kvorum.tlsSecret" (list $root "peer") -}}
+https://{{ last . }}.{{ include "kvorum.name" $root }}-nodes.{{ $root.Release.Namespace }}.svc:2380
+{{- else -}}
+http://{{ last . }}.{{ include "kvorum.name" $root }}-nodes:2380
+{{- end }}
+{{- end }}
+
+{{/* A value as an argument or variable, in which the kubelet would expand $(NAME). JSON keeps large numbers whole. */}}
+{{- define "kvorum.text" -}}
+{{ kindIs "string" . | ternary . (toJson .) | replace "$" "$$" | toJson }}
+{{- end }}
+
+{{/* How the command line connects, in members' pods and in the scaling job. */}}
+{{- define "kvorum.clientEnv" -}}
+- name: POD_NAMESPACE
+  valueFrom:
+    fieldRef: { fieldPath: metadata.namespace }
+{{- if include "kvorum.tlsSecret" (list . "client") }}
+- { name: KVORUM_CACERT, value: /etc/kvorum/client/ca.crt }
+{{- end }}
+{{- if .Values.tls.client.requireCertificate }}
+- { name: KVORUM_CERT, value: /etc/kvorum/client/tls.crt }
+- { name: KVORUM_KEY, value: /etc/kvorum/client/tls.key }
+{{- end }}
+{{- if .Values.auth.existingSecret }}
+- { name: KVORUM_USER, value: root }
+- { name: KVORUM_PASSWORD_FILE, value: /etc/kvorum/auth/password }
+{{- end }}
+{{- end }}
+
+{{- define "kvorum.clientMounts" -}}
+{{- if include "kvorum.tlsSecret" (list . "client") }}
+- { name: client-tls, mountPath: /etc/kvorum/client, readOnly: true }
+{{- end }}
+{{- if .Values.auth.existingSecret }}
+- { name: auth, mountPath: /etc/kvorum/auth, readOnly: true }
+{{- end }}
+{{- end }}
+
+{{- define "kvorum.clientVolumes" -}}
+{{- with include "kvorum.tlsSecret" (list . "client") }}
+- name: client-tls
+  secret: { secretName: {{ quote . }} }
+{{- end }}
+{{- with .Values.auth.existingSecret }}
+- name: auth
+  secret:
+    secretName: {{ quote . }}
+    items: [{ key: {{ quote $.Values.auth.passwordKey }}, path: password }]
+{{- end }}
+{{- end }}
+
+{{/* What all pods have in common. */}}
+{{- define "kvorum.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false # They would set KVORUM_ variables that are not settings.
+securityContext:
+  {{- $strict := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" }}
+  {{- $_ := set $strict "seccompProfile" (dict "type" "RuntimeDefault") }}
+  {{- mergeOverwrite $strict (.Values.podSecurityContext | default dict) | toYaml | nindent 2 }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ toJson . }}
+  {{- end }}
+{{- end }}
+{{- range $field := list "nodeSelector" "tolerations" "priorityClassName" }}
+{{- with get $.Values $field }}
+{{ $field }}: {{ toJson . }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* What all containers have in common. */}}
+{{- define "kvorum.container" -}}
+image: {{ print .Values.image.repository ":" .Values.image.tag | toJson }}
+{{- with .Values.image.pullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end }}

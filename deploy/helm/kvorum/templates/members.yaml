@@ -1,0 +1,15 @@
+{{- $name := include "kvorum.name" . }}
+{{- $members := list }}
+{{- range until (int .Values.replicaCount) }}
+{{- $pod := printf "%s-%d" $name . }}
+{{- $members = append $members (print $pod "=" (include "kvorum.peerUrl" (list $ $pod))) }}
+{{- end -}}
+# One entry for each replica. A node joins the cluster that runs at these URLs, or forms one with all of them.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-members
+  labels: {{ include "kvorum.labels" . }}
+data:
+  KVORUM_INITIAL_CLUSTER: >-
+    {{ join "," $members }}

@@ -1,0 +1,116 @@
+# See docs/guide/helm.md, whose table is generated from this file: keep each value on one line, below its comment.
+
+# Members, from 1 to 9. Three tolerate one failure, and five tolerate two.
+replicaCount: 3
+
+image:
+  # Where you pushed the image of `deploy/docker/Dockerfile`.
+  repository: kvorum
+  # The image's tag, optionally followed by `@` and a digest.
+  tag: latest
+  # `Always`, `IfNotPresent` or `Never`. Empty: Kubernetes' default.
+  pullPolicy: ""
+  # Names of Secrets with registry credentials.
+  pullSecrets: []
+
+# Other settings of `kvorum serve` by flag name, such as `{engine: rocksdb}`. Those that the chart sets are refused.
+settings: {}
+
+persistence:
+  # Size of each member's volume. Fixed at installation.
+  size: 10Gi
+  # Its storage class. Empty: the default class. Fixed at installation.
+  storageClass: ""
+
+tls:
+  client:
+    # A Secret with `tls.crt`, `tls.key` and `ca.crt`. Turns on TLS for clients.
+    existingSecret: ""
+    # Or a cert-manager issuer, as `{name: NAME, kind: Issuer}`.
+    issuerRef: {}
+    # More DNS names for cert-manager's certificate.
+    extraDnsNames: []
+    # Refuse clients without a certificate from `ca.crt`.
+    requireCertificate: false
+  peer:
+    # A Secret with `tls.crt`, `tls.key` and `ca.crt`. Turns on mutual TLS between members.
+    existingSecret: ""
+    # Or a cert-manager issuer, as `{name: NAME, kind: Issuer}`.
+    issuerRef: {}
+
+auth:
+  # A Secret with root's password. Turns on authentication.
+  existingSecret: ""
+  # The password's key in that Secret.
+  passwordKey: password
+
+backup:
+  # Every member takes scheduled backups.
+  enabled: false
+  # Time between backups.
+  interval: 1h
+  # How many of its backups each member keeps.
+  keep: 24
+  # A ReadWriteMany claim for all members. Empty: a volume for each, which is fixed at installation.
+  existingClaim: ""
+  # Size of each member's backup volume.
+  size: 20Gi
+  # Its storage class. Empty: the default class.
+  storageClass: ""
+
+restore:
+  # A claim that all members can mount, with a backup to start from. Only `helm install` uses it.
+  existingClaim: ""
+  # The backup's path in that volume.
+  file: ""
+
+metrics:
+  serviceMonitor:
+    # Create a ServiceMonitor for the Prometheus Operator.
+    enabled: false
+    # Time between scrapes.
+    interval: 30s
+  prometheusRule:
+    # Create a PrometheusRule with the alerts. One serves all releases that a Prometheus scrapes.
+    enabled: false
+  # Labels by which your Prometheus selects both.
+  labels: {}
+
+service:
+  # Type of the clients' Service: `ClusterIP`, `NodePort` or `LoadBalancer`.
+  type: ClusterIP
+  # Its annotations.
+  annotations: {}
+
+networkPolicy:
+  # Create a NetworkPolicy. Only members may reach the peer port.
+  enabled: true
+  # Who may reach the client and metrics ports. The default is the release's namespace.
+  clientsFrom: [{ podSelector: {} }]
+  # Who else may reach the metrics port, if there is a ServiceMonitor. The default is every namespace.
+  metricsFrom: [{ namespaceSelector: {} }]
+
+# The memory limit decides the default quota. A CPU limit would delay heartbeats.
+resources: { requests: { cpu: 500m, memory: 1Gi }, limits: { memory: 1Gi } }
+# The pods' user and groups. Set each to `null` where the platform assigns them.
+podSecurityContext: { runAsUser: 1654, runAsGroup: 1654, fsGroup: 1654 }
+# More labels of the members' pods.
+podLabels: {}
+# Annotations of the members' pods.
+podAnnotations: {}
+# Members are spread over the values of this node label, where possible.
+topologyKey: kubernetes.io/hostname
+# Affinity of the members' pods.
+affinity: {}
+# Node selector of all pods.
+nodeSelector: {}
+# Tolerations of all pods.
+tolerations: []
+# Priority class of all pods.
+priorityClassName: ""
+# More environment variables, in Kubernetes' form.
+extraEnv: []
+# More volumes, such as a Secret with a JWT key.
+extraVolumes: []
+# Where the members mount them.
+extraVolumeMounts: []

@@ -1,0 +1,121 @@
+using System.Text;
+using System.Text.Json.Nodes;
+
+namespace Kvorum.Deploy.Tests.Kubernetes;
+
+/// <summary>What needs no cluster. KVORUM_REWRITE=1 updates the generated files.</summary>
+public sealed class ChartTests
+{
+    private const string Source = "# Source: kvorum/templates/";
+
+    [Theory]
+    [InlineData("--set=replicaCount=9")]
+    [InlineData(Chart.Everything)]
+    public async Task Helm_finds_no_fault(string values)
+    {
+        var (code, output) = await Chart.TryHelmAsync(null, "lint", "--strict", Chart.Folder, values);
+        Assert.True(code == 0, output);
+    }
+
+    [Theory]
+    [InlineData("replicaCount=0", "replicaCount")]
+    [InlineData("replicaCount=10", "replicaCount")]
+    [InlineData("replicas=5", "replicas")]
+    [InlineData("auth.password=secret", "password")]
+    [InlineData("backup.interval=daily", "interval")]
+    [InlineData("persistence.size=10", "size")]
+    [InlineData("tls.peer.issuerRef.kind=Issuer", "issuerRef")]
+    [InlineData("tls.peer.issuerRef.name=a,tls.peer.existingSecret=b", "tls.peer: expected existingSecret or")]
+    [InlineData("tls.client.requireCertificate=true", "tls.client.requireCertificate: expected")]
+    [InlineData("restore.file=backup.db", "restore: expected both")]
+    [InlineData("settings.data-dir=/tmp", "settings.data-dir: expected")]
+    [InlineData("settings.auto-join=false", "settings.auto-join: expected")]
+    [InlineData(@"podLabels.app\.kubernetes\.io/name=other", "podLabels: expected")]
+    public async Task A_wrong_value_is_named(string values, string message)
+    {
+        var (code, output) = await Chart.TryHelmAsync(null, "template", "kvorum", Chart.Folder, "--set", values);
+        Assert.Equal(1, code);
+        Assert.Contains(message, output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_plain_manifests_are_the_chart_with_its_defaults()
+    {
+        var templates = (await Chart.RenderAsync("--no-hooks")).Split($"---\n{Source}")[1..]
+            .Select(document => document.Split('\n', 2))
+            .GroupBy(document => document[0], document => document[1].Trim() + "\n");
+        foreach (var template in templates)
+        {
+            AssertCurrent(
+                $"deploy/kubernetes/{template.Key}",
+                $"# Generated from {Chart.Folder} by ChartTests.\n{string.Join("---\n", template)}");
+        }
+
+        Assert.Equal(
+            templates.Select(template => template.Key).Append("kustomization.yaml").Order(StringComparer.Ordinal),
+            Directory.GetFiles(Repository.At("deploy/kubernetes")).Select(Path.GetFileName)
+                .Order(StringComparer.Ordinal));
+    }
+
+    /// <summary>A chart can read only its own files, and a link would not survive a checkout on Windows.</summary>
+    [Fact]
+    public void The_alerts_of_the_chart_are_those_for_prometheus() => AssertCurrent(
+        $"{Chart.Folder}/alerts.yml",
+        "# Generated from deploy/prometheus/alerts.yml by ChartTests.\n" + string.Join(
+            '\n', Repository.Read("deploy/prometheus/alerts.yml").Split('\n').SkipWhile(line => line is ['#', ..])));
+
+    [Fact]
+    public void The_chart_has_the_version_of_the_program() => Assert.Contains(
+        $"<VersionPrefix>{Repository.Read($"{Chart.Folder}/Chart.yaml").Split("\nversion: ")[1].Split('\n')[0]}<",
+        Repository.Read("Directory.Build.props"), StringComparison.Ordinal);
+
+    [Fact]
+    public void The_reference_and_the_schema_have_every_value()
+    {
+        var values = Values().ToArray();
+        var table = new StringBuilder("\n\n| Value | Default | Meaning |\n|---|---|---|\n");
+        foreach (var (name, byDefault, meaning) in values)
+        {
+            table.Append($"| `{name}` | `{byDefault}` | {meaning} |\n");
+        }
+
+        GeneratedPage.AssertCurrent(
+            "docs/guide/helm.md", "<!-- values: written by ChartTests -->", "<!-- values: end -->", $"{table}\n");
+        var schema = JsonNode.Parse(Repository.Read($"{Chart.Folder}/values.schema.json"));
+        Assert.Equal(values.Select(value => value.Name).Append("global"), NamesIn(schema, ""));
+    }
+
+    private static void AssertCurrent(string file, string expected)
+    {
+        if (Repository.IsRewriting)
+        {
+            Repository.Write(file, expected);
+        }
+
+        Assert.True(expected == Repository.Read(file), $"{file} is out of date: run this test with KVORUM_REWRITE=1.");
+    }
+
+    private static IEnumerable<(string Name, string Default, string Meaning)> Values()
+    {
+        var lines = Repository.Read($"{Chart.Folder}/values.yaml").Split('\n');
+        List<string> path = [];
+        foreach (var (above, line) in lines.Zip(lines.Skip(1)))
+        {
+            var text = line.TrimStart();
+            if (text is not ['#', ..] && text.Split(':', 2) is [var key, var value])
+            {
+                path = [.. path.Take((line.Length - text.Length) / 2), key];
+                if (value.Length > 0)
+                {
+                    Assert.StartsWith("# ", above.TrimStart(), StringComparison.Ordinal);
+                    yield return (string.Join('.', path), value.Trim(), above.TrimStart()[2..]);
+                }
+            }
+        }
+    }
+
+    private static IEnumerable<string> NamesIn(JsonNode? schema, string path) =>
+        schema?["properties"] is JsonObject properties
+            ? properties.SelectMany(property => NamesIn(property.Value, $"{path}.{property.Key}"))
+            : [path[1..]];
+}

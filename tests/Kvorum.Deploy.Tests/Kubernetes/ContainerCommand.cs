@@ -1,0 +1,57 @@
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+
+namespace Kvorum.Deploy.Tests.Kubernetes;
+
+/// <summary>The arguments and variables that a kubelet would give to a container of the image.</summary>
+internal sealed partial record ContainerCommand(string[] Arguments, Dictionary<string, string> Variables)
+{
+    /// <summary>What the Dockerfile sets.</summary>
+    public static Dictionary<string, string> ImageVariables() => Repository.Read("deploy/docker/Dockerfile").Split('\n')
+        .Where(line => line.StartsWith("ENV KVORUM_", StringComparison.Ordinal))
+        .Select(line => line["ENV ".Length..].Split('='))
+        .ToDictionary(pair => pair[0], pair => pair[1]);
+
+    public static async Task<ContainerCommand> OfAsync(
+        ControlPlane plane, string space, string pod, JsonNode? container)
+    {
+        Dictionary<string, string> fields = new() { ["metadata.name"] = pod, ["metadata.namespace"] = space };
+        Dictionary<string, string> own = [];
+        foreach (var source in container.Items("envFrom"))
+        {
+            var map = await plane.SendAsync(
+                HttpMethod.Get, $"/api/v1/namespaces/{space}/configmaps/{source["configMapRef"]?["name"]}");
+            foreach (var (name, value) in map["data"]?.AsObject() ?? [])
+            {
+                own[name] = $"{value}";
+            }
+        }
+
+        foreach (var variable in container.Items("env"))
+        {
+            own[$"{variable["name"]}"] = variable["value"] is { } value
+                ? Expand(value)
+                : fields[$"{variable["valueFrom"]?["fieldRef"]?["fieldPath"]}"];
+        }
+
+        return new([.. container.Items("args").Select(Expand)], own.UnionBy(ImageVariables(), one => one.Key)
+            .ToDictionary());
+
+        string Expand(JsonNode text) => Reference().Replace(
+            $"{text}", match => match.Value == "$$" ? "$" : own.GetValueOrDefault(match.Groups[1].Value, match.Value));
+    }
+
+    public ContainerCommand Rewrite(Func<string, string> rewrite) =>
+        new([.. Arguments.Select(rewrite)], Variables.ToDictionary(one => one.Key, one => rewrite(one.Value)));
+
+    public KvorumProcess Start() => KvorumProcess.Start(KvorumProcess.Binary, Arguments, Variables);
+
+    public async Task<(int Code, string Output)> RunAsync()
+    {
+        using var process = Start();
+        return (await process.WaitForExitAsync(4 * Wait.Usual), process.Output + process.Errors);
+    }
+
+    [GeneratedRegex(@"\$\$|\$\(([^)]*)\)")]
+    private static partial Regex Reference();
+}
