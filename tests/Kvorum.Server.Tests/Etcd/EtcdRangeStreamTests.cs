@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Tests.Auth;
