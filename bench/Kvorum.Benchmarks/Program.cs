@@ -15,6 +15,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["compare-dotnext"] = DotNextComparison.RunAsync,
     ["compare-etcd"] = arguments => Task.FromResult(EtcdComparison.Run(arguments)),
     ["engines"] = arguments => Task.FromResult(EnginesScenario.Run(arguments)),
+    ["idle-clients"] = IdleClientsScenario.RunAsync,
     ["kubernetes"] = KubernetesScenario.RunAsync,
     ["large-store"] = LargeStoreScenario.RunAsync,
     ["leases"] = LeasesScenario.RunAsync,

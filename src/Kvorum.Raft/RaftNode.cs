@@ -72,6 +72,9 @@ public sealed partial class RaftNode
 
     public LogIndex CommitIndex => _commit;
 
+    /// <summary>A snapshot that will replace this node's state is being received or installed.</summary>
+    public bool IsReceivingSnapshot => _installing is not null || _incoming?.Snapshot.LastIncluded.Index > _commit;
+
     public EntryId LastEntry => _log.Last;
 
     /// <summary>The entry just before the first in the log.</summary>

@@ -56,6 +56,20 @@ public sealed class SnapshotResumeTests
     }
 
     [Fact]
+    public void No_memory_is_spare_until_the_snapshot_is_installed()
+    {
+        var node = new LoneNode(new CrashDisk(), 11, null, _sent.Add);
+        Send(node, leader: 1, term: 1, 0, ChunkBytes);
+        node.Tick();
+        Assert.Equal(0, node.Node.Status.SpareMemoryBytes);
+
+        Send(node, leader: 1, term: 1, ChunkBytes, _snapshot.Length);
+        AssertInstalled(node);
+        var memory = LoneNode.Options.Memory;
+        Assert.InRange(node.Node.Status.SpareMemoryBytes, memory.BytesMax / 2, memory.SpareBytes - 1);
+    }
+
+    [Fact]
     public void Missing_chunk_is_told_by_every_later_one_and_what_is_there_twice_does_no_harm()
     {
         var node = new LoneNode(new CrashDisk(), 11, null, _sent.Add);

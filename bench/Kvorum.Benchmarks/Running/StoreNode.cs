@@ -16,8 +16,12 @@ internal sealed class StoreNode(Workspace workspace, string program, string name
 
     public string DataPath => $"{workspace.Path}/{name}-{new Uri(url).Port}";
 
+    /// <summary>A second client URL, if any.</summary>
+    public string? ExtraUrl { get; set; }
+
     /// <summary>The flags that both programs understand.</summary>
-    public string Flags => $"--name {name} --data-dir \"{DataPath}\" --listen-client-urls {url} "
+    public string Flags => $"--name {name} --data-dir \"{DataPath}\" "
+        + $"--listen-client-urls {url}{(ExtraUrl is null ? "" : $",{ExtraUrl}")} "
         + $"--advertise-client-urls {url} --listen-peer-urls {peerUrl} --initial-advertise-peer-urls {peerUrl}";
 
     public Process Process => _process ?? throw new InvalidOperationException($"{name} was not started.");

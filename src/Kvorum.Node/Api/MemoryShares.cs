@@ -48,6 +48,9 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     /// <summary>What a state in memory may grow to by the tombstones of a large delete.</summary>
     public long DeletingStateBytes => BytesMax / 16 * 11;
 
+    /// <summary>What an empty state leaves to other uses; 64 MiB are for the program and its collector.</summary>
+    public long SpareBytes => Math.Min(DeletingStateBytes, (BytesMax - (64 * MiB)) / 4 * 3);
+
     /// <summary>The rows of one response, and of the responses to all commands in flight.</summary>
     public long ResponseBytes => Math.Max(Share(12, 256 * MiB), Kv.KvMachine.ResultBytesMin);
 

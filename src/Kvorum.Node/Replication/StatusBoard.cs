@@ -71,6 +71,7 @@ internal sealed class StatusBoard
             EngineBytesMax = _options.QuotaOf(_recovery.Machine),
             HistoryBytes = Math.Clamp(engine.HistoryBytes, 0, Math.Max(0, bytes)),
             UnusedBytes = unused,
+            SpareMemoryBytes = SpareMemoryBytes(raft),
             OldestRevisionAge = OldestRevisionAge,
             TrimsHistory = _options.TrimsHistory(_recovery.Machine),
             Alarms = _recovery.Machine.Alarms,
@@ -229,6 +230,17 @@ internal sealed class StatusBoard
 
     private string? ReasonOf(bool mayVote) =>
         mayVote ? null : _ledger.Reason ?? "it was not promoted to a voter with this directory.";
+
+    /// <summary>One delete can double a state that is in memory, and a snapshot can be of any size.</summary>
+    private long SpareMemoryBytes(RaftNode raft)
+    {
+        var machine = _recovery.Machine;
+        var bytes = _options.Memory.SpareBytes - machine.LeaseBytes - machine.SessionBytes;
+        var neededBytes = machine.Engine.KeepsRecords ? 0
+            : raft.IsReceivingSnapshot ? bytes
+            : 2 * machine.Engine.BytesUsed;
+        return Math.Max(0, bytes - neededBytes);
+    }
 
     private NodeStatus Empty() => new()
     {

@@ -187,18 +187,10 @@ internal sealed class WatchHub
                 (revision, _publishedBytes) = (_publishedRevision, 0);
             }
 
-            byte[]? foundKey = null;
             foreach (var happened in _matching)
             {
                 _recent.Add(happened);
-                if (foundKey is null || !foundKey.AsSpan().SequenceEqual(happened.Row.Key))
-                {
-                    foundKey = happened.Row.Key;
-                    _found.Clear();
-                    _index.Find(foundKey, _found);
-                }
-
-                foreach (var watcher in _found)
+                foreach (var watcher in _index.FindCached(happened.Row.Key))
                 {
                     Give(watcher, happened);
                 }
@@ -437,7 +429,7 @@ internal sealed class WatchHub
 
     private void Give(Watcher watcher, KeyEvent happened)
     {
-        if (!watcher.IsSynced || !watcher.Wants(happened))
+        if (!watcher.Wants(happened))
         {
             return;
         }

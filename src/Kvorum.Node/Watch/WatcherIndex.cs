@@ -8,6 +8,10 @@ internal sealed class WatcherIndex
 {
     private readonly Lock _lock = new();
     private Interval? _root;
+
+    /// <summary>The last result of <see cref="FindCached"/>, until a watcher comes or goes.</summary>
+    private (byte[] Key, List<Watcher> Found)? _cached;
+
     private ulong _added;
 
     /// <summary>Tree nodes visited so far, by which tests bound the work.</summary>
@@ -17,6 +21,7 @@ internal sealed class WatcherIndex
     {
         lock (_lock)
         {
+            _cached = null;
             watcher.IndexNumber = ++_added;
             var (before, after) = Split(_root, watcher.Options.Key.Span, watcher.IndexNumber);
             _root = Join(Join(before, new Interval(watcher)), after);
@@ -27,6 +32,7 @@ internal sealed class WatcherIndex
     {
         lock (_lock)
         {
+            _cached = null;
             var (before, rest) = Split(_root, watcher.Options.Key.Span, watcher.IndexNumber);
             _root = Join(before, Split(rest, watcher.Options.Key.Span, watcher.IndexNumber + 1).After);
         }
@@ -47,6 +53,24 @@ internal sealed class WatcherIndex
         lock (_lock)
         {
             Find(_root, key, found);
+        }
+    }
+
+    /// <summary>The same without a search if a key is written repeatedly. Valid until the next call.</summary>
+    public List<Watcher> FindCached(byte[] key)
+    {
+        lock (_lock)
+        {
+            if (_cached is { } cached && cached.Key.AsSpan().SequenceEqual(key))
+            {
+                return cached.Found;
+            }
+
+            var found = _cached?.Found ?? [];
+            found.Clear();
+            Find(_root, key, found);
+            _cached = (key, found);
+            return found;
         }
     }
 

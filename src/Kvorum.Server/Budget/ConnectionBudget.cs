@@ -8,61 +8,103 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace Kvorum.Server;
 
 /// <summary>Holds client connections, and what Kestrel buffers for them, within the memory budget.</summary>
-internal sealed class ConnectionBudget(MemoryBudget budget)
+internal sealed class ConnectionBudget
 {
     /// <summary>A connection beyond the share is asked to close after this time.</summary>
     private static readonly TimeSpan OverflowTime = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan OverflowTimeMax = TimeSpan.FromSeconds(10);
 
+    private static readonly TimeSpan ReclaimInterval = TimeSpan.FromMilliseconds(50);
+
     private readonly ConcurrentDictionary<ConnectionBuffers, ConnectionContext> _open = new();
+    private readonly MemoryBudget _budget;
+    private readonly BlockPools _pools;
+    private readonly SpareMemory _spare;
+    private readonly HeapLimit _heap = new();
     private long _bufferedBytes;
     private int _isShedding;
+    private int _isReclaiming;
+    private int _isMonitoring;
 
-    public IMemoryPoolFactory<byte> Pools { get; } = new BlockPools(Math.Min(budget.BytesMax / 8, 64 << 20));
+    /// <param name="spareBytes">What the node can lend to connections now; null for nothing.</param>
+    public ConnectionBudget(MemoryBudget budget, Func<long>? spareBytes = null)
+    {
+        _budget = budget;
+        _spare = new SpareMemory(
+            budget, () => Math.Min((spareBytes?.Invoke() ?? 0) - SocketExcessBytes, _heap.LendableBytes));
+        _pools = new BlockPools(Math.Min(budget.BytesMax / 8, 64 << 20), Reclaim);
+    }
+
+    public IMemoryPoolFactory<byte> Pools => _pools;
+
+    public long LentBytes => _spare.LentBytes;
 
     public long BufferedBytes => Volatile.Read(ref _bufferedBytes);
 
+    /// <summary>What the sockets' buffers, which no connection counts, take beyond a quarter of the budget.</summary>
+    private long SocketExcessBytes => Math.Max(0, _pools.RentedBytes - BufferedBytes - (_budget.BytesMax / 4));
+
+    /// <summary>Further connections borrow if they can, which leaves the other half to requests.</summary>
+    private bool IsHalfKept => _budget.BytesOf(MemoryUse.Connections) + _budget.BytesOf(MemoryUse.Streams)
+        + _budget.BytesOf(MemoryUse.Renewals) > _budget.BytesMax / 2;
+
     /// <summary>Buffers that no reservation explains take more than half of the budget.</summary>
-    private bool IsOverdrawn => BufferedBytes - (budget.BytesMax / 2) is > 0 and var excess
-        && excess > budget.BytesOf(MemoryUse.Waiting) + budget.BytesOf(MemoryUse.Small)
-            + ((budget.BytesOf(MemoryUse.Bodies) + budget.BytesOf(MemoryUse.Responses)) / 2);
+    private bool IsOverdrawn => BufferedBytes - (_budget.BytesMax / 2) is > 0 and var excess
+        && excess > _budget.BytesOf(MemoryUse.Waiting) + _budget.BytesOf(MemoryUse.Small)
+            + ((_budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses)) / 2);
 
     public void Configure(Http2Limits limits)
     {
         // More than the budget admits as watches: at this limit a client would hang instead of seeing an error.
-        limits.MaxStreamsPerConnection =
-            (int)Math.Clamp(budget.BytesMax / MemoryCosts.StreamBytes * 3 / 4, 100, GrpcLimits.StreamsPerConnectionMax);
-        limits.InitialStreamWindowSize = budget.StreamWindowBytes;
+        limits.MaxStreamsPerConnection = (int)Math.Clamp(
+            _budget.BytesMax / MemoryCosts.StreamBytes * 3 / 4, 100, GrpcLimits.StreamsPerConnectionMax);
+        limits.InitialStreamWindowSize = _budget.StreamWindowBytes;
 
         // Requests that wait for memory must not use up the window that the others on their connection need.
-        limits.InitialConnectionWindowSize = (int)Math.Clamp(budget.BytesMax, 1 << 20, 1 << 30);
+        limits.InitialConnectionWindowSize = (int)Math.Clamp(_budget.BytesMax, 1 << 20, 1 << 30);
     }
 
     /// <summary>The first middleware of a client connection.</summary>
-    public ConnectionDelegate Use(ConnectionDelegate next) => async connection =>
+    /// <param name="isSecure">Its port accepts TLS.</param>
+    public ConnectionDelegate Use(ConnectionDelegate next, bool isSecure) => connection =>
     {
-        if (budget.TryReserve(MemoryUse.Connections, MemoryCosts.ConnectionBytes))
+        var bytes = MemoryCosts.ConnectionBytes + (isSecure ? MemoryCosts.TlsBytes : 0);
+        var loanBytes = bytes + (ConnectionLoan.Streams * MemoryCosts.StreamBytes)
+            + (isSecure ? MemoryCosts.TlsNativeBytes : 0);
+        if (IsHalfKept && _spare.TryLend(connection, loanBytes) is { } loan)
         {
-            await ServeAsync(connection, next, MemoryUse.Connections).ConfigureAwait(false);
+            connection.Features.Set(loan.Value);
+            _ = MonitorLoansAsync();
+            return ServeAsync(connection, next, () => _spare.Return(loan));
         }
-        else if (budget.TryReserve(MemoryUse.Waiting, MemoryCosts.ConnectionBytes))
+
+        if (_budget.TryReserve(MemoryUse.Connections, bytes))
         {
-            // Long enough for a probe or an operator's command.
-            var lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>();
-            using var close = new CancellationTokenSource(OverflowTime, budget.Time);
-            using var abort = new CancellationTokenSource(OverflowTimeMax, budget.Time);
-            using var closing = close.Token.Register(() => lifetime?.RequestClose());
-            using var aborting = abort.Token.Register(connection.Abort);
-            await ServeAsync(connection, next, MemoryUse.Waiting).ConfigureAwait(false);
+            return ServeAsync(connection, next, () => _budget.Release(MemoryUse.Connections, bytes));
         }
-        else
+
+        if (_budget.TryReserve(MemoryUse.Waiting, bytes))
         {
-            budget.CountRefusal(MemoryUse.Connections);
+            return ServeBrieflyAsync(connection, next, () => _budget.Release(MemoryUse.Waiting, bytes));
         }
+
+        _budget.CountRefusal(MemoryUse.Connections);
+        return Task.CompletedTask;
     };
 
-    private async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next, MemoryUse use)
+    /// <summary>Long enough for a probe or an operator's command.</summary>
+    private async Task ServeBrieflyAsync(ConnectionContext connection, ConnectionDelegate next, Action release)
+    {
+        var lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>();
+        using var close = new CancellationTokenSource(OverflowTime, _budget.Time);
+        using var abort = new CancellationTokenSource(OverflowTimeMax, _budget.Time);
+        using var closing = close.Token.Register(() => lifetime?.RequestClose());
+        using var aborting = abort.Token.Register(connection.Abort);
+        await ServeAsync(connection, next, release).ConfigureAwait(false);
+    }
+
+    private async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next, Action release)
     {
         var pool = connection.Features.GetRequiredFeature<IMemoryPoolFeature>().MemoryPool;
         using var buffers = new ConnectionBuffers(pool, Count);
@@ -76,7 +118,29 @@ internal sealed class ConnectionBudget(MemoryBudget budget)
         finally
         {
             _open.TryRemove(buffers, out _);
-            budget.Release(use, MemoryCosts.ConnectionBytes);
+            release();
+        }
+    }
+
+    /// <summary>Runs while anything is lent.</summary>
+    private async Task MonitorLoansAsync()
+    {
+        while (LentBytes > 0 && Interlocked.Exchange(ref _isMonitoring, 1) == 0)
+        {
+            await Task.Delay(ReclaimInterval, _budget.Time).ConfigureAwait(false);
+            _heap.Update(LentBytes);
+            _spare.Reclaim();
+            Interlocked.Exchange(ref _isMonitoring, 0);
+        }
+    }
+
+    /// <summary>Socket buffers can fill faster than the monitor runs.</summary>
+    private void Reclaim()
+    {
+        if (LentBytes > 0 && Interlocked.Exchange(ref _isReclaiming, 1) == 0)
+        {
+            _spare.Reclaim();
+            Volatile.Write(ref _isReclaiming, 0);
         }
     }
 
@@ -100,7 +164,7 @@ internal sealed class ConnectionBudget(MemoryBudget budget)
             }
 
             buffers.Dispose();
-            budget.CountRefusal(MemoryUse.Connections);
+            _budget.CountRefusal(MemoryUse.Connections);
             connection.Abort(new ConnectionAbortedException("Its buffers exceed the node's memory budget."));
         }
 

@@ -3,7 +3,14 @@ namespace Kvorum.Server;
 /// <summary>What the budget charges for objects whose size is estimated, in bytes.</summary>
 internal static class MemoryCosts
 {
-    public const int ConnectionBytes = 24 * 1024;
+    /// <summary>An HTTP/2 connection; two thirds of it are the web server's buffers for headers.</summary>
+    public const int ConnectionBytes = 30 * 1024;
+
+    /// <summary>What TLS adds to a connection on the heap.</summary>
+    public const int TlsBytes = 4 * 1024;
+
+    /// <summary>What the TLS library holds outside the heap for a connection that has been busy.</summary>
+    public const int TlsNativeBytes = 64 * 1024;
 
     /// <summary>The web server's state for a request, and a payload up to <see cref="IncludedBytes"/>.</summary>
     public const int RequestBytes = 8 * 1024;
@@ -11,7 +18,7 @@ internal static class MemoryCosts
     /// <summary>A request that waits for the memory of its response.</summary>
     public const int WaiterBytes = 2 * RequestBytes;
 
-    public const int StreamBytes = 12 * 1024;
+    public const int StreamBytes = 11 * 1024;
 
     /// <summary>Without its key and range end.</summary>
     public const int WatcherBytes = 640;

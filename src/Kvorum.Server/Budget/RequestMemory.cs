@@ -9,6 +9,7 @@ internal sealed class RequestMemory : IDisposable
 {
     private readonly HttpContext _http;
     private readonly MemoryUse _use;
+    private ConnectionLoan? _loan;
     private long _fixedBytes;
     private long _keptBytes;
     private Reservation? _body;
@@ -21,6 +22,10 @@ internal sealed class RequestMemory : IDisposable
         (Budget, _http, _use) = (budget, http, use);
         var isStream = use is MemoryUse.Streams or MemoryUse.Renewals;
         _fixedBytes = isStream ? MemoryCosts.StreamBytes : MemoryCosts.RequestBytes;
+        if (isStream && http.Features.Get<ConnectionLoan>() is { } loan && loan.TryAddStream())
+        {
+            (_loan, _fixedBytes) = (loan, 0);
+        }
 
         // Measuring takes time, and the headers of a few short requests do not matter.
         if (isStream || budget.BytesOf(use) > budget.BytesMax / 16)
@@ -30,6 +35,7 @@ internal sealed class RequestMemory : IDisposable
 
         if (!budget.TryReserve(use, _fixedBytes))
         {
+            _loan?.RemoveStream();
             if (isStream)
             {
                 http.Features.Get<ConnectionBuffers>()?.CountRefusedStream(budget.Time);
@@ -154,7 +160,8 @@ internal sealed class RequestMemory : IDisposable
         }
 
         Budget.Release(_use, _fixedBytes);
-        _fixedBytes = 0;
+        _loan?.RemoveStream();
+        (_fixedBytes, _loan) = (0, null);
     }
 
     private static long HeaderBytes(HttpRequest request)

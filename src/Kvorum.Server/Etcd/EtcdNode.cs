@@ -8,8 +8,7 @@ namespace Kvorum.Server.Etcd;
 /// <summary>What all of etcd's services need of the node: headers, whether there is a leader.</summary>
 internal sealed class EtcdNode(ServerContext context)
 {
-    /// <summary>Election timeouts without a leader, after which a stream that wants one ends.</summary>
-    private const int LeaderlessTimeoutsMax = 3;
+    private readonly CallGuards _guards = new(context);
 
     public ServerContext Context { get; } = context;
 
@@ -43,47 +42,17 @@ internal sealed class EtcdNode(ServerContext context)
     /// begins in the middle of an election waits as well: clients come here from the leader that died, and take a
     /// refusal for final. The caller disposes what it gets.
     /// </summary>
-    public ITimer? GuardLeaderIfAsked(GrpcCall call)
-    {
-        if (call.Metadata(KvorumMetadata.HasLeader) != "true")
-        {
-            return null;
-        }
-
-        var missed = 0;
-        var period = Context.Options.ElectionTimeout;
-        return Context.Time.CreateTimer(
-            _ =>
-            {
-                missed = Status.Leader is null ? missed + 1 : 0;
-                if (missed >= LeaderlessTimeoutsMax)
-                {
-                    call.End(EtcdErrors.NoLeader());
-                }
-            },
-            null, period, period);
-    }
+    public IDisposable? GuardLeaderIfAsked(GrpcCall call) =>
+        call.Metadata(KvorumMetadata.HasLeader) == "true" ? _guards.Add(call, needsLeader: true) : null;
 
     /// <summary>
     /// Ends a call that waits for changes while this node is impaired and would not see them. Clients resume on another
     /// endpoint after Unavailable, unless its text is "no leader". The caller disposes what it gets.
     /// </summary>
     /// <exception cref="NodeImpairedException">It is impaired already.</exception>
-    public ITimer GuardAgainstImpairment(GrpcCall call)
-    {
-        var period = Context.Options.ElectionTimeout;
-        return Refusal() is { } refusal ? throw refusal : Context.Time.CreateTimer(
-            _ =>
-            {
-                if (Refusal() is { } late)
-                {
-                    call.End(new GrpcException(GrpcStatusCode.Unavailable, EtcdErrors.StatusOf(late).Detail));
-                }
-            },
-            null, period, period);
-
-        NodeImpairedException? Refusal() => Status is { IsRefusing: true } status ? new(status.Impairment) : null;
-    }
+    public IDisposable GuardAgainstImpairment(GrpcCall call) => Status is { IsRefusing: true } status
+        ? throw new NodeImpairedException(status.Impairment)
+        : _guards.Add(call, needsLeader: false);
 
     /// <summary>
     /// Clients take a confirmed watch as proof of a leader, so it waits for one, or for its guard to end the call.

@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Server.Grpc;
@@ -7,60 +6,81 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// One LeaseKeepAlive stream. etcd's clients renew all their leases on one, so requests are read while a batch commits,
-/// and form the next batch. Responses keep the order of the requests. A client that does not read holds only lease ids
-/// and one batch of responses.
+/// One LeaseKeepAlive stream. etcd's clients renew all their leases on one, so the requests that arrive while a batch
+/// commits form the next batch. Responses keep the order of the requests. A client that does not read holds one batch
+/// of responses.
 /// </summary>
 /// <param name="slots">Shared by all streams: one for each renewal in flight but the first of a batch.</param>
 internal sealed class RenewalStream(
     EtcdNode node, MessageWriter<V3.LeaseKeepAliveResponse> responses, GrpcCall call, SemaphoreSlim slots)
 {
-    /// <summary>Renewals proposed together, and renewals read ahead.</summary>
+    /// <summary>Renewals proposed together.</summary>
     public const int BatchMax = 2_048;
+
+    /// <summary>A batch of this size needs no reservation, and a longer one grows in such steps.</summary>
+    private const int BatchStep = 16;
+
+    /// <summary>The ids, and the responses until they are sent.</summary>
+    private const int BatchStepBytes = BatchStep * 192;
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
-    private readonly Channel<long> _requested = Channel.CreateBounded<long>(BatchMax);
     private readonly Queue<long> _batch = new();
+    private long _reservedBytes;
 
     public async Task RunAsync(MessageReader<V3.LeaseKeepAliveRequest> requests)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(call.Cancel);
-        var reading = ReadAsync(requests, stop.Token);
+        var next = requests.ReadAsync(stop.Token).AsTask();
         try
         {
-            while (await _requested.Reader.WaitToReadAsync(call.Cancel).ConfigureAwait(false))
+            // A malformed request fails the stream after those before it.
+            while (await next.ConfigureAwait(false) is { } request)
             {
-                while (_batch.Count < BatchMax && _requested.Reader.TryRead(out var id))
+                _batch.Enqueue(request.ID);
+                next = requests.ReadAsync(stop.Token).AsTask();
+                if (next.IsCompletedSuccessfully && await next.ConfigureAwait(false) is not null && TryGrowBatch())
                 {
-                    _batch.Enqueue(id);
+                    continue;
                 }
 
                 await RenewBatchAsync().ConfigureAwait(false);
                 await responses.FlushAsync(call.Cancel).ConfigureAwait(false);
+                ReleaseBatch();
             }
-
-            await reading.ConfigureAwait(false); // A malformed request fails the stream after those before it.
         }
         finally
         {
+            ReleaseBatch();
             await stop.CancelAsync().ConfigureAwait(false);
-            await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    private async Task ReadAsync(MessageReader<V3.LeaseKeepAliveRequest> requests, CancellationToken cancel)
+    /// <summary>Without memory for a longer batch, the stream goes on with short ones.</summary>
+    private bool TryGrowBatch()
     {
-        try
+        if (_batch.Count % BatchStep != 0)
         {
-            while (await requests.ReadAsync(cancel).ConfigureAwait(false) is { } request)
-            {
-                await _requested.Writer.WriteAsync(request.ID, cancel).ConfigureAwait(false);
-            }
+            return true;
         }
-        finally
+
+        if (_batch.Count == BatchMax || !call.Memory.Budget.TryReserve(MemoryUse.Renewals, BatchStepBytes))
         {
-            _requested.Writer.Complete();
+            return false;
+        }
+
+        _reservedBytes += BatchStepBytes;
+        return true;
+    }
+
+    private void ReleaseBatch()
+    {
+        if (_reservedBytes > 0)
+        {
+            _batch.TrimExcess();
+            call.Memory.Budget.Release(MemoryUse.Renewals, _reservedBytes);
+            _reservedBytes = 0;
         }
     }
 

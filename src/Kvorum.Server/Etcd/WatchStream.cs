@@ -52,6 +52,7 @@ internal sealed class WatchStream : IDisposable
 
     private long _lastId = -1;
     private int _lagging;
+    private int _servedWatchers;
     private bool _isProgressAsked;
 
     /// <summary>Clients apply the stream's progress to every watcher, so it is never below what one was told.</summary>
@@ -144,12 +145,13 @@ internal sealed class WatchStream : IDisposable
         return request.CalculateSize();
     }
 
-    /// <summary>Nothing in it waits for anything but work, memory and the caller's own reading.</summary>
+    /// <summary>Nothing in it waits for anything but work, memory, the caller's reading and a short pause.</summary>
     private async Task WriteAsync(CancellationToken cancel)
     {
         while (await _work.Reader.WaitToReadAsync(cancel).ConfigureAwait(false))
         {
-            for (var i = 0; i < WatchStreamLimits.WorkPerTurnMax && _work.Reader.TryRead(out var item); i++)
+            var done = _servedWatchers = 0;
+            for (; done < WatchStreamLimits.WorkPerTurnMax && _work.Reader.TryRead(out var item); done++)
             {
                 await DoAsync(item, cancel).ConfigureAwait(false);
             }
@@ -160,6 +162,11 @@ internal sealed class WatchStream : IDisposable
             }
 
             await FlushAsync(cancel).ConfigureAwait(false);
+            if (_servedWatchers >= WatchStreamLimits.FanOutWatchersMin && _lagging == 0
+                && done < WatchStreamLimits.WorkPerTurnMax)
+            {
+                await Task.Delay(WatchStreamLimits.FanOutPause, _node.Context.Time, cancel).ConfigureAwait(false);
+            }
         }
     }
 
@@ -415,6 +422,7 @@ internal sealed class WatchStream : IDisposable
         _toldRevision = Math.Max(_toldRevision, watcher.Revision);
         watcher.ToldAt = _node.Context.Time.GetTimestamp();
         _responses.AddPrepared(watcher);
+        _servedWatchers++;
         return 0;
     }
 

@@ -7,7 +7,7 @@ internal static class WatchStreamLimits
     public const int WatchersMax = 100_000;
 
     /// <summary>Answers to requests that wait to be sent; above it no more requests are read.</summary>
-    public const int AnswersMax = 32;
+    public const int AnswersMax = 8;
 
     /// <summary>A request of more bytes is handled before the next one is read.</summary>
     public const int QueuedRequestBytesMax = 256;
@@ -26,6 +26,15 @@ internal static class WatchStreamLimits
 
     /// <summary>Requests and watchers served before what was written is sent.</summary>
     public const int WorkPerTurnMax = 1_024;
+
+    /// <summary>A turn that sends events to this many watchers is followed by <see cref="FanOutPause"/>.</summary>
+    public const int FanOutWatchersMin = 32;
+
+    /// <summary>
+    /// A response costs both ends far more than an event in it, so the revisions that follow a fan-out this closely
+    /// share the next one. An event that finds the stream idle is sent at once.
+    /// </summary>
+    public static readonly TimeSpan FanOutPause = TimeSpan.FromMilliseconds(5);
 
     /// <summary>Pauses between attempts to answer a progress request that a future watcher holds back.</summary>
     public static readonly TimeSpan ProgressDelayMin = TimeSpan.FromMilliseconds(10);

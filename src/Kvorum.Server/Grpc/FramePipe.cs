@@ -86,7 +86,7 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
             {
                 if (!isOnly || !_input.TryRead(out var read))
                 {
-                    read = await ReadInputAsync(cancel).ConfigureAwait(false);
+                    read = await _input.ReadAsync(cancel).ConfigureAwait(false);
                 }
 
                 var rest = read.Buffer;
@@ -119,6 +119,11 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
                 _input.AdvanceTo(rest.Start, rest.End);
             }
         }
+        catch (IOException gone) when (gone is not BadHttpRequestException)
+        {
+            // Known here before the request is marked as aborted; it would be told as a failure of the node.
+            throw new OperationCanceledException("The client disconnected.", gone);
+        }
         finally
         {
             deadline?.Dispose();
@@ -147,19 +152,6 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
 
     private static GrpcException NotOneMessage(string found) =>
         new(GrpcStatusCode.Internal, $"Call: expected one message, found {found}.");
-
-    private async ValueTask<ReadResult> ReadInputAsync(CancellationToken cancel)
-    {
-        try
-        {
-            return await _input.ReadAsync(cancel).ConfigureAwait(false);
-        }
-        catch (IOException gone) when (gone is not BadHttpRequestException)
-        {
-            // Known here before the request is marked as aborted; it would be told as a failure of the node.
-            throw new OperationCanceledException("The client disconnected.", gone);
-        }
-    }
 
     private static GrpcException CutShort() =>
         new(GrpcStatusCode.Internal, "Message: the stream ended before the message was complete.");

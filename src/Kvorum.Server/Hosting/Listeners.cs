@@ -37,11 +37,7 @@ internal static class Listeners
         {
             ConfigureForClients(kestrel, budget);
             Configure(kestrel.Limits.Http2, port);
-            kestrel.ConfigureEndpointDefaults(listen =>
-            {
-                listen.Protocols = HttpProtocols.Http1AndHttp2;
-                listen.Use(budget.Use);
-            });
+            kestrel.ConfigureEndpointDefaults(listen => listen.Protocols = HttpProtocols.Http1AndHttp2);
             places.Listen(kestrel, [.. urls, .. port.HttpUrls, .. port.MetricsUrls], (listen, url) =>
             {
                 if (PortFilter.Of(url, port) is { } filter)
@@ -53,7 +49,7 @@ internal static class Listeners
                     ? tls.Use
                     : next => PrefaceSniffer.Use(next, ServerLimits.RequestHeadersTimeout, refusals));
                 listen.Use(ClientConnection.Use);
-            });
+            }, budget);
         });
         var app = builder.Build();
         app.Use(ClientConnection.CancelOnClose);
@@ -267,7 +263,8 @@ internal static class Listeners
 
         /// <summary>Binds each address once. It serves its first URL with TLS and its first without.</summary>
         public void Listen(
-            KestrelServerOptions kestrel, IReadOnlyList<Uri> urls, Action<IConnectionBuilder, Uri> serve)
+            KestrelServerOptions kestrel, IReadOnlyList<Uri> urls, Action<IConnectionBuilder, Uri> serve,
+            ConnectionBudget? budget = null)
         {
             var addresses = urls.SelectMany(url => EndpointsOf(url).Select(endpoint => (Url: url, Endpoint: endpoint)))
                 .GroupBy(place => place.Endpoint is IPEndPoint { Port: 0 } ? new object() : $"{place.Endpoint}");
@@ -276,6 +273,11 @@ internal static class Listeners
                 kestrel.Listen(address.First().Endpoint, listen =>
                 {
                     _all.AddRange(address.Select(place => (listen, place.Url)));
+                    if (budget is not null)
+                    {
+                        listen.Use(next => budget.Use(next, address.Any(place => SocketUrl.IsSecure(place.Url))));
+                    }
+
                     var schemes = address.Select(place => place.Url).DistinctBy(SocketUrl.IsSecure);
                     if (schemes.OrderBy(SocketUrl.IsSecure).ToArray() is [var plain, var secure])
                     {

@@ -128,6 +128,7 @@ internal static class MetricsPage
         page.Gauge("kvorum_memory_budget_bytes", "Memory that all clients of this node share.", budget.BytesMax);
         page.Gauge("kvorum_memory_waiting_requests", "Requests waiting for memory.", budget.Waiters);
         page.Gauge("kvorum_memory_buffered_bytes", "Buffers of HTTP/2 connections.", context.Connections.BufferedBytes);
+        page.Gauge("kvorum_memory_lent_bytes", "Spare memory lent to connections.", context.Connections.LentBytes);
         WriteUses("kvorum_memory_reserved_bytes", "Memory reserved from the budget.", "gauge", budget.BytesOf);
         WriteUses("kvorum_memory_refusals_total", "Refusals for lack of memory.", "counter", budget.RefusalsOf);
 

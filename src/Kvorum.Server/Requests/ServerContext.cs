@@ -11,7 +11,10 @@ internal sealed record ServerContext(
 {
     public ServerLifetime Lifetime { get; } = new(Time);
 
-    public ConnectionBudget Connections { get; } = new(Gate.Budget);
+    /// <summary>A budget that was set explicitly is not extended by loans.</summary>
+    public ConnectionBudget Connections { get; } = new(
+        Gate.Budget,
+        Options.BudgetBytes == ServerLimits.BudgetBytesDefault ? () => Gate.Status.SpareMemoryBytes : null);
 
     public NodeStatus Status => Gate.Status;
 

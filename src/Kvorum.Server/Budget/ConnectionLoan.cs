@@ -1,0 +1,29 @@
+using Microsoft.AspNetCore.Connections;
+
+namespace Kvorum.Server;
+
+/// <summary>The <see cref="SpareMemory"/> that pays for one connection and its first streams. Thread-safe.</summary>
+internal sealed class ConnectionLoan(ConnectionContext connection, long bytes)
+{
+    /// <summary>A client's watch stream and its keep-alive stream.</summary>
+    public const int Streams = 2;
+
+    private int _streams;
+
+    public ConnectionContext Connection => connection;
+
+    public long Bytes => bytes;
+
+    public bool TryAddStream()
+    {
+        if (Interlocked.Increment(ref _streams) <= Streams)
+        {
+            return true;
+        }
+
+        RemoveStream();
+        return false;
+    }
+
+    public void RemoveStream() => Interlocked.Decrement(ref _streams);
+}

@@ -1,0 +1,73 @@
+using Microsoft.AspNetCore.Connections;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// Lends connections the memory that the node's state does not need. A replica cannot refuse committed data, so the
+/// newest borrowers are closed when the state grows, and their clients resume elsewhere. Thread-safe.
+/// </summary>
+/// <param name="bytesMax">What can be lent now.</param>
+internal sealed class SpareMemory(MemoryBudget budget, Func<long> bytesMax)
+{
+    private readonly Lock _lock = new();
+
+    /// <summary>Oldest first.</summary>
+    private readonly LinkedList<ConnectionLoan> _loans = [];
+
+    private long _lentBytes;
+
+    public long LentBytes => Volatile.Read(ref _lentBytes);
+
+    /// <returns>Null if too little is left.</returns>
+    public LinkedListNode<ConnectionLoan>? TryLend(ConnectionContext connection, long bytes)
+    {
+        lock (_lock)
+        {
+            // The margin keeps a slowly growing state from closing the connections that have just arrived.
+            if (_lentBytes + bytes > bytesMax() / 64 * 63)
+            {
+                return null;
+            }
+
+            Volatile.Write(ref _lentBytes, _lentBytes + bytes);
+            return _loans.AddLast(new ConnectionLoan(connection, bytes));
+        }
+    }
+
+    /// <summary>Has no effect on a loan that was reclaimed.</summary>
+    public void Return(LinkedListNode<ConnectionLoan> loan)
+    {
+        lock (_lock)
+        {
+            if (loan.List is not null)
+            {
+                _loans.Remove(loan);
+                Volatile.Write(ref _lentBytes, _lentBytes - loan.Value.Bytes);
+            }
+        }
+    }
+
+    /// <summary>Closes connections until the others fit.</summary>
+    public void Reclaim()
+    {
+        while (TakeExcess() is { } loan)
+        {
+            budget.CountRefusal(MemoryUse.Connections);
+            loan.Connection.Abort(new ConnectionAbortedException("The node needs the memory that it had lent."));
+        }
+    }
+
+    private ConnectionLoan? TakeExcess()
+    {
+        lock (_lock)
+        {
+            if (_loans.Last is not { } newest || _lentBytes <= bytesMax())
+            {
+                return null;
+            }
+
+            Return(newest);
+            return newest.Value;
+        }
+    }
+}

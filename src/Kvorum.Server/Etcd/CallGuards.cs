@@ -1,0 +1,85 @@
+using Kvorum.Node;
+using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Grpc;
+
+namespace Kvorum.Server.Etcd;
+
+/// <summary>
+/// Ends lasting calls while the node has no leader or is impaired. All share one timer, which runs while there are any,
+/// so an idle call costs no processor time. Thread-safe.
+/// </summary>
+internal sealed class CallGuards(ServerContext context)
+{
+    /// <summary>Election timeouts without a leader, after which a stream that wants one ends.</summary>
+    private const int LeaderlessTimeoutsMax = 3;
+
+    private readonly Lock _lock = new();
+    private readonly HashSet<Guard> _guards = [];
+    private ITimer? _timer;
+    private long _ticks;
+    private long _lastTickWithLeader;
+
+    /// <param name="needsLeader">False for a guard against impairment.</param>
+    public IDisposable Add(GrpcCall call, bool needsLeader)
+    {
+        lock (_lock)
+        {
+            // A running timer's next tick comes early, and does not count.
+            var guard = new Guard(this, call, needsLeader, _timer is null ? _ticks : _ticks + 1);
+            var period = context.Options.ElectionTimeout;
+            _guards.Add(guard);
+            using (ExecutionContext.SuppressFlow()) // The timer outlives this call.
+            {
+                _timer ??= context.Time.CreateTimer(_ => Tick(), null, period, period);
+            }
+
+            return guard;
+        }
+    }
+
+    private void Remove(Guard guard)
+    {
+        lock (_lock)
+        {
+            if (_guards.Remove(guard) && _guards.Count == 0)
+            {
+                _timer?.Dispose();
+                _timer = null;
+            }
+        }
+    }
+
+    private void Tick()
+    {
+        var status = context.Status;
+        Guard[] failed;
+        lock (_lock)
+        {
+            _ticks++;
+            _lastTickWithLeader = status.Leader is null ? _lastTickWithLeader : _ticks;
+            failed = status is { Leader: not null, IsRefusing: false } ? [] : [.. _guards.Where(HasFailed)];
+        }
+
+        foreach (var guard in failed)
+        {
+            guard.Call.End(guard.NeedsLeader ? EtcdErrors.NoLeader() : new GrpcException(
+                GrpcStatusCode.Unavailable,
+                EtcdErrors.StatusOf(new NodeImpairedException(status.Impairment)).Detail));
+        }
+
+        bool HasFailed(Guard guard) => guard.NeedsLeader
+            ? _ticks - Math.Max(_lastTickWithLeader, guard.StartTick) >= LeaderlessTimeoutsMax
+            : status.IsRefusing;
+    }
+
+    private sealed class Guard(CallGuards owner, GrpcCall call, bool needsLeader, long startTick) : IDisposable
+    {
+        public GrpcCall Call => call;
+
+        public bool NeedsLeader => needsLeader;
+
+        public long StartTick => startTick;
+
+        public void Dispose() => owner.Remove(this);
+    }
+}

@@ -1,0 +1,111 @@
+using Kvorum.Client;
+
+namespace Kvorum.SystemTests;
+
+/// <summary>Many clients with a watch and a lease each, on a node with the heap limit of a container.</summary>
+[Trait("Campaign", "sample")]
+public sealed class IdleClientTests
+{
+    private const int MiB = 1 << 20;
+    private const string Lent = "kvorum_memory_lent_bytes";
+
+    private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
+    /// <summary>KVORUM_LONG=1 asks for the full size.</summary>
+    private static (int ContainerMiB, int Clients) Size =>
+        Environment.GetEnvironmentVariable("KVORUM_LONG") == "1" ? (1_024, 10_000) : (256, 1_500);
+
+    [Theory]
+    [InlineData("stop reading")]
+    [InlineData("write at once")]
+    [InlineData("the state grows")]
+    public async Task The_node_serves_them_all_and_survives_when(string trouble)
+    {
+        var heapBytes = (long)Size.ContainerMiB * MiB * 3 / 4;
+        using var cluster = Cluster.Start(1, new() { ["DOTNET_GCHeapHardLimit"] = $"0x{heapBytes:x}" });
+        var node = await cluster.LeaderAsync();
+        using var admin = new KvorumClient(
+            new KvorumClientOptions { Endpoints = [new Uri(node.ClientUrl)], Timeout = Wait.Usual });
+        List<IdleClient> clients = [];
+        try
+        {
+            foreach (var batch in Enumerable.Range(0, Size.Clients).Chunk(50))
+            {
+                clients.AddRange(await Task.WhenAll(batch.Select(async _ => await IdleClient.ConnectAsync(
+                    new Uri(node.ClientUrl), await admin.GrantFixedLeaseAsync(TimeSpan.FromHours(1), cancel: Cancel),
+                    tls: null, Cancel))));
+            }
+
+            await admin.PutAsync(IdleClient.Key, "changed", cancel: Cancel);
+            await Task.WhenAll(clients.Select(client => client.ReadEventAsync(Cancel))).WaitAsync(Wait.Usual, Cancel);
+            await Task.WhenAll(clients.Select(client => client.RenewAsync(Cancel))).WaitAsync(Wait.Usual, Cancel);
+            Assert.Equal(0, await MetricAsync(node, "kvorum_memory_refusals_total{use=\"connections\"}"));
+
+            await (trouble switch
+            {
+                "stop reading" => StopReadingAsync(node, admin),
+                "write at once" => WriteAtOnceAsync(clients),
+                _ => GrowStateAsync(node, admin, heapBytes),
+            });
+
+            await admin.PutAsync("last", "written", cancel: Cancel);
+            clients.ForEach(client => client.Dispose());
+            await Wait.UntilAsync("all loans to return", Wait.Usual, async () => await MetricAsync(node, Lent) == 0);
+            Assert.DoesNotContain("OutOfMemory", node.Log, StringComparison.Ordinal);
+        }
+        catch (Exception e)
+        {
+            throw new ClusterStoryException(e, cluster.Logs());
+        }
+        finally
+        {
+            clients.ForEach(client => client.Dispose());
+        }
+    }
+
+    /// <summary>Events too small for a reservation fill the kernel's buffers, and then the node's.</summary>
+    private static async Task StopReadingAsync(ClusterNode node, KvorumClient admin)
+    {
+        var lentBytes = await MetricAsync(node, Lent);
+        for (var i = 0; i < 150; i++)
+        {
+            await admin.PutAsync(IdleClient.Key, new string('v', 1_500), cancel: Cancel);
+        }
+
+        await Wait.UntilAsync(
+            "borrowers to be closed", Wait.Usual,
+            async () => await MetricAsync(node, Lent) < lentBytes);
+    }
+
+    private static async Task WriteAtOnceAsync(List<IdleClient> clients)
+    {
+        // A renewal that is answered, or a closed connection, shows that the node has read the puts.
+        var writing = clients.Select(async client =>
+        {
+            await client.SendPutsAsync(count: 4, valueBytes: 8_000, Cancel);
+            await client.RenewAsync(Cancel);
+        }).ToArray();
+        await Task.WhenAny(Task.WhenAll(writing)).WaitAsync(4 * Wait.Usual, Cancel);
+        Assert.Contains(writing, task => task.IsCompletedSuccessfully);
+    }
+
+    private static async Task GrowStateAsync(ClusterNode node, KvorumClient admin, long heapBytes)
+    {
+        var value = new string('v', MiB);
+        for (var i = 0; i < heapBytes / 16 * 7 / MiB; i++)
+        {
+            await admin.PutAsync($"large/{i}", value, cancel: Cancel);
+        }
+
+        await Wait.UntilAsync(
+            "all borrowers to be closed", Wait.Usual,
+            async () => await MetricAsync(node, Lent) == 0);
+    }
+
+    private static async Task<long> MetricAsync(ClusterNode node, string name)
+    {
+        var page = await Wait.ForAsync("the metrics", Wait.Usual, async () =>
+            await node.SendAsync(HttpMethod.Get, "/metrics") is (200, var body) ? body : null);
+        return long.Parse(page.Split($"\n{name} ")[1].Split('\n')[0], null);
+    }
+}
