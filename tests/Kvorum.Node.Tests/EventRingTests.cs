@@ -36,7 +36,7 @@ public class EventRingTests
             byte[] end = random.Next(4) switch { 0 => [], 1 => [0], _ => Key() };
             Assert.Equal(
                 all.Where(one => one.Revision >= from && RangeQuery.Contains(key, end, one.Row.Key)),
-                ring.From(from, key, end));
+                From(ring, from, key, end));
         }
 
         byte[] Key() => random.GetItems("abc"u8, random.Next(1, 4));
@@ -55,12 +55,23 @@ public class EventRingTests
         }
 
         Assert.InRange(ring.Lookups, 1, 150_000); // Adding sorts nothing.
-        Assert.Empty(ring.From(ring.FirstRevision, "first"u8.ToArray(), default));
+        Assert.Empty(From(ring, ring.FirstRevision, "first"u8.ToArray(), default));
         var before = ring.Lookups;
-        var missed = ring.From(ring.FirstRevision, Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(end)).Count();
+        var missed = From(ring, ring.FirstRevision, Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(end)).Count;
 
         Assert.InRange(missed, key == "other/" ? 0 : 13, 100);
         Assert.InRange(ring.Lookups - before, 1, WatchLimits.RecentEventsMax / 25);
+    }
+
+    private static List<KeyEvent> From(EventRing ring, long revision, byte[] key, byte[]? end)
+    {
+        List<KeyEvent> events = [];
+        Assert.Null(ring.Offer(revision, key, end, happened =>
+        {
+            events.Add(happened);
+            return true;
+        }));
+        return events;
     }
 
     private static KeyEvent Put(byte[] key, long revision, int valueBytes) =>

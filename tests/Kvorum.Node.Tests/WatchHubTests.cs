@@ -1,18 +1,15 @@
-using System.Text;
 using Kvorum.Kv;
-using Kvorum.Raft;
+using static Kvorum.Node.Tests.WatchWorld;
 
 namespace Kvorum.Node.Tests;
 
 /// <summary>Watchers against the list of all that was ever written.</summary>
 public class WatchHubTests
 {
-    private static byte[] Bytes(string text) => Encoding.UTF8.GetBytes(text);
-
     [Fact]
     public void Etcd_6_5_a_watcher_without_a_start_is_told_what_comes_after_it()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         world.Put("a", "1");
         world.Publish();
         var watcher = world.Watch("a", "", 0);
@@ -26,7 +23,7 @@ public class WatchHubTests
     [Fact]
     public void The_position_of_a_watcher_does_not_go_back_when_it_falls_behind()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         world.Put("a", "0");
         world.Publish();
         var watcher = world.Watch("a", "", 0);
@@ -48,7 +45,7 @@ public class WatchHubTests
     [Fact]
     public void Etcd_6_5_a_watcher_from_an_old_revision_is_told_all_from_there_on()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         world.Put("a", "1");
         world.Put("a", "2");
         world.Delete("a");
@@ -62,7 +59,7 @@ public class WatchHubTests
     [Fact]
     public void Etcd_6_5_a_watcher_from_a_future_revision_is_told_nothing_below_it()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         var watcher = world.Watch("a", "", 4);
         world.Put("a", "1");
         world.Put("a", "2");
@@ -76,7 +73,7 @@ public class WatchHubTests
     [Fact]
     public void Etcd_6_6_a_watcher_whose_start_is_compacted_hears_so()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         world.Put("a", "1");
         world.Put("a", "2");
         world.Put("a", "3");
@@ -89,7 +86,7 @@ public class WatchHubTests
     [Fact]
     public void Etcd_6_6_a_start_that_is_compacted_but_not_yet_forgotten_is_refused_too()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         using var other = world.Watch("b", "", 0);
         world.Settle();
         world.Put("a", "1");
@@ -105,7 +102,7 @@ public class WatchHubTests
     [Fact]
     public void Etcd_5_4_a_delete_at_the_compacted_revision_is_told()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         world.Put("a", "1");
         world.Delete("a");
         world.Put("b", "1");
@@ -118,7 +115,7 @@ public class WatchHubTests
     [Fact]
     public void Etcd_6_12_filters_leave_out_puts_or_deletes()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         var puts = world.Watch("a", "", 1, skipsDeletes: true);
         var deletes = world.Watch("a", "", 1, skipsPuts: true);
         world.Put("a", "1");
@@ -131,7 +128,7 @@ public class WatchHubTests
     [Fact]
     public void Etcd_6_19_a_watcher_that_takes_nothing_holds_no_more_than_its_queue_and_loses_nothing()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         var slow = world.Watch("a", "", 0);
         world.Settle();
         slow.Take([]);
@@ -149,7 +146,7 @@ public class WatchHubTests
     [Fact]
     public void A_watcher_that_is_behind_is_told_from_the_recent_events_for_as_long_as_they_reach_back()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         var slow = world.Watch("a", "\0", 0);
         world.Settle();
         slow.Take([]);
@@ -176,7 +173,7 @@ public class WatchHubTests
     [Fact]
     public void A_watcher_behind_the_recent_events_reads_as_much_of_the_store_at_once_as_it_wants()
     {
-        using var world = new World(recentEventsMax: 100);
+        using var world = new WatchWorld(recentEventsMax: 100);
         var slow = world.Watch("a", "", 0, historyBytesMax: 4 * WatchLimits.BatchBytesMax);
         world.Settle();
         slow.Take([]);
@@ -196,7 +193,7 @@ public class WatchHubTests
     [Fact]
     public void Etcd_6_19_a_slow_watcher_does_not_keep_old_events_in_memory()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         var slow = world.Watch("a", "", 0);
         world.Settle();
         slow.Take([]);
@@ -215,7 +212,7 @@ public class WatchHubTests
     [Fact]
     public void While_nobody_watches_no_event_is_made()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         world.Put("a", "1");
         Assert.False(world.IsKeeping);
         world.Publish();
@@ -236,7 +233,7 @@ public class WatchHubTests
     public void Every_watcher_is_told_each_event_of_its_range_once_and_in_order(int seed)
     {
         var chance = new Random(seed);
-        using var world = new World(seed % 2 == 0 ? 200 : WatchLimits.RecentEventsMax);
+        using var world = new WatchWorld(seed % 2 == 0 ? 200 : WatchLimits.RecentEventsMax);
         var told = new List<(Watcher Watcher, string Key, string End, long From, List<string> Events)>();
         string Key() => $"{(char)('a' + chance.Next(4))}{(chance.Next(2) == 0 ? "" : (char)('a' + chance.Next(3)))}";
         for (var step = 0; step < 400; step++)
@@ -271,7 +268,7 @@ public class WatchHubTests
     [Fact]
     public void Unwatched_appends_make_no_events_and_a_later_watcher_misses_none()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         world.Apply(new SetClusterVersion(ClusterVersion.IncrementalAppend));
         var list = $"[\"{new string('x', 100_000)}\"";
         world.Put("list", list + "]");
@@ -299,7 +296,7 @@ public class WatchHubTests
     [InlineData(true)]
     public void A_stalled_list_watcher_costs_neither_appends_nor_other_watchers(bool compacts)
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         world.Apply(new SetClusterVersion(ClusterVersion.IncrementalAppend));
         var (stalled, other) = (world.Watch("list", "", 3), world.Watch("other", "", 3));
         world.Publish();
@@ -331,7 +328,7 @@ public class WatchHubTests
     public void Watchers_that_join_at_any_time_get_every_version_of_a_list(int seed, int listBytes)
     {
         var random = new Random(seed);
-        using World model = new(), tested = new(recentEventsMax: 40);
+        using WatchWorld model = new(), tested = new(recentEventsMax: 40);
         tested.Apply(new SetClusterVersion(ClusterVersion.IncrementalAppend));
         Append[] appends = [.. "abc".Select(key => new Append(Bytes($"{key}"), Bytes("y")))];
         var all = new Txn([], [.. appends.Select(append => new TxnOperation { Append = append })], []);
@@ -369,7 +366,7 @@ public class WatchHubTests
     [Fact]
     public void The_queues_of_slow_watchers_share_a_limit_and_lose_nothing()
     {
-        using var world = new World(bytesMax: 64_000);
+        using var world = new WatchWorld(bytesMax: 64_000);
         var watchers = Enumerable.Range(0, 100).Select(_ => world.Watch("a", "", 0)).ToList();
         watchers.ForEach(watcher => world.TakeAll(watcher));
         world.Burst("a", 300);
@@ -381,7 +378,7 @@ public class WatchHubTests
     [Fact]
     public void A_revision_too_large_for_memory_ends_only_the_watchers_that_need_all_of_it()
     {
-        using var world = new World(bytesMax: 64_000);
+        using var world = new WatchWorld(bytesMax: 64_000);
         for (var i = 0; i < 20_000; i++)
         {
             world.Put($"k{i}", "");
@@ -407,7 +404,7 @@ public class WatchHubTests
     [InlineData(10_000)]
     public void A_watcher_comes_and_goes_in_logarithmic_work(int prefixes)
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         var index = new WatcherIndex();
         var watchers = Enumerable.Range(0, 10_000)
             .Select(i => world.Watch($"{i % prefixes:D5}/", $"{i % prefixes:D5}0", 0)).ToList();
@@ -428,7 +425,7 @@ public class WatchHubTests
     [Fact]
     public void Writes_go_on_while_a_watcher_holds_the_lock()
     {
-        using var world = new World();
+        using var world = new WatchWorld();
         var first = world.Watch("a", "", 0);
         world.TakeAll(first);
         var applier = new Thread(() =>
@@ -450,161 +447,4 @@ public class WatchHubTests
     }
 
     public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 60)];
-
-    /// <summary>An applier and a hub, played by hand.</summary>
-    private sealed class World : IDisposable
-    {
-        private readonly IEngine _engine = MemoryEngine.Create();
-        private readonly KvMachine _machine;
-        private readonly WatchHub _hub;
-        private readonly List<(string Key, string Text, long Revision)> _all = [];
-        private bool _isBatchOpen;
-
-        public World(int recentEventsMax = WatchLimits.RecentEventsMax, long bytesMax = WatchLimits.RecentBytesMax)
-        {
-            _machine = new KvMachine(_engine, new KvOptions());
-            var readable = new ReadableEngine(_engine) { ResponseBytesMax = 4 * bytesMax };
-            _hub = new WatchHub(_engine, readable, recentEventsMax, bytesMax);
-        }
-
-        public bool IsKeeping { get; private set; }
-
-        public long Revision => _machine.Revision;
-
-        public Watcher Watch(
-            string key, string end, long from, bool skipsPuts = false, bool skipsDeletes = false,
-            int historyBytesMax = WatchLimits.BatchBytesMax, Action<Watcher>? onReady = null) =>
-            _hub.Add(
-                new WatchOptions(Bytes(key), Bytes(end), from)
-                {
-                    SkipsPuts = skipsPuts,
-                    SkipsDeletes = skipsDeletes,
-                    HistoryBytesMax = historyBytesMax,
-                },
-                onReady ?? (static _ => { }));
-
-        public void Put(string key, string value)
-        {
-            Apply(new Put(Bytes(key), Bytes(value)));
-            _all.Add((key, $"{key}={value}@{_machine.Revision}", _machine.Revision));
-        }
-
-        public void Delete(string key)
-        {
-            var before = _machine.Revision;
-            Apply(new DeleteRange(Bytes(key), default));
-            if (_machine.Revision > before)
-            {
-                _all.Add((key, $"{key} deleted@{_machine.Revision}", _machine.Revision));
-            }
-        }
-
-        public void Compact(long revision) => Apply(new Compact(revision));
-
-        public void Maintain()
-        {
-            while (_engine.DoMaintenance())
-            {
-            }
-        }
-
-        public void Burst(string key, int count)
-        {
-            for (var i = 0; i < count; i++)
-            {
-                Put(key, $"{i}");
-            }
-        }
-
-        public void Write(string key, Random chance)
-        {
-            if (chance.Next(3) == 0)
-            {
-                Delete(key);
-            }
-            else
-            {
-                Put(key, $"{chance.Next(100)}");
-            }
-        }
-
-        /// <summary>The batch ends; with <paramref name="turns"/> the hub's worker runs, too.</summary>
-        public void Publish(bool turns = true)
-        {
-            _machine.Publish();
-            if (_machine.Written is not null)
-            {
-                _hub.Publish(_machine.Revision);
-            }
-
-            _isBatchOpen = false;
-            if (turns)
-            {
-                _hub.Turn();
-            }
-        }
-
-        /// <summary>The applier has a turn without work.</summary>
-        public void Settle()
-        {
-            if (!_isBatchOpen)
-            {
-                Begin();
-                _isBatchOpen = false;
-            }
-        }
-
-        public WatchProgress Take(Watcher watcher, List<string> told)
-        {
-            var events = new List<KeyEvent>();
-            var progress = watcher.Take(events);
-            told.AddRange(events.Select(happened => happened.IsDelete
-                ? $"{Encoding.UTF8.GetString(happened.Row.Key)} deleted@{happened.Revision}"
-                : $"{Encoding.UTF8.GetString(happened.Row.Key)}={Encoding.UTF8.GetString(happened.Row.Value)}"
-                    + $"@{happened.Revision}"));
-            return progress;
-        }
-
-        public List<string> TakeAll(Watcher watcher)
-        {
-            var told = new List<string>();
-            Settle();
-            _hub.Turn();
-            for (var round = 0; round < 1_000 && (watcher.IsReady || round == 0); round++)
-            {
-                Take(watcher, told);
-            }
-
-            return told;
-        }
-
-        public List<string> Expected(string key, string end, long from) =>
-        [
-            .. _all.Where(happened => happened.Revision >= from
-                    && RangeQuery.Contains(Bytes(key), Bytes(end), Bytes(happened.Key)))
-                .Select(happened => happened.Text),
-        ];
-
-        public void Dispose() => _engine.Dispose();
-
-        private void Begin()
-        {
-            IsKeeping = _hub.BeginBatch(_machine.Revision);
-            _machine.Written = IsKeeping ? _hub.Written : null;
-            _isBatchOpen = true;
-        }
-
-        public void Apply(Command command)
-        {
-            if (!_isBatchOpen)
-            {
-                Begin();
-            }
-
-            var payload = new byte[CommandCodec.Size(command)];
-            CommandCodec.Encode(command, payload);
-            _machine.Apply(new LogEntry(
-                new EntryId(new Term(1), _machine.Applied.Next), EntryKind.Command, payload));
-        }
-    }
 }

@@ -31,8 +31,10 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
 
     private int Count => _events.Count - _first;
 
-    /// <summary>The events of a key range from a revision on, in order.</summary>
-    public IEnumerable<KeyEvent> From(long revision, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd)
+    /// <summary>Offers the events of a key range from a revision on, in order, until one is declined.</summary>
+    /// <returns>The declined event; null if all were accepted.</returns>
+    public KeyEvent? Offer(
+        long revision, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd, Func<KeyEvent, bool> accept)
     {
         var (index, high) = (_first, _events.Count);
         while (index < high)
@@ -45,18 +47,23 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
         {
             if (index % _blockEvents == 0 && index + _blockEvents <= _events.Count)
             {
-                foreach (var offset in Search(index, key.Span, rangeEnd.Span))
+                foreach (var offset in Search(index, key, rangeEnd))
                 {
-                    yield return At(index + offset);
+                    if (At(index + offset) is var found && !accept(found))
+                    {
+                        return found;
+                    }
                 }
 
                 index += _blockEvents;
             }
-            else if (At(index++) is var next && RangeQuery.Contains(key.Span, rangeEnd.Span, next.Row.Key))
+            else if (At(index++) is var next && RangeQuery.Contains(key, rangeEnd, next.Row.Key) && !accept(next))
             {
-                yield return next;
+                return next;
             }
         }
+
+        return null;
     }
 
     public void Add(KeyEvent happened)

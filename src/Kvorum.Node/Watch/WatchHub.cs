@@ -364,29 +364,35 @@ internal sealed class WatchHub
     {
         _history.Release(watcher);
         var bytes = 0;
-        foreach (var happened in _recent.From(watcher.Next, watcher.Options.Key, watcher.Options.RangeEnd))
+        if (_recent.Offer(watcher.Next, watcher.Options.Key.Span, watcher.Options.RangeEnd.Span, Accept) is { } next)
         {
-            if (!watcher.Wants(happened))
-            {
-                continue;
-            }
-
-            var size = DeferredEvent.LoadedBytes(happened);
-            if (bytes > 0 && bytes + size > WatchLimits.BatchBytesMax && happened.Revision != events[^1].Revision)
-            {
-                watcher.Next = happened.Revision;
-                watcher.Taken = happened.Revision - 1;
-                watcher.Tell();
-                return new WatchProgress(watcher.Taken, IsCurrent: false, 0);
-            }
-
-            events.Add(happened);
-            bytes += size;
+            watcher.Next = next.Revision;
+            watcher.Taken = next.Revision - 1;
+            watcher.Tell();
+            return new WatchProgress(watcher.Taken, IsCurrent: false, 0);
         }
 
         watcher.IsSynced = true;
         _index.Add(watcher);
         return TakeQueued(watcher, events);
+
+        bool Accept(KeyEvent happened)
+        {
+            if (!watcher.Wants(happened))
+            {
+                return true;
+            }
+
+            var size = DeferredEvent.LoadedBytes(happened);
+            if (bytes > 0 && bytes + size > WatchLimits.BatchBytesMax && happened.Revision != events[^1].Revision)
+            {
+                return false;
+            }
+
+            events.Add(happened);
+            bytes += size;
+            return true;
+        }
     }
 
     private WatchProgress ReadHistory(Watcher watcher, List<KeyEvent> events)
