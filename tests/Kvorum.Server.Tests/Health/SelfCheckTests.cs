@@ -45,7 +45,9 @@ public sealed class SelfCheckTests
 
         Assert.InRange(await cluster.PutAsync(first, "key", "value"), 500, 599);
 
-        Assert.Contains("""kvorum_proposals_total{result="failed"} 1""", await GetAsync(cluster, first, "/metrics"));
+        // The proposals that a node makes after its start may fail too.
+        Assert.Matches(
+            """kvorum_proposals_total\{result="failed"} [1-9]""", await GetAsync(cluster, first, "/metrics"));
         await LabCluster.WaitAsync(
             "reports of failure", () => cluster.Servers.All(server => server.SelfCheck.Report().Failures.Any()));
         await cluster.HealAsync();
