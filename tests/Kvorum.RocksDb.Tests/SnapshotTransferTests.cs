@@ -15,6 +15,7 @@ public sealed class SnapshotTransferTests : IDisposable
     private readonly TestClock _time = new();
     private readonly List<Input> _posted = [];
     private readonly NodeRecovery _files;
+    private readonly LogCompactor _compactor;
     private readonly SnapshotWorker _worker;
 
     public SnapshotTransferTests()
@@ -30,10 +31,10 @@ public sealed class SnapshotTransferTests : IDisposable
             OpenEngine = () => RocksEngine.Open(Path.Combine(_directory.Path, "engine"), TestDirectory.Options),
         };
         _files = NodeRecovery.Open(options, new FileDisk(), newIncarnation: 5, NullLogger.Instance);
+        _compactor = new LogCompactor(1, 0, 0, _time);
         _worker = new SnapshotWorker(
             NodeRecovery.Group, _files, new SnapshotPace(_time, long.MaxValue), new LogRoom(0), new NodeMetrics(),
-            _posted.Add, _ => Assert.Fail("Nothing was received."), new LogCompactor(1, 0, 0, _time), _time,
-            NullLogger.Instance)
+            _posted.Add, _ => Assert.Fail("Nothing was received."), _compactor, _time, NullLogger.Instance)
         {
             KeptBodyBytesMax = 1_000,
             RequestSnapshot = Take,
@@ -105,6 +106,53 @@ public sealed class SnapshotTransferTests : IDisposable
         Assert.InRange(FileBytes, ValueBytes, 2 * ValueBytes);
         PassTime();
         Assert.InRange(FileBytes, 1, 1_000);
+    }
+
+    [Fact]
+    public void After_a_full_disk_the_next_snapshot_has_no_body_although_a_peer_asks()
+    {
+        WriteAndTake();
+        _worker.Turn();
+        _compactor.OnFailed(new IOException());
+        Assert.True(Read(Newest, 0).IsEmpty);
+
+        WriteAndTake();
+        _worker.Turn();
+        Assert.InRange(Newest.Length, 1UL, 1_000UL);
+
+        Assert.True(Read(Newest, 0).IsEmpty);
+        Assert.InRange(Newest.Length, (ulong)ValueBytes, 2UL * ValueBytes);
+    }
+
+    [Fact]
+    public void A_start_removes_a_body_that_was_kept_beside_a_newer_snapshot()
+    {
+        AskForBody();
+        Assert.False(Read(Newest, 0).IsEmpty);
+        WriteAndTake();
+        _worker.Turn();
+        Assert.InRange(FileBytes, ValueBytes, 2 * ValueBytes);
+
+        new SnapshotWorker(
+            NodeRecovery.Group, _files, new SnapshotPace(_time, 1), new LogRoom(0), new NodeMetrics(), _posted.Add,
+            _ => { }, _compactor, _time, NullLogger.Instance).Start();
+
+        Assert.Equal((long)Newest.Length, FileBytes);
+    }
+
+    [Theory]
+    [InlineData(1UL, 0UL)]
+    [InlineData(9UL, 100UL)]
+    public void An_unfinished_transfer_is_removed_once_an_own_snapshot_covers_it(ulong index, ulong keptBytes)
+    {
+        var id = new EntryId(new Term(1), new LogIndex(index));
+        var incoming = new SnapshotDescriptor(id, _files.State.Membership, 1_000, 0);
+        _files.Snapshots.Receive(incoming, 0, new byte[100]);
+
+        WriteAndTake();
+        _worker.Turn();
+
+        Assert.Equal(keptBytes, _files.Snapshots.ReceivedLength(incoming));
     }
 
     [Fact]

@@ -82,7 +82,16 @@ public sealed class LargeStoreTests
         await WriteAsync(client, (2 * Keys) - LateWrites, LateWrites);
         await Wait.UntilAsync("a newer snapshot beside the one being sent", Limit, () =>
             Directory.GetFiles(Path.Combine(node.DataDir, "snap"), "*.snap").Length == 2);
+        var installed = Path.Combine(learner.DataDir, "snap", Path.GetFileName(sent));
+        partial.Refresh();
+        var receivedBytes = partial.Length;
         learner.Start();
+        await Wait.UntilAsync("the end of the same transfer", Limit, () =>
+        {
+            partial.Refresh();
+            Assert.True(!partial.Exists || partial.Length >= receivedBytes, "The transfer began again.");
+            return File.Exists(installed);
+        });
         var last = (await Wait.ForAsync("the leader's status", Limit, node.StateAsync)).LastApplied;
         await Wait.UntilAsync("the learner's catching up", Limit, async () =>
             (await learner.StateAsync())?.LastApplied >= last);

@@ -21,6 +21,9 @@ internal sealed class SnapshotWorker(
     /// <summary>A read of old entries waits for at most this much of a snapshot, which can take minutes.</summary>
     private const int FetchDelayBytesMax = 1024 * 1024;
 
+    /// <summary>After so much of a snapshot, the engine's reserve of disk space must still be free.</summary>
+    private const int RoomCheckBytes = 16 * 1024 * 1024;
+
     /// <summary>How long to wait before asking a full disk for room again.</summary>
     private static readonly TimeSpan RoomRetry = TimeSpan.FromSeconds(2);
 
@@ -38,6 +41,7 @@ internal sealed class SnapshotWorker(
     private bool _isSegmentQueued;
     private long? _segmentFailedAt;
     private long? _receiveFailedAt;
+    private long _uncheckedBytes;
 
     /// <summary>Taken, and not written yet.</summary>
     private readonly List<KvCapture> _captures = [];
@@ -114,6 +118,11 @@ internal sealed class SnapshotWorker(
         {
             _hold.OnRead(newest);
             _hold.OnSent(newest.LastIncluded);
+        }
+
+        if (files.Machine.Engine.KeepsRecords)
+        {
+            DeleteOld(); // An older file that was kept for a transfer.
         }
     }
 
@@ -276,13 +285,18 @@ internal sealed class SnapshotWorker(
             return []; // Asked for again while the one with a body was written.
         }
 
+        if (compactor.HasFailed)
+        {
+            return []; // The retry has no body, so that the log is cut even if a body never fits.
+        }
+
         if (!_isBodyOnItsWay)
         {
             _isBodyOnItsWay = true;
             Volatile.Write(ref _isBodyWanted, true);
         }
 
-        if (Volatile.Read(ref _isBodyWanted) && !compactor.HasFailed)
+        if (Volatile.Read(ref _isBodyWanted))
         {
             RequestSnapshot();
         }
@@ -351,6 +365,7 @@ internal sealed class SnapshotWorker(
             lastIncluded, membership, isCompressed: isForPeer && capture.ClusterVersion >= ClusterVersion.Unattended);
         capture.WriteTo(bytes =>
         {
+            KeepEngineReserve(bytes.Length);
             writer.Write(bytes);
             if (writer.BodyBytes > FetchDelayBytesMax)
             {
@@ -426,6 +441,7 @@ internal sealed class SnapshotWorker(
 
     private void Receive(WriteChunk write)
     {
+        KeepEngineReserve(write.Data.Length);
         var next = write.Data.Length > 0
             ? files.Snapshots.Receive(write.Snapshot, write.Offset, write.Data.Span)
             : files.Snapshots.ReceivedLength(write.Snapshot);
@@ -441,6 +457,17 @@ internal sealed class SnapshotWorker(
         else
         {
             post(new ChunkWritten(write.From, write.Snapshot, 0));
+        }
+    }
+
+    /// <summary>A full disk costs a snapshot only the attempt, but stops an engine that is writing.</summary>
+    private void KeepEngineReserve(int bytes)
+    {
+        _uncheckedBytes += bytes;
+        if (_uncheckedBytes >= RoomCheckBytes)
+        {
+            _uncheckedBytes = 0;
+            files.Machine.Engine.DemandRoom();
         }
     }
 

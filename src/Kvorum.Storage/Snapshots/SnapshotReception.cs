@@ -79,6 +79,15 @@ internal sealed class SnapshotReception
         return true;
     }
 
+    /// <summary>A replica that has a snapshot up to <paramref name="index"/> needs no older one.</summary>
+    public void DropIfCovered(LogIndex index)
+    {
+        if (_snapshot is { } snapshot && snapshot.LastIncluded.Index <= index)
+        {
+            Drop();
+        }
+    }
+
     /// <summary>Forgets the transfer and removes its files.</summary>
     public void Drop()
     {

@@ -171,7 +171,7 @@ public sealed class SnapshotStore
     /// <summary>Gives up what was received of a snapshot so far and frees its room.</summary>
     public void DropReceived() => _reception.Drop();
 
-    /// <summary>Deletes snapshots older than the newest and leftovers of broken writes.</summary>
+    /// <summary>Deletes snapshots older than the newest and leftovers of writes and transfers.</summary>
     /// <param name="inUse">One that is being sent: kept as well, if it is stored here.</param>
     public void DeleteOld(SnapshotDescriptor? inUse = null)
     {
@@ -193,6 +193,7 @@ public sealed class SnapshotStore
             }
         }
 
+        _reception.DropIfCovered(newest.LastIncluded.Index);
         foreach (var name in Disk.List(_directory))
         {
             if (SnapshotFormat.TryParseName(name, Group, out var id) && id != kept
