@@ -122,10 +122,10 @@ internal sealed class ConnectionBudget
         }
     }
 
-    /// <summary>Runs while anything is lent.</summary>
+    /// <summary>Runs while anything is lent, and until the heap's limit has recovered.</summary>
     private async Task MonitorLoansAsync()
     {
-        while (LentBytes > 0 && Interlocked.Exchange(ref _isMonitoring, 1) == 0)
+        while ((LentBytes > 0 || _heap.IsLowered) && Interlocked.Exchange(ref _isMonitoring, 1) == 0)
         {
             await Task.Delay(ReclaimInterval, _budget.Time).ConfigureAwait(false);
             _heap.Update(LentBytes);

@@ -14,6 +14,9 @@ internal sealed class ConnectionLoan(ConnectionContext connection, long bytes)
 
     public long Bytes => bytes;
 
+    /// <summary>The budget pays for it now. Guarded by the lender's lock.</summary>
+    public bool IsReserved { get; set; }
+
     public bool TryAddStream()
     {
         if (Interlocked.Increment(ref _streams) <= Streams)

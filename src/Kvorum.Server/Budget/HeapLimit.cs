@@ -15,6 +15,9 @@ internal sealed class HeapLimit
 
     public long LendableBytes => Volatile.Read(ref _lendableBytes);
 
+    /// <summary>The limit has not recovered yet, and needs further updates.</summary>
+    public bool IsLowered { get; private set; }
+
     public void Update(long lentBytes)
     {
         var last = GC.GetGCMemoryInfo();
@@ -34,9 +37,12 @@ internal sealed class HeapLimit
     }
 
     /// <param name="liveBytes">What a new full collection found; 0 if there was none.</param>
-    internal void Update(long lentBytes, long liveBytes, long bytesMax) => Volatile.Write(
-        ref _lendableBytes,
-        liveBytes > bytesMax / 8 * 7
+    internal void Update(long lentBytes, long liveBytes, long bytesMax)
+    {
+        var lendableBytes = liveBytes > bytesMax / 8 * 7
             ? Math.Max(0, lentBytes - (liveBytes - (bytesMax / 16 * 13)))
-            : Math.Min(_lendableBytes, bytesMax) + (bytesMax / RecoveryDivisor));
+            : Math.Min(_lendableBytes, bytesMax) + (bytesMax / RecoveryDivisor);
+        IsLowered = lendableBytes < bytesMax;
+        Volatile.Write(ref _lendableBytes, lendableBytes);
+    }
 }

@@ -34,26 +34,33 @@ internal sealed class SpareMemory(MemoryBudget budget, Func<long> bytesMax)
         }
     }
 
-    /// <summary>Has no effect on a loan that was reclaimed.</summary>
+    /// <summary>Called once, when the connection has ended.</summary>
     public void Return(LinkedListNode<ConnectionLoan> loan)
     {
         lock (_lock)
         {
             if (loan.List is not null)
             {
-                _loans.Remove(loan);
-                Volatile.Write(ref _lentBytes, _lentBytes - loan.Value.Bytes);
+                Remove(loan);
             }
+        }
+
+        if (loan.Value.IsReserved)
+        {
+            budget.Release(MemoryUse.Connections, loan.Value.Bytes);
         }
     }
 
-    /// <summary>Closes connections until the others fit.</summary>
+    /// <summary>Moves connections to the budget, or else closes them, until the others fit.</summary>
     public void Reclaim()
     {
         while (TakeExcess() is { } loan)
         {
-            budget.CountRefusal(MemoryUse.Connections);
-            loan.Connection.Abort(new ConnectionAbortedException("The node needs the memory that it had lent."));
+            if (!loan.IsReserved)
+            {
+                budget.CountRefusal(MemoryUse.Connections);
+                loan.Connection.Abort(new ConnectionAbortedException("The node needs the memory that it had lent."));
+            }
         }
     }
 
@@ -66,8 +73,15 @@ internal sealed class SpareMemory(MemoryBudget budget, Func<long> bytesMax)
                 return null;
             }
 
-            Return(newest);
+            Remove(newest);
+            newest.Value.IsReserved = budget.TryReserve(MemoryUse.Connections, newest.Value.Bytes);
             return newest.Value;
         }
+    }
+
+    private void Remove(LinkedListNode<ConnectionLoan> loan)
+    {
+        _loans.Remove(loan);
+        Volatile.Write(ref _lentBytes, _lentBytes - loan.Value.Bytes);
     }
 }

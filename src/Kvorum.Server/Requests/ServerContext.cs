@@ -11,10 +11,12 @@ internal sealed record ServerContext(
 {
     public ServerLifetime Lifetime { get; } = new(Time);
 
-    /// <summary>A budget that was set explicitly is not extended by loans.</summary>
+    /// <summary>Loans extend neither an explicit budget nor one in an application's heap.</summary>
     public ConnectionBudget Connections { get; } = new(
         Gate.Budget,
-        Options.BudgetBytes == ServerLimits.BudgetBytesDefault ? () => Gate.Status.SpareMemoryBytes : null);
+        Options.BudgetBytes == ServerLimits.BudgetBytesDefault && !Options.IsEmbedded
+            ? () => Gate.Status.SpareMemoryBytes
+            : null);
 
     public NodeStatus Status => Gate.Status;
 

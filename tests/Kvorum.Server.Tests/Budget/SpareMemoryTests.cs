@@ -20,12 +20,20 @@ public sealed class SpareMemoryTests
         Assert.Equal(6, Array.IndexOf(loans, null));
 
         spareBytes = 4_500;
+        _budget.Overdraw(MemoryUse.Connections, 16 * MiB);
         spare.Reclaim();
         Assert.Equal([false, false, false, false, true, true, false], connections.Select(one => one.IsAborted));
         Assert.Equal((4_000, 2), (spare.LentBytes, _budget.RefusalsOf(MemoryUse.Connections)));
 
+        // A budget with room takes the borrowers over.
+        _budget.Release(MemoryUse.Connections, 16 * MiB);
+        spareBytes = 1_500;
+        spare.Reclaim();
+        Assert.Equal(2, connections.Count(one => one.IsAborted));
+        Assert.Equal((1_000, 3_000), (spare.LentBytes, _budget.BytesOf(MemoryUse.Connections)));
+
         Assert.All(loans.OfType<LinkedListNode<ConnectionLoan>>(), spare.Return);
-        Assert.Equal(0, spare.LentBytes);
+        Assert.Equal((0, 0), (spare.LentBytes, _budget.BytesOf(MemoryUse.Connections)));
     }
 
     [Fact]
@@ -62,6 +70,15 @@ public sealed class SpareMemoryTests
 
         heap.Update(lentBytes: 400 * MiB, liveBytes: 0, bytesMax: 768 * MiB);
         Assert.InRange(heap.LendableBytes, (400 * MiB) + 1, 401 * MiB);
+
+        heap.Update(lentBytes: 10 * MiB, liveBytes: 724 * MiB, bytesMax: 768 * MiB);
+        Assert.Equal(0, heap.LendableBytes);
+        while (heap.IsLowered)
+        {
+            heap.Update(lentBytes: 0, liveBytes: 0, bytesMax: 768 * MiB);
+        }
+
+        Assert.True(heap.LendableBytes >= 768 * MiB);
     }
 
     private sealed class Connection : DefaultConnectionContext
