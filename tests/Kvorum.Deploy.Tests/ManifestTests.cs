@@ -11,7 +11,7 @@ public sealed class ManifestTests
     [Fact]
     public async Task Kustomize_puts_all_manifests_together()
     {
-        Tool.Require("kubectl", "Debian package kubernetes-client");
+        Tool.Require("kubectl", "conda-forge package kubernetes-client");
         var (code, output) = await Tool.TryRunAsync(Limit, "kubectl", ["kustomize", Repository.At(Manifests)]);
         Assert.True(code == 0, output);
         var kinds = output.Split('\n').Where(line => line.StartsWith("kind: ", StringComparison.Ordinal));

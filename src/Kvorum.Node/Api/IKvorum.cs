@@ -355,6 +355,9 @@ public sealed record NodeStatus
 
     public required IReadOnlyList<MemberStatus> Members { get; init; }
 
+    /// <summary>The ids of the members that were removed most recently, at most 256.</summary>
+    public IReadOnlyList<ulong> RemovedMembers { get; init; } = [];
+
     /// <summary>The replicated <see cref="Kv.ClusterVersion"/>, as far as this node has applied the log.</summary>
     public int ClusterVersion { get; init; } = Kv.ClusterVersion.Initial;
 

@@ -19,6 +19,7 @@ internal sealed class StatusBoard
     private readonly List<(Func<NodeStatus, bool> Condition, TaskCompletionSource Done)> _waiters = [];
     private Membership? _membership;
     private MemberStatus[]? _members; // Of that membership; the same array as long as nothing in it changes.
+    private ulong[] _removed = [];
     private NodeStatus _current;
 
     public StatusBoard(
@@ -91,6 +92,7 @@ internal sealed class StatusBoard
             Incarnation = _ledger.Identity.Incarnation,
             Incarnations = _ledger.Incarnations,
             Members = Members(raft),
+            RemovedMembers = _removed,
             ClusterVersion = _recovery.Machine.ClusterVersion,
             RequiredVersion = _fence.Own.Required,
         };
@@ -169,6 +171,7 @@ internal sealed class StatusBoard
         {
             _membership = membership;
             _members = null;
+            _removed = Array.ConvertAll(membership.Removed.ToArray(), node => node.Value);
         }
 
         var connected = Volatile.Read(ref _connected);

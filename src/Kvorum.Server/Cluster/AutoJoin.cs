@@ -1,4 +1,6 @@
+using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Doctor;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -23,7 +25,7 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
     public async Task<MemberNote?> TryJoinAsync(CancellationToken cancel)
     {
         var others = options.InitialCluster.Where(member => member.Name != options.Name);
-        if (await FindAsync(others, FirstLookTimeout, cancel).ConfigureAwait(false) is not var (peer, cluster))
+        if (await FindAsync(others, FirstLookTimeout, cancel).ConfigureAwait(false) is not var (peer, cluster, _))
         {
             return null;
         }
@@ -51,14 +53,16 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
 
         // A response may show a change that is not committed yet, so it takes two.
         var wasMissing = false;
+        var id = own.Node.ToString("x16", null);
         while (true)
         {
             var found = await FindAsync(options.InitialCluster, ServerLimits.JoinAttemptTimeout, cancel)
                 .ConfigureAwait(false);
-            if (found is var (_, cluster))
+            if (found is var (_, cluster, removed))
             {
+                // Absence alone proves nothing: a cluster that was founded again has the same id.
                 var isMissing = cluster.ClusterId == own.ClusterId
-                    ? cluster.Members.All(member => member.Node != own.Node)
+                    ? cluster.Members.All(member => member.Node != own.Node) && (removed.Contains(id) || IsEmpty())
                     : IsEmpty();
                 if (!isMissing || wasMissing)
                 {
@@ -74,12 +78,12 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
             && status() is { AwaitedVoters.Count: > 0, LastLogIndex: 0, CommitIndex: 0 };
     }
 
-    private async Task<(Uri Peer, MemberNote Cluster)?> FindAsync(
+    private async Task<Response?> FindAsync(
         IEnumerable<ClusterMember> members, TimeSpan timeout, CancellationToken cancel)
     {
         using var limit = new CancellationTokenSource(timeout, time);
         using var asking = CancellationTokenSource.CreateLinkedTokenSource(cancel, limit.Token);
-        (Uri, MemberNote)? first = null;
+        Response? first = null;
         var questions = members.Select(member => TryAskAsync(member.PeerUrl, asking.Token));
         await foreach (var question in Task.WhenEach(questions).ConfigureAwait(false))
         {
@@ -94,13 +98,15 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
         return first;
     }
 
-    private async Task<(Uri, MemberNote)?> TryAskAsync(Uri peer, CancellationToken cancel)
+    private async Task<Response?> TryAskAsync(Uri peer, CancellationToken cancel)
     {
         try
         {
             using var http = Connect(peer, login: null);
             var response = await http.GetStringAsync(new Uri($"{Root}/v1/members"), cancel).ConfigureAwait(false);
-            return (peer, JoinQuestion.Read(response, options.Name, MemberUrl.OwnPeerUrl(options)));
+            return new Response(
+                peer, JoinQuestion.Read(response, options.Name, MemberUrl.OwnPeerUrl(options)),
+                MembersReport.Parse(Encoding.UTF8.GetBytes(response)).Removed ?? []);
         }
         catch (Exception error) when (error is HttpRequestException or FormatException or OperationCanceledException)
         {
@@ -110,4 +116,6 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
 
     private HttpClient Connect(Uri peer, AuthOptions? login) => MemberClient.Create(
         MemberClient.NewPeerHandler((_, cancel) => PeerHttp.ConnectAsync(peer, tls.Peers, _ => true, cancel)), login);
+
+    private sealed record Response(Uri Peer, MemberNote Cluster, IReadOnlyList<string> Removed);
 }

@@ -17,9 +17,11 @@ internal sealed record MemberReport(
     [property: JsonIgnore(Condition = WhenWritingNull)] ulong? EntriesBehind = null);
 
 /// <summary>The membership as one node knows it: the response of <c>GET /v1/members</c>.</summary>
+/// <param name="Removed">The ids of former members; only the peer port reports them.</param>
 internal sealed record MembersReport(
     string ClusterId, string Node, string? Leader, ulong Term, int Quorum, int FailuresTolerated,
-    IReadOnlyList<MemberReport> Members)
+    IReadOnlyList<MemberReport> Members,
+    [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<string>? Removed = null)
 {
     [JsonIgnore]
     public IEnumerable<string> Voters =>

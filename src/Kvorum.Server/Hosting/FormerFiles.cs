@@ -16,6 +16,9 @@ internal sealed class FormerFiles(ServerOptions options)
         "new-cluster", "force-new-cluster.done", WalDirectory.NoteName, Mirror.MirrorClaim.FileName,
     ];
 
+    /// <summary>Each may be a mount point or a symbolic link, so a deletion only empties it.</summary>
+    private static readonly string[] Mountable = ["wal", "snap", "engine"];
+
     private readonly FileDisk _disk = new();
 
     /// <summary>A move was interrupted, and must be finished before the directory is used.</summary>
@@ -29,7 +32,18 @@ internal sealed class FormerFiles(ServerOptions options)
     public void Delete()
     {
         using var held = Lock();
-        Move(options.DataPath, Obsolete, [.. Data, "member", DataPathCheck.EtcdRestoreFileName]);
+        Move(options.DataPath, Obsolete, [.. Data.Except(Mountable), "member", DataPathCheck.EtcdRestoreFileName]);
+        foreach (var path in Mountable.Select(name => Path.Combine(options.DataPath, name)).Where(Directory.Exists))
+        {
+            Array.ForEach(Directory.GetFiles(path), File.Delete);
+            foreach (var inner in Directory.GetDirectories(path).Where(one => Path.GetFileName(one) != "lost+found"))
+            {
+                Directory.Delete(inner, recursive: true);
+            }
+
+            _disk.SyncDirectory(path);
+        }
+
         Directory.Delete(Path.Combine(options.DataPath, Obsolete), recursive: true);
         _disk.SyncDirectory(options.DataPath);
     }

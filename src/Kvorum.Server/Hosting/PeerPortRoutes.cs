@@ -39,6 +39,8 @@ internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, I
             return;
         }
 
-        await MembersRoutes.SendMembersAsync(http, context.Members).ConfigureAwait(false);
+        string[] removed = [.. context.Status.RemovedMembers.Select(MembersJson.IdText)];
+        await JsonResponse.SendAsync(http, MembersJson.ReportOf(context.Members) with { Removed = removed })
+            .ConfigureAwait(false);
     }
 }

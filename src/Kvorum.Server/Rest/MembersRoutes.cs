@@ -21,14 +21,11 @@ internal sealed class MembersRoutes(MemberDirectory directory)
         new(Verbs.Post, "/v1/members/{name}/update", Access.Root, UpdateAsync),
     ];
 
-    public static Task SendMembersAsync(HttpContext http, MemberDirectory directory) =>
-        JsonResponse.SendAsync(http, MembersJson.ReportOf(directory));
-
     private async Task GetAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.Consistency);
         await ClientRequest.Of(http).CatchUpAsync(options.Consistency).ConfigureAwait(false);
-        await SendMembersAsync(http, directory).ConfigureAwait(false);
+        await JsonResponse.SendAsync(http, MembersJson.ReportOf(directory)).ConfigureAwait(false);
     }
 
     /// <summary>Adds a node: it joins as a learner and is promoted by itself once it is in sync.</summary>

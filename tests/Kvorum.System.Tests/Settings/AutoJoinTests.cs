@@ -37,23 +37,28 @@ public sealed class AutoJoinTests : IDisposable
         }
 
         using var other = Start(0, [0], "--auto-join");
-        var options = ServerOptions.Defaults with
-        {
-            Name = "n1",
-            DataPath = _directory.At("n1"),
-            ListenPeerUrls = [new(PeerUrl(1))],
-            ListenClientUrls = [new(ClientUrl(1))],
-            AdvertiseClientUrls = [new(ClientUrl(1))],
-            InitialCluster = [new("n0", new(PeerUrl(0))), new("n1", new(PeerUrl(1)))],
-            JoinsAutomatically = true,
-        };
-        await using var server = await KvorumServer.StartAsync(options, NullLoggerFactory.Instance, default);
-
-        Assert.False(await server.IsObsoleteAsync(default).WaitAsync(Wait.Usual));
+        await AssertNotObsoleteAsync();
     }
 
     [Fact]
-    public async Task An_interrupted_deletion_is_finished_and_spares_other_files()
+    public async Task The_data_of_a_member_is_not_obsolete_in_a_cluster_that_was_founded_again()
+    {
+        using (Start(0, [0], "--auto-join"))
+        {
+            using var founder = Connect(0);
+            await founder.PutAsync("colour", "red");
+            using var member = Start(1, [0, 1], "--auto-join");
+            using var client = Connect(1);
+            Assert.NotNull(await client.GetAsync("colour"));
+        }
+
+        Directory.Delete(_directory.At("n0"), recursive: true);
+        using var again = Start(0, [0], "--auto-join");
+        await AssertNotObsoleteAsync();
+    }
+
+    [Fact]
+    public async Task An_interrupted_deletion_is_finished_and_spares_other_files_and_links()
     {
         using var client = Connect(0);
         using (Start(0, [0], "--auto-join"))
@@ -62,6 +67,8 @@ public sealed class AutoJoinTests : IDisposable
         }
 
         await File.WriteAllTextAsync(_directory.At("n0/audit.log"), "");
+        Directory.Move(_directory.At("n0/wal"), _directory.At("other-disk"));
+        Directory.CreateSymbolicLink(_directory.At("n0/wal"), _directory.At("other-disk"));
         Directory.CreateDirectory(_directory.At("n0/obsolete.tmp"));
         File.Move(_directory.At("n0/identity"), _directory.At("n0/obsolete.tmp/identity"));
         using var again = Start(0, [0], "--auto-join");
@@ -70,6 +77,7 @@ public sealed class AutoJoinTests : IDisposable
         Assert.Null(await fresh.GetAsync("colour"));
         Assert.False(Directory.Exists(_directory.At("n0/obsolete.tmp")));
         Assert.True(File.Exists(_directory.At("n0/audit.log")));
+        Assert.NotNull(new DirectoryInfo(_directory.At("n0/wal")).LinkTarget);
     }
 
     [Theory]
@@ -93,6 +101,23 @@ public sealed class AutoJoinTests : IDisposable
     }
 
     public void Dispose() => _directory.Dispose();
+
+    private async Task AssertNotObsoleteAsync()
+    {
+        var options = ServerOptions.Defaults with
+        {
+            Name = "n1",
+            DataPath = _directory.At("n1"),
+            ListenPeerUrls = [new(PeerUrl(1))],
+            ListenClientUrls = [new(ClientUrl(1))],
+            AdvertiseClientUrls = [new(ClientUrl(1))],
+            InitialCluster = [new("n0", new(PeerUrl(0))), new("n1", new(PeerUrl(1)))],
+            JoinsAutomatically = true,
+        };
+        await using var server = await KvorumServer.StartAsync(options, NullLoggerFactory.Instance, default);
+
+        Assert.False(await server.IsObsoleteAsync(default).WaitAsync(Wait.Usual));
+    }
 
     private string ClientUrl(int node) => $"http://127.0.0.1:{_firstPort + node}";
 
