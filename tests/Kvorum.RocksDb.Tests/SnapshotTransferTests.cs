@@ -121,6 +121,7 @@ public sealed class SnapshotTransferTests : IDisposable
         Assert.InRange(Newest.Length, 1UL, 1_000UL);
 
         Assert.True(Read(Newest, 0).IsEmpty);
+        _worker.Turn();
         Assert.InRange(Newest.Length, (ulong)ValueBytes, 2UL * ValueBytes);
     }
 
@@ -128,6 +129,7 @@ public sealed class SnapshotTransferTests : IDisposable
     public void A_start_removes_a_body_that_was_kept_beside_a_newer_snapshot()
     {
         AskForBody();
+        _worker.Turn();
         Assert.False(Read(Newest, 0).IsEmpty);
         WriteAndTake();
         _worker.Turn();
