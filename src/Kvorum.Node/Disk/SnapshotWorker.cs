@@ -43,6 +43,9 @@ internal sealed class SnapshotWorker(
     private long? _receiveFailedAt;
     private long _uncheckedBytes;
 
+    /// <summary>A body that did not fit is followed by a pause four times as long as the attempt.</summary>
+    private long _bodyRetryAt = long.MinValue;
+
     /// <summary>Taken, and not written yet.</summary>
     private readonly List<KvCapture> _captures = [];
 
@@ -164,7 +167,9 @@ internal sealed class SnapshotWorker(
 
         Add(() =>
         {
+            var start = time.GetTimestamp();
             Take(() => WriteWhole(capture, lastIncluded, membership), lastIncluded);
+            _bodyRetryAt = compactor.HasFailed ? start + (5 * (time.GetTimestamp() - start)) : long.MinValue;
             LetGo(capture);
             CaptureReleased();
         });
@@ -285,7 +290,7 @@ internal sealed class SnapshotWorker(
             return []; // Asked for again while the one with a body was written.
         }
 
-        if (compactor.HasFailed)
+        if (compactor.HasFailed || time.GetTimestamp() < _bodyRetryAt)
         {
             return []; // The retry has no body, so that the log is cut even if a body never fits.
         }

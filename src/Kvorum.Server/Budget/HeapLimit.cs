@@ -28,7 +28,7 @@ internal sealed class HeapLimit
         _lastFullIndex = full.Index;
 
         // Only a full collection tells live objects from garbage.
-        if (last.HeapSizeBytes - last.FragmentedBytes > bytesMax / 8 * 7
+        if (lentBytes > 0 && last.HeapSizeBytes - last.FragmentedBytes > bytesMax / 8 * 7
             && last.Index > full.Index && full.Index >= _requestedAtIndex)
         {
             _requestedAtIndex = last.Index;

@@ -16,7 +16,7 @@ internal sealed class FormerFiles(ServerOptions options)
         "new-cluster", "force-new-cluster.done", WalDirectory.NoteName, Mirror.MirrorClaim.FileName,
     ];
 
-    /// <summary>Each may be a mount point or a symbolic link, so a deletion only empties it.</summary>
+    /// <summary>Each may be a mount point or a symbolic link, so only the files directly in it are deleted.</summary>
     private static readonly string[] Mountable = ["wal", "snap", "engine"];
 
     private readonly FileDisk _disk = new();
@@ -36,11 +36,6 @@ internal sealed class FormerFiles(ServerOptions options)
         foreach (var path in Mountable.Select(name => Path.Combine(options.DataPath, name)).Where(Directory.Exists))
         {
             Array.ForEach(Directory.GetFiles(path), File.Delete);
-            foreach (var inner in Directory.GetDirectories(path).Where(one => Path.GetFileName(one) != "lost+found"))
-            {
-                Directory.Delete(inner, recursive: true);
-            }
-
             _disk.SyncDirectory(path);
         }
 

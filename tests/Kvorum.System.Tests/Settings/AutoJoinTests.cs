@@ -69,6 +69,7 @@ public sealed class AutoJoinTests : IDisposable
         await File.WriteAllTextAsync(_directory.At("n0/audit.log"), "");
         Directory.Move(_directory.At("n0/wal"), _directory.At("other-disk"));
         Directory.CreateSymbolicLink(_directory.At("n0/wal"), _directory.At("other-disk"));
+        Directory.CreateDirectory(_directory.At("other-disk/backups"));
         Directory.CreateDirectory(_directory.At("n0/obsolete.tmp"));
         File.Move(_directory.At("n0/identity"), _directory.At("n0/obsolete.tmp/identity"));
         using var again = Start(0, [0], "--auto-join");
@@ -78,6 +79,7 @@ public sealed class AutoJoinTests : IDisposable
         Assert.False(Directory.Exists(_directory.At("n0/obsolete.tmp")));
         Assert.True(File.Exists(_directory.At("n0/audit.log")));
         Assert.NotNull(new DirectoryInfo(_directory.At("n0/wal")).LinkTarget);
+        Assert.True(Directory.Exists(_directory.At("other-disk/backups")));
     }
 
     [Theory]
