@@ -186,6 +186,7 @@ public sealed class HistoryTrimTests
     {
         await using var cluster = await TestCluster.StartAsync(1, options => options with { EngineBytesMax = Quota });
         await FillAsync(cluster[1], keys: 1_000);
+        await TestCluster.UntilAsync("the alarm in the status", () => cluster[1].Status.Alarms.Count == 1);
         await ProposeAsync(cluster[1], new DeleteRange("0"u8.ToArray(), "1"u8.ToArray()));
 
         await TestCluster.UntilAsync("no alarm", () => cluster[1].Status.Alarms.Count == 0);

@@ -122,7 +122,7 @@ public sealed class SnapshotTransferTests : IDisposable
 
         Assert.True(Read(Newest, 0).IsEmpty);
         _worker.Turn();
-        Assert.InRange(Newest.Length, (ulong)ValueBytes, 2UL * ValueBytes);
+        Assert.InRange(Newest.Length, 2UL * ValueBytes, 3UL * ValueBytes); // Both versions.
     }
 
     [Fact]
