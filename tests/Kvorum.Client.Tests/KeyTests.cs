@@ -80,7 +80,12 @@ public sealed class KeyTests(ClusterFixture nodes)
         Assert.False(second.Succeeded);
         Assert.Equal("Ada", second.Steps[0].Item?.Text);
         Assert.Equal(0, second.Steps[1].DeletedCount);
-        Assert.Equal(first.Revision, second.Revision); // The second changed nothing.
+        Assert.Equal(first.Revision, (await _client.GetAsync("seat"))?.ModRevision);
+
+        // A branch that changes nothing takes no revision, but a lease of another test may expire between two calls.
+        await Wait.UntilAsync(
+            "two transactions at one revision", Wait.Usual,
+            async () => (await _client.CommitAsync(take)).Revision == (await _client.CommitAsync(take)).Revision);
     }
 
     [Fact]
