@@ -22,6 +22,9 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
     /// </summary>
     private const int ZeroBytesPerSync = 8 * 1024 * 1024;
 
+    /// <summary>The spare is filled beside the log's own syncs, each of which can wait for one such piece.</summary>
+    private const int SpareBytesPerSync = 1024 * 1024;
+
     private const string SpareName = "spare";
     private const string SpareTemporaryName = "spare.tmp";
 
@@ -98,7 +101,7 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         var isMade = false;
         try
         {
-            Fill(SpareTemporaryName, _spareBytes);
+            Fill(SpareTemporaryName, _spareBytes, SpareBytesPerSync);
             disk.Rename(PathOf(SpareTemporaryName), PathOf(SpareName));
             disk.SyncDirectory(directory);
             isMade = true;
@@ -128,7 +131,7 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         var name = "next-" + WalSegment.NameOf(sequence) + ".tmp";
         if (!TryTakeSpare(sequence, size, name))
         {
-            Fill(name, size);
+            Fill(name, size, ZeroBytesPerSync);
         }
 
         _ready.Add((name, sequence, size));
@@ -212,7 +215,7 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         }
     }
 
-    private void Fill(string name, long size)
+    private void Fill(string name, long size, int bytesPerSync)
     {
         var path = PathOf(name);
         try
@@ -226,7 +229,7 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
                 file.Write(zeros[..count], offset);
                 offset += count;
                 unsynced += count;
-                if (unsynced >= ZeroBytesPerSync)
+                if (unsynced >= bytesPerSync)
                 {
                     file.Sync();
                     unsynced = 0;
