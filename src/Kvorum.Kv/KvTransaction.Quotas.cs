@@ -68,6 +68,11 @@ internal sealed partial class KvTransaction
             ? RefusalOf(new QuotaExcess(QuotaResource.Work, user, units, max))
             : null;
 
-    private void Count(ReadOnlySpan<byte> key, int? before, int after) =>
-        Quotas.Count(Quotas.State.Find(key), Growth.Of(key.Length, before, after));
+    private void Count(ReadOnlySpan<byte> key, int? before, int after)
+    {
+        if (before != after && Quotas.State.Find(key) is { } use)
+        {
+            Quotas.Count(use, Growth.Of(key.Length, before, after));
+        }
+    }
 }

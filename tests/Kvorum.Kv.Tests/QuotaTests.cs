@@ -40,6 +40,36 @@ public class QuotaTests
         Assert.Equal((CommandStatus.Ok, first), (first.Status, test.As("alice", AlicesPut)));
     }
 
+    [Theory]
+    [InlineData(0, 0)]
+    [InlineData(5, 13)]
+    [InlineData(1_000, 17)]
+    public void A_key_finds_its_longest_prefix_wherever_the_prefixes_differ(int commonBytes, int middleBytes)
+    {
+        var (random, state) = (new Random(commonBytes), QuotaState.Empty);
+        for (var step = 0; step < 2_000; step++)
+        {
+            if (step % 10 == 0)
+            {
+                var quota = new PrefixQuota(Pick(isCut: step > 1_000)) { KeysMax = step % 30 == 0 ? null : 1 };
+                state = state.With(new PrefixUse(quota, 0, 0));
+            }
+
+            var key = Pick(isCut: step % 2 == 0);
+            Assert.Same(
+                state.Prefixes.Where(use => key.AsSpan().StartsWith(use.Prefix)).MaxBy(use => use.Prefix.Length),
+                state.Find(key));
+        }
+
+        byte[] Pick(bool isCut)
+        {
+            byte[] key = [.. new byte[commonBytes], .. Some(1), .. new byte[middleBytes], .. Some(random.Next(5))];
+            return isCut ? [.. key[..random.Next(key.Length)], .. Some(random.Next(2))] : key;
+        }
+
+        byte[] Some(int count) => random.GetItems<byte>([0, 1, 255], count);
+    }
+
     [Fact]
     public void A_prefix_in_a_refusal_stays_text() => Assert.Equal(
         @"é\x0a\x1b\xff\x5c\xe2\x80\xae",

@@ -3,10 +3,19 @@ namespace Kvorum.Kv;
 /// <summary>A prefix's quota and its use as of the last entry applied. Any thread may read it.</summary>
 public sealed class PrefixUse
 {
+    // Copied from the quota, which saves each write a cache miss.
+    private readonly ReadOnlyMemory<byte> _prefix;
+    private readonly long _bytesMax;
+    private readonly long _keysMax;
+
     private long _bytes;
     private long _keys;
 
-    internal PrefixUse(PrefixQuota quota, long bytes, long keys) => (Quota, _bytes, _keys) = (quota, bytes, keys);
+    internal PrefixUse(PrefixQuota quota, long bytes, long keys)
+    {
+        (Quota, _prefix, _bytes, _keys) = (quota, quota.Prefix, bytes, keys);
+        (_bytesMax, _keysMax) = (quota.BytesMax ?? long.MaxValue, quota.KeysMax ?? long.MaxValue);
+    }
 
     public PrefixQuota Quota { get; }
 
@@ -14,6 +23,8 @@ public sealed class PrefixUse
     public long Bytes => Volatile.Read(ref _bytes);
 
     public long Keys => Volatile.Read(ref _keys);
+
+    internal ReadOnlySpan<byte> Prefix => _prefix.Span;
 
     /// <summary>The quota of the longest prefix of this prefix.</summary>
     internal PrefixUse? Parent { get; set; }
@@ -31,13 +42,13 @@ public sealed class PrefixUse
 
     /// <returns>Null if this quota alone allows the growth.</returns>
     internal QuotaExcess? Check(Growth growth) =>
-        ExceedsKeys(growth) ? QuotaExcess.Of(QuotaResource.Keys, Quota.Prefix.Span, Keys, Quota.KeysMax ?? 0)
-        : ExceedsBytes(growth) ? QuotaExcess.Of(QuotaResource.Bytes, Quota.Prefix.Span, Bytes, Quota.BytesMax ?? 0)
+        ExceedsKeys(growth) ? QuotaExcess.Of(QuotaResource.Keys, Prefix, Keys, _keysMax)
+        : ExceedsBytes(growth) ? QuotaExcess.Of(QuotaResource.Bytes, Prefix, Bytes, _bytesMax)
         : null;
 
-    private bool ExceedsKeys(Growth growth) => growth.Keys > 0 && Keys + growth.Keys > Quota.KeysMax;
+    private bool ExceedsKeys(Growth growth) => growth.Keys > 0 && Keys + growth.Keys > _keysMax;
 
-    private bool ExceedsBytes(Growth growth) => growth.Bytes > 0 && Bytes + growth.Bytes > Quota.BytesMax;
+    private bool ExceedsBytes(Growth growth) => growth.Bytes > 0 && Bytes + growth.Bytes > _bytesMax;
 }
 
 /// <summary>What a change adds to the use of a prefix; negative if it frees something.</summary>

@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+
 namespace Kvorum.Kv;
 
 /// <summary>All quotas. Setting one makes a new instance; only the use of prefixes changes in place.</summary>
@@ -6,6 +8,12 @@ public sealed class QuotaState
     private readonly PrefixUse[] _prefixes;
     private readonly UserQuota[] _users;
     private readonly UserQuota _default;
+
+    /// <summary>What all prefixes start with.</summary>
+    private readonly byte[] _common = [];
+
+    /// <summary>Each prefix's next 16 bytes, side by side, so that a search has few cache misses.</summary>
+    private readonly UInt128[] _heads;
 
     /// <summary>For lookups only; with the default filled in.</summary>
     private readonly Dictionary<string, UserQuota> _limits;
@@ -20,6 +28,12 @@ public sealed class QuotaState
             prefixes[i].Parent = i == 0 ? null : Enclosing(prefixes[i - 1], prefixes[i].Quota.Prefix.Span);
         }
 
+        if (prefixes is [{ Quota.Prefix.Span: var lowest }, ..])
+        {
+            _common = [.. lowest[..lowest.CommonPrefixLength(prefixes[^1].Quota.Prefix.Span)]];
+        }
+
+        _heads = Array.ConvertAll(prefixes, use => HeadOf(use.Quota.Prefix.Span));
         HasByteQuota = Array.Exists(prefixes, static use => use.Quota.BytesMax is not null);
         var all = users is [{ User: "" } first, ..] ? first : new UserQuota("");
         _default = all with { WorkMax = all.WorkMax ?? UserQuota.WorkDefault };
@@ -74,7 +88,7 @@ public sealed class QuotaState
 
     /// <summary>The quota of the longest prefix of a key; the others follow as its parents.</summary>
     internal PrefixUse? Find(ReadOnlySpan<byte> key) =>
-        CountUpTo(key) is > 0 and var count ? Enclosing(_prefixes[count - 1], key) : null;
+        _prefixes.Length > 0 && CountUpTo(key) is > 0 and var count ? Enclosing(_prefixes[count - 1], key) : null;
 
     internal PrefixUse? FindExactly(ReadOnlySpan<byte> prefix) =>
         Find(prefix) is { } use && use.Quota.Prefix.Length == prefix.Length ? use : null;
@@ -100,7 +114,7 @@ public sealed class QuotaState
     /// <summary>Every prefix of a key is also a prefix of whatever sorts between the two.</summary>
     private static PrefixUse? Enclosing(PrefixUse? use, ReadOnlySpan<byte> key)
     {
-        while (use is not null && !key.StartsWith(use.Quota.Prefix.Span))
+        while (use is not null && !key.StartsWith(use.Prefix))
         {
             use = use.Parent;
         }
@@ -108,17 +122,32 @@ public sealed class QuotaState
         return use;
     }
 
+    /// <summary>The number of prefixes that do not sort after a key.</summary>
     private int CountUpTo(ReadOnlySpan<byte> key)
     {
-        var (low, high) = (0, _prefixes.Length);
+        if (!key.StartsWith(_common))
+        {
+            return key.SequenceCompareTo(_common) < 0 ? 0 : _heads.Length;
+        }
+
+        var (low, high, head) = (0, _heads.Length, HeadOf(key));
         while (low < high)
         {
             var middle = (low + high) / 2;
-            (low, high) = key.SequenceCompareTo(_prefixes[middle].Quota.Prefix.Span) < 0
-                ? (low, middle)
-                : (middle + 1, high);
+            var isBefore = head == _heads[middle]
+                ? key.SequenceCompareTo(_prefixes[middle].Prefix) < 0
+                : head < _heads[middle];
+            (low, high) = isBefore ? (low, middle) : (middle + 1, high);
         }
 
         return low;
+    }
+
+    private UInt128 HeadOf(ReadOnlySpan<byte> key)
+    {
+        Span<byte> head = stackalloc byte[16];
+        head.Clear();
+        key.Slice(_common.Length, Math.Min(key.Length - _common.Length, head.Length)).CopyTo(head);
+        return BinaryPrimitives.ReadUInt128BigEndian(head);
     }
 }
