@@ -36,6 +36,34 @@ public sealed class MemoryLimitTests
         Assert.Equal(value, await node.GetAsync("k3"));
     }
 
+    /// <summary>Dead large arrays must leave room for the small objects of other requests.</summary>
+    [Theory]
+    [InlineData(86_000)]
+    [InlineData(90_000)]
+    [InlineData(100_000)]
+    [InlineData(120_000)]
+    [InlineData(MiB)]
+    public async Task Overwrites_of_large_values_beside_small_requests_exhaust_no_memory(int valueBytes)
+    {
+        using var cluster = Cluster.Start(1, Limit(256));
+        var node = await cluster.LeaderAsync();
+
+        var writes = KvorumProcess.RunAsync(
+            [
+                "bench", "--endpoints", node.ClientUrl, "--op", "put", "--clients", "4", "--keys", "4",
+                "--value-size", $"{valueBytes}", "--total", $"{200 * MiB / valueBytes}",
+            ],
+            []);
+        while (!writes.IsCompleted)
+        {
+            Assert.True((await node.SendAsync(HttpMethod.Get, "/v1/kv/absent")).Status == 404, node.Log);
+        }
+
+        using var bench = await writes;
+        Assert.True(bench.ExitCode == 0, bench.Errors + node.Log);
+        await ConvergeAsync(cluster);
+    }
+
     [Theory]
     [MemberData(nameof(Cases))]
     public async Task A_full_cluster_sends_a_snapshot_to_a_full_follower_and_restarts(

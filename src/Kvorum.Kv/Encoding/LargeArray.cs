@@ -5,22 +5,66 @@ namespace Kvorum;
 /// <summary>Allocates what may be as large as a value. Compiled into each project that does so.</summary>
 /// <remarks>
 /// Under a heap limit, .NET 10 can refuse a large array while a third of the heap is free: regions that held small
-/// objects stay committed, and count against the limit until an aggressive collection returns them.
+/// objects stay committed, and count against the limit until an aggressive collection returns them. The reverse
+/// happens too: dead large arrays fill the heap, and a small allocation anywhere in the process fails.
 /// </remarks>
 internal static class LargeArray
 {
     private const int RetriesMax = 4;
 
-    /// <summary>Its content is undefined.</summary>
-    public static byte[] Allocate(int length) =>
-        Retry(static bytes => GC.AllocateUninitializedArray<byte>(bytes), length);
+    /// <summary>The threshold of the large object heap, less an array's header.</summary>
+    private const int LargeBytes = 85_000 - 24;
 
-    public static byte[] Zeroed(long length) => Retry(static bytes => new byte[bytes], length);
+    /// <summary>Its content is undefined.</summary>
+    public static byte[] Allocate(int length)
+    {
+        KeepHeadroom(length);
+        return Retry(static bytes => GC.AllocateUninitializedArray<byte>(bytes), length);
+    }
+
+    public static byte[] Zeroed(long length)
+    {
+        KeepHeadroom(length);
+        return Retry(static bytes => new byte[bytes], length);
+    }
 
     /// <summary>From the shared pool.</summary>
     public static byte[] Rent(int length) => Retry(static bytes => ArrayPool<byte>.Shared.Rent(bytes), length);
 
-    public static byte[] Copy(ReadOnlySpan<byte> bytes) => Retry(static source => source.ToArray(), bytes);
+    public static byte[] Copy(ReadOnlySpan<byte> bytes)
+    {
+        KeepHeadroom(bytes.Length);
+        return Retry(static source => source.ToArray(), bytes);
+    }
+
+    /// <summary>Collects before an allocation of this size would take the room that small objects need.</summary>
+    public static void KeepHeadroom(long length)
+    {
+        if (length < LargeBytes)
+        {
+            return;
+        }
+
+        // The runtime reports committed memory only as of a collection, so assume that no free space was reused since.
+        var last = GC.GetGCMemoryInfo();
+        var (limit, used) = (last.TotalAvailableMemoryBytes, GC.GetTotalMemory(forceFullCollection: false) + length);
+        var room = limit - last.TotalCommittedBytes;
+        if (room - (used - SurvivorsOf(last)) > limit / 4)
+        {
+            return;
+        }
+
+        var (blocking, background) = (GC.GetGCMemoryInfo(GCKind.FullBlocking), GC.GetGCMemoryInfo(GCKind.Background));
+        var survivors = SurvivorsOf(blocking.Index > background.Index ? blocking : background);
+        if (used - survivors > Math.Max(room / 2, limit / 32))
+        {
+            var returnsMemory = room < limit / 16;
+            var mode = returnsMemory ? GCCollectionMode.Aggressive : GCCollectionMode.Forced;
+            GC.Collect(GC.MaxGeneration, mode, blocking: true, compacting: returnsMemory);
+        }
+
+        static long SurvivorsOf(GCMemoryInfo collection) => collection.HeapSizeBytes - collection.FragmentedBytes;
+    }
 
     /// <param name="allocate">Has no effect but its result.</param>
     public static TResult Retry<TState, TResult>(Func<TState, TResult> allocate, TState state)

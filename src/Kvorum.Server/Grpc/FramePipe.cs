@@ -147,6 +147,7 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
             throw empty is Protocol.Etcd.TxnRequest ? EtcdErrors.TooManyOperations() : EtcdErrors.RequestTooLarge();
         }
 
+        LargeArray.KeepHeadroom(message.Length);
         return LargeArray.Retry(static input => GrpcFraming.Parse(input.parser, input.message), (parser, message));
     }
 
