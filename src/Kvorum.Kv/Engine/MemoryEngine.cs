@@ -65,7 +65,7 @@ public sealed class MemoryEngine : IDeltaEngine
 
     public void ScanNewest<TVisitor>(in KeyRange range, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct =>
-        _store.Scan(range, long.MaxValue, ref visitor);
+        _store.Scan(range, _newest.Revision, isWriter: true, ref visitor);
 
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header)
     {

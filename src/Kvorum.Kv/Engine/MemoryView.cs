@@ -16,6 +16,9 @@ internal sealed class MemoryView(Moment moment) : IEngineView
 
     public bool MayHaveDeltas => Open.Store.HasHadDeltas;
 
+    /// <summary>The keys that its scans have examined without returning them. Exact if one thread scans.</summary>
+    public long SkippedKeys { get; set; }
+
     private Moment Open
     {
         get
@@ -45,7 +48,7 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         where TVisitor : IRowVisitor, allows ref struct
     {
         var open = Check(atRevision);
-        open.Store.Scan(range, atRevision, ref visitor);
+        SkippedKeys += open.Store.Scan(range, atRevision, isWriter: false, ref visitor);
     }
 
     public long Count(in KeyRange range, long atRevision) =>
@@ -64,7 +67,8 @@ internal sealed class MemoryView(Moment moment) : IEngineView
                 break;
             }
 
-            newest = store.Tree.FindBeforeEnd(KeyRange.Between(default, store.Rows.Key(newest)));
+            var end = store.Deleted.SkipBackward(store.Rows.Key(newest), atRevision);
+            newest = store.Tree.FindBeforeEnd(KeyRange.Between(default, end));
         }
 
         return true;

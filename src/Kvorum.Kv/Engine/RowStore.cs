@@ -30,12 +30,15 @@ internal sealed class RowStore
     {
         Rows = new Arena();
         Tree = new KeyTree(Rows);
+        Deleted = new DeletedRanges(Tree, Rows);
         _superseded = new SupersededQueue(Rows);
     }
 
     public Arena Rows { get; }
 
     public KeyTree Tree { get; }
+
+    public DeletedRanges Deleted { get; }
 
     public KeyCounter Counter { get; } = new(0);
 
@@ -108,25 +111,24 @@ internal sealed class RowStore
         return 0;
     }
 
-    /// <summary>Visits the live rows of a range as of a revision.</summary>
-    public void Scan<TVisitor>(in KeyRange range, long revision, ref TVisitor visitor)
+    /// <summary>Visits the live rows of a range as of a published revision.</summary>
+    /// <param name="isWriter">The rows staged since that revision count too.</param>
+    /// <returns>How many other keys it had to examine.</returns>
+    public long Scan<TVisitor>(in KeyRange range, long revision, bool isWriter, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
+        var skipped = 0L;
         var cursor = new KeyTree.Cursor(Tree, range.Start);
-        while (cursor.MoveNext())
+        var hasKey = cursor.MoveNext();
+        while (hasKey && !range.EndsBefore(Rows.Key(cursor.Row)))
         {
-            var newest = cursor.Row;
-            if (range.EndsBefore(Rows.Key(newest)))
-            {
-                return;
-            }
-
-            var row = VersionAt(newest, revision);
-            if (row != 0 && Rows.Head(row).Kind != RowKind.Tombstone && !visitor.Visit(Rows.RowAt(row)))
-            {
-                return;
-            }
+            var row = isWriter ? cursor.Row : VersionAt(cursor.Row, revision);
+            hasKey = row != 0 && Rows.Head(row).Kind != RowKind.Tombstone
+                ? visitor.Visit(Rows.RowAt(row)) && cursor.MoveNext()
+                : Deleted.Skip(ref cursor, range, revision, isWriter, ref skipped);
         }
+
+        return skipped;
     }
 
     /// <summary>
@@ -247,6 +249,11 @@ internal sealed class RowStore
         if (header.IsTombstone || !wasLive)
         {
             Counter.Record(key, header.Mod.Main, isCreated: !header.IsTombstone);
+        }
+
+        if (!wasLive)
+        {
+            Deleted.OnCreated(key);
         }
 
         if (isDelta)
