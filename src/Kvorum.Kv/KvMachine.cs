@@ -89,8 +89,8 @@ public sealed class KvMachine
     /// <summary>Who holds the leases and sessions. Some may hold nothing any more. Any thread.</summary>
     public IReadOnlyList<Holder> Holders => _holders.All;
 
-    /// <summary>How often a command had another sender than the one before; not part of the state.</summary>
-    public int SenderChanges { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+    /// <summary>The user who sent the last entry, if any. On the applying thread.</summary>
+    public string? LastUser => _kv.User?.Name;
 
     public int SessionCount => _sessions.Count;
 
@@ -209,6 +209,7 @@ public sealed class KvMachine
     {
         Invariant.Holds(entry.Index == Applied.Next, "Entries are applied in log order, each once (paper §5.3).");
         _kv.Begin(Applied, entry.Id);
+        _kv.User = null;
         _kv.Budget = ResultBytesMax is { } max
             ? new ResponseBudget(long.MaxValue, Math.Max(max, ResultBytesMin))
             : ResponseBudget.Fixed;
@@ -340,7 +341,6 @@ public sealed class KvMachine
         var envelope = CommandCodec.ReadEnvelope(ref input);
         Invariant.Holds(!input.IsFailed, "A command in the log has a well-formed envelope of a known version.");
         var refusal = envelope.Authenticate(Auth, out var user);
-        SenderChanges += user == _kv.User ? 0 : 1;
         _kv.User = user;
         var opensForRefused = ClusterVersion < Kv.ClusterVersion.Quotas; // Later, they displace nobody's session.
         if (refusal is not CommandStatus.Ok)

@@ -60,7 +60,7 @@ public sealed partial class KvorumNode
             command = command.Identity is null ? command : command with { Identity = null };
         }
 
-        return (command is Txn txn ? TryPace(txn, timeline, timeout, cancel) : TryRelay(command, timeout, cancel))
+        return TryPace(command, timeline, timeout, cancel) ?? TryRelay(command, timeout, cancel)
             ?? AdmitAsync(command, timeline, timeout, cancel);
     }
 
@@ -76,6 +76,7 @@ public sealed partial class KvorumNode
 
         if (!CommandCost.ReturnsDeletedRange(command) && !IsNearQuota(command) && CostOf(command) is var cost
             && !IsLargeAndDenied(command, cost) && _proposalGate.HasSessionRoom(command, cost)
+            && !_proposalGate.NeedsReserveForKeys(command, cost)
             && _proposalGate.TryAdmit(command, cost) is CommandStatus.Ok)
         {
             return SubmitAsync(command, cost, timeline, timeout, cancel);
@@ -104,6 +105,12 @@ public sealed partial class KvorumNode
             if (!_proposalGate.HasSessionRoom(command, cost))
             {
                 throw new OverloadedException("the memory for cached results of retryable writes");
+            }
+
+            if (_proposalGate.NeedsReserveForKeys(command, cost)
+                && await UsesOthersLeaseAsync(command, cancel).ConfigureAwait(false))
+            {
+                return new CommandResult(CommandStatus.SpaceExceeded, Revision);
             }
 
             if (_proposalGate.TryAdmit(command, cost) is { } status)

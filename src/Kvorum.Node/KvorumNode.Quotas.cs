@@ -2,11 +2,9 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>Exposes quotas and holders, and keeps what a quota would refuse or delay away from the log.</summary>
+/// <summary>Exposes quotas and holders, and keeps what a quota would refuse away from the log.</summary>
 public sealed partial class KvorumNode
 {
-    private readonly WorkPace _workPace;
-
     public QuotaState Quotas => _recovery.Machine.Quotas;
 
     public IReadOnlyList<Holder> Holders => _recovery.Machine.Holders;
@@ -45,49 +43,15 @@ public sealed partial class KvorumNode
             : new CommandResult(CommandStatus.PermissionDenied, machine.Revision);
     }
 
-    /// <summary>Measures a user's transaction here, where it delays nobody else, and lets it wait its turn.</summary>
-    /// <returns>Null if the transaction may go on at once.</returns>
-    private Task<CommandResult>? TryPace(
-        Txn txn, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    /// <summary>The keys of a lease are charged to its owner, so only the owner may take them from a reserve.</summary>
+    private Task<bool> UsesOthersLeaseAsync(Command command, CancellationToken cancel)
     {
-        if (_proposalGate.SenderOf(txn) is not { IsRoot: false } user || !TxnWork.IsMeasured(txn)
-            || _recovery.Machine.ClusterVersion < ClusterVersion.Quotas || !user.Permits(txn))
-        {
-            return null;
-        }
+        return _proposalGate.SenderOf(command) is { IsRoot: false } user
+            ? AskApplierAsync(machine => UsesOthers(machine, command, user.Name), cancel)
+            : Task.FromResult(false);
 
-        if (_workPace.WaitOf(user.Name) > timeout / 2)
-        {
-            return Task.FromException<CommandResult>(new OverloadedException("this user's share of the apply thread"));
-        }
-
-        _readable.ThrowIfLoading();
-        using var view = _readable.TryOpenView();
-        var max = Quotas.LimitsOf(user.Name).WorkMax ?? long.MaxValue;
-        var units = view is null || _recovery.Machine.Engine.KeepsRecords ? 0 : RepeatedScans.UnitsOf(txn, view, max);
-        if (units > max)
-        {
-            _workPace.Charge(user.Name, units, _recovery.Machine.SenderChanges);
-            return Task.FromException<CommandResult>(new OverloadedException(
-                "this user's share of the apply thread, for ranges with so many old versions and deleted keys,"));
-        }
-
-        units += view is null ? 0 : TxnWork.Of(txn, view, Quotas, max).StoredUnits;
-        var wait = units < WorkPace.FreeUnits
-            ? TimeSpan.Zero
-            : _workPace.Charge(user.Name, units, _recovery.Machine.SenderChanges);
-        return wait > TimeSpan.Zero ? WaitAsync() : null;
-
-        async Task<CommandResult> WaitAsync()
-        {
-            if (wait > TimeSpan.FromTicks(timeout.Ticks / 4 * 3))
-            {
-                throw new OverloadedException("this user's share of the apply thread");
-            }
-
-            await Stopped.WaitAsync(wait, _time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            cancel.ThrowIfCancellationRequested();
-            return await AdmitAsync(txn, timeline, timeout - wait, cancel).ConfigureAwait(false);
-        }
+        static bool UsesOthers(KvMachine machine, Command? part, string user) => part is Txn txn
+            ? txn.Then.Concat(txn.Else).Any(step => UsesOthers(machine, step.Put ?? (Command?)step.Txn, user))
+            : part is Put put && machine.FindLease(put.Lease, withKeys: false) is { } lease && lease.Owner != user;
     }
 }

@@ -74,7 +74,8 @@ public sealed partial class KvorumNode
             ResponseBytesMax = options.Memory.ResponseBytes,
         };
         _auth = new AuthProgress(recovery.Machine);
-        _workPace = new WorkPace(time);
+        (_workPace, _bytesPace) = (new WorkPace(WorkBurst, time), new WorkPace(BytesBurst, time));
+        _recentUsers = new RecentUsers(options.TicksOf(ActiveWindow));
         _proposalGate = new ProposalGate(recovery.Machine, options);
         recovery.Machine.ResultBytesMax = options.Memory.ResultBytes;
         _raftOptions = options.ToRaft(NodeRecovery.Group, seed);
@@ -181,6 +182,7 @@ public sealed partial class KvorumNode
             Auth = _auth,
             Memory = _options.Memory,
             Marks = Marks,
+            OnUser = NoteActiveUser,
             IsStateCaptured = () => _running?.Log.Snapshots.HoldsState == true,
             Observer = _options.Observer,
         };

@@ -4,7 +4,7 @@ using Kvorum.Kv;
 namespace Kvorum.Node.Tests;
 
 /// <summary>What a node refuses or delays before proposing, by who asks.</summary>
-public class TenantTests
+public partial class TenantTests
 {
     private const int MiB = 1 << 20;
 
@@ -27,6 +27,14 @@ public class TenantTests
             Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, user, new LeaseGrant(id, 600))).Status);
             Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, user, PutOf(user) with { Lease = id })).Status);
             Assert.Equal([id], await cluster[1].LeasesOfAsync(user, limit: 9, TestCluster.Patience, Cancel));
+        }
+
+        // Keys on bob's lease would be charged to him, so alice could take the whole reserve.
+        var others = PutOf("other") with { Lease = 1 };
+        foreach (var command in (Command[])
+            [others, new Txn([], [new() { Txn = new([], [new() { Put = others }], []) }], [])])
+        {
+            Assert.Equal(CommandStatus.SpaceExceeded, (await AsAsync(cluster, "alice", command)).Status);
         }
     }
 
@@ -57,22 +65,6 @@ public class TenantTests
         Assert.Equal(CommandStatus.PermissionDenied, next.Status);
         Assert.Equal(applied, await cluster[1].AskApplierAsync(machine => machine.Applied, Cancel));
         Assert.Equal(first, await AsAsync(cluster, "bob", once));
-    }
-
-    [Fact]
-    public async Task Many_ranges_over_deleted_keys_count_as_work()
-    {
-        await using var cluster = await StartAsync();
-        await Task.WhenAll(Enumerable.Range(0, 4_000).Select(i => AsAsync(cluster, "bob", PutOf($"k{i}"))));
-        var delete = new DeleteRange("k"u8.ToArray(), "l"u8.ToArray());
-        await AsAsync(cluster, "bob", delete);
-        await AsAsync(cluster, "root", new SetQuota(new UserQuota("bob") { WorkMax = 2_000 }));
-
-        await Assert.ThrowsAsync<OverloadedException>(() => AsAsync(cluster, "bob", Deletes(5)));
-        Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, "bob", Deletes(4))).Status);
-        Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, "root", Deletes(100))).Status);
-
-        Txn Deletes(int count) => new([], [.. Enumerable.Repeat(new TxnOperation { DeleteRange = delete }, count)], []);
     }
 
     [Fact]
@@ -110,45 +102,9 @@ public class TenantTests
         Assert.Equal(CommandStatus.PermissionDenied, (await AsAsync(cluster, "nobody", PutOf("b"))).Status);
     }
 
-    [Fact]
-    public async Task A_series_of_expensive_transactions_is_slowed_down_for_its_user_alone()
+    private static async Task<TestCluster> StartAsync(Func<NodeOptions, NodeOptions>? configure = null, int size = 1)
     {
-        await using var cluster = await StartAsync();
-        await Task.WhenAll(Enumerable.Range(0, 700).Select(i => AsAsync(cluster, "bob", PutOf($"k{i}"))));
-        var count = new TxnOperation { Range = RangeQuery.Prefix("k"u8.ToArray()) with { CountOnly = true } };
-        var heavy = new Txn([], [.. Enumerable.Repeat(count, 100), new() { Put = PutOf("x") }], []);
-        List<Task<CommandResult>> flood = [];
-        while (!flood.Exists(task => task.Exception?.InnerException is OverloadedException))
-        {
-            Assert.InRange(flood.Count, 0, 2_000);
-            flood.Add(AsAsync(cluster, "bob", heavy, TimeSpan.FromSeconds(2)));
-        }
-
-        Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, "alice", heavy)).Status);
-        Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, "bob", PutOf("cheap"))).Status);
-        Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, "bob", heavy)).Status); // It waits its turn.
-        await ((Task)Task.WhenAll(flood)).ConfigureAwait(
-            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-    }
-
-    [Fact]
-    public void Work_is_paced_more_tightly_while_others_write()
-    {
-        var clock = new TestClock();
-        var pace = new WorkPace(clock);
-        clock.Advance(TimeSpan.FromMinutes(1));
-        Assert.True(pace.Charge("bob", 4_000_000, senderChanges: 0) < TimeSpan.Zero);
-        Assert.Equal(TimeSpan.FromSeconds(1), pace.Charge("bob", 100_000, senderChanges: 1));
-        Assert.Equal(TimeSpan.FromSeconds(2), pace.WaitOf("bob"));
-        Assert.True(pace.Charge("alice", 100_000, senderChanges: 1) < TimeSpan.Zero);
-
-        clock.Advance(TimeSpan.FromSeconds(2));
-        Assert.Equal(TimeSpan.Zero, pace.WaitOf("bob"));
-    }
-
-    private static async Task<TestCluster> StartAsync(Func<NodeOptions, NodeOptions>? configure = null)
-    {
-        var cluster = await TestCluster.StartAsync(1, configure);
+        var cluster = await TestCluster.StartAsync(size, configure);
         await TestCluster.UntilAsync("the version", () => cluster[1].Status.ClusterVersion == ClusterVersion.Latest);
         var all = new KeyPermission(KeyAccess.ReadWrite, new byte[1], new byte[1]);
         foreach (var name in (string[])["root", "alice", "bob"])

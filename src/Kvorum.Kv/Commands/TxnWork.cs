@@ -8,7 +8,7 @@ namespace Kvorum.Kv;
 /// A deleted key was paid for by its put, so a delete counts only if it may be repeated in vain: in a transaction that
 /// also puts, which a quota can refuse after looking at the keys.
 /// </remarks>
-public struct TxnWork
+internal struct TxnWork
 {
     /// <summary>The charge for the tombstones in a range, which differ between replicas.</summary>
     private const int UnitsPerRange = 200;
@@ -16,16 +16,39 @@ public struct TxnWork
     /// <summary>So few operations on single keys are not measured.</summary>
     private const int FreeOperations = 16;
 
+    private const int SkippedKeysPerUnit = 16;
+
+    /// <summary>Locks need no more ranges, so their deleted keys never count as repeated.</summary>
+    private const int FirstRanges = 4;
+
     private long _max;
     private bool _countsDeletes;
+    private bool _isEstimate;
+
+    /// <summary>Only for an estimate with the memory engine.</summary>
+    private MemoryView? _view;
+
+    private long _skippedInFirstRanges;
+
+    /// <summary>The ranges of the deletes that an estimate has scanned.</summary>
+    private KeyRanges? _deletes;
 
     /// <summary>Counting ends soon after it has passed the limit.</summary>
     public readonly long Units => StoredUnits + (RangeCount * UnitsPerRange);
 
     /// <summary>The part of <see cref="Units"/> that depends on what is stored.</summary>
-    public long StoredUnits { get; private set; }
+    private long StoredUnits { get; set; }
 
     private long RangeCount { get; set; }
+
+    private readonly long SkippedKeys => _view?.SkippedKeys ?? 0;
+
+    private readonly long RepeatedUnits => (SkippedKeys - _skippedInFirstRanges) / SkippedKeysPerUnit;
+
+    /// <summary>An estimate counts the deleted keys themselves, instead of a charge per range.</summary>
+    private readonly long Room => _max - (_isEstimate ? StoredUnits : Units);
+
+    private readonly bool IsExceeded => Room < 0 || RepeatedUnits > _max;
 
     /// <summary>Whether a transaction needs measuring; otherwise its work is 0.</summary>
     public static bool IsMeasured(Txn txn) => txn.Compares.Count + txn.Then.Count + txn.Else.Count > FreeOperations
@@ -33,13 +56,16 @@ public struct TxnWork
         || txn.Any(static operation => operation is { Txn: not null } or { Range.RangeEnd.IsEmpty: false }
             or { DeleteRange.RangeEnd.IsEmpty: false });
 
-    /// <summary>On any thread. An estimate: other commands may be applied first.</summary>
-    public static TxnWork Of(Txn txn, IEngineView view, QuotaState quotas, long max) =>
-        Of(txn, new ViewState(view), quotas, max);
-
-    internal static TxnWork Of(Txn txn, KvState kv, QuotaState quotas, long max)
+    public static WorkEstimate Estimate(Txn txn, IEngineView view, QuotaState quotas, long max)
     {
-        var work = new TxnWork { _max = max };
+        var work = Of(txn, new ViewState(view), quotas, max, view);
+        var units = work.StoredUnits + (work.SkippedKeys / SkippedKeysPerUnit);
+        return new WorkEstimate { Units = units, RepeatedUnits = work.RepeatedUnits };
+    }
+
+    public static TxnWork Of(Txn txn, KvState kv, QuotaState quotas, long max, IEngineView? estimatedOn = null)
+    {
+        TxnWork work = new() { _max = max, _isEstimate = estimatedOn is not null, _view = estimatedOn as MemoryView };
         if (IsMeasured(txn))
         {
             work._countsDeletes = quotas.Prefixes.Count > 0 && txn.HasPuts;
@@ -71,6 +97,7 @@ public struct TxnWork
                     break;
                 case { DeleteRange.RangeEnd.IsEmpty: false }:
                     RangeCount++;
+                    EstimateDelete(kv, operation.DeleteRange);
                     break;
                 case { Append: not null } or { Put.KeepsValue: true } or { Put.ReturnPrevious: true }
                     when operation.TryGetPutKey(out var key):
@@ -89,12 +116,12 @@ public struct TxnWork
     private void Add(KvState kv, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end, long values, long atRevision = 0)
     {
         RangeCount += end.IsEmpty ? 0 : 1;
-        if (Units > _max || (end.IsEmpty && values == 0))
+        if (IsExceeded || (end.IsEmpty && values == 0))
         {
             return;
         }
 
-        var rows = new Rows(values, _max - Units);
+        var rows = new Rows(values, Room);
         if (atRevision > 0 && atRevision <= kv.Revision && atRevision >= kv.CompactedRevision)
         {
             new RangeQuery(key.ToArray(), end.ToArray()).Scan(kv.OpenHistory(), atRevision, ref rows);
@@ -109,7 +136,25 @@ public struct TxnWork
         }
 
         StoredUnits += rows.Units;
+        EndScan();
     }
+
+    /// <summary>Finds the keys that a delete only passes: those deleted before, also by the same transaction.</summary>
+    private void EstimateDelete(KvState kv, DeleteRange delete)
+    {
+        if (_view is null || IsExceeded)
+        {
+            return;
+        }
+
+        var rows = new Rows(values: 0, long.MaxValue);
+        kv.Scan(Ranges.Of(delete.Key.Span, delete.RangeEnd.Span), ref rows);
+        _view.SkippedKeys += (_deletes ??= new()).Overlaps(delete.Key, delete.RangeEnd) ? rows.Units : 0;
+        _deletes.Add(delete.Key, delete.RangeEnd);
+        EndScan();
+    }
+
+    private void EndScan() => _skippedInFirstRanges = RangeCount <= FirstRanges ? SkippedKeys : _skippedInFirstRanges;
 
     private struct Rows(long values, long max) : IRowVisitor
     {

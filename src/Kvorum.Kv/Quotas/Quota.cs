@@ -118,6 +118,7 @@ public sealed record UserQuota(string User) : Quota
     public long? RequestsPerSecondMax { get; init; }
 
     /// <summary>The work of one transaction that writes: roughly, the keys and kibibytes that it examines.</summary>
+    /// <remarks>Above <see cref="WorkDefault"/>, it raises the pace of the user's writes in proportion.</remarks>
     public long? WorkMax { get; init; }
 
     internal override byte[] Id => [Tag, .. System.Text.Encoding.UTF8.GetBytes(User)];

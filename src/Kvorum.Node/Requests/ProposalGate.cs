@@ -61,6 +61,10 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
             <= (cost.ResponseBytes >= ReservedBytesMin ? _memory.SessionPressureBytes : _memory.SessionBytes)
         || HasReserve(command, machine.SessionBytes, _memory.SessionBytes, static holder => holder.SessionBytes);
 
+    /// <summary>Whether a command attaches keys to leases although their memory has reached its limit.</summary>
+    public bool NeedsReserveForKeys(Command command, in CommandCost cost) =>
+        cost.LeaseBytes > 0 && command is Put or Txn && machine.LeaseBytes > _memory.LeaseBytes;
+
     /// <returns>
     /// Ok: propose it, and <see cref="Release"/> it afterwards if <see cref="IsReserved"/>. Null: ask again soon. Else
     /// the reason to refuse it.

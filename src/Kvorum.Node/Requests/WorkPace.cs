@@ -1,55 +1,56 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Spaces out each user's expensive transactions, so that a series of them cannot occupy the apply thread either.
+/// Spaces out each user's expensive writes, so that a series of them cannot occupy the log or the apply thread.
 /// Thread-safe.
 /// </summary>
-internal sealed class WorkPace(TimeProvider time)
+/// <param name="burst">A user who has been idle may use this much of its rate at once.</param>
+internal sealed class WorkPace(TimeSpan burst, TimeProvider time)
 {
-    /// <summary>Less work costs about as much as a put.</summary>
-    public const long FreeUnits = 128;
-
-    /// <summary>Units per second while others write too: a few percent of the apply thread.</summary>
-    private const long SharedRate = 100_000;
-
-    /// <summary>Readers also wait for the apply thread, and no replica sees those of the others.</summary>
-    private const long LoneRate = 20 * SharedRate;
-
-    private static readonly TimeSpan Burst = TimeSpan.FromSeconds(1);
-
     private readonly Lock _lock = new();
     private readonly long _start = time.GetTimestamp();
 
     /// <summary>When the work admitted for each user will have been paid for.</summary>
     private readonly SortedDictionary<string, TimeSpan> _paidAt = new(StringComparer.Ordinal);
 
-    private (int Count, TimeSpan At) _senderChanges;
-
-    /// <summary>How long the user's next transaction would wait.</summary>
+    /// <summary>How long the user's next write would wait.</summary>
     public TimeSpan WaitOf(string user)
     {
         lock (_lock)
         {
-            return _paidAt.GetValueOrDefault(user) - time.GetElapsedTime(_start) - Burst;
+            return WaitAt(user, time.GetElapsedTime(_start));
         }
     }
 
-    /// <param name="senderChanges">See <see cref="Kv.KvMachine.SenderChanges"/>.</param>
-    /// <returns>How long this transaction must wait; not positive if it may go at once.</returns>
-    public TimeSpan Charge(string user, long units, int senderChanges)
+    /// <summary>A write waits only for earlier ones, so one of any size gets its turn.</summary>
+    /// <returns>How long it must wait; null if that exceeds the maximum, and nothing was charged.</returns>
+    public TimeSpan? TryCharge(string user, long units, long unitsPerSecond, TimeSpan waitMax)
     {
+        if (units <= 0)
+        {
+            return TimeSpan.Zero;
+        }
+
         lock (_lock)
         {
             var now = time.GetElapsedTime(_start);
-            _senderChanges = senderChanges == _senderChanges.Count ? _senderChanges : (senderChanges, now);
-            var rate = now - _senderChanges.At < 2 * Burst ? SharedRate : LoneRate;
+            var wait = WaitAt(user, now);
+            if (wait > waitMax)
+            {
+                return null;
+            }
+
             if (!_paidAt.TryGetValue(user, out var paidAt))
             {
                 _paidAt.Where(other => other.Value < now).ToList().ForEach(other => _paidAt.Remove(other.Key));
             }
 
-            _paidAt[user] = (paidAt > now ? paidAt : now) + TimeSpan.FromTicks(units * TimeSpan.TicksPerSecond / rate);
-            return paidAt - now - Burst;
+            var cost = TimeSpan.FromTicks(units * TimeSpan.TicksPerSecond / unitsPerSecond);
+            _paidAt[user] = (paidAt > now ? paidAt : now) + cost;
+            return wait;
         }
     }
+
+    private TimeSpan WaitAt(string user, TimeSpan now) =>
+        TimeSpan.FromTicks(Math.Max(0, (_paidAt.GetValueOrDefault(user) - now - burst).Ticks));
 }

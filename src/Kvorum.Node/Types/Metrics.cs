@@ -136,6 +136,10 @@ public sealed class NodeMetrics
 
     public long ProposalsAccepted;
     public long ProposalsFailed;
+
+    /// <summary>Writes that were delayed or rejected because their user had used up its share.</summary>
+    public long ProposalsPaced;
+
     public long ReadsConfirmed;
     public long ReadsFailed;
     public long EntriesApplied;

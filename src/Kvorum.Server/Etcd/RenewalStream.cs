@@ -26,7 +26,10 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
     private readonly Queue<long> _batch = new();
     private long _reservedBytes;
 
-    /// <summary>It has renewed a lease, so it is never delayed: that lease could expire meanwhile.</summary>
+    /// <summary>How many different leases the last batch renewed.</summary>
+    private int _lastRenewed;
+
+    /// <summary>It has renewed a lease, so its misses are not refusals: their delay could end that lease.</summary>
     private bool _hasRenewed;
 
     public async Task RunAsync(MessageReader<V3.LeaseKeepAliveRequest> requests)
@@ -46,7 +49,9 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
                 }
 
                 var count = _batch.Count;
-                await RenewBatchAsync().ConfigureAwait(false);
+                _lastRenewed = await RenewBatchAsync().ConfigureAwait(false);
+                _hasRenewed |= _lastRenewed > 0;
+                await call.PaceRenewalsAsync(count, wasted: count - _lastRenewed).ConfigureAwait(false);
                 await responses.FlushAsync(call.Cancel).ConfigureAwait(false);
                 ReleaseBatch();
                 if (!_hasRenewed)
@@ -71,7 +76,9 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
             return true;
         }
 
-        if (_batch.Count == BatchMax || !call.Memory.TryGrowFixed(BatchStepBytes))
+        // Pauses must be short, so a wasteful user's batches grow only as far as they are of use.
+        if (_batch.Count == BatchMax || (_batch.Count >= 2 * _lastRenewed && call.WastesRenewals)
+            || !call.Memory.TryGrowFixed(BatchStepBytes))
         {
             return false;
         }
@@ -91,15 +98,17 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
     }
 
     /// <summary>Renewing twice does no harm, so a change of leader or a full queue does not end the stream.</summary>
-    private async Task RenewBatchAsync()
+    /// <returns>How many different leases were renewed.</returns>
+    private async Task<int> RenewBatchAsync()
     {
+        HashSet<long> renewed = [];
         var time = node.Context.Time;
         var start = time.GetTimestamp();
         while (_batch.Count > 0)
         {
             try
             {
-                await ProposeBatchAsync().ConfigureAwait(false);
+                await ProposeBatchAsync(renewed).ConfigureAwait(false);
             }
             catch (KvorumException e) when (
                 e is OverloadedException or ProposalDroppedException or OutcomeUnknownException
@@ -108,14 +117,18 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
                 await Task.Delay(RetryDelay, time, call.Cancel).ConfigureAwait(false);
             }
         }
+
+        return renewed.Count;
     }
 
-    private async Task ProposeBatchAsync()
+    private async Task ProposeBatchAsync(HashSet<long> renewed)
     {
         var renewals = new List<Task<CommandResult>>();
+        var proposed = new Dictionary<long, Task<CommandResult>>();
         foreach (var id in _batch)
         {
-            renewals.Add(call.ProposeAsync(new LeaseRenew(id)));
+            // The whole batch arrived before this proposal, so one entry serves every request for a lease.
+            renewals.Add(proposed[id] = proposed.GetValueOrDefault(id) ?? call.ProposeAsync(new LeaseRenew(id)));
             if (renewals[^1].IsFaulted || renewals.Count == _batch.Count || !call.TryAddRenewal())
             {
                 break;
@@ -131,7 +144,11 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
         foreach (var renewal in renewals)
         {
             var result = await renewal.ConfigureAwait(false);
-            _hasRenewed |= result.Status is CommandStatus.Ok;
+            if (result.Status is CommandStatus.Ok)
+            {
+                renewed.Add(_batch.Peek());
+            }
+
             responses.Add(new V3.LeaseKeepAliveResponse
             {
                 Header = node.Header(result.Revision),

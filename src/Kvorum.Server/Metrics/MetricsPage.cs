@@ -74,6 +74,9 @@ internal static class MetricsPage
         page.Header("kvorum_proposals_total", "Proposals on this node, by outcome.", "counter");
         page.Sample("kvorum_proposals_total", Volatile.Read(ref metrics.ProposalsAccepted), ("result", "accepted"));
         page.Sample("kvorum_proposals_total", Volatile.Read(ref metrics.ProposalsFailed), ("result", "failed"));
+        page.Counter(
+            "kvorum_proposals_paced_total", "Writes delayed or rejected because their user had used up its share.",
+            Volatile.Read(ref metrics.ProposalsPaced));
         page.Header("kvorum_reads_total", "Linearizable reads on this node, by outcome.", "counter");
         page.Sample("kvorum_reads_total", Volatile.Read(ref metrics.ReadsConfirmed), ("result", "confirmed"));
         page.Sample("kvorum_reads_total", Volatile.Read(ref metrics.ReadsFailed), ("result", "failed"));

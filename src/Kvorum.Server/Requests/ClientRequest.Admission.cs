@@ -25,6 +25,8 @@ internal partial class ClientRequest
         OfConnection,
     }
 
+    public bool WastesRenewals => _tenant.RenewalPace.IsShort && _tenant.Rank is Rank.User;
+
     private OpenConnection? Connection => Http.Features.Get<OpenConnection>();
 
     /// <summary>Null for root, for anonymous callers, and while no user has a quota.</summary>
@@ -125,6 +127,13 @@ internal partial class ClientRequest
     /// <summary>Counts renewals that found no lease as refusals, and waits if the caller has had many.</summary>
     public Task DelayMissedRenewalsAsync(int count) => _gate.Shares.DelayMissedRenewalsAsync(_tenant, count, Cancel);
 
+    /// <summary>Waits if the caller wastes many renewals, and at least half of this batch.</summary>
+    public Task PaceRenewalsAsync(int count, int wasted) => _tenant.Rank is Rank.User
+        && _tenant.RenewalPace.Add(wasted, _gate.CountLeases, TimeSpan.FromSeconds(TtlSecondsMin) / 4) is var delay
+        && 2 * wasted >= count
+            ? Task.Delay(delay, _gate.Budget.Time, Cancel)
+            : Task.CompletedTask;
+
     /// <summary>Counts a refusal within a stream, and waits if the caller has had many.</summary>
     public Task DelayRefusalAsync() => _gate.Shares.DelayRefusalAsync(_tenant, Memory.BodyBytes, Cancel);
 
@@ -177,6 +186,11 @@ internal partial class ClientRequest
             && TakeRate(TimeSpan.Zero, out _) is { } excess)
         {
             throw new QuotaExceededException(excess);
+        }
+
+        if (_tenant.Name.Length > 0)
+        {
+            _gate.NoteActiveUser(_tenant.Name);
         }
 
         if (Memory.IsStream)

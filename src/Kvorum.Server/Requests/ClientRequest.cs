@@ -266,16 +266,12 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     public async Task<IReadOnlyList<long>> LeasesAsync(long responseBytes)
     {
         var isPaced = _tenant.Rank is Rank.User;
-        if (isPaced)
-        {
-            await _gate.Shares.Listings.EnterAsync(_tenant, Remaining / 2, Cancel).ConfigureAwait(false);
-        }
-
+        await (isPaced
+            ? _gate.Shares.Listings.EnterAsync(_tenant, Remaining / 2, ReserveAsync, Cancel)
+            : ReserveAsync(Cancel).AsTask()).ConfigureAwait(false);
         IReadOnlyList<long> ids = [];
         try
         {
-            await Memory.Response.GrowAsync(responseBytes, MemoryCosts.WaiterBytes, Cancel).ConfigureAwait(false);
-
             // The apply thread does the work even if the caller leaves, so leaving must not end the turn.
             var cancel = isPaced ? CancellationToken.None : Cancel;
             ids = await Node.LeasesAsync(Remaining, cancel).ConfigureAwait(false);
@@ -291,6 +287,9 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
                 _ = _gate.Shares.Listings.ExitAsync(_tenant, ids.Count);
             }
         }
+
+        ValueTask ReserveAsync(CancellationToken cancel) =>
+            Memory.Response.GrowAsync(responseBytes, MemoryCosts.WaiterBytes, cancel);
     }
 
     public async Task<IReadOnlyList<long>> LeasesOfAsync(string user, int limit)

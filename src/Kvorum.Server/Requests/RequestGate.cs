@@ -116,6 +116,11 @@ internal sealed class RequestGate
     public void Open(KvorumNode restarted) => (_metrics, _authBeforeRestart, _node, _closedBecause) =
         (restarted.Metrics, IsAuthKnown ? Auth : null, restarted, null);
 
+    /// <inheritdoc cref="KvorumNode.NoteActiveUser"/>
+    public void NoteActiveUser(string user) => (_node as KvorumNode)?.NoteActiveUser(user);
+
+    public long CountLeases() => Holders.Sum(static holder => (long)holder.Leases);
+
     public void OnAuthEnabled() => _awaitsAuth = false;
 
     /// <summary>Waits until this node has applied every change acknowledged anywhere (thesis §6.4).</summary>

@@ -12,26 +12,29 @@ internal sealed class LeaseListings(TimeProvider time)
     private readonly SemaphoreSlim _turn = new(1);
 
     /// <summary>Waits until no other listing runs or pauses. <see cref="ExitAsync"/> must follow.</summary>
+    /// <param name="reserve">Runs in the user's own turn, so that no other user waits for its memory.</param>
     /// <exception cref="OverloadedException">That took too long.</exception>
-    public async Task EnterAsync(Tenant tenant, TimeSpan waitMax, CancellationToken cancel)
+    public async Task EnterAsync(
+        Tenant tenant, TimeSpan waitMax, Func<CancellationToken, ValueTask> reserve, CancellationToken cancel)
     {
         using var timeout = new CancellationTokenSource(waitMax, time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancel, timeout.Token);
-        var hasOwnTurn = false;
         try
         {
             await tenant.ListingTurn.WaitAsync(stop.Token).ConfigureAwait(false);
-            hasOwnTurn = true;
-            await _turn.WaitAsync(stop.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException)
-        {
-            if (hasOwnTurn)
+            try
+            {
+                await reserve(stop.Token).ConfigureAwait(false);
+                await _turn.WaitAsync(stop.Token).ConfigureAwait(false);
+            }
+            catch
             {
                 tenant.ListingTurn.Release();
+                throw;
             }
-
-            cancel.ThrowIfCancellationRequested();
+        }
+        catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
+        {
             throw new OverloadedException("the queue of lease listings");
         }
     }

@@ -28,6 +28,8 @@ internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time) : 
 
     public RateLimit Rate { get; } = new(time);
 
+    public RenewalPace RenewalPace { get; } = new(time);
+
     /// <summary>Lets one of its requests at a time queue in <see cref="LeaseListings"/>.</summary>
     public SemaphoreSlim ListingTurn { get; } = new(1);
 

@@ -175,12 +175,65 @@ public sealed class FairShareTests
     }
 
     [Fact]
+    public async Task Repeated_renewals_share_log_entries_and_each_gets_its_response()
+    {
+        await using var cluster = await StartAsync();
+        var alice = await cluster.ConnectAsync("alice");
+        await alice.Etcd.Grpc.UnaryAsync(
+            "/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { TTL = 600, ID = 1 }, LeaseGrantResponse.Parser,
+            alice.Metadata);
+        var before = cluster.Gate.Metrics.EntriesApplied;
+        cluster.TenantOf("alice").RenewalPace.Add(1_000_000, () => 1, TimeSpan.FromHours(1));
+        using var http = new HttpClient { DefaultRequestHeaders = { { "Authorization", alice.Metadata[0].Value } } };
+        using var body = new StringContent(string.Concat(Enumerable.Repeat("""{"ID":1} {"ID":2} """, 100)));
+
+        using var response = await http.PostAsync(
+            cluster.Secured.Nodes.Url(1, "/v3/lease/keepalive"), body, SecuredCluster.Cancel);
+
+        var lines = (await response.Content.ReadAsStringAsync(SecuredCluster.Cancel)).Trim().Split('\n');
+        Assert.Equal(
+            Enumerable.Range(0, 200).Select(int.IsEvenInteger),
+            lines.Select(line => line.Contains("\"TTL\":\"600\"", StringComparison.Ordinal)));
+        Assert.InRange(cluster.Gate.Metrics.EntriesApplied - before, 20, 100); // Two for each short batch.
+    }
+
+    [Fact]
+    public async Task Of_a_user_who_wastes_renewals_only_the_wasteful_batches_wait()
+    {
+        await using var cluster = await StartAsync();
+        var http = new Microsoft.AspNetCore.Http.DefaultHttpContext();
+        http.Request.Headers.Authorization = $"Bearer {(await cluster.ConnectAsync("alice")).Metadata[0].Value}";
+        using var request = new ClientRequest(cluster.Gate, http, FrontEnd.Http, MemoryUse.Renewals);
+        request.Enter();
+
+        var flood = request.PaceRenewalsAsync(1_000_000, wasted: 999_999);
+
+        Assert.NotSame(Task.CompletedTask, flood);
+        Assert.True(request.PaceRenewalsAsync(2_048, wasted: 1_000).IsCompletedSuccessfully);
+        await flood;
+    }
+
+    [Fact]
+    public async Task A_user_who_only_reads_counts_as_active()
+    {
+        await using var cluster = await StartAsync();
+        var (alice, node) = (await cluster.ConnectAsync("alice"), (Node.KvorumNode)cluster.Gate.RunningNode);
+        await UntilAsync(() => !node.HasActiveUserBesides("bob"));
+        await cluster.Secured.StatusAsync(null, "GET /v1/kv/app/a");
+        Assert.False(node.HasActiveUserBesides("bob"));
+
+        await Wait.UntilAsync("alice to be seen", Wait.Usual, async () =>
+            await alice.GetAsync("app/a") is { Count: 0 } && node.HasActiveUserBesides("bob"));
+        Assert.False(node.HasActiveUserBesides("alice"));
+    }
+
+    [Fact]
     public async Task A_listing_of_leases_waits_for_its_turn_unless_it_is_roots()
     {
         await using var cluster = await StartAsync();
         var (alice, root) = (await cluster.ConnectAsync("alice"), await cluster.ConnectAsync("root"));
         var (listings, bob) = (cluster.Gate.Shares.Listings, cluster.TenantOf("bob"));
-        await listings.EnterAsync(bob, Wait.Usual, SecuredCluster.Cancel);
+        await listings.EnterAsync(bob, Wait.Usual, _ => default, SecuredCluster.Cancel);
         await ListAsync(root);
         var waiting = ListAsync(alice);
         await UntilAsync(() => cluster.TenantOf("alice").ListingTurn.CurrentCount == 0);

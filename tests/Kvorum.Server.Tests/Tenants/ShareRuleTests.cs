@@ -159,11 +159,43 @@ public sealed class ShareRuleTests
     }
 
     [Fact]
+    public async Task A_listing_that_waits_for_memory_delays_no_other_user()
+    {
+        var (listings, wait, memory) = (_shares.Listings, TimeSpan.FromMinutes(1), new TaskCompletionSource());
+        var alices = listings.EnterAsync(_alice, wait, _ => new(memory.Task), Cancel);
+        Assert.True(listings.EnterAsync(_bob, wait, _ => default, Cancel).IsCompletedSuccessfully);
+
+        memory.SetException(_budget.Refuse(MemoryUse.Responses));
+        await Assert.ThrowsAsync<OverloadedException>(() => alices);
+        Assert.Equal(1, _alice.ListingTurn.CurrentCount);
+    }
+
+    [Fact]
+    public void Wasted_renewals_are_delayed_only_beyond_what_an_outage_causes()
+    {
+        var (pace, max) = (_alice.RenewalPace, TimeSpan.FromMilliseconds(500));
+        for (var second = 0; second < 1_000; second++)
+        {
+            Assert.Equal(TimeSpan.Zero, pace.Add(300_000, () => 100_000, max));
+            _time.Advance(TimeSpan.FromSeconds(1));
+        }
+
+        _time.Advance(TimeSpan.FromMinutes(5)); // All have expired in an outage, and the backlog arrives.
+        Assert.Equal(TimeSpan.Zero, pace.Add(2_000_000, () => 0, max));
+
+        Assert.Equal(max, _bob.RenewalPace.Add(2_000_000, () => 1, max));
+        Assert.Equal((false, true), (pace.IsShort, _bob.RenewalPace.IsShort));
+        _time.Advance(2 * max);
+        Assert.Equal(TimeSpan.Zero, _bob.RenewalPace.Add(1, () => 1, max));
+    }
+
+    [Fact]
     public async Task Users_take_turns_at_listing_leases_with_a_pause_for_each_lease()
     {
         var (listings, wait) = (_shares.Listings, TimeSpan.FromMinutes(1));
-        await listings.EnterAsync(_alice, wait, Cancel);
-        var (alices, bobs) = (listings.EnterAsync(_alice, wait, Cancel), listings.EnterAsync(_bob, wait, Cancel));
+        await listings.EnterAsync(_alice, wait, _ => default, Cancel);
+        var alices = listings.EnterAsync(_alice, wait, _ => default, Cancel);
+        var bobs = listings.EnterAsync(_bob, wait, _ => default, Cancel);
         var pause = listings.ExitAsync(_alice, 1_000_000);
         Assert.False(pause.IsCompleted || bobs.IsCompleted);
         (await _time.NextTimerAsync(TimeSpan.FromSeconds(2)))();
@@ -172,11 +204,11 @@ public sealed class ShareRuleTests
         await listings.ExitAsync(_bob, 1);
         await alices;
 
-        var late = listings.EnterAsync(_bob, 2 * wait, Cancel);
+        var late = listings.EnterAsync(_bob, 2 * wait, _ => default, Cancel);
         (await _time.NextTimerAsync(2 * wait))();
         await Assert.ThrowsAsync<OverloadedException>(() => late);
         await listings.ExitAsync(_alice, 1);
-        Assert.True(listings.EnterAsync(_bob, wait, Cancel).IsCompletedSuccessfully);
+        Assert.True(listings.EnterAsync(_bob, wait, _ => default, Cancel).IsCompletedSuccessfully);
     }
 
     [Fact]
