@@ -12,11 +12,15 @@ namespace Kvorum.Benchmarks;
 internal sealed class TenantFlood(TenantCaller caller, int port, string token)
 {
     public const string Prefix = "noisy/";
-    public const int RangeKeys = 20_000;
+    public const int RangeKeys = 20_000, DeletedKeys = 200_000, Lease = 7;
+
+    public static readonly string WholeRange = $"{{{TenantSetup.RangeOf($"{Prefix}range/")}}}";
 
     private const int SlowPieceBytes = 64 << 10;
 
-    private static readonly byte[] Large = new byte[1 << 20];
+    private static readonly byte[] Large = new byte[1 << 20], Medium = new byte[32 << 10];
+
+    private static readonly string Renewals = string.Join('\n', Enumerable.Repeat($$"""{"ID":{{Lease}}}""", 2_000));
 
     /// <summary>Four compares of the whole range: four fifths of the work that one transaction may cause.</summary>
     private static readonly string Expensive = "{\"compare\":["
@@ -40,6 +44,9 @@ internal sealed class TenantFlood(TenantCaller caller, int port, string token)
             ["memory"] = (128, (flood, _) => flood.PutSlowlyAsync()),
             ["apply"] = (16, (_, caller) => caller.PostAsync("kv/txn", Expensive)),
             ["history"] = (4, (_, caller) => caller.PutAsync($"{Prefix}large", Large)),
+            ["values"] = (16, (_, caller) => caller.PutAsync($"{Prefix}large", Medium)),
+            ["tombstones"] = (16, (_, caller) => caller.PostAsync("kv/deleterange", WholeRange)),
+            ["renewals"] = (16, (_, caller) => caller.PostAsync("lease/keepalive", Renewals)),
         };
 
     public static async Task<int> RunAsync(Arguments arguments)

@@ -68,18 +68,27 @@ internal sealed class TenantsScenario(Process flood, TenantCaller[] callers)
         node.WaitUntilHealthy();
         node.AddUser("calm", Prefix);
         node.AddUser("noisy", TenantFlood.Prefix);
-        if (resource is "history" or "memory")
+        if (resource is "history" or "values" or "memory")
         {
             node.SetQuota($"prefixes?prefix={TenantFlood.Prefix}", """{"bytes":8388608}""");
         }
 
-        foreach (var keys in Enumerable.Range(0, resource is "apply" ? TenantFlood.RangeKeys : 0).Chunk(125))
+        var count = resource is "apply" ? TenantFlood.RangeKeys
+            : resource is "tombstones" ? TenantFlood.DeletedKeys
+            : 0;
+        foreach (var keys in Enumerable.Range(0, count).Chunk(125))
         {
             var puts = keys.Select(key =>
                 $$$"""{"request_put":{"key":"{{{TenantSetup.Base64($"{TenantFlood.Prefix}range/{key}")}}}"}}""");
             Http.Post($"{node.Url}/v3/kv/txn", $$"""{"success":[{{string.Join(',', puts)}}]}""");
         }
 
+        if (resource is "tombstones")
+        {
+            Http.Post($"{node.Url}/v3/kv/deleterange", TenantFlood.WholeRange);
+        }
+
+        Http.Post($"{node.Url}/v3/lease/grant", $$"""{"ID":{{TenantFlood.Lease}},"TTL":3600}""");
         node.EnableAuth();
         return node;
     }
