@@ -42,6 +42,10 @@ public sealed partial class KvorumNode
 
     internal bool HasActiveUserBesides(string user) => _recentUsers.HasOtherThan(user, _running?.Replica.Now ?? 0);
 
+    private static bool KeepsValue(Command? command) => command is Txn txn
+        ? txn.Then.Concat(txn.Else).Any(static step => KeepsValue(step.Put ?? (Command?)step.Txn))
+        : command is Put { KeepsValue: true };
+
     /// <returns>Null if the command may go on at once.</returns>
     private Task<CommandResult>? TryPace(
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
@@ -52,10 +56,10 @@ public sealed partial class KvorumNode
         }
 
         var isShared = _options.WaitsForRoom && HasActiveUserBesides(name);
-        var bytes = isShared ? BytesOf(command) - FreeBytes : 0;
+        var isLarge = isShared && (WorkEstimate.BytesOf(command) > FreeBytes || KeepsValue(command));
         var paysForSession = isShared && command.Session is { Sequence: 1 }
             && _recovery.Machine.FindHolder(name)?.Sessions > FreeSessions;
-        if (!(bytes > 0 || paysForSession || WorkEstimate.IsNeeded(command))
+        if (!(isLarge || paysForSession || WorkEstimate.IsNeeded(command))
             || _recovery.Machine.ClusterVersion < ClusterVersion.Quotas
             || _proposalGate.SenderOf(command) is not { IsRoot: false } user)
         {
@@ -65,23 +69,25 @@ public sealed partial class KvorumNode
         var max = Quotas.LimitsOf(name).WorkMax ?? UserQuota.WorkDefault;
         var rate = Math.Clamp(max, UserQuota.WorkDefault, int.MaxValue) * (isShared ? 1 : LoneUserFactor);
         var waitMax = TimeSpan.FromTicks(Math.Max(0, timeout.Ticks / 2));
-        if (bytes > 0 && _bytesPace.WaitOf(name) > waitMax)
-        {
-            return RefuseTurnAsync("the log"); // Before its work is charged.
-        }
 
         // A denied command reaches the log but does no work. Without a turn, it only matters whether one is free.
         var hasTurn = _workPace.WaitOf(name) <= waitMax;
         var work = user.Permits(command) ? EstimateWork(command, hasTurn ? max : FreeUnits) : default;
         var units = (work.Units < FreeUnits ? 0 : work.Units) + (paysForSession ? UnitsPerSession : 0);
-        if ((units > 0 && !hasTurn) || _workPace.TryCharge(name, units, rate, waitMax) is not { } workWait)
+        if (units > 0 && !hasTurn)
         {
             return RefuseTurnAsync("the apply thread");
         }
 
+        var bytes = isLarge ? BytesOf(command, mayRun: work.Units <= max) - FreeBytes : 0;
         if (_bytesPace.TryCharge(name, bytes, rate * BytesPerUnit, waitMax) is not { } bytesWait)
         {
             return RefuseTurnAsync("the log");
+        }
+
+        if (_workPace.TryCharge(name, units, rate, waitMax) is not { } workWait)
+        {
+            return RefuseTurnAsync("the apply thread"); // A concurrent write took the turn.
         }
 
         var wait = bytesWait > workWait ? bytesWait : workWait;
@@ -100,14 +106,8 @@ public sealed partial class KvorumNode
     }
 
     /// <summary>What a command adds to the log, or to the state if it writes stored values again.</summary>
-    private long BytesOf(Command command)
-    {
-        return Math.Max(WorkEstimate.BytesOf(command), KeepsValue(command) ? CostOf(command).GrowthBytes : 0);
-
-        static bool KeepsValue(Command? part) => part is Txn txn
-            ? txn.Then.Concat(txn.Else).Any(static step => KeepsValue(step.Put ?? (Command?)step.Txn))
-            : part is Put { KeepsValue: true };
-    }
+    private long BytesOf(Command command, bool mayRun) =>
+        Math.Max(WorkEstimate.BytesOf(command), mayRun && KeepsValue(command) ? CostOf(command).GrowthBytes : 0);
 
     private WorkEstimate EstimateWork(Command command, long max)
     {

@@ -48,9 +48,9 @@ public partial class TenantTests
 
         await FloodAsync(cluster, heavy, "the apply thread");
 
-        Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, "alice", heavy)).Status);
-        Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, "bob", PutOf("cheap"))).Status);
-        Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, "bob", heavy)).Status); // It waits its turn.
+        await AssertNotPacedAsync(
+            cluster, ("alice", heavy), ("root", heavy), ("bob", PutOf("a")),
+            ("bob", new DeleteRange("a"u8.ToArray(), "b"u8.ToArray())));
     }
 
     [Theory]
@@ -72,12 +72,9 @@ public partial class TenantTests
 
         await FloodAsync(cluster, large, "the log");
 
-        var paced = cluster[1].Metrics.ProposalsPaced;
-        await Task.WhenAll(
-            AsAsync(cluster, "alice", large), AsAsync(cluster, "root", large), AsAsync(cluster, "bob", PutOf("small")),
-            AsAsync(cluster, "bob", DeleteAll), AsAsync(cluster, "bob", new LeaseRenew(1)));
-        Assert.Equal(paced, cluster[1].Metrics.ProposalsPaced);
-        Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, "bob", large)).Status); // It waits its turn.
+        await AssertNotPacedAsync(
+            cluster, ("alice", large), ("root", large), ("bob", PutOf("small")), ("bob", DeleteAll),
+            ("bob", new LeaseGrant(1, 60)));
     }
 
     [Fact]
@@ -87,27 +84,35 @@ public partial class TenantTests
         await AsAsync(cluster, "root", new AuthChange(AuthAction.RevokeRole) { User = "bob", Role = "bob" });
         var put = new Put("a"u8.ToArray(), new byte[MiB]) { ReturnPrevious = true, Session = new(1, 1) };
 
-        await FloodAsync(cluster, put, "the log");
-
-        Assert.Equal(CommandStatus.PermissionDenied, (await AsAsync(cluster, "bob", put)).Status);
+        await FloodAsync(cluster, put, "the log", CommandStatus.PermissionDenied);
     }
 
     [Fact]
-    public async Task A_writer_on_another_node_counts_as_active_and_a_lone_user_is_not_slowed_down()
+    public async Task A_lone_user_is_not_slowed_down()
     {
-        await using var cluster = await StartAsync(size: 3);
+        await using var cluster = await StartAsync();
         var large = new Put("a"u8.ToArray(), new byte[MiB]);
         await FloodAsync(cluster, large, "the log");
         await TestCluster.UntilAsync("bob to be alone", () => !cluster[1].HasActiveUserBesides("bob"));
         var paced = cluster[1].Metrics.ProposalsPaced;
+        var trim = new Compact(cluster[1].Revision) { Identity = AuthIdentity.Trusted };
+        await cluster[1].ProposeAsync(trim, TestCluster.Patience, Cancel);
 
-        await Task.WhenAll(Enumerable.Range(0, 24).Select(_ => AsAsync(cluster, "bob", large)));
+        Assert.Equal(CommandStatus.Ok, (await AsAsync(cluster, "bob", large)).Status);
         Assert.Equal(paced, cluster[1].Metrics.ProposalsPaced);
+    }
 
-        var write = cluster[2].ProposeAsync(
-            PutOf("b") with { Identity = new("alice", ulong.MaxValue) }, TestCluster.Patience, Cancel);
-        await TestCluster.UntilAsync("alice to be seen", () => cluster[1].HasActiveUserBesides("bob"));
-        await write;
+    [Fact]
+    public async Task A_writer_on_another_node_counts_as_active()
+    {
+        await using var cluster = await StartAsync(options => options with { ElectionTicks = 600 }, size: 2);
+        await TestCluster.UntilAsync("root to be alone", () => !cluster[2].HasActiveUserBesides("root"));
+
+        for (var writes = 0; !cluster[2].HasActiveUserBesides("root"); writes++)
+        {
+            Assert.InRange(writes, 0, 10_000);
+            await AsAsync(cluster, "alice", PutOf("a"));
+        }
     }
 
     [Fact]
@@ -171,22 +176,35 @@ public partial class TenantTests
     private static Txn Deletes(int count) =>
         new([], [.. Enumerable.Repeat(new TxnOperation { DeleteRange = DeleteAll }, count)], []);
 
-    /// <summary>Bob writes while alice reads, until he is refused for his share of the resource.</summary>
-    private static async Task FloodAsync(TestCluster cluster, Command command, string resource)
+    /// <summary>Bob writes while alice reads, until he has used up his share of the next 15 s.</summary>
+    private static async Task FloodAsync(
+        TestCluster cluster, Command command, string resource, CommandStatus status = CommandStatus.Ok)
     {
-        List<Task> flood = [];
+        using var stop = new CancellationTokenSource();
+        List<Task<CommandResult>> flood = [];
+        Task<CommandResult>? firstDelayed = null;
         do
         {
             Assert.InRange(flood.Count, 0, 50_000);
             cluster[1].NoteActiveUser("alice");
-            flood.Add(WriteAsync());
+            flood.Add(cluster[1].ProposeAsync(
+                command with { Identity = new("bob", ulong.MaxValue) }, TestCluster.Patience, stop.Token));
+            firstDelayed ??= cluster[1].Metrics.ProposalsPaced > 0 ? flood[^1] : null;
         }
-        while (flood[^1].Exception?.Message.Contains($"share of {resource}", StringComparison.Ordinal) is not true);
+        while (!flood[^1].IsFaulted);
 
-        Assert.IsType<OverloadedException>(flood[^1].Exception?.InnerException);
-        await Task.WhenAll(flood).ConfigureAwait(
-            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        Assert.Contains(resource, (await Assert.ThrowsAsync<OverloadedException>(() => flood[^1])).Message);
+        Assert.NotNull(firstDelayed);
+        Assert.Equal(status, (await firstDelayed).Status);
+        await stop.CancelAsync();
+    }
 
-        async Task WriteAsync() => await AsAsync(cluster, "bob", command, TimeSpan.FromSeconds(1));
+    private static async Task AssertNotPacedAsync(TestCluster cluster, params (string User, Command Command)[] writes)
+    {
+        var paced = cluster[1].Metrics.ProposalsPaced;
+        cluster[1].NoteActiveUser("carol");
+        var results = await Task.WhenAll(writes.Select(write => AsAsync(cluster, write.User, write.Command)));
+        Assert.All(results, result => Assert.Equal(CommandStatus.Ok, result.Status));
+        Assert.Equal(paced, cluster[1].Metrics.ProposalsPaced);
     }
 }

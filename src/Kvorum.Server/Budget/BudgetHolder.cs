@@ -20,7 +20,7 @@ internal class BudgetHolder
     public void AddConnections(int count) => Interlocked.Add(ref _connections, count);
 
     /// <summary>One of its connections has ended soon after it was opened.</summary>
-    public virtual void OnShortConnection()
+    public virtual void OnShortConnection(int weight = 1)
     {
     }
 

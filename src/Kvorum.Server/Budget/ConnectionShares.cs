@@ -16,6 +16,9 @@ internal sealed class ConnectionShares(
     /// <summary>Temporary connections that are admitted whatever the budget holds; also root's extra places.</summary>
     public const int ReserveCount = 32;
 
+    /// <summary>A connection that got no place counts as so many short ones.</summary>
+    private const int TemporaryWeight = 4;
+
     /// <summary>An anonymous connection that is younger may be about to log in.</summary>
     public static readonly TimeSpan LoginTime = TimeSpan.FromSeconds(5);
 
@@ -55,7 +58,7 @@ internal sealed class ConnectionShares(
         Interlocked.Decrement(ref _count);
         if (connection.Disown() is { } owner && budget.Time.GetElapsedTime(connection.OpenedAt) < LoginTime)
         {
-            owner.OnShortConnection();
+            owner.OnShortConnection(connection.IsTemporary ? TemporaryWeight : 1);
         }
     }
 

@@ -29,6 +29,9 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
     /// <summary>How many different leases the last batch renewed.</summary>
     private int _lastRenewed;
 
+    /// <summary>Useful renewals less wasted ones. It covers the renewals of this stream's leases that end.</summary>
+    private long _credit;
+
     /// <summary>It has renewed a lease, so its misses are not refusals: their delay could end that lease.</summary>
     private bool _hasRenewed;
 
@@ -51,7 +54,7 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
                 var count = _batch.Count;
                 _lastRenewed = await RenewBatchAsync().ConfigureAwait(false);
                 _hasRenewed |= _lastRenewed > 0;
-                await call.PaceRenewalsAsync(count, wasted: count - _lastRenewed).ConfigureAwait(false);
+                await PaceAsync(wasted: count - _lastRenewed).ConfigureAwait(false);
                 await responses.FlushAsync(call.Cancel).ConfigureAwait(false);
                 ReleaseBatch();
                 if (!_hasRenewed)
@@ -66,6 +69,14 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
             await stop.CancelAsync().ConfigureAwait(false);
             await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+    }
+
+    /// <summary>Only a stream that is itself wasteful waits for the waste of its user.</summary>
+    private Task PaceAsync(int wasted)
+    {
+        _credit = Math.Max(0, _credit + _lastRenewed - wasted);
+        var delay = call.CountWastedRenewals(wasted);
+        return _credit > 0 ? Task.CompletedTask : Task.Delay(delay, node.Context.Time, call.Cancel);
     }
 
     /// <summary>Without memory for a longer batch, the stream goes on with short ones.</summary>

@@ -127,15 +127,14 @@ internal partial class ClientRequest
     /// <summary>Counts renewals that found no lease as refusals, and waits if the caller has had many.</summary>
     public Task DelayMissedRenewalsAsync(int count) => _gate.Shares.DelayMissedRenewalsAsync(_tenant, count, Cancel);
 
-    /// <summary>Waits if the caller wastes many renewals, and at least half of this batch.</summary>
-    public Task PaceRenewalsAsync(int count, int wasted) => _tenant.Rank is Rank.User
-        && _tenant.RenewalPace.Add(wasted, _gate.CountLeases, TimeSpan.FromSeconds(TtlSecondsMin) / 4) is var delay
-        && 2 * wasted >= count
-            ? Task.Delay(delay, _gate.Budget.Time, Cancel)
-            : Task.CompletedTask;
+    /// <inheritdoc cref="RenewalPace.Add"/>
+    public TimeSpan CountWastedRenewals(int wasted) => _tenant.Rank is Rank.User
+        ? _tenant.RenewalPace.Add(wasted, _gate.CountLeases, TimeSpan.FromSeconds(TtlSecondsMin) / 4)
+        : TimeSpan.Zero;
 
     /// <summary>Counts a refusal within a stream, and waits if the caller has had many.</summary>
-    public Task DelayRefusalAsync() => _gate.Shares.DelayRefusalAsync(_tenant, Memory.BodyBytes, Cancel);
+    public Task DelayRefusalAsync() =>
+        _gate.Shares.DelayRefusalAsync(_tenant, Memory.BodyBytes, Backoff.DelayMax, Cancel);
 
     /// <summary>Ends a refused request, and then waits if the caller has had many refusals.</summary>
     public Task EndRefusedAsync()
@@ -143,7 +142,9 @@ internal partial class ClientRequest
         var bodyBytes = Math.Max(Memory.BodyBytes, Http.Request.ContentLength ?? 0);
         _ = Duration; // The delay is not the node's slowness.
         Leave();
-        return _gate.Shares.DelayRefusalAsync(_tenant, bodyBytes, Http.RequestAborted);
+
+        // A caller that times out cannot know that its write was refused.
+        return _gate.Shares.DelayRefusalAsync(_tenant, bodyBytes, Remaining / 2, Http.RequestAborted);
     }
 
     private Tenant CurrentTenant() => Caller.Principal is not { } principal ? _gate.Tenants.Anonymous

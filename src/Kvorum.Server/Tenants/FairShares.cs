@@ -96,10 +96,11 @@ internal sealed class FairShares(TenantLedger ledger, MemoryBudget budget)
     }
 
     /// <summary>A caller that is refused at once retries at once, which takes the processor from the others.</summary>
-    public Task DelayRefusalAsync(Tenant tenant, long bodyBytes, CancellationToken cancel) =>
-        tenant.Rank is Rank.Anonymous
-            ? DelayAnonymousAsync(tenant.CountRefusal(bodyBytes), cancel)
-            : DelayAsync(tenant.CountRefusal(bodyBytes), cancel);
+    public Task DelayRefusalAsync(Tenant tenant, long bodyBytes, TimeSpan delayMax, CancellationToken cancel)
+    {
+        var delay = new TimeSpan(Math.Min(tenant.CountRefusal(bodyBytes).Ticks, delayMax.Ticks));
+        return tenant.Rank is Rank.Anonymous ? DelayAnonymousAsync(delay, cancel) : DelayAsync(delay, cancel);
+    }
 
     /// <summary>A renewal of a lease that does not exist is exempt from the rate, but costs a log entry.</summary>
     public Task DelayMissedRenewalsAsync(Tenant tenant, int count, CancellationToken cancel) =>

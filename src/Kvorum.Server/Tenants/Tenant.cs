@@ -9,6 +9,9 @@ internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time) : 
     /// <summary>Holds one caller that retries at once to about 160 refusals per second, and 200 to 1,500.</summary>
     private readonly Backoff _refusals = new(free: 100, TimeSpan.FromMicroseconds(100), time);
 
+    /// <summary>Of users only, who share their delay with no stranger. Holds 200 callers to 500 per second.</summary>
+    private readonly Backoff _refusedRequests = new(free: 100, TimeSpan.FromMilliseconds(1), time);
+
     /// <summary>Of anonymous callers only, whose bodies are not counted in <see cref="_refusals"/>.</summary>
     private readonly Backoff _refusedBodies = new(free: 100, TimeSpan.FromMicroseconds(100), time);
 
@@ -56,7 +59,9 @@ internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time) : 
         var weight = bodyBytes / BodyBytesPerRefusal;
         if (Rank is var current and not Rank.Anonymous)
         {
-            return current is Rank.User ? _refusals.Add(count + weight) : TimeSpan.Zero;
+            return current is Rank.User
+                ? new TimeSpan(Math.Max(_refusals.Add(count + weight).Ticks, _refusedRequests.Add(1).Ticks))
+                : TimeSpan.Zero;
         }
 
         // Strangers share this row, and a length is only declared. So bodies delay a response by at most 1 ms for
@@ -76,11 +81,11 @@ internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time) : 
     /// <returns>The new number.</returns>
     public int AddRenewals(int count) => Interlocked.Add(ref _renewals, count);
 
-    public override void OnShortConnection()
+    public override void OnShortConnection(int weight = 1)
     {
         if (Rank is Rank.User)
         {
-            _shortConnections.Add(1);
+            _shortConnections.Add(weight);
         }
     }
 }

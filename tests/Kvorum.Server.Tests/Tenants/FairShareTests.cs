@@ -198,19 +198,35 @@ public sealed class FairShareTests
     }
 
     [Fact]
-    public async Task Of_a_user_who_wastes_renewals_only_the_wasteful_batches_wait()
+    public async Task Of_a_user_who_wastes_renewals_only_the_wasteful_stream_waits()
     {
         await using var cluster = await StartAsync();
-        var http = new Microsoft.AspNetCore.Http.DefaultHttpContext();
-        http.Request.Headers.Authorization = $"Bearer {(await cluster.ConnectAsync("alice")).Metadata[0].Value}";
-        using var request = new ClientRequest(cluster.Gate, http, FrontEnd.Http, MemoryUse.Renewals);
-        request.Enter();
+        var alice = await cluster.ConnectAsync("alice");
+        await alice.Etcd.Grpc.UnaryAsync(
+            "/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { TTL = 600, ID = 1 }, LeaseGrantResponse.Parser,
+            alice.Metadata);
+        using var stream = await alice.Etcd.Grpc.OpenAsync(
+            "/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveResponse.Parser, alice.Metadata);
+        var pause = TimeSpan.FromSeconds(cluster.Gate.TtlSecondsMin) / 5;
 
-        var flood = request.PaceRenewalsAsync(1_000_000, wasted: 999_999);
+        Assert.True(await FastestAsync(lease: 1, count: 41) < pause);
+        Assert.True(await FastestAsync(lease: 2, count: 40) < pause);
+        Assert.True(await FastestAsync(lease: 2, count: 2) >= pause);
 
-        Assert.NotSame(Task.CompletedTask, flood);
-        Assert.True(request.PaceRenewalsAsync(2_048, wasted: 1_000).IsCompletedSuccessfully);
-        await flood;
+        async Task<TimeSpan> FastestAsync(long lease, int count)
+        {
+            List<TimeSpan> times = [];
+            while (times.Count < count)
+            {
+                cluster.TenantOf("alice").RenewalPace.Add(1_000_000, () => 1, TimeSpan.FromHours(1));
+                var clock = System.Diagnostics.Stopwatch.StartNew();
+                await stream.WriteAsync(new LeaseKeepAliveRequest { ID = lease });
+                await stream.NextAsync();
+                times.Add(clock.Elapsed);
+            }
+
+            return times.Min();
+        }
     }
 
     [Fact]

@@ -255,14 +255,24 @@ public sealed class ShareRuleTests
     }
 
     [Fact]
+    public async Task A_refusal_is_sent_before_its_caller_gives_up()
+    {
+        _alice.CountRefusal(100 * MiB);
+        var delay = _shares.DelayRefusalAsync(_alice, 0, TimeSpan.FromMilliseconds(125), Cancel);
+        Assert.False(delay.IsCompleted);
+        (await _time.NextTimerAsync(TimeSpan.FromMilliseconds(125)))();
+        await delay;
+    }
+
+    [Fact]
     public async Task The_number_of_delayed_responses_is_limited()
     {
         _alice.CountRefusal(100 * MiB);
-        var delays = Enumerable.Range(0, 1_000).Select(_ => _shares.DelayRefusalAsync(_alice, 0, Cancel)).ToArray();
+        var delays = Enumerable.Range(0, 1_000).Select(_ => RefuseAsync(_alice)).ToArray();
         Assert.Equal(2 * MiB / MemoryCosts.RequestBytes, delays.Count(delay => !delay.IsCompleted));
         _time.FireTimers();
         await Task.WhenAll(delays);
-        Assert.False(_shares.DelayRefusalAsync(_alice, 0, Cancel).IsCompleted);
+        Assert.False(RefuseAsync(_alice).IsCompleted);
     }
 
     [Fact]
@@ -270,12 +280,12 @@ public sealed class ShareRuleTests
     {
         _anonymous.CountRefusal(0, 10_000);
         _alice.CountRefusal(0, 10_000);
-        var delays = Enumerable.Range(0, 1_000).Select(_ => _shares.DelayRefusalAsync(_anonymous, 0, Cancel)).ToArray();
+        var delays = Enumerable.Range(0, 1_000).Select(_ => RefuseAsync(_anonymous)).ToArray();
         Assert.Equal(MiB / MemoryCosts.RequestBytes, delays.Count(delay => !delay.IsCompleted));
-        Assert.False(_shares.DelayRefusalAsync(_alice, 0, Cancel).IsCompleted);
+        Assert.False(RefuseAsync(_alice).IsCompleted);
         _time.FireTimers();
         await Task.WhenAll(delays);
-        Assert.False(_shares.DelayRefusalAsync(_anonymous, 0, Cancel).IsCompleted);
+        Assert.False(RefuseAsync(_anonymous).IsCompleted);
     }
 
     [Fact]
@@ -351,4 +361,6 @@ public sealed class ShareRuleTests
 
         public override void Abort(ConnectionAbortedException abortReason) => IsAborted = true;
     }
+
+    private Task RefuseAsync(Tenant tenant) => _shares.DelayRefusalAsync(tenant, 0, Backoff.DelayMax, Cancel);
 }
