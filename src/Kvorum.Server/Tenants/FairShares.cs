@@ -98,7 +98,14 @@ internal sealed class FairShares(TenantLedger ledger, MemoryBudget budget)
     /// <summary>A caller that is refused at once retries at once, which takes the processor from the others.</summary>
     public Task DelayRefusalAsync(Tenant tenant, long bodyBytes, TimeSpan delayMax, CancellationToken cancel)
     {
-        var delay = new TimeSpan(Math.Min(tenant.CountRefusal(bodyBytes).Ticks, delayMax.Ticks));
+        var delay = tenant.CountRefusal(bodyBytes);
+        if (tenant.Rank is Rank.User && tenant.StrictRefusals.Add(1) is var strict && strict > delay
+            && ledger.HasActiveUserBesides(tenant))
+        {
+            delay = strict;
+        }
+
+        delay = delay < delayMax ? delay : delayMax;
         return tenant.Rank is Rank.Anonymous ? DelayAnonymousAsync(delay, cancel) : DelayAsync(delay, cancel);
     }
 

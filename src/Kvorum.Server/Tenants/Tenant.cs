@@ -9,9 +9,6 @@ internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time) : 
     /// <summary>Holds one caller that retries at once to about 160 refusals per second, and 200 to 1,500.</summary>
     private readonly Backoff _refusals = new(free: 100, TimeSpan.FromMicroseconds(100), time);
 
-    /// <summary>Of users only, who share their delay with no stranger. Holds 200 callers to 500 per second.</summary>
-    private readonly Backoff _refusedRequests = new(free: 100, TimeSpan.FromMilliseconds(1), time);
-
     /// <summary>Of anonymous callers only, whose bodies are not counted in <see cref="_refusals"/>.</summary>
     private readonly Backoff _refusedBodies = new(free: 100, TimeSpan.FromMicroseconds(100), time);
 
@@ -30,6 +27,9 @@ internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time) : 
     public override Rank Rank => rank();
 
     public RateLimit Rate { get; } = new(time);
+
+    /// <summary>The delay of a user's refusals while others are active. Holds 200 callers to 500 per second.</summary>
+    public Backoff StrictRefusals { get; } = new(free: 100, TimeSpan.FromMilliseconds(1), time);
 
     public RenewalPace RenewalPace { get; } = new(time);
 
@@ -59,9 +59,7 @@ internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time) : 
         var weight = bodyBytes / BodyBytesPerRefusal;
         if (Rank is var current and not Rank.Anonymous)
         {
-            return current is Rank.User
-                ? new TimeSpan(Math.Max(_refusals.Add(count + weight).Ticks, _refusedRequests.Add(1).Ticks))
-                : TimeSpan.Zero;
+            return current is Rank.User ? _refusals.Add(count + weight) : TimeSpan.Zero;
         }
 
         // Strangers share this row, and a length is only declared. So bodies delay a response by at most 1 ms for

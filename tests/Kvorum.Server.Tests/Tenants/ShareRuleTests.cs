@@ -255,6 +255,18 @@ public sealed class ShareRuleTests
     }
 
     [Fact]
+    public void A_users_refusals_wait_longer_while_another_user_is_active()
+    {
+        var ledger = new TenantLedger(() => Kv.AuthState.Empty, _time);
+        var shares = new FairShares(ledger, _budget);
+        _alice.StrictRefusals.Add(500);
+        Assert.True(shares.DelayRefusalAsync(_alice, 0, Backoff.DelayMax, Cancel).IsCompleted);
+
+        ledger.Of(new Kv.AuthUser("bob", null, [], 1)).CountRequest();
+        Assert.False(shares.DelayRefusalAsync(_alice, 0, Backoff.DelayMax, Cancel).IsCompleted);
+    }
+
+    [Fact]
     public async Task A_refusal_is_sent_before_its_caller_gives_up()
     {
         _alice.CountRefusal(100 * MiB);
