@@ -10,6 +10,9 @@ internal static class SizeScale
     /// <summary>A key and a value that fit one request: as in etcd, the limit counts its other fields too.</summary>
     public const int PayloadBytesMax = KvLimits.ValueBytesMax - 256;
 
+    /// <summary>An array of this length is on the large object heap.</summary>
+    private const int LargeObjectBytes = 85_000 - 24;
+
     /// <summary>Covers the fields around a value, so that a whole row or response meets a boundary too.</summary>
     private const int EnvelopeBytesMax = 64;
 
@@ -23,7 +26,7 @@ internal static class SizeScale
         [
             KvLimits.KeyBytesMax, KvLimits.ValueBytesMax, ServerLimits.SliceBytes, ServerLimits.SocketBufferBytes,
             MemoryCosts.ConnectionBytes, MemoryCosts.StreamBytes, RestLimits.RequestLineBytesMax, KeyText.SegmentBytes,
-            PayloadBytesMax,
+            PayloadBytesMax, LargeObjectBytes,
         ]).Order(),
     ];
 
