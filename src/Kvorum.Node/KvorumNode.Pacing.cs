@@ -69,6 +69,10 @@ public sealed partial class KvorumNode
         var max = Quotas.LimitsOf(name).WorkMax ?? UserQuota.WorkDefault;
         var rate = Math.Clamp(max, UserQuota.WorkDefault, int.MaxValue) * (isShared ? 1 : LoneUserFactor);
         var waitMax = TimeSpan.FromTicks(Math.Max(0, timeout.Ticks / 2));
+        if (isShared && WorkEstimate.BytesOf(command) > FreeBytes && _bytesPace.WaitOf(name) > waitMax)
+        {
+            return RefuseTurnAsync("the log"); // Spares the estimate.
+        }
 
         // A denied command reaches the log but does no work. Without a turn, it only matters whether one is free.
         var hasTurn = _workPace.WaitOf(name) <= waitMax;
@@ -79,7 +83,7 @@ public sealed partial class KvorumNode
             return RefuseTurnAsync("the apply thread");
         }
 
-        var bytes = isLarge ? BytesOf(command, mayRun: work.Units <= max) - FreeBytes : 0;
+        var bytes = isLarge ? BytesOf(command, mayRun: work.StoredUnits <= max) - FreeBytes : 0;
         if (_bytesPace.TryCharge(name, bytes, rate * BytesPerUnit, waitMax) is not { } bytesWait)
         {
             return RefuseTurnAsync("the log");
@@ -102,7 +106,8 @@ public sealed partial class KvorumNode
     private Task<CommandResult> RefuseTurnAsync(string resource)
     {
         Interlocked.Increment(ref Metrics.ProposalsPaced);
-        return Task.FromException<CommandResult>(new OverloadedException($"this user's share of {resource}"));
+        return Task.FromException<CommandResult>(
+            new OverloadedException($"this user's queue for {resource}, whose pace the quota 'work' can raise,"));
     }
 
     /// <summary>What a command adds to the log, or to the state if it writes stored values again.</summary>

@@ -60,7 +60,7 @@ internal struct TxnWork
     {
         var work = Of(txn, new ViewState(view), quotas, max, view);
         var units = work.StoredUnits + (work.SkippedKeys / SkippedKeysPerUnit);
-        return new WorkEstimate { Units = units, RepeatedUnits = work.RepeatedUnits };
+        return new WorkEstimate { Units = units, StoredUnits = work.StoredUnits, RepeatedUnits = work.RepeatedUnits };
     }
 
     public static TxnWork Of(Txn txn, KvState kv, QuotaState quotas, long max, IEngineView? estimatedOn = null)

@@ -9,6 +9,9 @@ public readonly struct WorkEstimate
     /// <summary>What depends on the stored keys. Counting ends soon after it has passed the maximum.</summary>
     public long Units { get; internal init; }
 
+    /// <summary>The part for existing keys, which the state machine checks against the limit too.</summary>
+    public long StoredUnits { get; internal init; }
+
     /// <summary>The part for deleted keys that a transaction of fewer ranges would avoid.</summary>
     public long RepeatedUnits { get; internal init; }
 

@@ -21,6 +21,9 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
     /// <summary>The ids, and the responses until they are sent.</summary>
     private const int BatchStepBytes = BatchStep * 192;
 
+    /// <summary>As many as a cluster can have leases.</summary>
+    private const int CreditMax = 1_000_000;
+
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly Queue<long> _batch = new();
@@ -74,7 +77,7 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
     /// <summary>Only a stream that is itself wasteful waits for the waste of its user.</summary>
     private Task PaceAsync(int wasted)
     {
-        _credit = Math.Max(0, _credit + _lastRenewed - wasted);
+        _credit = Math.Clamp(_credit + _lastRenewed - wasted, 0, CreditMax);
         var delay = call.CountWastedRenewals(wasted);
         return _credit > 0 ? Task.CompletedTask : Task.Delay(delay, node.Context.Time, call.Cancel);
     }

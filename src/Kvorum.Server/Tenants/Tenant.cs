@@ -28,7 +28,7 @@ internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time) : 
 
     public RateLimit Rate { get; } = new(time);
 
-    /// <summary>The delay of a user's refusals while others are active. Holds 200 callers to 500 per second.</summary>
+    /// <summary>While other users are active: holds 200 callers that wait for it to 500 refusals per second.</summary>
     public Backoff StrictRefusals { get; } = new(free: 100, TimeSpan.FromMilliseconds(1), time);
 
     public RenewalPace RenewalPace { get; } = new(time);
