@@ -14,6 +14,10 @@ public static class Repository
     /// <summary>Whether approved files and lists are rewritten instead of compared.</summary>
     public static bool IsRewriting { get; } = Environment.GetEnvironmentVariable("KVORUM_REWRITE") == "1";
 
+    /// <summary>The next release, followed by "-dev".</summary>
+    public static string DevelopmentVersion =>
+        $"{Read("Directory.Build.props").Split("<VersionPrefix>")[1].Split('<')[0]}-dev";
+
     /// <summary>
     /// Paths relative to the root, with slashes, ordinally sorted; build output and hidden folders left out.
     /// </summary>

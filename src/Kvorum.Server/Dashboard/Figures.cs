@@ -62,7 +62,7 @@ internal sealed class Figures(ServerContext context, StatusSources sources)
         json.WriteNumber("cluster_version"u8, status.ClusterVersion);
         json.WriteNumber("supported_version"u8, status.SupportedVersion);
         json.WriteNumber("required_version"u8, status.RequiredVersion);
-        json.WriteString("version"u8, ServerVersion.Text.Split('+')[0]);
+        json.WriteString("version"u8, ServerVersion.Text);
         json.WriteNumber("uptime_seconds"u8, context.Lifetime.UptimeSeconds);
         if (sources.DiskFreeBytes is { } free)
         {

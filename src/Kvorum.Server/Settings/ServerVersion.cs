@@ -5,8 +5,12 @@ namespace Kvorum.Server;
 /// <summary>The version this server reports.</summary>
 internal static class ServerVersion
 {
-    /// <summary>Major, minor and patch, as "0.1.0".</summary>
-    public static string Text { get; } =
+    /// <summary>"1.2.0" for a release, and "1.2.0-dev" for every build that leads up to it.</summary>
+    public static string Text { get; } = Shorten(
         typeof(ServerVersion).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?
-            .InformationalVersion.Split('+', '-')[0] ?? "0.0.0";
+            .InformationalVersion ?? "0.0.0-dev");
+
+    /// <summary>Drops the time and commit of a development build, which are too wide for a table.</summary>
+    public static string Shorten(string version) =>
+        version.Split("-dev.") is [var release, _] ? $"{release}-dev" : version.Split('+')[0];
 }

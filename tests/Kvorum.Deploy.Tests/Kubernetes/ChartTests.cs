@@ -66,8 +66,8 @@ public sealed class ChartTests
 
     [Fact]
     public void The_chart_has_the_version_of_the_program() => Assert.Contains(
-        $"<VersionPrefix>{Repository.Read($"{Chart.Folder}/Chart.yaml").Split("\nversion: ")[1].Split('\n')[0]}<",
-        Repository.Read("Directory.Build.props"), StringComparison.Ordinal);
+        $"\nversion: {Repository.DevelopmentVersion}\n", Repository.Read($"{Chart.Folder}/Chart.yaml"),
+        StringComparison.Ordinal);
 
     [Fact]
     public void The_reference_and_the_schema_have_every_value()
