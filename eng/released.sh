@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Builds a release's program and libraries from git history, once, and prints the program's path.
-# Usage: eng/released.sh [COMMIT], where COMMIT is 8ebd899 (0.1, the default) or aeec581 (0.2).
+# Usage: eng/released.sh COMMIT, where COMMIT is in eng/releases.txt.
 # Exits with 3 if this clone lacks the commit.
 set -euo pipefail
-commit=${1:-8ebd899}
+commit=${1:?expected a commit of eng/releases.txt}
 root=$(cd "$(dirname "$0")/.." && pwd)
 target=$root/out/released/$commit
 
@@ -21,8 +21,10 @@ if [ ! -d "$target" ]; then
   git -C "$root" archive "$commit" | tar -x -C "$source"
   projects=$(printf '<Project Path="src/Kvorum.%s/Kvorum.%s.csproj" />' {Cli,Testing,Client.AspNetCore}{,})
   echo "<Solution>$projects</Solution>" > "$source/Released.slnx"
-  # The compiler server outlives the build and must not inherit the lock.
-  dotnet build "$source/Released.slnx" -c Release -m:1 -v quiet -p:RunAnalyzers=false -p:OutDir="$target.new/" >&2 9>&-
+  # A release has passed its checks, so the compiler only emits code. Its server must not inherit the lock.
+  dotnet build "$source/Released.slnx" -c Release -m:1 -v quiet -p:OutDir="$target.new/" \
+    -p:RunAnalyzers=false -p:Features=run-nullable-analysis=never -p:WarningLevel=0 -p:GenerateDocumentationFile=false \
+    -p:DebugType=none -p:ProduceReferenceAssembly=false -p:SatelliteResourceLanguages=en >&2 9>&-
   mv "$target.new" "$target"
 fi
 echo "$target/kvorum"

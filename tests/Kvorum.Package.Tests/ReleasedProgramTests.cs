@@ -8,12 +8,14 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
 {
     /// <summary>Both runs use this server, and the second opens the first one's embedded node.</summary>
     [Theory]
-    [ClassData(typeof(ReleasedCommits))]
+    [ClassData(typeof(LiveReleases))]
     public async Task A_program_compiled_against_the_release_runs_with_its_libraries_and_with_these_packages(
-        string commit)
+        string release)
     {
-        var released = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync(commit));
-        var folder = feed.NewFolder($"released-{commit}");
+        var released = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync(release));
+        var folder = feed.NewFolder($"released-{release}");
+        string[] included = [.. ReleasedBuild.All.TakeWhile(one => one != release), release];
+        var symbols = string.Join(';', included.Select(one => $"SINCE_{one.Replace('.', '_')}"));
         await File.WriteAllTextAsync(Path.Combine(folder, "shop.csproj"), $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
@@ -21,6 +23,7 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
                 <ImplicitUsings>enable</ImplicitUsings>
                 <InvariantGlobalization>true</InvariantGlobalization>
                 <GenerateDependencyFile>false</GenerateDependencyFile>
+                <DefineConstants>{symbols}</DefineConstants>
               </PropertyGroup>
               <ItemGroup>
                 <Compile Include="{Repository.Root}/tests/Kvorum.Package.Tests/ReleasedProgram.txt" />
@@ -33,13 +36,13 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
         await Cluster.RunAsync(1, async cluster =>
         {
             var url = (await cluster.LeaderAsync()).ClientUrl;
-            Assert.Equal(Expected(run: 1), await Tool.DotnetAsync(folder, "out/shop.dll", url));
+            Assert.Equal(Expected(included, run: 1), await Tool.DotnetAsync(folder, "out/shop.dll", url));
             ReplaceLibraries(Path.Combine(folder, "out"));
-            Assert.Equal(Expected(run: 2), await Tool.DotnetAsync(folder, "out/shop.dll", url));
+            Assert.Equal(Expected(included, run: 2), await Tool.DotnetAsync(folder, "out/shop.dll", url));
         });
     }
 
-    private static string Expected(int run) => $"""
+    private static string Expected(string[] releases, int run) => $"""
         txn True coffee
         watch 2
         lease True
@@ -49,7 +52,7 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
         embedded {new string('x', run)}
         testing 2
 
-        """;
+        """ + (releases.Contains("0.3") ? $"quota True 1\nalarms 0\nin-process {run}\n" : "");
 
     private void ReplaceLibraries(string output)
     {

@@ -1,18 +1,40 @@
 namespace Kvorum.TestSupport;
 
+/// <summary>The releases of eng/releases.txt, by name and oldest first.</summary>
 public static class ReleasedBuild
 {
-    public const string First = "8ebd899";
-    public const string Second = "aeec581";
-
     private const int NoSuchCommit = 3;
 
-    /// <summary>The commits of releases 0.1 and 0.2.</summary>
-    /// <summary>The released program, with its libraries beside it. Skips the test in a clone without it.</summary>
-    public static async Task<string> ProgramAsync(string commit, string? clone = null)
+    private static readonly (string Name, string Commit)[] Listed =
+    [
+        .. from line in Repository.Read("eng/releases.txt").Split('\n')
+           let words = line.Split('#')[0].Split(' ', StringSplitOptions.RemoveEmptyEntries)
+           where words.Length > 0
+           select (words[0], words[1]),
+    ];
+
+    public static string[] All { get; } = [.. Listed.Select(release => release.Name)];
+
+    /// <summary>Those that tests may build and run.</summary>
+    public static string[] Live { get; } = Choose(Environment.GetEnvironmentVariable("KVORUM_TEST_RELEASES"));
+
+    public static string CommitOf(string release) => Listed.Single(one => one.Name == release).Commit;
+
+    /// <param name="commits">Separated by spaces; none chooses every release.</param>
+    public static string[] Choose(string? commits)
     {
+        var chosen = commits?.Split(' ', StringSplitOptions.RemoveEmptyEntries) ?? [];
+        return chosen.Except(All.Select(CommitOf)).FirstOrDefault() is { } unknown
+            ? throw new FormatException($"KVORUM_TEST_RELEASES: expected commits of eng/releases.txt, found {unknown}.")
+            : [.. All.Where(release => chosen.Length == 0 || chosen.Contains(CommitOf(release)))];
+    }
+
+    /// <summary>The released program, with its libraries beside it. Skips the test in a clone without it.</summary>
+    public static async Task<string> ProgramAsync(string release, string? clone = null)
+    {
+        Assert.Contains(release, Live);
         using var build = KvorumProcess.Start(
-            "bash", [Path.Combine(clone ?? Repository.Root, "eng/released.sh"), commit],
+            "bash", [Path.Combine(clone ?? Repository.Root, "eng/released.sh"), CommitOf(release)],
             new Dictionary<string, string> { ["DOTNET_TC_CallCounting"] = "1" }); // The compiler needs its optimizer.
         var code = await build.WaitForExitAsync(TimeSpan.FromMinutes(10));
         Assert.SkipWhen(code == NoSuchCommit, build.Errors);
@@ -21,4 +43,8 @@ public static class ReleasedBuild
     }
 }
 
-public sealed class ReleasedCommits() : TheoryData<string>(ReleasedBuild.First, ReleasedBuild.Second);
+/// <summary>The rows of a test that reads only what was recorded.</summary>
+public sealed class AllReleases() : TheoryData<string>(ReleasedBuild.All);
+
+/// <summary>The rows of a test that builds or runs a release.</summary>
+public sealed class LiveReleases() : TheoryData<string>(ReleasedBuild.Live);

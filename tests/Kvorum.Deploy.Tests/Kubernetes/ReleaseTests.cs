@@ -46,13 +46,14 @@ public sealed class ReleaseTests(ControlPlane plane) : IClassFixture<ControlPlan
     [Trait("Campaign", "sample")]
     public async Task The_plain_manifests_apply_over_the_released_ones()
     {
+        var commit = ReleasedBuild.CommitOf("0.2");
         var (code, released) = await Tool.TryRunAsync(
             Wait.Usual, "sh",
             [
                 "-c", "for name in services statefulset disruption network; do echo ---; "
-                + $"git show {ReleasedBuild.Second}:deploy/kubernetes/$name.yaml || exit; done",
+                + $"git show {commit}:deploy/kubernetes/$name.yaml || exit; done",
             ]);
-        Assert.SkipUnless(code == 0, $"This clone lacks commit {ReleasedBuild.Second}.");
+        Assert.SkipUnless(code == 0, $"This clone lacks commit {commit}.");
         await plane.CreateNamespaceAsync("plain");
         using var release = new Release(plane, "plain");
         await plane.ApplyAsync("plain", released);

@@ -13,21 +13,21 @@ internal static class Maintenance
         Array.ForEach(members, member => member.Start());
     }
 
-    public static async Task UpgradeAsync(Deployment deployment, string commit)
+    public static async Task UpgradeAsync(Deployment deployment, string release)
     {
-        var released = await ReleasedBuild.ProgramAsync(commit);
-        await deployment.StartAsync(member => member.Program = released);
-        await ReplaceProgramAsync(deployment, KvorumProcess.Binary);
+        var released = (release, await ReleasedBuild.ProgramAsync(release));
+        await deployment.StartAsync(member => member.Release = released);
+        await ReplaceProgramAsync(deployment, release: null);
         await deployment.KvorumAsync("upgrade", "finalize");
         var status = await deployment.JsonAsync("upgrade", "status");
         Assert.Equal(Kv.ClusterVersion.Latest, (int?)status["cluster_version"]);
     }
 
-    public static async Task RollBackAsync(Deployment deployment, string commit)
+    public static async Task RollBackAsync(Deployment deployment, string release)
     {
-        var released = await ReleasedBuild.ProgramAsync(commit);
-        await deployment.StartAsync(member => member.Program = released);
-        await ReplaceProgramAsync(deployment, KvorumProcess.Binary);
+        var released = (release, await ReleasedBuild.ProgramAsync(release));
+        await deployment.StartAsync(member => member.Release = released);
+        await ReplaceProgramAsync(deployment, release: null);
         await ReplaceProgramAsync(deployment, released);
     }
 
@@ -128,15 +128,15 @@ internal static class Maintenance
     }
 
     /// <summary>The followers first, then the former leader.</summary>
-    private static async Task ReplaceProgramAsync(Deployment deployment, string program)
+    private static async Task ReplaceProgramAsync(Deployment deployment, (string, string)? release)
     {
         var leader = await deployment.LeaderAsync();
         foreach (var follower in deployment.Running.Where(member => member != leader))
         {
-            await deployment.RestartAsync(follower, member => member.Program = program);
+            await deployment.RestartAsync(follower, member => member.Release = release);
         }
 
         await deployment.KvorumAsync("leader", "move");
-        await deployment.RestartAsync(leader, member => member.Program = program);
+        await deployment.RestartAsync(leader, member => member.Release = release);
     }
 }

@@ -16,7 +16,8 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
 
     public string Engine { get; set; } = deployment.Setup.Engine;
 
-    public string Program { get; set; } = KvorumProcess.Binary;
+    /// <summary>Null for this build.</summary>
+    public (string Name, string Program)? Release { get; set; }
 
     /// <summary>How it finds its cluster, and other settings. They replace the defaults of the same name.</summary>
     public string[] Flags { get; set; } = [];
@@ -29,8 +30,8 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
 
     public bool IsRunning => _process is { HasExited: false };
 
-    /// <summary>False for etcd and for a released build.</summary>
-    public bool RunsThisBuild { get; private set; }
+    /// <summary>Whether the program that it was last started with has quotas.</summary>
+    public bool SupportsQuotas { get; private set; }
 
     public string Log => _process?.Errors ?? "";
 
@@ -45,11 +46,13 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
     public IEnumerable<string> Settings =>
     [
         .. EtcdSettings, $"--engine={Engine}", "--wal-segment-bytes=4MiB",
-        .. deployment.Setup.HasArchive && Program == KvorumProcess.Binary ? ArchiveCheck.Flags(deployment) : [],
+        .. deployment.Setup.HasArchive && !LacksQuotasAndArchive(Release?.Name) ? ArchiveCheck.Flags(deployment) : [],
     ];
 
-    /// <summary>Whether it was last started with an archive, which etcd and released builds lack.</summary>
+    /// <summary>Whether it was last started with an archive, which etcd and early releases lack.</summary>
     public bool HasArchive { get; private set; }
+
+    public static bool LacksQuotasAndArchive(string? release) => release is "0.1" or "0.2";
 
     /// <param name="once">Settings for this start only.</param>
     public void Start(params string[] once) => Launch(["serve", "--exit-when-stdin-closes", .. Settings, .. once]);
@@ -58,7 +61,7 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
     public void StartAsEtcd() => Launch([.. Settings, "--exit-when-stdin-closes"]);
 
     /// <summary>Starts the real etcd.</summary>
-    public void StartEtcd(string program) => Spawn(program, EtcdSettings);
+    public void StartEtcd(string program) => Spawn(program, EtcdSettings, supportsQuotas: false);
 
     public async Task StopAsync()
     {
@@ -78,15 +81,15 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
     private void Launch(IEnumerable<string> arguments)
     {
         deployment.Probe.Cover(ClientUrl);
-        Spawn(Program, arguments);
+        Spawn(Release?.Program ?? KvorumProcess.Binary, arguments, !LacksQuotasAndArchive(Release?.Name));
     }
 
-    private void Spawn(string program, IEnumerable<string> arguments)
+    private void Spawn(string program, IEnumerable<string> arguments, bool supportsQuotas)
     {
         Assert.False(IsRunning, $"{Name} is running already.");
         HasArchive = arguments.Any(flag => flag.StartsWith("--archive=", StringComparison.Ordinal));
         _process?.Dispose();
-        RunsThisBuild = program == KvorumProcess.Binary;
+        SupportsQuotas = supportsQuotas;
         _process = KvorumProcess.Start(program, arguments, deployment.Credentials.Environment);
     }
 }

@@ -37,10 +37,7 @@ internal static class ProcedureTable
         new("quota exceeded", Recovery.FreeSpaceAsync, setup => setup.ValueBytesMax < 1024),
         new("quota exceeded with a retention", Recovery.CompactAndDisarmAsync, KeepsAllHistory),
         new("history fills the quota", Recovery.OutgrowHistoryAsync, setup => setup.ValueBytesMax < 1024),
-        new("upgrade from 0.1", one => Maintenance.UpgradeAsync(one, ReleasedBuild.First), setup => !setup.HasUsers),
-        new("upgrade from 0.2", one => Maintenance.UpgradeAsync(one, ReleasedBuild.Second), CanReadOn02),
-        new("rollback to 0.1", one => Maintenance.RollBackAsync(one, ReleasedBuild.First), CanEndOn01),
-        new("rollback to 0.2", one => Maintenance.RollBackAsync(one, ReleasedBuild.Second), CanEndOn02),
+        .. ReleasedBuild.Live.SelectMany(UpgradesOf),
         new("leader priorities with a tie-breaker", Maintenance.PlaceLeaderAsync),
         new("engine conversion", Maintenance.ConvertAsync),
         new("certificate rotation", Maintenance.RotateAsync, setup => setup.Tls != TlsKind.None),
@@ -54,12 +51,20 @@ internal static class ProcedureTable
         new("back to etcd", FromEtcd.GoBackAsync),
     ];
 
-    /// <summary>Release 0.2 fails some gRPC responses above 32 KiB.</summary>
-    private static bool CanReadOn02(Setup setup) => setup.ValueBytesMax < 1024;
+    private static Procedure[] UpgradesOf(string release) =>
+    [
+        new($"upgrade from {release}", one => Maintenance.UpgradeAsync(one, release), setup => Runs(release, setup)),
+        new(
+            $"rollback to {release}", one => Maintenance.RollBackAsync(one, release),
+            setup => Runs(release, setup) && !(setup.HasQuotas && Member.LacksQuotasAndArchive(release))),
+    ];
 
-    private static bool CanEndOn01(Setup setup) => !setup.HasUsers && !setup.HasQuotas;
-
-    private static bool CanEndOn02(Setup setup) => CanReadOn02(setup) && !setup.HasQuotas;
+    private static bool Runs(string release, Setup setup) => release switch
+    {
+        "0.1" => !setup.HasUsers,
+        "0.2" => setup.ValueBytesMax < 1024, // It fails some gRPC responses above 32 KiB.
+        _ => true,
+    };
 
     /// <summary>A prefix's quota on bytes overrides the retention, and the alarm then ends by itself.</summary>
     private static bool KeepsAllHistory(Setup setup) => setup.ValueBytesMax < 1024 && !setup.HasQuotas;

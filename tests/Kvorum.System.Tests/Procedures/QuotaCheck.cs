@@ -13,10 +13,10 @@ internal sealed class QuotaCheck(Deployment deployment)
 
     private bool _isSet;
 
-    /// <summary>Does nothing on etcd and on released builds, which have no quotas.</summary>
+    /// <summary>Does nothing on etcd and on early releases, which have no quotas.</summary>
     public async Task SetIfPossibleAsync()
     {
-        if (_isSet || !deployment.Setup.HasQuotas || !deployment.Running.All(member => member.RunsThisBuild))
+        if (_isSet || !deployment.Setup.HasQuotas || !deployment.Running.All(member => member.SupportsQuotas))
         {
             return;
         }

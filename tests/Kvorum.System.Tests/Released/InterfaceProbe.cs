@@ -19,13 +19,13 @@ internal sealed class InterfaceProbe : IDisposable
     private readonly KvorumProcess _node;
     private readonly string _client;
 
-    public InterfaceProbe(string server, string client)
+    public InterfaceProbe(string server, string client, string settings)
     {
         _client = client;
         _down.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         _node = Start(server, Words(
             "serve --name n1 --data-dir $DIR/n1 --wal-segment-bytes 1MiB --lab --mirror redis://$DOWN --engine memory "
-            + $"--listen-client-urls {Url} --listen-peer-urls http://127.0.0.1:{_port + 1}"));
+            + $"--listen-client-urls {Url} --listen-peer-urls http://127.0.0.1:{_port + 1}{settings}"));
     }
 
     private string Url => $"http://127.0.0.1:{_port}";
@@ -108,7 +108,7 @@ internal sealed class InterfaceProbe : IDisposable
     {
         var isCurrent = _client == KvorumProcess.Binary;
         var context = isCurrent ? AssemblyLoadContext.Default : new FolderContext(_client);
-        assembly = isCurrent && assembly == "kvorum" ? "Kvorum.Commands" : assembly; // The releases had one project.
+        assembly = isCurrent && assembly == "kvorum" ? "Kvorum.Commands" : assembly; // One project before 0.3.
         return InterfaceNames.OfConstants(context.LoadFromAssemblyName(new(assembly)), type);
     }
 

@@ -4,6 +4,14 @@ namespace Kvorum.SystemTests.Released;
 
 public sealed class ReleasedBuildTests
 {
+    [Fact]
+    public void Commits_choose_the_live_releases_and_none_chooses_all()
+    {
+        Assert.Equal(["0.1", "0.3"], ReleasedBuild.Choose("e9d1168e 8ebd899"));
+        Assert.Equal(ReleasedBuild.All, ReleasedBuild.Choose(null));
+        Assert.Contains("found 0.2", Assert.Throws<FormatException>(() => ReleasedBuild.Choose("0.2")).Message);
+    }
+
     [Theory]
     [Trait("Campaign", "sample")]
     [InlineData("true")] // A source archive.
@@ -17,16 +25,19 @@ public sealed class ReleasedBuildTests
         Assert.SkipWhen(await copy.WaitForExitAsync(Wait.Usual) == 127, "Install git.");
 
         // Assert.ThrowsAsync would pass the skip on to this test.
-        var build = await Task.WhenAny(ReleasedBuild.ProgramAsync(ReleasedBuild.First, clone.Path));
+        var build = await Task.WhenAny(ReleasedBuild.ProgramAsync(ReleasedBuild.Live[0], clone.Path));
         Assert.Contains("git fetch --unshallow", Assert.IsType<SkipException>(build.Exception?.InnerException).Message);
     }
 
+    /// <summary>A release with the latest cluster version has nothing to finalize, so nothing may be refused.</summary>
     [Fact]
     [Trait("Campaign", "sample")]
     public async Task A_new_feature_is_refused_without_retries_until_the_upgrade_is_finalized()
     {
         using var directory = new TemporaryDirectory();
-        var (old, port) = (await ReleasedBuild.ProgramAsync(ReleasedBuild.First), FreePorts.Block(2));
+        var release = ReleasedBuild.Live[0];
+        var feature = release is "0.1" ? "role add r" : "quota set prefix p --keys 1";
+        var (old, port) = (await ReleasedBuild.ProgramAsync(release), FreePorts.Block(2));
         var url = $"http://127.0.0.1:{port}";
         string[] serve =
         [
@@ -41,9 +52,13 @@ public sealed class ReleasedBuildTests
         }
 
         using var node = KvorumProcess.Start(serve);
-        Assert.Contains("kvorum upgrade finalize", await RunAsync("role add r", 1), StringComparison.Ordinal);
-        await RunAsync("upgrade finalize", 0);
-        await RunAsync("role add r", 0);
+        if (release is "0.1" or "0.2")
+        {
+            Assert.Contains("kvorum upgrade finalize", await RunAsync(feature, 1), StringComparison.Ordinal);
+            await RunAsync("upgrade finalize", 0);
+        }
+
+        await RunAsync(feature, 0);
 
         async Task<string> RunAsync(string line, int exitCode)
         {
@@ -55,12 +70,12 @@ public sealed class ReleasedBuildTests
 
     [Theory]
     [Trait("Campaign", "long")]
-    [ClassData(typeof(ReleasedCommits))]
-    public async Task Upgrade_rollback_and_finalization_pass_under_load(string commit)
+    [ClassData(typeof(LiveReleases))]
+    public async Task Upgrade_rollback_and_finalization_pass_under_load(string release)
     {
         using var directory = new TemporaryDirectory();
         using var run = KvorumProcess.Start(
-            "verify", "cluster", "--upgrade-from", await ReleasedBuild.ProgramAsync(commit), "--minutes", "1",
+            "verify", "cluster", "--upgrade-from", await ReleasedBuild.ProgramAsync(release), "--minutes", "1",
             "--rate", "20", "--faults", "kill", "--out", directory.Path, "--port", $"{FreePorts.Block(20)}");
 
         Assert.True(await run.WaitForExitAsync(TimeSpan.FromMinutes(10)) == 0, run.Output + run.Errors);

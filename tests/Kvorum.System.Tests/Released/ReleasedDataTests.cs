@@ -1,14 +1,15 @@
 using System.Text;
 using System.Text.Json;
+using Kvorum.Commands.Archive;
 using Kvorum.Commands.Serve;
 using Kvorum.Commands.Up;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.RocksDb;
 using Kvorum.Server;
+using Kvorum.Server.Archive;
 using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Logging.Abstractions;
-using static Kvorum.TestSupport.ReleasedBuild;
 
 namespace Kvorum.SystemTests.Released;
 
@@ -19,13 +20,18 @@ public sealed class ReleasedDataTests : IAsyncDisposable
     private readonly List<(KvorumNode Node, InProcessTransport Transport)> _running = [];
 
     /// <summary>The release, the engine, the hash of the keys and their history, and the lease.</summary>
-    public static TheoryData<string, string, uint, long> Archives { get; } = new()
+    public static TheoryData<string, string, uint, long> Stores { get; } = new()
     {
-        { First, "memory", 846675516u, 0x0c61a0a86fa1b86c },
-        { First, "rocksdb", 1534352291u, 0x3d80533f96d90fab },
-        { Second, "memory", 2152218656u, 0x0afd90df3896fd83 },
-        { Second, "rocksdb", 2049006476u, 0x7a6f17bbd7847fe5 },
+        { "0.1", "memory", 846675516u, 0x0c61a0a86fa1b86c },
+        { "0.1", "rocksdb", 1534352291u, 0x3d80533f96d90fab },
+        { "0.2", "memory", 2152218656u, 0x0afd90df3896fd83 },
+        { "0.2", "rocksdb", 2049006476u, 0x7a6f17bbd7847fe5 },
+        { "0.3", "memory", 3834241287u, 0x70a7c5fcc39ab283 },
+        { "0.3", "rocksdb", 1712458381u, 0x7106e447276376c3 },
     };
+
+    public static TheoryData<string, string, uint, long> Archives =>
+        [.. Stores.Where(row => row.Data.Item1 is not ("0.1" or "0.2"))];
 
     public async ValueTask DisposeAsync()
     {
@@ -33,12 +39,16 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         _directory.Dispose();
     }
 
+    [Fact]
+    public void Every_release_has_stored_data() =>
+        Assert.Equal(ReleasedBuild.All, Stores.Select(row => row.Data.Item1).Distinct());
+
     [Theory]
-    [MemberData(nameof(Archives))]
+    [MemberData(nameof(Stores))]
     public async Task A_released_cluster_starts_with_its_keys_lease_and_history(
-        string commit, string engine, uint hash, long lease)
+        string release, string engine, uint hash, long lease)
     {
-        var data = Extract(commit, engine);
+        var data = Extract(release, engine);
         KvorumNode[] nodes = [Open("n1", engine), Open("n2", engine), Open("n3", engine)];
         for (var i = 0; i < nodes.Length; i++)
         {
@@ -61,18 +71,18 @@ public sealed class ReleasedDataTests : IAsyncDisposable
 
     /// <summary>Without peers nothing is appended and nothing repaired: the hash is that of the files alone.</summary>
     [Theory]
-    [InlineData(First, "memory", "n1", 6304ul, 0x815fe4f7877896a9ul)]
-    [InlineData(First, "memory", "n2", 6304ul, 0x815fe4f7877896a9ul)]
-    [InlineData(First, "memory", "n3", 6304ul, 0x815fe4f7877896a9ul)]
-    [InlineData(First, "rocksdb", "n1", 9017ul, 0xa68e7d568206335eul)]
-    [InlineData(First, "rocksdb", "n2", 9017ul, 0xa68e7d568206335eul)]
-    [InlineData(First, "rocksdb", "n3", 6198ul, 0x3be90479d872df8aul)]
-    [InlineData(Second, "rocksdb", "n1", 944ul, 0x8761f453f74290e1ul)]
-    [InlineData(Second, "rocksdb", "n2", 944ul, 0x8761f453f74290e1ul)]
+    [InlineData("0.1", "memory", "n1", 6304ul, 0x815fe4f7877896a9ul)]
+    [InlineData("0.1", "memory", "n2", 6304ul, 0x815fe4f7877896a9ul)]
+    [InlineData("0.1", "memory", "n3", 6304ul, 0x815fe4f7877896a9ul)]
+    [InlineData("0.1", "rocksdb", "n1", 9017ul, 0xa68e7d568206335eul)]
+    [InlineData("0.1", "rocksdb", "n2", 9017ul, 0xa68e7d568206335eul)]
+    [InlineData("0.1", "rocksdb", "n3", 6198ul, 0x3be90479d872df8aul)]
+    [InlineData("0.2", "rocksdb", "n1", 944ul, 0x8761f453f74290e1ul)]
+    [InlineData("0.2", "rocksdb", "n2", 944ul, 0x8761f453f74290e1ul)]
     public async Task A_released_node_alone_recovers_the_released_state_hash(
-        string commit, string engine, string name, ulong index, ulong hash)
+        string release, string engine, string name, ulong index, ulong hash)
     {
-        Extract(commit, engine);
+        Extract(release, engine);
         var node = Open(name, engine);
         await Wait.UntilAsync("recovery", Wait.Usual, () => node.Status.StateHashIndex >= index);
         Assert.Equal((index, hash), (node.Status.StateHashIndex, node.Status.StateHash));
@@ -80,13 +90,34 @@ public sealed class ReleasedDataTests : IAsyncDisposable
     }
 
     [Theory]
-    [MemberData(nameof(Archives))]
+    [MemberData(nameof(Stores))]
     public async Task A_released_backup_restores_its_keys_lease_and_history(
-        string commit, string engine, uint hash, long lease)
+        string release, string engine, uint hash, long lease)
     {
-        var data = Extract(commit, engine);
+        var data = Extract(release, engine);
         EtcdImport.Run(Options("restored", engine), _directory.At("snapshot.db"));
         await AssertContentAsync(Open("restored", engine), data, hash, lease);
+    }
+
+    [Theory]
+    [MemberData(nameof(Archives))]
+    public async Task A_released_archive_restores_its_end_and_an_earlier_revision_only_with_its_key(
+        string release, string engine, uint hash, long lease)
+    {
+        var data = Extract(release, engine);
+        var key = _directory.At("archive.key");
+
+        Assert.Contains("encrypted", Assert.Throws<ArchiveException>(() => Restore("keyless", new(), null)).Message);
+        await AssertContentAsync(Restore("latest", new(), key), data, hash, lease);
+        await AssertKeysAsync(Restore("earlier", new(700), key), "at700.json");
+
+        KvorumNode Restore(string name, Moment moment, string? keyPath)
+        {
+            using var archive = ArchiveSource.Open(_directory.At("archive"), keyPath, timeline: null);
+            using var export = ArchiveExport.Create(archive, moment, Options(name, engine), default);
+            EtcdImport.Run(Options(name, engine), export.FilePath);
+            return Open(name, engine);
+        }
     }
 
     [Fact]
@@ -133,10 +164,10 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         }
     }
 
-    private ReleasedData Extract(string commit, string engine)
+    private ReleasedData Extract(string release, string engine)
     {
         Assert.SkipWhen(engine == "rocksdb" && RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");
-        var data = commit == First ? ReleasedData.First : ReleasedData.Second;
+        var data = ReleasedData.Of(release);
         data.Extract(engine, _directory.Path);
         return data;
     }
@@ -159,14 +190,21 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         return node;
     }
 
-    private async Task AssertContentAsync(KvorumNode node, ReleasedData data, uint hash, long lease)
+    /// <returns>The number of keys.</returns>
+    private async Task<int> AssertKeysAsync(KvorumNode node, string listingFile)
     {
         await Wait.UntilAsync("a leader", Wait.Usual, () => node.Status.Leader is not null);
         var everything = new RangeQuery(new byte[1], new byte[1]);
         var found = await node.ReadAsync(everything, Consistency.Linearizable, Wait.Usual, default);
-        var listing = CommandFixture.Parse(await File.ReadAllTextAsync(_directory.At("all-keys.json")));
-        Assert.Equal(data.KeyCount, found.Rows.Count);
+        var listing = CommandFixture.Parse(await File.ReadAllTextAsync(_directory.At(listingFile)));
         Assert.Equal(listing.GetProperty("kvs").EnumerateArray().Select(TextOf), found.Rows.Select(TextOf));
+        return found.Rows.Count;
+    }
+
+    private async Task AssertContentAsync(KvorumNode node, ReleasedData data, uint hash, long lease)
+    {
+        Assert.Equal(data.KeyCount, await AssertKeysAsync(node, "all-keys.json"));
+        Assert.Equal(data.Quotas, node.Quotas.Prefixes.Select(TextOf).Concat(node.Quotas.Users.Select(TextOf)));
 
         var hashed = await node.HashAsync(new HashQuery(0), default);
         Assert.Equal(
@@ -186,6 +224,11 @@ public sealed class ReleasedDataTests : IAsyncDisposable
             Assert.Equal(user.Name == "root", user.Permits(KeyAccess.Read, "list"u8, default));
         });
     }
+
+    private static string TextOf(PrefixUse use) => $"{Encoding.UTF8.GetString(use.Quota.Prefix.Span)}: "
+        + $"{use.Bytes} of {use.Quota.BytesMax} bytes, {use.Keys} of {use.Quota.KeysMax} keys";
+
+    private static string TextOf(UserQuota quota) => $"{quota.User}: {quota.LeasesMax} leases";
 
     private static string TextOf(KeyValue row) =>
         $"{Convert.ToBase64String(row.Key)} {Convert.ToBase64String(row.Value)} {row.CreateRevision} "

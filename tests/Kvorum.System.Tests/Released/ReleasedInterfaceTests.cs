@@ -11,50 +11,53 @@ public sealed class ReleasedInterfaceTests
 {
     [Theory]
     [Trait("Campaign", "sample")]
-    [ClassData(typeof(ReleasedCommits))]
-    public Task Commands_flags_routes_fields_metrics_and_codes_are_kept(string commit) =>
-        AssertKeptAsync(commit, KvorumProcess.Binary, _ => true);
+    [ClassData(typeof(AllReleases))]
+    public Task Commands_flags_routes_fields_metrics_and_codes_are_kept(string release) =>
+        AssertKeptAsync(release, KvorumProcess.Binary, _ => true);
 
     [Theory]
-    [ClassData(typeof(ReleasedCommits))]
-    public void Every_released_flag_of_serve_is_also_a_variable_and_a_file_key(string commit) => Assert.All(
-        Recorded(commit).Single(entry => entry.Probe == "kvorum serve --help").Names
+    [ClassData(typeof(AllReleases))]
+    public void Every_released_flag_of_serve_is_also_a_variable_and_a_file_key(string release) => Assert.All(
+        Recorded(release).Single(entry => entry.Probe == "kvorum serve --help").Names
             .Except(["exit=0", "-h", "--help", "--config-file=", "kvorum/serve"]).Select(flag => flag.Trim('-', '=')),
         key => Assert.Equal(
             $"KVORUM_{key.Replace('-', '_').ToUpperInvariant()}", ServeSettingsTable.Find(key)?.Variable));
 
     [Theory]
     [Trait("Campaign", "sample")]
-    [ClassData(typeof(ReleasedCommits))]
-    public async Task The_released_command_line_works_against_this_server(string commit) =>
+    [ClassData(typeof(LiveReleases))]
+    public async Task The_released_command_line_works_against_this_server(string release) =>
         await AssertKeptAsync(
-            commit, await ReleasedBuild.ProgramAsync(commit), probe => !Regex.IsMatch(probe, "--help|^kvorum sim"));
+            release, await ReleasedBuild.ProgramAsync(release), probe => !Regex.IsMatch(probe, "--help|^kvorum sim"));
 
     /// <summary>KVORUM_REWRITE=1 records the names of a new probe.</summary>
     [Theory]
     [Trait("Campaign", "long")]
-    [ClassData(typeof(ReleasedCommits))]
-    public async Task The_list_is_what_the_released_program_returns(string commit)
+    [ClassData(typeof(LiveReleases))]
+    public async Task The_list_is_what_the_released_program_returns(string release)
     {
-        var program = await ReleasedBuild.ProgramAsync(commit);
-        using var session = new InterfaceProbe(program, program);
+        var program = await ReleasedBuild.ProgramAsync(release);
+        using var session = new InterfaceProbe(program, program, SettingsOf(release));
         var entries = new List<string>();
-        foreach (var (probe, _) in Recorded(commit))
+        foreach (var (probe, _) in Recorded(release))
         {
             var names = string.Join(' ', (await session.RunAsync(probe)).Distinct());
             entries.Add($"{probe}\n{Regex.Replace(names.TrimEnd(), "(.{1,116})(?: |$)", "    $1\n")}");
         }
 
-        GeneratedPage.AssertCurrent(ListPath(commit), "# begin\n", "# end\n", string.Concat(entries));
+        GeneratedPage.AssertCurrent(ListPath(release), "# begin\n", "# end\n", string.Concat(entries));
     }
 
-    private static string ListPath(string commit) => $"tests/Kvorum.System.Tests/Released/{commit}/interface.txt";
+    private static string ListPath(string release) =>
+        $"tests/Kvorum.System.Tests/Released/{ReleasedBuild.CommitOf(release)}/interface.txt";
 
-    private static (string Probe, string[] Names)[] Recorded(string commit) =>
+    /// <summary>Settings of the probed node that earlier releases lack.</summary>
+    private static string SettingsOf(string release) =>
+        Regex.Match(Repository.Read(ListPath(release)), "(?m)^# serve( .*)").Groups[1].Value;
+
+    private static (string Probe, string[] Names)[] Recorded(string release) =>
     [
-        .. Regex.Matches(
-                File.ReadAllText(Path.Combine(Repository.Root, ListPath(commit))),
-                @"(?m)^(\w.*)\n(?:(?: +(\S+))+\n)*")
+        .. Regex.Matches(Repository.Read(ListPath(release)), @"(?m)^(\w.*)\n(?:(?: +(\S+))+\n)*")
             .Select(entry => (entry.Groups[1].Value, entry.Groups[2].Captures.Select(name => name.Value).ToArray())),
     ];
 
@@ -62,12 +65,12 @@ public sealed class ReleasedInterfaceTests
     private static bool Covers(string found, string name) => found.StartsWith(name, StringComparison.Ordinal)
         && (found.Length == name.Length || found[name.Length] is ':' or '.' or '[');
 
-    private static async Task AssertKeptAsync(string commit, string client, Func<string, bool> includes)
+    private static async Task AssertKeptAsync(string release, string client, Func<string, bool> includes)
     {
-        using var session = new InterfaceProbe(KvorumProcess.Binary, client);
+        using var session = new InterfaceProbe(KvorumProcess.Binary, client, SettingsOf(release));
         var missing = new List<string>();
-        Assert.NotEmpty(Recorded(commit));
-        foreach (var (probe, names) in Recorded(commit).Where(entry => includes(entry.Probe)))
+        Assert.NotEmpty(Recorded(release));
+        foreach (var (probe, names) in Recorded(release).Where(entry => includes(entry.Probe)))
         {
             Assert.NotEmpty(names);
             var found = (await session.RunAsync(probe)).ToHashSet();
