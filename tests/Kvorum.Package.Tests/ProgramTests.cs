@@ -8,17 +8,6 @@ public sealed class ProgramTests(PackageFeed feed)
 {
     [Fact]
     [Trait("Campaign", "sample")]
-    public async Task The_tool_is_installed_and_works()
-    {
-        var folder = feed.NewFolder("tool");
-        await Tool.DotnetAsync(
-            folder, "tool", "install", "Kvorum.Tool", "--version", feed.Version, "--tool-path", "bin");
-
-        await WorksAsync(Path.Combine(folder, "bin", "kvorum"), folder);
-    }
-
-    [Fact]
-    [Trait("Campaign", "sample")]
     public async Task A_release_has_checksums_all_packages_and_the_same_native_program_in_archive_and_deb()
     {
         var release = Environment.GetEnvironmentVariable("KVORUM_TEST_RELEASE");
@@ -71,7 +60,7 @@ public sealed class ProgramTests(PackageFeed feed)
     }
 
     /// <summary>A bit of everything: a node, the client, JSON, tables, a snapshot, the simulator.</summary>
-    private static async Task WorksAsync(string program, string folder, params string[] flags)
+    internal static async Task WorksAsync(string program, string folder, params string[] flags)
     {
         var port = FreePorts.Block(2);
         var (client, peer) = ($"http://127.0.0.1:{port}", $"http://127.0.0.1:{port + 1}");

@@ -72,64 +72,6 @@ public sealed class EngineTests
         });
 
     [Fact]
-    public async Task A_stopped_node_moves_to_the_other_engine_and_back()
-    {
-        Assert.SkipWhen(RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");
-        await Cluster.RunAsync(
-            3,
-            async cluster =>
-            {
-                var load = Load.Start(cluster);
-                await load.MoreAsync(500);
-                var node = await cluster.FollowerAsync();
-                foreach (var engine in new[] { "rocksdb", "memory" })
-                {
-                    Assert.Equal(0, await node.StopAsync());
-                    using var convert = await KvorumProcess.RunAsync(
-                        ["engine", "convert", "--data-dir", node.DataDir, "--to", engine]);
-                    Assert.True(convert.ExitCode == 0, convert.Errors);
-                    Assert.Equal(engine == "rocksdb", Directory.Exists(Path.Combine(node.DataDir, "engine")));
-                    node.Start();
-                    await Wait.UntilAsync("its answer", Wait.Usual, async () => await node.StateAsync() is not null);
-                    await load.MoreAsync(100);
-                }
-
-                await load.StopAsync();
-                await StoreCheck.HoldsAsync(cluster, load);
-            },
-            Busy);
-    }
-
-    /// <summary>What an engine has applied is not read from the log again: it must know the members itself.</summary>
-    [Fact]
-    public async Task Members_that_came_and_went_are_known_after_a_restart_of_all()
-    {
-        Assert.SkipWhen(RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");
-        await Cluster.RunAsync(
-            3,
-            async cluster =>
-            {
-                await cluster.LeaderAsync();
-                var added = cluster.Join();
-                await cluster.VotesAsync(added);
-                foreach (var node in cluster.Nodes)
-                {
-                    Assert.Equal(0, await node.StopAsync());
-                }
-
-                foreach (var node in cluster.Nodes)
-                {
-                    node.Start();
-                }
-
-                await cluster.LeaderAsync();
-                await cluster.VotesAsync(added);
-                Assert.True(added.IsRunning);
-            },
-            ["--engine", "rocksdb"]);
-    }
-
-    [Fact]
     public async Task A_directory_without_a_node_is_not_converted()
     {
         Assert.SkipWhen(RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");

@@ -152,11 +152,15 @@ internal sealed class Deployment : IAsyncDisposable
         await SettledAsync();
     }
 
-    public Task StopAllAsync() => Task.WhenAll(Running.Select(member => member.StopAsync()));
+    /// <returns>The exit codes.</returns>
+    public Task<int[]> StopAllAsync() => Task.WhenAll(Running.Select(member => member.StopAsync()));
 
     /// <summary>Runs a command of <c>kvorum</c> as root against the running nodes; it must succeed.</summary>
-    public Task<KvorumProcess> KvorumAsync(params string[] arguments) =>
-        RunAsync(KvorumProcess.Binary, [.. arguments, .. Connection("--timeout=25s")]);
+    public Task<KvorumProcess> KvorumAsync(params string[] arguments) => KvorumAsync(exitCode: 0, arguments);
+
+    public Task<KvorumProcess> KvorumAsync(int exitCode, params string[] arguments) => RunAsync(
+        KvorumProcess.Binary,
+        arguments.Concat(Connection("--timeout=25s").ExceptBy(arguments.Select(NameOf), NameOf)), exitCode);
 
     public Task<KvorumProcess> EtcdctlAsync(params string[] arguments) => RunAsync(
         Tool.OfEtcd35("etcdctl"), [.. arguments, .. Connection("--command-timeout=25s"), "--dial-timeout=25s"]);
@@ -168,14 +172,14 @@ internal sealed class Deployment : IAsyncDisposable
     public async Task<string> IdOfAsync(Member member) => $"{(await JsonAsync("member", "list"))["members"]!.AsArray()
         .Single(one => $"{one!["name"]}" == member.Name)!["id"]}";
 
-    public static async Task<KvorumProcess> RunAsync(string program, IEnumerable<string> arguments)
+    public static async Task<KvorumProcess> RunAsync(string program, IEnumerable<string> arguments, int exitCode = 0)
     {
         var process = KvorumProcess.Start(program, arguments, new Dictionary<string, string>());
         using (process)
         {
             var exit = await process.WaitForExitAsync(2 * Wait.Usual);
             Assert.True(
-                exit == 0,
+                exit == exitCode,
                 $"{Path.GetFileName(program)} {string.Join(' ', arguments.Take(3))}: exit code {exit}\n"
                 + $"{process.Output}\n{process.Errors}");
             return process; // Its output stays readable.
@@ -226,6 +230,8 @@ internal sealed class Deployment : IAsyncDisposable
         Credentials.Dispose();
         _directory.Dispose();
     }
+
+    private static string NameOf(string flag) => flag.Split('=')[0];
 
     private Task StartWorkloadAsync()
     {

@@ -53,15 +53,23 @@ internal static class Maintenance
             () => $"{member.Name} to lead", async () => await deployment.LeaderAsync() == member);
     }
 
-    /// <summary>Leaves a cluster of mixed engines.</summary>
+    /// <summary>One node goes there and back, and finds its engine itself. Another leaves the engines mixed.</summary>
     public static async Task ConvertAsync(Deployment deployment)
     {
-        var member = (await deployment.StartAsync())[0];
-        await member.StopAsync();
-        member.Engine = member.Engine == "memory" ? "rocksdb" : "memory";
-        await Deployment.RunAsync(
-            KvorumProcess.Binary, ["engine", "convert", $"--data-dir={member.DataDir}", $"--to={member.Engine}"]);
-        member.Start();
+        string[] shortLog = ["--snapshot-log-bytes=64KiB", "--trailing-entries=50", "--engine-buffer-bytes=64KiB"];
+        var members = await deployment.StartAsync(member => member.Flags = shortLog);
+        await deployment.KvorumAsync("put", "ballast", new string('x', 100_000)); // It causes a snapshot.
+        foreach (var member in (Member[])[members[0], members[0], members[1]])
+        {
+            var engine = Directory.Exists(Path.Combine(member.DataDir, "engine")) ? "memory" : "rocksdb";
+            Assert.Equal(0, await member.StopAsync());
+            await Deployment.RunAsync(
+                KvorumProcess.Binary, ["engine", "convert", $"--data-dir={member.DataDir}", $"--to={engine}"]);
+            Assert.Equal(engine == "rocksdb", Directory.Exists(Path.Combine(member.DataDir, "engine")));
+            member.Engine = member == members[0] ? null : engine;
+            member.Start();
+            await deployment.SettledAsync();
+        }
     }
 
     /// <summary>Trusts a new CA, installs its certificates and drops the old CA. Restarts force handshakes.</summary>

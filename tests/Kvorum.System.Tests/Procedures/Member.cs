@@ -14,7 +14,8 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
 
     public bool HasPeerTls { get; set; } = deployment.Setup.Tls != TlsKind.None;
 
-    public string Engine { get; set; } = deployment.Setup.Engine;
+    /// <summary>Null leaves the choice to the node.</summary>
+    public string? Engine { get; set; } = deployment.Setup.Engine;
 
     /// <summary>Null for this build.</summary>
     public (string Name, string Program)? Release { get; set; }
@@ -45,7 +46,7 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
 
     public IEnumerable<string> Settings =>
     [
-        .. EtcdSettings, $"--engine={Engine}", "--wal-segment-bytes=4MiB",
+        .. EtcdSettings, .. Engine is null ? [] : (string[])[$"--engine={Engine}"], "--wal-segment-bytes=4MiB",
         .. deployment.Setup.HasArchive && !LacksQuotasAndArchive(Release?.Name) ? ArchiveCheck.Flags(deployment) : [],
     ];
 
@@ -63,10 +64,11 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
     /// <summary>Starts the real etcd.</summary>
     public void StartEtcd(string program) => Spawn(program, EtcdSettings, supportsQuotas: false);
 
-    public async Task StopAsync()
+    /// <returns>The exit code.</returns>
+    public async Task<int> StopAsync()
     {
         Process.Signal(KvorumProcess.SigTerm);
-        await Process.WaitForExitAsync(Wait.Usual);
+        return await Process.WaitForExitAsync(Wait.Usual);
     }
 
     /// <summary>The machine fails and its disk is lost.</summary>

@@ -9,6 +9,12 @@ internal static class Membership
     {
         await deployment.StartAsync();
         Join(deployment, deployment.NewMember());
+        await deployment.SettledAsync();
+
+        // RocksDB does not replay what it has applied, so it must remember the new member itself.
+        var members = deployment.Running.ToList();
+        Assert.All(await deployment.StopAllAsync(), code => Assert.Equal(0, code));
+        members.ForEach(member => member.Start());
     }
 
     public static void Join(Deployment deployment, Member member)
@@ -74,8 +80,14 @@ internal static class Membership
     {
         await deployment.StartAsync();
         var leader = await deployment.LeaderAsync();
+        await deployment.KvorumAsync("member", "remove", leader.Name, "--dry-run");
         await deployment.KvorumAsync("member", "remove", leader.Name);
         Assert.Equal(1, await leader.Process.WaitForExitAsync(Wait.Usual));
+
+        leader.Start();
+        Assert.Equal(1, await leader.Process.WaitForExitAsync(Wait.Usual));
+        Assert.Contains($"node {leader.Name} was removed from cluster", leader.Log);
+        await deployment.KvorumAsync(exitCode: 1, "member", "remove", leader.Name);
     }
 
     public static async Task MoveAsync(Deployment deployment)
@@ -136,6 +148,7 @@ internal static class Membership
                 .Select(flag => $"{flag.Groups[1]}={flag.Groups[2]}"),
         ];
         Assert.Contains("--initial-cluster-state=existing", member.Flags);
+        Directory.CreateDirectory(Path.Combine(member.DataDir, "lost+found")); // As on a new volume.
         member.Start();
         await deployment.ServingAsync();
         return member;

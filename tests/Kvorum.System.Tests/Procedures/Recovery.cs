@@ -9,11 +9,26 @@ internal static class Recovery
 
     public static async Task WipeAsync(Deployment deployment)
     {
-        await deployment.StartAsync();
-        var member = await deployment.LeaderAsync();
-        member.Destroy();
+        var members = await deployment.StartAsync();
+        var wiped = await deployment.LeaderAsync();
+        var others = members.Where(member => member != wiped).ToArray();
+        wiped.Destroy();
         await deployment.Workload.ProgressAsync();
-        member.Start();
+        wiped.Start();
+
+        // It reports its new directory. The leader takes its vote, and returns it once the node has the data.
+        await Wait.UntilAsync("its report", Wait.Usual, () => wiped.Log.Split('\n').Any(
+            line => line.Contains("incarnation") && line.Contains("voter")));
+        await Wait.UntilAsync("its demotion", Wait.Usual, () => members.Any(one => one.Log.Contains(", learners ")));
+        await deployment.SettledAsync();
+
+        // With another node down, a write needs its acknowledgement, and the next election needs its log.
+        others[0].Process.Kill();
+        await deployment.KvorumAsync("put", "after", "two of three");
+        others[1].Process.Kill();
+        others[0].Start();
+        Assert.Equal("two of three", (await deployment.KvorumAsync("get", "after")).Output);
+        others[1].Start();
     }
 
     public static async Task RepairLogAsync(Deployment deployment)
@@ -110,8 +125,26 @@ internal static class Recovery
     {
         var members = await deployment.StartAsync();
         var (position, file) = (await LoseMajorityAsync(deployment), deployment.At("survivor.db"));
+        var survivor = deployment.Running.Single();
         await deployment.KvorumAsync("snapshot", "save", file);
+        await InspectAsync();
+
+        await survivor.StopAsync();
+        survivor.Start();
+        await Wait.UntilAsync("the restart", Wait.Usual, () => survivor.Log.Contains("serves clients"));
+        await InspectAsync();
         await RestoreAllAsync(deployment, members, file, position);
+
+        Task InspectAsync() => Task.WhenAll(
+            PrintsAsync(survivor.Name, exitCode: 1, "status"),
+            PrintsAsync("1 of 3 voters available", exitCode: 1, "doctor"),
+            PrintsAsync("No quorum: this list", exitCode: 0, "member", "list", "--timeout=3s"));
+
+        async Task PrintsAsync(string text, int exitCode, params string[] command)
+        {
+            var run = await deployment.KvorumAsync(exitCode, command);
+            Assert.Contains(text, run.Output + run.Errors);
+        }
     }
 
     public static async Task ForceAsync(Deployment deployment)
