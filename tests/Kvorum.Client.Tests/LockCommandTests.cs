@@ -2,6 +2,7 @@ namespace Kvorum.Client.Tests;
 
 /// <summary>'kvorum lock' and 'kvorum elect' as processes.</summary>
 [Collection(ClusterCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class LockCommandTests(ClusterFixture nodes)
 {
     [Fact]

@@ -166,6 +166,7 @@ public sealed class LockTests(ClusterFixture nodes)
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Etcdctl_and_this_library_keep_each_other_out()
     {
         EtcdCtl.Require();

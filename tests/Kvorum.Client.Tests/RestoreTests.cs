@@ -3,6 +3,7 @@ using Microsoft.Extensions.Configuration;
 namespace Kvorum.Client.Tests;
 
 /// <summary>Clients that keep running while their cluster is restored or replaced.</summary>
+[Trait("Campaign", "sample")]
 public sealed class RestoreTests
 {
     private static readonly TimeSpan LongTtl = TimeSpan.FromMinutes(10);
@@ -115,7 +116,6 @@ public sealed class RestoreTests
         });
 
     [Fact]
-    [Trait("Campaign", "sample")]
     public Task A_wiped_disk_is_no_restore_and_three_nodes_agree_on_two() => Cluster.RunAsync(3, async cluster =>
     {
         using var client = await ConnectAsync(cluster);
@@ -140,7 +140,6 @@ public sealed class RestoreTests
     });
 
     [Fact]
-    [Trait("Campaign", "sample")]
     public Task A_busy_cluster_that_restarts_is_not_taken_for_another() => Cluster.RunAsync(3, async cluster =>
     {
         using var client = await ConnectAsync(cluster);
@@ -153,7 +152,6 @@ public sealed class RestoreTests
     });
 
     [Fact]
-    [Trait("Campaign", "sample")]
     public async Task A_busy_etcd_is_not_taken_for_another()
     {
         using var etcd = await EtcdProcess.StartAsync();

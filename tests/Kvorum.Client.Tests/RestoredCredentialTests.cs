@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 
 namespace Kvorum.Client.Tests;
 
+[Trait("Campaign", "sample")]
 public sealed class RestoredCredentialTests : IDisposable
 {
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
@@ -32,7 +33,6 @@ public sealed class RestoredCredentialTests : IDisposable
     }
 
     [Fact]
-    [Trait("Campaign", "sample")]
     public Task A_forced_cluster_ends_tokens_and_locks() => Cluster.RunAsync(2, async cluster =>
     {
         var node = await cluster.LeaderAsync();

@@ -3,12 +3,12 @@ using System.Text.RegularExpressions;
 namespace Kvorum.Client.Tests;
 
 /// <summary>Scans that go beyond their first page, and so are streamed where the server can.</summary>
+[Trait("Campaign", "sample")]
 public sealed class ScanTests
 {
     private const int Keys = 3_000;
 
     [Fact]
-    [Trait("Campaign", "sample")]
     public Task A_streamed_scan_keeps_its_revision_when_its_node_dies() => Cluster.RunAsync(3, async cluster =>
     {
         await cluster.LeaderAsync();

@@ -1,6 +1,7 @@
 namespace Kvorum.Deploy.Tests;
 
 /// <summary>What is written for others to run, checked by what they check it with.</summary>
+[Trait("Campaign", "sample")]
 public sealed class ManifestTests
 {
     private const string Manifests = "deploy/kubernetes";

@@ -10,14 +10,23 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
     private readonly TemporaryDirectory _home = new();
 
     [Fact]
-    public async Task The_first_command_runs_a_cluster()
+    public async Task The_first_command_runs_three_nodes_that_keep_a_write_through_a_leader_kill()
     {
         var command = Commands("dotnet run -c").Split('#')[0];
+        var port = FreePorts.Block(30);
 
-        using var up = Start(feed.Clone, $"exec {command} --port {FreePorts.Block(30)} --data-dir ~/kvorum-data");
+        // The clone is built already. With the version of its packages, nothing is compiled again.
+        var version = Campaign.IsLong ? "" : "IsShipping=true";
+        using var up = Start(feed.Clone, $"{version} exec {command} --port {port} --data-dir ~/kvorum-data");
         await Wait.UntilAsync("the table", Tool.Limit, () => up.HasExited || up.Output.Contains("Ctrl-C stops"));
 
         Assert.Matches("n[123] +[0-9]+ +leader", up.Output + up.Errors);
+        var program = Regex.Match(up.Output, "(?m)^Try: +(.+) put greeting hello").Groups[1].Value;
+        var kill = Regex.Match(up.Output, "kill -9 [0-9]+").Value;
+        var nodes = $"--timeout 30s --endpoints 127.0.0.1:{port},127.0.0.1:{port + 10},127.0.0.1:{port + 20}";
+        Assert.Equal("OK\nhello", await RunAsync(
+            feed.Clone, $"{program} put greeting hello {nodes}\n{kill}\n{program} get greeting {nodes}"));
+        Assert.StartsWith("kill -9 ", kill);
         up.Signal(KvorumProcess.SigTerm);
         await up.WaitForExitAsync(Wait.Usual);
     }
@@ -37,6 +46,7 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
         Assert.Equal("", await RunAsync(feed.Clone, "git ls-files --others --exclude-standard"));
         up.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await up.WaitForExitAsync(Wait.Usual));
+        await ProgramTests.WorksAsync(_home.At(".dotnet/tools/kvorum"), _home.Path);
     }
 
     [Fact]

@@ -1,6 +1,7 @@
 namespace Kvorum.SystemTests;
 
 /// <summary>Alarms, quotas and peer URLs as an operator meets them.</summary>
+[Trait("Campaign", "sample")]
 public sealed class AlarmCommandTests
 {
     [Fact]

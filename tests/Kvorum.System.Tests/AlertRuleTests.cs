@@ -3,6 +3,7 @@ using System.Text.RegularExpressions;
 namespace Kvorum.SystemTests;
 
 /// <summary>The rules in deploy/prometheus.</summary>
+[Trait("Campaign", "sample")]
 public sealed class AlertRuleTests
 {
     private static readonly string Rules = Repository.At("deploy/prometheus/alerts.yml");

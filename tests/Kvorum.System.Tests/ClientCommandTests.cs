@@ -4,6 +4,7 @@ using System.Text.Json;
 namespace Kvorum.SystemTests;
 
 /// <summary>put, get, append, del and status as a person at a shell has them.</summary>
+[Trait("Campaign", "sample")]
 public sealed class ClientCommandTests
 {
     [Fact]

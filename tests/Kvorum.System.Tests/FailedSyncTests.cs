@@ -6,6 +6,7 @@ namespace Kvorum.SystemTests;
 /// A sync that fails. .NET's own calls hide it (they return normally with EIO), so this test looks at a whole process:
 /// it must die without acknowledging what the failed sync was for.
 /// </summary>
+[Trait("Campaign", "sample")]
 public sealed class FailedSyncTests
 {
     private const int WritesMax = 500;

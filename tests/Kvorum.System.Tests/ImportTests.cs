@@ -4,6 +4,7 @@ using System.Text.Json;
 namespace Kvorum.SystemTests;
 
 /// <summary>'import' as a process, with a snapshot as a node gives it out over HTTP.</summary>
+[Trait("Campaign", "sample")]
 public sealed class ImportTests
 {
     [Fact]

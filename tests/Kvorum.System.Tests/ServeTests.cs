@@ -4,6 +4,7 @@ using System.Net.Sockets;
 namespace Kvorum.SystemTests;
 
 /// <summary>'serve' as a process: what it takes, and how it says no.</summary>
+[Trait("Campaign", "sample")]
 public sealed class ServeTests
 {
     [Fact]

@@ -62,6 +62,7 @@ public sealed partial class KvorumProcess : IDisposable
     public static KvorumProcess Start(
         string program, IEnumerable<string> arguments, IReadOnlyDictionary<string, string> environment)
     {
+        Campaign.CountProcess();
         var start = new ProcessStartInfo(program)
         {
             RedirectStandardInput = true,
@@ -93,7 +94,7 @@ public sealed partial class KvorumProcess : IDisposable
             start.Environment[name] = value;
         }
 
-        return new KvorumProcess(Process.Start(start) ?? throw new InvalidOperationException($"'{program}' did not start."));
+        return new KvorumProcess(CpuTimeAttribute.Start(start));
     }
 
     /// <summary>Runs a command that ends by itself.</summary>

@@ -8,10 +8,13 @@ public static class Tool
     public static readonly TimeSpan Limit = TimeSpan.FromMinutes(10); // A restore may download on a slow line.
 
     /// <summary>The path of an installed program, or null.</summary>
-    public static string? Find(string program) =>
-        (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator).Concat(["/usr/sbin", "/sbin"])
-            .Select(folder => Path.Combine(folder, program))
+    public static string? Find(string program)
+    {
+        Campaign.Require($"needs {program}");
+        var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
+        return folders.Concat(["/usr/sbin", "/sbin"]).Select(folder => Path.Combine(folder, program))
             .FirstOrDefault(File.Exists);
+    }
 
     /// <summary>The path of an installed program; or skips the test, naming <paramref name="source"/>.</summary>
     public static string Require(string program, string source)
@@ -24,6 +27,7 @@ public static class Tool
     /// <summary>The path of etcd, etcdctl or etcdutl 3.5, which eng/tools.sh unpacks; or skips the test.</summary>
     public static string OfEtcd35(string program)
     {
+        Campaign.Require($"needs {program}");
         var folder = Environment.GetEnvironmentVariable("KVORUM_TEST_ETCD35");
         Assert.SkipWhen(folder is null, "KVORUM_TEST_ETCD35 does not name a folder with the programs of etcd 3.5.");
         return Path.Combine(folder, program);
@@ -92,7 +96,7 @@ public static class Tool
             start.Environment[name] = value;
         }
 
-        return Process.Start(start) ?? throw new InvalidOperationException($"'{program}' did not start.");
+        return CpuTimeAttribute.Start(start);
     }
 
     /// <summary>Closes stdin and waits for the exit code, and for stdout followed by stderr.</summary>

@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 namespace Kvorum.Deploy.Tests.Kubernetes;
 
 /// <summary>What needs no cluster. KVORUM_REWRITE=1 updates the generated files.</summary>
+[Trait("Campaign", "sample")]
 public sealed class ChartTests
 {
     private const string Source = "# Source: kvorum/templates/";

@@ -27,6 +27,7 @@ public sealed class LostQuorumTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Etcdctl_saves_the_survivors_backup()
     {
         EtcdCtl.Require();

@@ -107,6 +107,7 @@ public sealed class EtcdAlarmTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Etcd_8_8_a_state_that_outgrows_its_quota_raises_the_alarm_and_etcdctl_lifts_it()
     {
         await _cluster.Servers[0].StopAsync();

@@ -7,6 +7,7 @@ using Kvorum.Server.Tests.Lab;
 namespace Kvorum.Server.Tests.Etcd;
 
 /// <summary>Line 13.1: etcd's own command line, on three nodes and through each of them.</summary>
+[Trait("Campaign", "sample")]
 public sealed class EtcdCtlTests : IAsyncLifetime
 {
     private readonly TestCluster _cluster = new(nodes: 3);

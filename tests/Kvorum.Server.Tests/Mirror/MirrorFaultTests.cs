@@ -5,6 +5,7 @@ using Kvorum.Server.Mirror;
 namespace Kvorum.Server.Tests.Mirror;
 
 /// <summary>Redis servers that fail, are not what they should be, or are written by others.</summary>
+[Trait("Campaign", "sample")]
 public sealed class MirrorFaultTests
 {
     private static readonly string[] Durable = ["--appendonly", "yes", "--appendfsync", "always"];

@@ -6,6 +6,7 @@ using Kvorum.Server.Mirror;
 namespace Kvorum.Server.Tests.Mirror;
 
 /// <summary>What a reader of a node's Redis server finds there.</summary>
+[Trait("Campaign", "sample")]
 public sealed class MirrorTests
 {
     [Fact]

@@ -17,6 +17,7 @@ public sealed class RedisConnectionTests : IDisposable
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_mirror_runs_over_mutual_tls_as_a_user_with_the_documented_permissions()
     {
         await using var redis = await StartTlsAsync(_authority.Issue("redis"));
@@ -40,6 +41,7 @@ public sealed class RedisConnectionTests : IDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Tls_failures_name_their_cause_and_replaced_files_are_read()
     {
         await using var redis = await StartTlsAsync(_authority.Issue("redis"));
@@ -58,6 +60,7 @@ public sealed class RedisConnectionTests : IDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_certificate_for_another_host_is_rejected()
     {
         await using var redis = await StartTlsAsync(_authority.Issue("redis", address: "127.0.0.9"));
@@ -76,6 +79,7 @@ public sealed class RedisConnectionTests : IDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_password_that_redis_echoes_is_not_reported()
     {
         await using var redis = await RedisServer.StartAsync("--rename-command", "AUTH", "");
@@ -83,6 +87,7 @@ public sealed class RedisConnectionTests : IDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_transaction_spans_windows_in_the_selected_database_and_nothing_reconnects()
     {
         const int Keys = MirrorLimits.PipelinedRequestsMax + 1;
@@ -102,6 +107,7 @@ public sealed class RedisConnectionTests : IDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Binary_and_numeric_values_keep_their_bytes()
     {
         await using var redis = await RedisServer.StartAsync();

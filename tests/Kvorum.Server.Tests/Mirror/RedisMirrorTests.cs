@@ -29,6 +29,7 @@ public sealed class RedisMirrorTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_cluster_that_was_created_again_does_not_continue_the_former_mirror()
     {
         await using var redis = await RedisServer.StartAsync();
@@ -50,6 +51,7 @@ public sealed class RedisMirrorTests
 
     /// <summary>The node keeps no recent events here: what is missing is read from the store's history.</summary>
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_mirror_that_would_never_catch_up_writes_all_keys_anew()
     {
         await using var redis = await RedisServer.StartAsync("--appendonly", "yes", "--appendfsync", "always");

@@ -5,6 +5,7 @@ using Kvorum.Server.Tests.Peers;
 namespace Kvorum.Server.Tests.Mirror;
 
 /// <summary>Redis servers that evict keys, limit their clients, or run in cluster mode.</summary>
+[Trait("Campaign", "sample")]
 public sealed class RedisSettingsTests
 {
     private const string DeleteNotes = "return redis.call('DEL', unpack(redis.call('KEYS', 'kvorum:mirror:*')))";

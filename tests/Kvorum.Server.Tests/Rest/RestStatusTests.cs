@@ -121,6 +121,7 @@ public sealed partial class RestStatusTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_text_status_is_a_dictionary_for_python()
     {
         var python = Tool.Find("python3");

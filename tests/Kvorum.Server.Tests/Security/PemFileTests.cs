@@ -11,6 +11,7 @@ public sealed class PemFileTests : IDisposable
     private readonly TestCertificates _ours = new();
 
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData("(openssl ecparam -name prime256v1; openssl ec -in node.key) >k")]
     [InlineData("openssl ec -in node.key -no_public >k")]
     [InlineData("sed -i 's/PRIVATE/RSA PRIVATE/' k")]
@@ -30,6 +31,7 @@ public sealed class PemFileTests : IDisposable
     }
 
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData(New + "ed25519", "cert: .* Ed25519, which .NET does not support")]
     [InlineData(New + "ec -pkeyopt ec_paramgen_curve:P-256 -addext keyUsage=keyAgreement", "without digitalSignature")]
     [InlineData(New + "rsa:512", "cert: .*key too small")]

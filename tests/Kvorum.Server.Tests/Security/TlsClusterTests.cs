@@ -81,6 +81,7 @@ public sealed class TlsClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Etcd_13_5_etcdctl_works_with_its_own_authority_and_certificate()
     {
         EtcdCtl.Require();

@@ -5,6 +5,7 @@ using Kvorum.Commands.Undo;
 
 namespace Kvorum.SystemTests.Archive;
 
+[Trait("Campaign", "sample")]
 public sealed class UndoTests : IDisposable
 {
     private readonly TemporaryDirectory _folder = new();
@@ -201,7 +202,6 @@ public sealed class UndoTests : IDisposable
     }, "--max-txn-ops=20");
 
     [Fact]
-    [Trait("Campaign", "sample")]
     public Task A_time_that_a_restarted_node_does_not_know_comes_from_another() => Cluster.RunAsync(3, async cluster =>
     {
         var leader = await cluster.LeaderAsync();

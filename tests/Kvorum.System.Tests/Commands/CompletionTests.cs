@@ -1,6 +1,7 @@
 namespace Kvorum.SystemTests.Commands;
 
 /// <summary>The scripts of 'completion', in the shells that are there; those not installed are skipped.</summary>
+[Trait("Campaign", "sample")]
 public sealed class CompletionTests
 {
     private const string Bash = """

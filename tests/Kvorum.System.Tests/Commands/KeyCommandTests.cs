@@ -4,6 +4,7 @@ namespace Kvorum.SystemTests.Commands;
 
 /// <summary>put, get, append, del and compact as programs use them.</summary>
 [Collection(CommandCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class KeyCommandTests(CommandFixture kvorum)
 {
     [Fact]
@@ -63,7 +64,6 @@ public sealed class KeyCommandTests(CommandFixture kvorum)
 
     /// <summary>More than are asked for at once, while others write.</summary>
     [Fact]
-    [Trait("Campaign", "sample")]
     public async Task A_long_list_is_of_one_revision()
     {
         var steps = Enumerable.Range(0, 1_100).Select(i => $"put many/{i:0000} x").Chunk(100);

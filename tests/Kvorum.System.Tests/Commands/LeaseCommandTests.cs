@@ -3,6 +3,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests.Commands;
 
 [Collection(CommandCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class LeaseCommandTests(CommandFixture kvorum)
 {
     [Fact]

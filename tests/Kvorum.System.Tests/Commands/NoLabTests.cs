@@ -4,6 +4,7 @@ namespace Kvorum.SystemTests.Commands;
 
 /// <summary>'kvorum lab' on a cluster that nobody wants to see broken.</summary>
 [Collection(CommandCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class NoLabTests(CommandFixture node)
 {
     [Fact]

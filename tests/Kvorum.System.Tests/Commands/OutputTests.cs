@@ -5,6 +5,7 @@ namespace Kvorum.SystemTests.Commands;
 
 /// <summary>What all commands have in common: an option for the form of their output, colour for eyes alone.</summary>
 [Collection(CommandCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class OutputTests(CommandFixture kvorum)
 {
     [Fact]
@@ -27,7 +28,6 @@ public sealed class OutputTests(CommandFixture kvorum)
     }
 
     [Fact]
-    [Trait("Campaign", "sample")]
     public async Task Long_work_has_the_three_forms()
     {
         string[][] commands =

@@ -4,6 +4,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests.Commands;
 
 [Collection(CommandCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class QuotaCommandTests(CommandFixture kvorum)
 {
     private static readonly ReadOptions Brief = new() { Timeout = TimeSpan.FromSeconds(2) };

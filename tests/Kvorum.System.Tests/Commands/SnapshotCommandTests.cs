@@ -7,6 +7,7 @@ namespace Kvorum.SystemTests.Commands;
 
 /// <summary>A backup from a running cluster, and a new cluster that begins with it.</summary>
 [Collection(CommandCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class SnapshotCommandTests(CommandFixture kvorum) : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

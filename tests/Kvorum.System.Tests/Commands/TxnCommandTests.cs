@@ -6,6 +6,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests.Commands;
 
 [Collection(CommandCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class TxnCommandTests(CommandFixture kvorum)
 {
     [Fact]

@@ -5,6 +5,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests.Commands;
 
 [Collection(CommandCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class VersionTests(CommandFixture kvorum)
 {
     [Theory]

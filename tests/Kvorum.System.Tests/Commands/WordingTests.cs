@@ -7,6 +7,7 @@ namespace Kvorum.SystemTests.Commands;
 
 /// <summary>Commands accept the words that a new user tries, and respond without the program's internals.</summary>
 [Collection(CommandCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class WordingTests(CommandFixture kvorum)
 {
     [Fact]

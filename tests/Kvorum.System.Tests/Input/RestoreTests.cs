@@ -8,6 +8,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kvorum.SystemTests.Input;
 
 /// <summary>Restore takes the sources and targets that operators have, and leaves nothing behind.</summary>
+[Trait("Campaign", "sample")]
 public sealed class RestoreTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

@@ -9,6 +9,7 @@ namespace Kvorum.SystemTests.Input;
 
 /// <summary>What people type and save, given to real processes.</summary>
 [Collection(CommandCollection.Name)]
+[Trait("Campaign", "sample")]
 public sealed class TypedCommandTests(CommandFixture kvorum) : IDisposable
 {
     private const string Txn = "{\"then\":\n[{\"put\":{\"key\":\"saved\",\"value\":\"größe\"}}]}";

@@ -8,6 +8,8 @@ namespace Kvorum.SystemTests.Procedures;
 /// </summary>
 public sealed class ProcedureTests
 {
+    private const int Lanes = 4;
+
     [Fact]
     public void The_sample_has_every_procedure_and_every_value_of_each_dimension() => Assert.All(
         Enumerable.Range(0, 5).Select(Combinations.Sample),
@@ -21,7 +23,7 @@ public sealed class ProcedureTests
     private static HashSet<(int, int)> Values(IEnumerable<Combination> combinations) =>
         [.. combinations.SelectMany(one => one.Choices.Index())];
 
-    private static TheoryData<string> Chosen(int half)
+    private static TheoryData<string> Chosen(int lane)
     {
         var seed = int.Parse(
             Environment.GetEnvironmentVariable("KVORUM_PROCEDURE_SEED") ?? "0", CultureInfo.InvariantCulture);
@@ -31,7 +33,7 @@ public sealed class ProcedureTests
                 ? Combinations.Sample(seed)
                 : Combinations.AllPairs(seed);
         Assert.NotEmpty(chosen);
-        return [.. chosen.Where((_, i) => i % 2 == half)
+        return [.. chosen.Where((_, i) => i % Lanes == lane)
             .Select(one => new TheoryDataRow<string>($"{one}") { TestDisplayName = $"Procedure {one}" })];
     }
 
@@ -60,11 +62,11 @@ public sealed class ProcedureTests
         }
     }
 
-    /// <summary>Classes run in parallel, and a procedure mostly waits.</summary>
+    // Classes run in parallel, and a procedure mostly waits.
     [Trait("Campaign", "sample")]
-    public sealed class FirstHalf
+    public sealed class Lane1
     {
-        public static TheoryData<string> Names { get; } = Chosen(half: 0);
+        public static TheoryData<string> Names { get; } = Chosen(lane: 0);
 
         [Theory(SkipTestWithoutData = true)]
         [MemberData(nameof(Names))]
@@ -72,9 +74,29 @@ public sealed class ProcedureTests
     }
 
     [Trait("Campaign", "sample")]
-    public sealed class SecondHalf
+    public sealed class Lane2
     {
-        public static TheoryData<string> Names { get; } = Chosen(half: 1);
+        public static TheoryData<string> Names { get; } = Chosen(lane: 1);
+
+        [Theory(SkipTestWithoutData = true)]
+        [MemberData(nameof(Names))]
+        public Task Nothing_is_lost_or_exposed(string combination) => RunAsync(combination);
+    }
+
+    [Trait("Campaign", "sample")]
+    public sealed class Lane3
+    {
+        public static TheoryData<string> Names { get; } = Chosen(lane: 2);
+
+        [Theory(SkipTestWithoutData = true)]
+        [MemberData(nameof(Names))]
+        public Task Nothing_is_lost_or_exposed(string combination) => RunAsync(combination);
+    }
+
+    [Trait("Campaign", "sample")]
+    public sealed class Lane4
+    {
+        public static TheoryData<string> Names { get; } = Chosen(lane: 3);
 
         [Theory(SkipTestWithoutData = true)]
         [MemberData(nameof(Names))]

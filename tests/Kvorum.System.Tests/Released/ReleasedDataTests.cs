@@ -121,6 +121,7 @@ public sealed class ReleasedDataTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public void A_released_local_cluster_keeps_its_size_ports_and_token()
     {
         var directory = Repository.At("tests/Kvorum.System.Tests/Released/8ebd899");

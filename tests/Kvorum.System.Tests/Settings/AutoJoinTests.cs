@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kvorum.SystemTests.Settings;
 
 /// <summary>The limits of --auto-join. The Helm chart's tests cover its ordinary use.</summary>
+[Trait("Campaign", "sample")]
 public sealed class AutoJoinTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

@@ -105,6 +105,7 @@ public sealed class ClusterFileTests : IDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_file_in_the_manual_starts_a_cluster()
     {
         var port = FreePorts.Block(30);

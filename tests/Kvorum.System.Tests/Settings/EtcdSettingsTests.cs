@@ -61,6 +61,7 @@ public sealed class EtcdSettingsTests : IDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Every_flag_of_the_installed_etcd_is_in_the_table()
     {
         EtcdProcess.Require();

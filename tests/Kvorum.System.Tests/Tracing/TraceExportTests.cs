@@ -60,6 +60,7 @@ public sealed class TraceExportTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_node_with_a_wrong_variable_says_so_and_serves()
     {
         using var cluster = Cluster.Start(1, TracedCluster.Variables("4317"));
@@ -99,6 +100,7 @@ public sealed class TraceExportTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_collector_that_never_responds_holds_up_neither_requests_nor_the_shutdown()
     {
         await using var receiver = new OtlpReceiver { Responds = false };

@@ -11,6 +11,7 @@ namespace Kvorum.Server.Tests.Etcd.Snapshots;
 /// Line 8.11: etcd's own tools take a snapshot of Kvorum, and an etcd begun from it has the same keys, with their
 /// history, and the same leases.
 /// </summary>
+[Trait("Campaign", "sample")]
 public sealed class EtcdRestoreTests : IAsyncLifetime
 {
     private readonly TestCluster _cluster = new(nodes: 3);
@@ -72,7 +73,6 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
     }
 
     [Fact]
-    [Trait("Campaign", "sample")]
     public async Task Etcd_8_11_a_hundred_thousand_keys_are_saved_while_writers_run()
     {
         for (var i = 0; i < 100_000; i += 100)
