@@ -1,262 +1,174 @@
-// Every check of a change: dotnet run eng/check.cs -- [--long] [--no-skips] [STEP...]
-// Without --long each long campaign contributes a sample. Named steps run alone, on what is built.
-// With --no-skips, a skipped step fails, as does a skipped test that no other step has passed.
+// Every check of a change: dotnet run eng/check.cs -- [--quick | --long] [--ci] [STEP...]
+// This file orders the steps and reports on them; eng/steps.sh says what each does.
+// --quick runs only the steps that need nothing but the SDK. Named steps run alone, on what is built.
+// Without --long each long campaign contributes a sample.
+// --ci installs the tools. A skipped step then fails, as does a skipped test that no other step has passed.
 // The steps after 'release' test its native program; without it, KVORUM_PROGRAM or else the Debug build.
 #:property PublishAot=false
+#:property AllowUnsafeBlocks=true
 #:property GenerateDocumentationFile=true
 #:property RestorePackagesWithLockFile=false
 
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
+using System.Runtime.InteropServices;
 using System.Xml.Linq;
 
-const string DebugBuild = "src/Kvorum.Cli/bin/Debug/net10.0/kvorum";
-const string Kvorum = $"\"${{KVORUM_PROGRAM:-$PWD/{DebugBuild}}}\"";
-const string Mutated = "dotnet src/Kvorum.Cli/bin/mutants/Release/net10.0/kvorum.dll";
-const string Build = "dotnet build --no-restore -v quiet";
-const string Publish = "dotnet publish -c Release -v quiet --self-contained -p:PublishAot=false";
-const string Test = "dotnet test --no-build --logger trx --results-directory \"$RESULTS\"";
-const string Vitest = "npx vitest run --reporter=default --reporter=junit";
-const string HasNode =
-    "node -e 'const [a, b] = process.versions.node.split(`.`); process.exit(+(a * 100 + +b < 2019))'";
-const string HasToolchain = "(type gcc || type clang) && type git objdump dpkg-deb zip";
-const string HasContainers = "((EUID == 0)) && type podman runc nft";
-
-// The only reason for which --no-skips lets a test go unrun: no installation can bring back a clone's history.
+// The only reason for which --ci lets a test go unrun: no installation can bring back a clone's history.
 const string ExpectedSkip = "This clone lacks commit";
+const int LacksTool = 77;
+const int TicksPerSecond = 100; // In /proc.
 
-var isLong = args.Contains("--long");
-var maySkip = !args.Contains("--no-skips");
-var campaigns = isLong ? "Campaign=sample|Campaign=long" : "Campaign=sample";
-string[] onRocksDb = isLong
-    ? ["Kill", "Snapshot", "LostDisk", "Member", "FailedSync", "Pause", "Up", "LabCommand"]
-    : ["Snapshot", "LostDisk", "FailedSync"];
+if (args is [Subreaper.Command, .. var command])
+{
+    return Subreaper.Execute(command);
+}
+
+// A step starts when those that it names have ended. Two chains of tests that mostly wait run side by side, and
+// steps that only compute use the CPU time that they leave.
 Step[] steps =
 [
-    new("build", $"dotnet restore --locked-mode -v quiet && {Build}"),
-    new("format", "dotnet format whitespace --folder --verify-no-changes --exclude '**/obj/' web"),
-    new("test", Test), // The README's command.
-    new(
-        "release",
-        $"""
-        chmod 711 "$RESULTS" && # Some tests run the program as another user.
-        cd "$RESULTS" && "$OLDPWD"/tests/Kvorum.Package.Tests/clone.sh clone &&
-        clone/eng/release.sh release {(isLong ? "" : "win-x64")} && mkdir native &&
-        tar -xzf release/*-linux-"$(dpkg --print-architecture)".tar.gz --strip-components 1 -C native
-        """,
-        (HasToolchain, "gcc or clang, binutils, dpkg, zip and git"), Before: "image"),
-    new(
-        "web",
-        $"""
-        cd web && npm ci && npm run check && npm run lint && {Vitest} --outputFile="$RESULTS/web.xml" &&
-        npx vite build --outDir "$RESULTS/dashboard" --emptyOutDir &&
-        (diff -rq ../src/Kvorum.Server/Dashboard/Assets "$RESULTS/dashboard" ||
-         ! echo "The committed dashboard differs from a fresh build: run 'npm run build' in web/ and commit.")
-        """,
-        (HasNode, "Node.js 20.19 or later")),
-    new(
-        "image", // Only --long compiles the program again, in the Dockerfile.
-        (isLong ? "unset KVORUM_TEST_NATIVE; " : "")
-        + "mkdir \"$RESULTS/images\" && tests/Kvorum.Deploy.Tests/image.sh \"$RESULTS/images\"",
-        (HasContainers, "root, podman, runc and nftables"), Before: "campaigns"),
-    new(
-        "cluster",
-        $"""
-        for engine in memory {(isLong ? "rocksdb" : "")}; do
-          {Kvorum} verify cluster --minutes 1 --engine $engine --seed $((SEED % 1000000000)) \
-            --out "$RESULTS/$engine" || (tail -n 60 "$RESULTS/$engine"/nodes/*.log; false) || exit 1
-        done
-        """),
-    new(
-        "mutants",
-        $"""
-        {Build} src/Kvorum.Cli -c Release -p:Mutants=true &&
-        {Mutated} verify mutants --seed 1000 {(isLong ? "" : "--mutants 2-6")} &&
-        {Build} tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true &&
-        {Test} tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true --filter Build=mutants
-        """,
-        Before: "cluster-mutants"),
-    new(
-        "simulation",
-        $"""
-        ({Kvorum} verify simulation --seed $SEED --seeds {(isLong ? 1000 : 200)} --out "$RESULTS" ||
-         (cat "$RESULTS"/*.txt; false)) &&
-        {Kvorum} verify determinism --seed $SEED --seeds {(isLong ? 20 : 4)} --other {DebugBuild}.dll &&
-        {DebugBuild} verify determinism --seed $SEED --seeds {(isLong ? 20 : 2)} # Varies the JIT's settings.
-        """,
-        Before: "cluster-mutants"),
-    new(
-        "campaigns", // One project at a time: they measure how soon a cluster recovers.
-        $"""
-        [[ -f $RESULTS/images/kvorum ]] && export KVORUM_TEST_IMAGES="$RESULTS/images"
-        {Test} -maxcpucount:1 --filter '{campaigns}'
-        """),
-    new(
-        "windows-disk",
-        $"""
-        KVORUM_TEST_DISK=windows {Test} tests/Kvorum.Storage.Tests &&
-        {Kvorum} sim --windows-disk --seed $SEED --seeds {(isLong ? 1000 : 50)} --out "$RESULTS"
-        """),
-    new(
-        "wine", // The release's archive if there is one.
-        $"""
-        if [[ -d $RESULTS/release ]]; then
-          unzip -q "$RESULTS"/release/*-win-x64.zip -d "$RESULTS" && mv "$RESULTS"/kvorum-*-win-x64 "$RESULTS/windows"
-        else
-          {Publish} src/Kvorum.Cli -r win-x64 -o "$RESULTS/windows"
-        fi &&
-        {(isLong ? $"{Publish} samples/ShopConfig -r win-x64 -o \"$RESULTS/shop\"" : "true")} &&
-        KVORUM_TEST_EMULATOR=wine KVORUM_TEST_TARGET="$RESULTS/windows/kvorum.exe" \
-          KVORUM_TEST_SAMPLE="$RESULTS/shop/ShopConfig.exe" \
-          eng/wine.sh {Test} tests/Kvorum.Platform.Tests --filter '{campaigns}'
-        """,
-        ("type wine wineserver unzip", "wine, wine64 and unzip")),
-    new(
-        "arm",
-        $"""
-        {Publish} src/Kvorum.Cli -r linux-arm64 -o "$RESULTS/arm" &&
-        QEMU_LD_PREFIX=/usr/aarch64-linux-gnu QEMU_SET_ENV="LD_LIBRARY_PATH=$KVORUM_TEST_ARM64_LIBRARIES" \
-          KVORUM_TEST_EMULATOR=qemu-aarch64 KVORUM_TEST_TARGET="$RESULTS/arm/kvorum" \
-          {Test} tests/Kvorum.Platform.Tests --filter FullyQualifiedName~DataTests
-        """,
-        ("type qemu-aarch64 && [[ -d $KVORUM_TEST_ARM64_LIBRARIES ]]", "qemu-user and Arm libraries (eng/tools.sh)"),
-        IsLong: true),
-    new("workflows", "actionlint .github/workflows/*.yml", ("type actionlint", "actionlint"), IsLong: true),
-    new(
-        "rocksdb",
-        $"KVORUM_ENGINE=rocksdb KVORUM_ENGINE_BUFFER_BYTES=1MiB {Test} tests/Kvorum.System.Tests --filter "
-        + $"'{string.Join('|', onRocksDb.Select(name => $"FullyQualifiedName~.{name}Tests"))}'"),
-    new(
-        "browser",
-        $"export KVORUM_PROGRAM={Kvorum}; "
-        + $"cd web && {Vitest} --config vitest.browser.config.ts --outputFile=\"$RESULTS/browser.xml\" "
-        + (isLong ? "" : "browser/plain browser/data browser/auth browser/learn browser/tours"),
-        ($"{HasNode} && type chromium", "chromium and Node.js 20.19 or later")),
-    new(
-        "cluster-mutants", // Each seeded bug must be found by the check that it is aimed at.
-        $"""
-        finds() (KVORUM_MUTANT=$1 {Mutated} verify cluster --faults $2 --out "$RESULTS/$1" | grep "^Anomaly.*: $3")
-        {Build} src/Kvorum.Cli -c Release -p:Mutants=true &&
-        finds 58 partition 'history: stale read' && finds 74 kill watch: && finds 75 none lease:
-        """,
-        IsLong: true),
-    new("recordings", "cd web && KVORUM_RECORDINGS=\"$RESULTS/tours\" npm run recordings", (HasNode, "Node.js")),
+    new("tools", []),
+    new("build", [], IsBackground: true),
+    new("format", ["build"], IsBackground: true),
+    new("test", ["tools", "build"]),
+    new("released", ["tools", "build"], IsBackground: true),
+    new("release", ["released"], IsBackground: true),
+    new("mutants-build", ["release"], IsBackground: true),
+    new("web", ["test"], IsBackground: true),
+
+    new("system", ["test", "release"]),
+    new("rocksdb", ["system"]),
+    new("cluster", ["rocksdb"]),
+    new("browser", ["cluster", "web"]),
+
+    new("image", ["test", "release"]),
+    new("campaigns", ["image"]),
+    new("packages", ["campaigns"]),
+    new("wine", ["packages"]),
+    new("recordings", ["wine", "web", "mutants-build"]),
+
+    new("simulation", ["release"], IsBackground: true),
+    new("windows-disk", ["simulation"], IsBackground: true),
+    new("mutants", ["mutants-build"], IsBackground: true),
+
+    new("workflows", ["tools"], IsLong: true),
+    new("arm", ["browser", "recordings"], IsLong: true),
+    new("cluster-mutants", ["arm"], IsLong: true),
 ];
 
-var asked = args.Where(argument => argument is not ("--long" or "--no-skips")).ToArray();
-if (!File.Exists("Kvorum.slnx") || asked.Except(steps.Select(step => step.Name)).Any())
+var (isQuick, isLong, isCi) = (args.Contains("--quick"), args.Contains("--long"), args.Contains("--ci"));
+var asked = args.Except(["--quick", "--long", "--ci"]).Concat(isQuick ? ["build", "format", "test"] : []).ToList();
+if (!File.Exists("Kvorum.slnx") || (isQuick && isLong) || asked.Except(steps.Select(step => step.Name)).Any())
 {
-    var names = string.Join(' ', steps.Select(step => $"[{step.Name}]"));
-    Console.Error.WriteLine(
-        $"Usage, in the repository's root: dotnet run eng/check.cs -- [--long] [--no-skips] {names}");
+    Console.Error.WriteLine("Usage, in the repository's root: dotnet run eng/check.cs -- [--quick | --long] [--ci] "
+        + $"[STEP...]\nSteps: {string.Join(' ', steps.Select(step => step.Name))}");
     return 2;
 }
 
-var results = Directory.CreateTempSubdirectory("kvorum-check-");
-var total = Stopwatch.StartNew();
-var failedSteps = new ConcurrentBag<string>();
-var background = new List<(Step Step, Task Done)>();
-foreach (var step in steps.Where(step => asked.Length == 0 ? isLong || !step.IsLong : asked.Contains(step.Name)))
+if (!OperatingSystem.IsLinux())
 {
-    await Task.WhenAll(background.Where(other => Place(other.Step.Before) <= Place(step.Name))
-        .Select(other => other.Done));
-    if (step.Needs is var (probe, what) && !Run($"({probe}) &> /dev/null"))
-    {
-        Console.WriteLine($"== {step.Name}: {(maySkip ? "skipped" : "FAILED")}, it needs {what}");
-        if (!maySkip)
-        {
-            failedSteps.Add(step.Name);
-        }
-
-        continue;
-    }
-
-    Console.WriteLine($"== {step.Name}");
-    var done = Task.Factory.StartNew(() => RunStep(step), TaskCreationOptions.LongRunning);
-    background.Add((step, done));
-    await (step.Before is null ? done : Task.CompletedTask);
-    if (failedSteps.Contains("build"))
-    {
-        break;
-    }
+    Console.Error.WriteLine("This needs Linux. Elsewhere, run 'dotnet format whitespace' and 'dotnet test'.");
+    return 2;
 }
 
-await Task.WhenAll(background.Select(other => other.Done));
-var tests = results.GetFiles().Where(file => file.Extension is ".trx" or ".xml").SelectMany(Read).ToList();
+// Some tests run the program in this folder as another user.
+var results = Directory.CreateTempSubdirectory("kvorum-check-");
+results.UnixFileMode |= UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
+var (total, machineCpuAtStart) = (Stopwatch.StartNew(), MachineCpuSeconds());
+var runs = new ConcurrentQueue<StepRun>();
+var tasks = new Dictionary<string, Task>();
+foreach (var step in steps)
+{
+    tasks[step.Name] = RunAfterAsync(step, [.. step.After.Select(name => tasks[name])]);
+}
+
+await Task.WhenAll(tasks.Values);
+var tests = results.GetFiles().Where(file => file.Extension is ".trx" or ".xml").SelectMany(TestRun.Read).ToList();
+var cpuByClass = results.GetFiles("*.cpu").SelectMany(file => File.ReadAllLines(file.FullName))
+    .Select(line => line.Split(' ')).ToLookup(words => words[0], words => Number(words[1]) / 1e9);
 results.Delete(recursive: true);
-List("slowest tests", tests.OrderByDescending(test => test.Seconds).Take(20));
+
+Console.WriteLine("== slowest test classes\n  wall    CPU  tests");
+foreach (var group in tests.GroupBy(test => test.Class).OrderByDescending(WallSeconds).Take(isQuick ? 10 : 40))
+{
+    var cpu = cpuByClass.Contains(group.Key) ? $"{cpuByClass[group.Key].Sum():F0} s" : "-";
+    Console.WriteLine($"{WallSeconds(group),4:F0} s {cpu,6} {group.Count(),6}  {group.Key}");
+}
+
+Console.WriteLine("== steps\n start   wall    CPU");
+foreach (var run in runs.OrderBy(run => run.Start))
+{
+    Console.WriteLine($"{run.Start,4:F0} s {run.Wall,4:F0} s {run.Cpu,4:F0} s  {run.Name}: {run.Outcome}");
+}
+
 var passedNames = tests.Where(test => test.Outcome == "Passed").Select(test => test.Name).ToHashSet();
 var skipped = tests.FindAll(test => test.Outcome == "NotExecuted" && !passedNames.Contains(test.Name));
-List("tests that no step has run", skipped);
 var failed = tests.FindAll(test => test.Outcome is not ("Passed" or "NotExecuted"));
-failed.AddRange(skipped.Where(test => !maySkip && test.Message?.Contains(ExpectedSkip) != true));
+failed.AddRange(skipped.Where(test => isCi && test.Message?.Contains(ExpectedSkip) != true));
+List("tests that no step has run", skipped);
 List("failed tests", failed);
 var passed = tests.Count(test => test.Outcome == "Passed");
-Console.WriteLine($"Took {total.Elapsed.TotalSeconds:F0} s. Failed steps: [{string.Join(", ", failedSteps)}]");
-Console.WriteLine($"{passed} passed, {Math.Max(failed.Count, failedSteps.Count)} failed");
-return failed.Count + failedSteps.Count == 0 && (passed > 0 || asked.Length > 0) ? 0 : 1;
+var failedSteps = runs.Count(run => run.Outcome == StepRun.Failed);
+Console.WriteLine($"Took {total.Elapsed.TotalSeconds:F0} s. The whole machine used "
+    + $"{MachineCpuSeconds() - machineCpuAtStart:F0} s of CPU time on {Environment.ProcessorCount} cores.");
+Console.WriteLine($"{passed} passed, {Math.Max(failed.Count, failedSteps)} failed");
+return failed.Count + failedSteps == 0 && (passed > 0 || asked.Count > 0) ? 0 : 1;
 
-int Place(string? name) => Array.FindIndex(steps, step => step.Name == name);
-
-void RunStep(Step step)
+async Task RunAfterAsync(Step step, Task[] earlier)
 {
-    var watch = Stopwatch.StartNew();
-    var log = $"\"$RESULTS/{step.Name}.log\"";
-    var isGood = Run(step.Before is null
-        ? step.Script
-        : $"renice -n 10 $$ > /dev/null; trap 'cat {log}' EXIT; ({step.Script}\n) &> {log}");
-    Console.WriteLine($"== {step.Name}: {(isGood ? "ok" : "FAILED")}, {watch.Elapsed.TotalSeconds:F0} s");
-    if (!isGood)
+    await Task.WhenAll(earlier);
+    var isChosen = step.Name == "tools" ? isCi
+        : asked.Count > 0 ? asked.Contains(step.Name)
+        : isLong || !step.IsLong;
+    if (isChosen && !runs.Any(run => run is { Name: "tools" or "build", Outcome: StepRun.Failed }))
     {
-        failedSteps.Add(step.Name);
+        Console.WriteLine($"== {step.Name}: started");
+        var run = await RunAsync(step);
+        var log = ReadResult($"{step.Name}.log");
+        Console.WriteLine($"== {step.Name}: output\n{log}== {step.Name}: {run.Outcome}, {run.Wall:F0} s");
+        runs.Enqueue(run);
     }
 }
 
-// The seeds depend on the commit, so every change meets new ones. A step that hangs fails.
-bool Run(string script)
+// A step that hangs fails.
+async Task<StepRun> RunAsync(Step step)
 {
-    var prelude = $"""
-        SEED=$((16#$(git rev-parse --short=10 HEAD 2> /dev/null || echo 0)))
-        if [[ -x $RESULTS/native/kvorum ]]; then
-          export KVORUM_PROGRAM=$RESULTS/native/kvorum KVORUM_TEST_NATIVE=$RESULTS/native
-          export KVORUM_TEST_CLONE=$RESULTS/clone KVORUM_TEST_RELEASE=$RESULTS/release
-        fi
-        export KVORUM_ETCD_SEED=$((SEED % 1000000000)) KVORUM_FUZZ_SEED=$SEED
-        export KVORUM_PROCEDURE_SEED=$KVORUM_ETCD_SEED
-        export {(isLong ? "KVORUM_LONG=1 KVORUM_KILLS=220 KVORUM_FUZZ_INPUTS=125000" : "KVORUM_ETCD_REQUESTS=3000")}
-        """;
-    var start = new ProcessStartInfo("bash", ["-c", $"{prelude}\n{script}"]);
+    var start = new ProcessStartInfo(
+        Environment.ProcessPath ?? "",
+        [Subreaper.Command, "nice", "-n", step.IsBackground ? "10" : "0", "eng/steps.sh", step.Name]);
     start.Environment["RESULTS"] = results.FullName;
-    using var process = Process.Start(start) ?? throw new InvalidOperationException("bash did not start.");
-    if (!process.WaitForExit(TimeSpan.FromMinutes(isLong ? 180 : 60)))
+    start.Environment["KVORUM_LONG"] = isLong ? "1" : null;
+    var began = total.Elapsed.TotalSeconds;
+    using var process = Process.Start(start) ?? throw new InvalidOperationException($"{step.Name} did not start.");
+    using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(isLong ? 240 : 75));
+    await using var _ = limit.Token.Register(() => process.Kill(entireProcessTree: true));
+    await process.WaitForExitAsync();
+
+    var cpu = Number(ReadResult($"{step.Name}.ticks")) / TicksPerSecond;
+    var outcome = process.ExitCode == 0 ? "ok" : process.ExitCode == LacksTool && !isCi ? "skipped" : StepRun.Failed;
+    return new StepRun(step.Name, outcome, began, total.Elapsed.TotalSeconds - began, cpu);
+}
+
+string ReadResult(string name) => results.GetFiles(name) is [var file] ? File.ReadAllText(file.FullName) : "";
+
+static double WallSeconds(IEnumerable<TestRun> tests) => tests.Sum(test => test.Seconds);
+
+static double Number(string text) => double.TryParse(text, CultureInfo.InvariantCulture, out var number) ? number : 0;
+
+// The columns are user, nice, system, idle, iowait, irq and softirq.
+static double MachineCpuSeconds() => File.ReadLines("/proc/stat").First()
+    .Split(' ', StringSplitOptions.RemoveEmptyEntries)[1..8]
+    .Where((_, i) => i is not (3 or 4)).Sum(Number) / TicksPerSecond;
+
+static void List(string title, List<TestRun> tests)
+{
+    if (tests.Count > 0)
     {
-        process.Kill(entireProcessTree: true);
-        return false;
+        Console.WriteLine($"== {title}");
     }
 
-    return process.ExitCode == 0;
-}
-
-// A file of VSTest (TRX) or of Vitest (JUnit).
-static IEnumerable<Result> Read(FileInfo file)
-{
-    var root = XElement.Load(file.FullName);
-    var trx = root.Name.Namespace;
-    return root.Descendants(trx + "UnitTestResult")
-        .Select(test => new Result(
-            (string?)test.Attribute("testName"), (string?)test.Attribute("outcome"),
-            TimeSpan.Parse((string?)test.Attribute("duration") ?? "0", CultureInfo.InvariantCulture).TotalSeconds,
-            test.Descendants(trx + "Message").FirstOrDefault()?.Value))
-        .Concat(root.Descendants("testcase").Select(test => new Result(
-            (string?)test.Attribute("name"),
-            test.Element("failure") is not null ? "Failed" : test.Element("skipped") is null ? "Passed" : "NotExecuted",
-            (double?)test.Attribute("time") ?? 0, test.Element("failure")?.Value)));
-}
-
-static void List(string title, IEnumerable<Result> tests)
-{
-    Console.WriteLine($"== {title}");
     foreach (var test in tests)
     {
         var lines = (test.Message ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries).Take(12);
@@ -264,10 +176,56 @@ static void List(string title, IEnumerable<Result> tests)
     }
 }
 
-/// <param name="Needs">A command that succeeds where the step can run, and what it looks for.</param>
-/// <param name="Before">The step runs in the background, at low priority, and this later step waits for it.</param>
+/// <param name="IsBackground">The step has no test with a short timeout, so it runs at low priority.</param>
 /// <param name="IsLong">The step runs only with --long, or by name.</param>
-internal sealed record Step(
-    string Name, string Script, (string Probe, string What)? Needs = null, string? Before = null, bool IsLong = false);
+internal sealed record Step(string Name, string[] After, bool IsBackground = false, bool IsLong = false);
 
-internal sealed record Result(string? Name, string? Outcome, double Seconds, string? Message);
+/// <summary>Times are in seconds.</summary>
+internal sealed record StepRun(string Name, string Outcome, double Start, double Wall, double Cpu)
+{
+    public const string Failed = "FAILED";
+}
+
+internal sealed record TestRun(string Class, string? Name, string? Outcome, double Seconds, string? Message)
+{
+    /// <summary>A file of VSTest (TRX) or of Vitest (JUnit).</summary>
+    public static IEnumerable<TestRun> Read(FileInfo file)
+    {
+        var root = XElement.Load(file.FullName);
+        var trx = root.Name.Namespace;
+        var classById = root.Descendants(trx + "UnitTest").ToLookup(
+            test => (string?)test.Attribute("id"),
+            test => (string?)test.Element(trx + "TestMethod")?.Attribute("className"));
+        var ofVsTest = root.Descendants(trx + "UnitTestResult").Select(test => new TestRun(
+            classById[(string?)test.Attribute("testId")].FirstOrDefault() ?? "",
+            (string?)test.Attribute("testName"), (string?)test.Attribute("outcome"),
+            TimeSpan.Parse((string?)test.Attribute("duration") ?? "0", CultureInfo.InvariantCulture).TotalSeconds,
+            test.Descendants(trx + "Message").FirstOrDefault()?.Value));
+        var ofVitest = root.Descendants("testcase").Select(test => new TestRun(
+            (string?)test.Attribute("classname") ?? "", (string?)test.Attribute("name"),
+            test.Element("failure") is not null ? "Failed" : test.Element("skipped") is null ? "Passed" : "NotExecuted",
+            (double?)test.Attribute("time") ?? 0, test.Element("failure")?.Value));
+        return ofVsTest.Concat(ofVitest);
+    }
+}
+
+/// <summary>
+/// Makes a step the parent of every process that it leaves behind, such as the compiler server and MSBuild's workers.
+/// It can then stop them, and its CPU time includes theirs.
+/// </summary>
+internal static partial class Subreaper
+{
+    public const string Command = "--as-subreaper";
+
+    private const int SetChildSubreaper = 36;
+
+    /// <summary>Replaces this process with the command, and returns only if that fails.</summary>
+    public static int Execute(string[] command) =>
+        Prctl(SetChildSubreaper, 1) == 0 ? Execvp(command[0], [.. command, null]) : 1;
+
+    [LibraryImport("libc", EntryPoint = "prctl")]
+    private static partial int Prctl(int option, nint value);
+
+    [LibraryImport("libc", EntryPoint = "execvp", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Execvp(string file, string?[] arguments);
+}

@@ -22,7 +22,7 @@ fetch() {
     if "$@" < /dev/null > "$tools/fetch.log" 2>&1; then return 0; fi
   done
   tail -n 20 "$tools/fetch.log"
-  printf 'Could not install %s.\n0 passed, 1 failed\n' "$what"
+  echo "Could not install $what."
   return 1
 }
 

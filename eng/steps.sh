@@ -1,0 +1,254 @@
+#!/usr/bin/env bash
+# Runs one step of eng/check.cs, which decides the order. Usage: RESULTS=FOLDER [KVORUM_LONG=1] eng/steps.sh STEP
+# Steps leave their log, their results and what later steps use in that folder.
+# Exits with 77 if the step lacks a tool.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+step=$1
+exec < /dev/null &> "$RESULTS/$step.log"
+
+# Stops what the step has left running, and records the CPU time of all its processes.
+finish() {
+  local children stat
+  while read -ra children < "/proc/$$/task/$$/children" || ((${#children[@]} > 0)); do
+    kill -KILL "${children[@]}" 2> /dev/null || true
+    sleep 0.1
+  done
+  read -ra stat < "/proc/$$/stat"
+  echo $((stat[15] + stat[16])) > "$RESULTS/$step.ticks"
+  rm -f "/tmp/${SharedCompilationId:?}" # The compiler server's socket.
+}
+
+is_long() { [[ ${KVORUM_LONG:-} ]]; }
+
+# size SAMPLE FULL
+size() { if is_long; then echo "$2"; else echo "$1"; fi; }
+
+# need WHAT COMMAND...
+need() {
+  "${@:2}" &> /dev/null || { echo "This step needs $1." && exit 77; }
+}
+
+need_node() {
+  need "Node.js 20.19 or later" \
+    node -e 'const [a, b] = process.versions.node.split("."); process.exit(+(a * 100 + +b < 2019))'
+}
+
+# The SDK's programs end before profile-guided recompilation pays off, and have memory to spare.
+tune_sdk() {
+  export DOTNET_TieredPGO=0 DOTNET_gcConcurrent=0 DOTNET_GCDynamicAdaptationMode=0 DOTNET_GCgen0size=0x8000000
+}
+
+run_tests() { dotnet test --no-build --logger trx --results-directory "$RESULTS" "$@"; }
+
+# run_campaigns PROJECT...
+run_campaigns() {
+  local project code=0
+  for project in "$@"; do run_tests "$project" --filter "$campaigns" || code=$?; done
+  return $code
+}
+
+run_vitest() { npx vitest run --reporter=default --reporter=junit "$@"; }
+
+publish_for() { dotnet publish -c Release -v quiet --self-contained -p:PublishAot=false -r "$@"; }
+
+step_tools() {
+  mkdir "$RESULTS/tools"
+  # shellcheck source=eng/tools.sh
+  source eng/tools.sh "$RESULTS/tools" "$(size "" --long)"
+  declare -px | grep -E '^declare -x (PATH|KVORUM_TEST_(ETCD35|ARM64_LIBRARIES))=' > "$RESULTS/tools/new.env"
+  mv "$RESULTS/tools/new.env" "$RESULTS/tools.env"
+}
+
+step_build() {
+  tune_sdk
+  dotnet restore --locked-mode -v quiet
+  dotnet build --no-restore -v quiet
+}
+
+step_format() {
+  tune_sdk
+  dotnet format whitespace --folder --verify-no-changes --exclude '**/obj/' web
+}
+
+# The README's command.
+step_test() { run_tests; }
+
+step_release() {
+  need "gcc or clang" bash -c 'type gcc || type clang'
+  need "binutils, dpkg, zip and git" type objdump dpkg-deb zip git
+  tune_sdk
+  tests/Kvorum.Package.Tests/clone.sh "$RESULTS/clone"
+  cd "$RESULTS"
+  if is_long; then clone/eng/release.sh release; else clone/eng/release.sh release win-x64; fi
+  mkdir unpacked
+  tar -xzf release/*-linux-"$(dpkg --print-architecture)".tar.gz --strip-components 1 -C unpacked
+  mv unpacked native
+}
+
+step_released() {
+  tune_sdk
+  for commit in $KVORUM_TEST_RELEASES; do
+    eng/released.sh "$commit" || (($? == 3)) # In a shallow clone, the tests that need it skip.
+  done
+}
+
+# Only the libraries under the simulator have seeded bugs. They replace those in a copy of the program.
+step_mutants_build() {
+  tune_sdk
+  dotnet build --no-restore -v quiet tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true
+  cp -r "$(dirname "$debug")" "$RESULTS/mutated"
+  for patches in tests/Mutants/*/; do
+    cp "tests/Kvorum.Simulator.Tests/bin/mutants/Release/net10.0/$(basename "$patches").dll" "$RESULTS/mutated"
+  done
+}
+
+step_mutants() {
+  local sample=(--mutants 2-6)
+  if is_long; then sample=(); fi
+  dotnet "$KVORUM_MUTANTS" verify mutants --seed 1000 "${sample[@]}"
+  run_tests tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true --filter Build=mutants
+}
+
+step_recordings() {
+  need_node
+  cd web
+  KVORUM_RECORDINGS=$RESULTS/tours npx vitest run --config vitest.browser.config.ts --mode recordings
+}
+
+# Each seeded bug must be found by the check that it is aimed at.
+step_cluster_mutants() {
+  finds() {
+    { KVORUM_MUTANT=$1 dotnet "$KVORUM_MUTANTS" verify cluster --faults "$2" --out "$RESULTS/$1" || true; } |
+      grep "^Anomaly.*: $3"
+  }
+  finds 58 partition 'history: stale read'
+  finds 74 kill watch:
+  finds 75 none lease:
+}
+
+step_web() {
+  need_node
+  cd web
+  npm ci
+  npm run check
+  npm run lint
+  run_vitest --outputFile="$RESULTS/web.xml"
+  npx vite build --outDir "$RESULTS/dashboard" --emptyOutDir
+  diff -rq ../src/Kvorum.Server/Dashboard/Assets "$RESULTS/dashboard" ||
+    { echo "The committed dashboard differs from a fresh build: run 'npm run build' in web/ and commit." && false; }
+}
+
+step_browser() {
+  need_node
+  need chromium type chromium
+  local sample=(browser/{plain,data,auth,learn,tours})
+  if is_long; then sample=(); fi
+  cd web
+  KVORUM_PROGRAM=$kvorum run_vitest --config vitest.browser.config.ts --outputFile="$RESULTS/browser.xml" "${sample[@]}"
+}
+
+step_simulation() {
+  "$kvorum" verify simulation --seed "$seed" --seeds "$(size 200 1000)" --out "$RESULTS" ||
+    { cat "$RESULTS"/*.txt && false; }
+  "$kvorum" verify determinism --seed "$seed" --seeds "$(size 4 20)" --other "$debug.dll"
+  "$debug" verify determinism --seed "$seed" --seeds "$(size 2 20)" # Varies the JIT's settings.
+}
+
+step_windows_disk() {
+  KVORUM_TEST_DISK=windows run_tests tests/Kvorum.Storage.Tests
+  "$kvorum" sim --windows-disk --seed "$seed" --seeds "$(size 50 1000)" --out "$RESULTS"
+}
+
+step_image() {
+  need root test "$EUID" = 0
+  need "podman, runc and nftables" type podman runc nft
+  if is_long; then unset KVORUM_TEST_NATIVE; fi # The Dockerfile then compiles the program again.
+  mkdir "$RESULTS/images"
+  tests/Kvorum.Deploy.Tests/image.sh "$RESULTS/images"
+}
+
+step_system() { run_campaigns tests/Kvorum.System.Tests; }
+
+step_packages() { run_campaigns tests/Kvorum.Package.Tests; }
+
+# Those of every other project that has any.
+step_campaigns() {
+  if [[ -f $RESULTS/images/kvorum ]]; then export KVORUM_TEST_IMAGES=$RESULTS/images; fi
+  local projects
+  mapfile -t projects < <(grep -rl --include='*.cs' 'Trait("Campaign"' tests | cut -d / -f 1,2 | sort -u |
+    grep -Ev 'Kvorum\.(System|Package)\.Tests')
+  run_campaigns "${projects[@]}"
+}
+
+step_rocksdb() {
+  local name filter=
+  for name in Snapshot FailedSync $(size "" "Kill FullDisk Member Pause Up LabCommand"); do
+    filter+="|FullyQualifiedName~.${name}Tests"
+  done
+  KVORUM_ENGINE=rocksdb KVORUM_ENGINE_BUFFER_BYTES=1MiB run_tests tests/Kvorum.System.Tests --filter "${filter#|}"
+}
+
+step_cluster() {
+  for engine in memory $(size "" rocksdb); do
+    "$kvorum" verify cluster --minutes 1 --engine "$engine" --seed "$KVORUM_ETCD_SEED" --out "$RESULTS/$engine" ||
+      { tail -n 60 "$RESULTS/$engine"/nodes/*.log && false; }
+  done
+}
+
+step_wine() {
+  need "wine, wine64 and unzip" type wine wineserver unzip
+  if [[ -d $RESULTS/release ]]; then
+    unzip -q "$RESULTS"/release/*-win-x64.zip -d "$RESULTS"
+    mv "$RESULTS"/kvorum-*-win-x64 "$RESULTS/windows"
+  else
+    publish_for win-x64 src/Kvorum.Cli -o "$RESULTS/windows"
+  fi
+  if is_long; then publish_for win-x64 samples/ShopConfig -o "$RESULTS/shop"; fi
+  KVORUM_TEST_EMULATOR=wine KVORUM_TEST_TARGET=$RESULTS/windows/kvorum.exe \
+    KVORUM_TEST_SAMPLE=$RESULTS/shop/ShopConfig.exe \
+    eng/wine.sh dotnet test --no-build --logger trx --results-directory "$RESULTS" tests/Kvorum.Platform.Tests \
+    --filter "$campaigns"
+}
+
+step_arm() {
+  need qemu-user type qemu-aarch64
+  need "Arm libraries (eng/tools.sh)" test -d "${KVORUM_TEST_ARM64_LIBRARIES:-}"
+  publish_for linux-arm64 src/Kvorum.Cli -o "$RESULTS/arm"
+  QEMU_LD_PREFIX=/usr/aarch64-linux-gnu QEMU_SET_ENV=LD_LIBRARY_PATH=$KVORUM_TEST_ARM64_LIBRARIES \
+    KVORUM_TEST_EMULATOR=qemu-aarch64 KVORUM_TEST_TARGET=$RESULTS/arm/kvorum \
+    run_tests tests/Kvorum.Platform.Tests --filter FullyQualifiedName~DataTests
+}
+
+step_workflows() {
+  need actionlint type actionlint
+  actionlint .github/workflows/*.yml
+}
+
+# The seeds depend on the commit, so every change meets new ones.
+seed=$((16#$(git rev-parse --short=10 HEAD 2> /dev/null || echo 0)))
+export KVORUM_FUZZ_SEED=$seed KVORUM_ETCD_SEED=$((seed % 1000000000)) KVORUM_PROCEDURE_SEED=$((seed % 1000000000))
+
+mapfile -t releases < <(awk '$1 !~ /^#/ && NF { print $2 }' eng/releases.txt)
+if is_long; then
+  campaigns='Campaign=sample|Campaign=long'
+  export KVORUM_TEST_RELEASES=${releases[*]} KVORUM_KILLS=220 KVORUM_FUZZ_INPUTS=125000
+else
+  campaigns='Campaign=sample'
+  export KVORUM_TEST_RELEASES="${releases[seed % (${#releases[@]} - 1)]} ${releases[-1]}" KVORUM_ETCD_REQUESTS=3000
+fi
+
+# shellcheck disable=SC1091 # The step 'tools' writes it.
+if [[ -f $RESULTS/tools.env ]]; then source "$RESULTS/tools.env"; fi
+if [[ -d $RESULTS/native && $step != test ]]; then
+  export KVORUM_PROGRAM=$RESULTS/native/kvorum KVORUM_TEST_NATIVE=$RESULTS/native
+  export KVORUM_TEST_CLONE=$RESULTS/clone KVORUM_TEST_RELEASE=$RESULTS/release
+fi
+export SharedCompilationId=${RESULTS##*/}-$step MSBUILDDISABLENODEREUSE=1 # No step stops another's servers.
+export KVORUM_TEST_CPU=$RESULTS KVORUM_MUTANTS=$RESULTS/mutated/kvorum.dll
+debug=$PWD/src/Kvorum.Cli/bin/Debug/net10.0/kvorum
+kvorum=${KVORUM_PROGRAM:-$debug}
+
+trap finish EXIT
+"step_${step//-/_}"
