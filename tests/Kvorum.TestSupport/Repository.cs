@@ -30,7 +30,8 @@ public static class Repository
     }
 
     /// <summary>C# files written by hand, of all projects and tools.</summary>
-    public static IReadOnlyList<string> SourceFiles() => Files("*.cs");
+    public static IReadOnlyList<string> SourceFiles() =>
+        [.. Files("*.cs").Where(path => !path.StartsWith("proto/generated/", StringComparison.Ordinal))];
 
     public static string Read(string path) => File.ReadAllText(At(path));
 

@@ -33,7 +33,7 @@ internal sealed record ProjectRule(
         new("Kvorum.Simulator", "Kvorum.Simulator",
             ["Kvorum.Raft", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Node", "Kvorum.Retries"],
             ["Microsoft.Extensions.Logging.Abstractions"]),
-        new("Kvorum.Protocol", "Kvorum.Protocol", [], ["Google.Protobuf", "Grpc.Tools"]),
+        new("Kvorum.Protocol", "Kvorum.Protocol", [], ["Google.Protobuf"]),
         new("Kvorum.Client", "Kvorum.Client",
             ["Kvorum.Protocol", "Kvorum.Retries"],
             ["Google.Protobuf", "Microsoft.Extensions.Logging.Abstractions", "System.Diagnostics.DiagnosticSource"]),
