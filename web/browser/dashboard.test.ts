@@ -1,6 +1,6 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { accessibilityViolations, keep, openBrowser, openPage, post, startCluster, until, withTourText, type Cluster } from './page';
+import { accessibilityViolations, keep, loaded, openBrowser, openPage, post, putKey, startCluster, until, withTourText, type Cluster } from './page';
 
 interface Status { id: string; leader: string | null; state: string; term: number; state_hash: string; state_hash_index: number; keys: number }
 
@@ -30,11 +30,6 @@ async function status(node: number): Promise<Status> {
   return ((await answer.json()) as { status: Status }).status;
 }
 
-const put = async (key: string, value: string) => {
-  await until(`a write of ${key}`, async () => (await fetch(
-    url(0, `/v1/kv/${encodeURIComponent(key)}`), { method: 'PUT', body: value })).ok);
-};
-
 /** What stands in and beside a node of the picture. */
 const nodeText = (page: Page, name: string) => page.locator(`[data-node="${name}"]`).first().textContent();
 
@@ -54,7 +49,7 @@ test('the cluster view shows each node as the node itself tells', async () => {
 
 test('keys and values that look like a page stay text', async () => {
   const nasty = '<img src=x onerror=alert(1)>';
-  await put(`xss/${nasty}`, `<script>alert(2)</script>${nasty}`);
+  await putKey(url(), `xss/${nasty}`, `<script>alert(2)</script>${nasty}`);
   const { page, errors } = await openPage(browser, url(1, '/#/data/xss%2F'));
   const name = page.getByText(nasty, { exact: false }).first();
   await name.click();
@@ -149,13 +144,13 @@ test('a step of a tour that is over can be played again', async () => {
 });
 
 test('every view is usable with a screen reader and a keyboard, light and dark', async () => {
-  await put('shop/tea', 'green');
+  await putKey(url(), 'shop/tea', 'green');
   for (const colorScheme of ['light', 'dark'] as const) {
     const { page, errors } = await openPage(browser, url(), { colorScheme });
-    for (const view of ['Cluster', 'Lab', 'Time', 'Data', 'Health', 'Users', 'Usage', 'Learn']) {
+    for (const [view, shown] of Object.entries(loaded)) {
       await page.getByRole('navigation', { name: 'Views' }).getByRole('link', { name: view }).press('Enter');
       await until(`the view ${view}`, async () => (await page.title()).startsWith(view));
-      await page.waitForFunction(() => (document.querySelector('main')?.textContent?.length ?? 0) > 40);
+      await page.locator(shown).first().waitFor();
       const found = await accessibilityViolations(page);
       await keep(page, `${view.toLowerCase()}-${colorScheme}`);
       expect(found, `${view}, ${colorScheme}`).toEqual([]);

@@ -76,6 +76,18 @@ export async function openPage(
   return { page, errors };
 }
 
+/** For each view, what it shows only once its data has arrived. Usage needs a key under shop/. */
+export const loaded = {
+  Cluster: '.cluster [data-node].leader',
+  Lab: '.lab [data-node].leader',
+  Time: '.time [data-node].leader',
+  Data: '.rows li',
+  Health: '.chart canvas',
+  Users: '.users :text("No roles.")',
+  Usage: '.usage:has(a:has-text("shop/")):not(:has-text("Loading…"))',
+  Learn: '.tours',
+};
+
 /** Adds what the tour shows to the error of a wait. */
 export function withTourText(page: Page): (cause: unknown) => Promise<never> {
   return async (cause) => { throw new Error(`The tour shows: ${await page.locator('.tour .page').allInnerTexts()}`, { cause }); };
