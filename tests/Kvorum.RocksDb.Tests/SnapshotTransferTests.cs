@@ -14,6 +14,8 @@ public sealed class SnapshotTransferTests : IDisposable
     private readonly TestDirectory _directory = new();
     private readonly TestClock _time = new();
     private readonly List<Input> _posted = [];
+    private readonly SmallDisk? _disk;
+    private readonly string _noDiskReason = "";
     private readonly NodeRecovery _files;
     private readonly LogCompactor _compactor;
     private readonly SnapshotWorker _worker;
@@ -23,8 +25,9 @@ public sealed class SnapshotTransferTests : IDisposable
     {
     }
 
-    private SnapshotTransferTests(RocksOptions engine)
+    private SnapshotTransferTests(RocksOptions engine, int? diskBytes = null)
     {
+        _disk = diskBytes is { } bytes ? SmallDisk.TryMount(_directory.Path, bytes, out _noDiskReason) : null;
         var options = new NodeOptions
         {
             Name = "n1",
@@ -53,6 +56,7 @@ public sealed class SnapshotTransferTests : IDisposable
     public void Dispose()
     {
         _files.Dispose();
+        _disk?.Dispose();
         _directory.Dispose();
     }
 
@@ -116,18 +120,26 @@ public sealed class SnapshotTransferTests : IDisposable
     [Fact]
     public void After_a_full_disk_the_next_snapshot_has_no_body_although_a_peer_asks()
     {
-        WriteAndTake();
-        _worker.Turn();
-        _compactor.OnFailed(new IOException());
-        Assert.True(Read(Newest, 0).IsEmpty);
+        using var node = new SnapshotTransferTests(TestDirectory.Options, diskBytes: 32 << 20);
+        Assert.SkipWhen(node._disk is null, node._noDiskReason);
+        var offered = node.AskForBody();
+        node._disk.Fill();
+        node._worker.Turn();
+        Assert.True(node._compactor.HasFailed);
+        Assert.Equal((offered, (long)offered.Length), (node.Newest, node.FileBytes));
 
-        WriteAndTake();
-        _worker.Turn();
-        Assert.InRange(Newest.Length, 1UL, 1_000UL);
+        node._disk.Free();
+        Assert.True(node.Read(offered, 0).IsEmpty);
+        node._worker.Turn();
+        Assert.Equal(offered, node.Newest);
+        node.WriteAndTake();
+        node._worker.Turn();
+        Assert.NotEqual(offered, node.Newest);
+        Assert.InRange(node.Newest.Length, 1UL, 1_000UL);
 
-        Assert.True(Read(Newest, 0).IsEmpty);
-        _worker.Turn();
-        Assert.InRange(Newest.Length, 2UL * ValueBytes, 3UL * ValueBytes); // Both versions.
+        Assert.True(node.Read(node.Newest, 0).IsEmpty);
+        node._worker.Turn();
+        Assert.InRange(node.Newest.Length, 2UL * ValueBytes, 3UL * ValueBytes); // Both versions.
     }
 
     [Theory]
