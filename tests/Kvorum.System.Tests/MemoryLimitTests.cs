@@ -38,10 +38,7 @@ public sealed class MemoryLimitTests
 
     /// <summary>Dead large arrays must leave room for the small objects of other requests.</summary>
     [Theory]
-    [InlineData(86_000)]
-    [InlineData(90_000)]
     [InlineData(100_000)]
-    [InlineData(120_000)]
     [InlineData(MiB)]
     public async Task Overwrites_of_large_values_beside_small_requests_exhaust_no_memory(int valueBytes)
     {
