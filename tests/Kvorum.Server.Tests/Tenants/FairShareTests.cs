@@ -200,32 +200,37 @@ public sealed class FairShareTests
     [Fact]
     public async Task Of_a_user_who_wastes_renewals_only_the_wasteful_stream_waits()
     {
-        await using var cluster = await StartAsync();
+        // The pause is then 750 ms, which no other timer of the node has.
+        await using var cluster = await StartAsync(electionTimeout: TimeSpan.FromSeconds(2));
+        var time = cluster.Secured.Time;
+        time.CountedDelay = TimeSpan.FromSeconds(cluster.Gate.TtlSecondsMin) / 4;
         var alice = await cluster.ConnectAsync("alice");
         await alice.Etcd.Grpc.UnaryAsync(
             "/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { TTL = 600, ID = 1 }, LeaseGrantResponse.Parser,
             alice.Metadata);
-        using var stream = await alice.Etcd.Grpc.OpenAsync(
+        using var useful = await OpenAsync();
+        using var wasteful = await OpenAsync();
+
+        // Each renewal of a lease pays for one that finds none.
+        Assert.Equal(0, await PausesAsync(wasteful, lease: 1, count: 5));
+        Assert.Equal(0, await PausesAsync(wasteful, lease: 2, count: 4));
+        Assert.Equal(2, await PausesAsync(wasteful, lease: 2, count: 2));
+        Assert.Equal(0, await PausesAsync(useful, lease: 1, count: 5));
+
+        Task<GrpcStream<LeaseKeepAliveResponse>> OpenAsync() => alice.Etcd.Grpc.OpenAsync(
             "/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveResponse.Parser, alice.Metadata);
-        var pause = TimeSpan.FromSeconds(cluster.Gate.TtlSecondsMin) / 5;
 
-        Assert.True(await FastestAsync(lease: 1, count: 41) < pause);
-        Assert.True(await FastestAsync(lease: 2, count: 40) < pause);
-        Assert.True(await FastestAsync(lease: 2, count: 2) >= pause);
-
-        async Task<TimeSpan> FastestAsync(long lease, int count)
+        async Task<int> PausesAsync(GrpcStream<LeaseKeepAliveResponse> stream, long lease, int count)
         {
-            List<TimeSpan> times = [];
-            while (times.Count < count)
+            var before = time.CountedTimers;
+            for (var i = 0; i < count; i++)
             {
                 cluster.TenantOf("alice").RenewalPace.Add(1_000_000, () => 1, TimeSpan.FromHours(1));
-                var clock = System.Diagnostics.Stopwatch.StartNew();
                 await stream.WriteAsync(new LeaseKeepAliveRequest { ID = lease });
                 await stream.NextAsync();
-                times.Add(clock.Elapsed);
             }
 
-            return times.Min();
+            return time.CountedTimers - before;
         }
     }
 
