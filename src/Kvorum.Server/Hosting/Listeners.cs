@@ -53,6 +53,7 @@ internal static class Listeners
         });
         var app = builder.Build();
         app.Use(ClientConnection.CancelOnClose);
+        app.Use(ReusedStream.Repair);
         if (urls.Concat(port.HttpUrls).Concat(port.MetricsUrls).Any(url => PortFilter.Of(url, port) is not null))
         {
             app.Use(PortFilter.Apply);
@@ -78,7 +79,9 @@ internal static class Listeners
                 listen.Use(next => PrefaceSniffer.Use(next, ServerLimits.RequestHeadersTimeout, refusals));
             });
         });
-        return builder.Build();
+        var app = builder.Build();
+        app.Use(ReusedStream.Repair);
+        return app;
     }
 
     public static WebApplication BuildPeers(IReadOnlyList<Uri> urls, PeerTransport transport, ILoggerFactory loggers)

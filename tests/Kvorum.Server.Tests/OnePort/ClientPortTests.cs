@@ -1,5 +1,7 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
+using System.Reflection;
 using Kvorum.Server.OnePort;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Peers;
@@ -192,6 +194,36 @@ public sealed class ClientPortTests : IDisposable
         using var client = await ConnectAsync(_port, _files, isHttp2: false);
         await client.SendAsync($"{head}\r\nConnection: close\r\n\r\n");
         return await client.ReadAsync();
+    }
+
+    /// <summary>No client can force the race that leaves the mark, so the test sets it.</summary>
+    [Fact]
+    public async Task A_reused_http2_stream_responds_although_a_late_window_update_marked_it_as_queued()
+    {
+        using var logs = new RecordingLoggers();
+        var writers = new ConcurrentStack<object>();
+        await using var app = await ListenAsync(logs, http =>
+        {
+            writers.Push(http.Features.GetType().GetProperty("Output")?.GetValue(http.Features) ?? "");
+            return http.Response.WriteAsync("sent", http.RequestAborted);
+        });
+        using var client = new HttpClient
+        {
+            BaseAddress = new Uri($"http://127.0.0.1:{_port}"),
+            DefaultRequestVersion = HttpVersion.Version20,
+            DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Timeout = TestNode.Patience,
+        };
+
+        await Wait.UntilAsync("a reused stream", TestNode.Patience, async () =>
+        {
+            Assert.Equal("sent", await client.GetStringAsync("/", TestContext.Current.CancellationToken));
+            var writer = writers.First();
+            var mark = writer.GetType().GetField("_isScheduled", BindingFlags.Instance | BindingFlags.NonPublic);
+            Assert.NotNull(mark);
+            mark.SetValue(writer, true);
+            return writers.Skip(1).Contains(writer);
+        });
     }
 
     private async Task<TestCluster> StartAsync(bool isTls)
