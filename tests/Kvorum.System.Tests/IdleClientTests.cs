@@ -10,6 +10,9 @@ public sealed class IdleClientTests
     private const string Lent = "kvorum_memory_lent_bytes";
     private const string Closed = "kvorum_memory_refusals_total{use=\"connections\"}";
 
+    /// <summary>More than a connection and its streams cost, and more than its four puts take in buffers.</summary>
+    private const int WriterBytesMax = 64 * 1024;
+
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     /// <summary>KVORUM_LONG=1 asks for the full size.</summary>
@@ -84,7 +87,10 @@ public sealed class IdleClientTests
             await client.RenewAsync(Cancel);
         }).ToArray();
         await Task.WhenAny(Task.WhenAll(writing)).WaitAsync(4 * Wait.Usual, Cancel);
-        Assert.Contains(writing, task => task.IsCompletedSuccessfully);
+
+        // Half of the budget is for clients that borrow nothing, and buffers up to that size close no connection.
+        var servedMin = await MetricAsync(node, "kvorum_memory_budget_bytes") / 2 / WriterBytesMax;
+        Assert.InRange(writing.Count(task => task.IsCompletedSuccessfully), servedMin, clients.Count);
 
         // An overloaded node may also end a stream and keep its connection.
         var closed = writing.Count(task => task.Exception?.InnerException is { } error
