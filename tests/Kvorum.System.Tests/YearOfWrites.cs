@@ -6,26 +6,25 @@ namespace Kvorum.SystemTests;
 /// <summary>Overwrites, deletes and leased puts that average 500 bytes, on about 80 MB of live data.</summary>
 /// <remarks>A quarter of the bytes are runs of zeros, which compress.</remarks>
 /// <param name="batch">Writes per request.</param>
-internal sealed class YearOfWrites(KvorumClient client, int batch)
+/// <param name="isSmall">The live data is about 2.5 MB.</param>
+internal sealed class YearOfWrites(KvorumClient client, int batch, bool isSmall)
 {
     private const int Callers = 256;
 
-    private static readonly Kind Small = new("small", 60_000, 0, 500);
-    private static readonly Kind Medium = new("medium", 7_000, 1_000, 9_000);
-    private static readonly Kind Large = new("large", 250, 20_000, 180_000);
+    private readonly Kind _small = new("small", isSmall ? 1_500 : 60_000, 0, 500);
+    private readonly Kind _medium = new("medium", isSmall ? 150 : 7_000, 1_000, 9_000);
+    private readonly Kind _large = new("large", isSmall ? 32 : 250, 20_000, isSmall ? 50_000 : 180_000);
 
     private readonly byte[] _noise =
         [.. Enumerable.Range(0, 4 << 20).Select(place => (byte)(place % 256 < 64 ? 0 : Random.Shared.Next(256)))];
 
-    private long _written;
+    private long _requests;
     private long _lease;
 
-    public long Written => Volatile.Read(ref _written);
+    public Task FillAsync(CancellationToken cancel) => PutAllAsync([_small, _medium, _large], cancel);
 
-    public Task FillAsync(CancellationToken cancel) => PutAllAsync([Small, Medium, Large], cancel);
-
-    /// <summary>Adds 25 MB of history in few requests.</summary>
-    public Task AgeAsync(CancellationToken cancel) => PutAllAsync([Large], cancel);
+    /// <summary>Adds a third as much history as there is live data, in few requests.</summary>
+    public Task AgeAsync(CancellationToken cancel) => PutAllAsync([_large], cancel);
 
     /// <summary>Leased puts go to a new lease from now on, and the former one expires.</summary>
     public async Task ChangeLeaseAsync(CancellationToken cancel)
@@ -46,14 +45,13 @@ internal sealed class YearOfWrites(KvorumClient client, int batch)
     public Task WriteAsync(long count, CancellationToken cancel) => Parallel.ForAsync(
         0, count / batch,
         new ParallelOptions { MaxDegreeOfParallelism = Math.Max(16, Callers / batch), CancellationToken = cancel },
-        async (request, token) =>
+        async (_, token) =>
         {
+            var request = Interlocked.Increment(ref _requests);
             while (!await TryCommitAsync(request, token))
             {
                 await ChangeLeaseAsync(token);
             }
-
-            Interlocked.Add(ref _written, batch);
         });
 
     private Task PutAllAsync(Kind[] kinds, CancellationToken cancel) => Parallel.ForEachAsync(
@@ -64,16 +62,16 @@ internal sealed class YearOfWrites(KvorumClient client, int batch)
 
     private async Task<bool> TryCommitAsync(long request, CancellationToken cancel)
     {
-        var (transaction, first) = (new Transaction(), Random.Shared.Next(Small.Keys));
+        var (transaction, first) = (new Transaction(), Random.Shared.Next(_small.Keys));
         for (var key = first; key < first + batch; key++)
         {
             transaction.Then(Random.Shared.Next(1_000) switch
             {
-                0 => Put(Large, key),
-                < 30 => Put(Medium, key),
-                < 80 => Step.Delete($"{Small.Name}/{key % Small.Keys}"),
-                < 110 => Step.Put($"leased/{request}/{key}", Noise(Small), Volatile.Read(ref _lease)),
-                _ => Put(Small, key),
+                0 => Put(_large, key),
+                < 30 => Put(_medium, key),
+                < 80 => Step.Delete($"{_small.Name}/{key % _small.Keys}"),
+                < 110 => Step.Put($"leased/{request}/{key}", Noise(_small), Volatile.Read(ref _lease)),
+                _ => Put(_small, key),
             });
         }
 
