@@ -45,7 +45,6 @@ public sealed class CacheTests(ClusterFixture nodes)
 
         Assert.True(TimeProvider.System.GetElapsedTime(began) >= TimeSpan.FromSeconds(3));
         Assert.Equal([1], await cache.GetAsync("asked"));
-        await cache.RemoveAsync("asked"); // Or it would expire while a later test counts revisions.
     }
 
     [Fact]
@@ -64,7 +63,6 @@ public sealed class CacheTests(ClusterFixture nodes)
 
         var past = new DistributedCacheEntryOptions { AbsoluteExpiration = DateTimeOffset.UnixEpoch };
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => cache.SetAsync("past", [1], past));
-        await cache.RemoveAsync("both"); // Its key may outlive it, and expire while a later test counts revisions.
     }
 
     [Fact]

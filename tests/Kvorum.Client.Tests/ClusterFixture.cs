@@ -4,6 +4,7 @@
 namespace Kvorum.Client.Tests;
 
 /// <summary>Three nodes for the tests that do them no harm; each test uses keys of its own.</summary>
+/// <remarks>The leases of earlier tests expire at any time, so a test uses only revisions that it was told.</remarks>
 public sealed class ClusterFixture : IAsyncLifetime
 {
     private Cluster? _cluster;

@@ -9,12 +9,13 @@ public sealed class KeyTests(ClusterFixture nodes)
     public async Task A_key_is_read_as_it_was_written_and_gone_when_it_is_deleted()
     {
         var revision = await _client.PutAsync("key/a", "first");
-        await _client.PutAsync("key/a", new byte[] { 0, 255 });
+        var second = await _client.PutAsync("key/a", new byte[] { 0, 255 });
 
         var found = await _client.GetAsync("key/a");
         Assert.NotNull(found);
         Assert.Equal([0, 255], found.Value.ToArray());
-        Assert.Equal((revision, revision + 1, 2), (found.CreateRevision, found.ModRevision, found.Version));
+        Assert.InRange(second, revision + 1, long.MaxValue);
+        Assert.Equal((revision, second, 2), (found.CreateRevision, found.ModRevision, found.Version));
         Assert.Equal("first", (await _client.GetAsync("key/a", new ReadOptions { AtRevision = revision }))?.Text);
 
         Assert.True(await _client.DeleteAsync("key/a"));
@@ -116,8 +117,7 @@ public sealed class KeyTests(ClusterFixture nodes)
         }
 
         var revision = await _client.PutAsync("old", "1");
-        await _client.PutAsync("old", "2");
-        await _client.CompactAsync(revision + 1);
+        await _client.CompactAsync(await _client.PutAsync("old", "2"));
         await Assert.ThrowsAsync<KvorumCompactedException>(
             () => _client.GetAsync("old", new ReadOptions { AtRevision = revision }));
         await Assert.ThrowsAsync<ArgumentException>(() => _client.GetAsync(""));

@@ -271,7 +271,7 @@ public sealed class LockProviderTests : IDisposable
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void Abandon() => Assert.NotNull(_mine.TryAcquireLock("a"));
 
-    /// <summary>No lease expires or is revoked while later tests count revisions.</summary>
+    /// <summary>Its leases outlast any stall of the machine.</summary>
     private KvorumDistributedSynchronizationProvider Provider(KvorumClient client) =>
         new(client, options => options.KeyPrefix(_prefix).Expiry(TimeSpan.FromHours(1)));
 

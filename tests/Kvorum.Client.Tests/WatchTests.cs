@@ -9,8 +9,8 @@ public sealed class WatchTests(ClusterFixture nodes)
     public async Task A_watch_tells_of_puts_and_deletes_with_what_was_before()
     {
         var revision = await _client.PutAsync("watch/a", "1");
-        await _client.PutAsync("watch/a", "2");
-        await _client.DeleteAsync("watch/a");
+        var second = await _client.PutAsync("watch/a", "2");
+        var deleted = await _client.CommitAsync(new Transaction().Then(Step.Delete("watch/a")));
 
         var options = new WatchOptions { FromRevision = revision, WithPrevious = true };
         var changes = await TakeAsync(_client.Watch(KeyRange.Prefix("watch/"), options), 3);
@@ -18,27 +18,27 @@ public sealed class WatchTests(ClusterFixture nodes)
         Assert.Equal(
             [("1", null, false), ("2", "1", false), ("", "2", true)],
             changes.Select(change => (change.Current.Text, change.Previous?.Text, change.IsDelete)));
-        Assert.Equal([revision, revision + 1, revision + 2], changes.Select(change => change.Revision));
+        Assert.Equal([revision, second, deleted.Revision], changes.Select(change => change.Revision));
     }
 
     [Fact]
     public async Task A_watch_from_a_compacted_revision_says_so()
     {
         var revision = await _client.PutAsync("gone", "1");
-        await _client.PutAsync("gone", "2");
-        await _client.CompactAsync(revision + 1);
+        var compacted = await _client.PutAsync("gone", "2");
+        await _client.CompactAsync(compacted);
 
         var failure = await Assert.ThrowsAsync<KvorumCompactedException>(() => TakeAsync(
             _client.Watch(KeyRange.Of("gone"), new WatchOptions { FromRevision = revision }), 1));
 
-        Assert.True(failure.CompactedRevision > revision);
+        Assert.Equal(compacted, failure.CompactedRevision);
     }
 
     [Fact]
     public async Task A_watch_ends_with_its_client()
     {
         var client = ClusterFixture.Connect(nodes.Cluster);
-        var watcher = client.Watch(KeyRange.All, new WatchOptions { TellsProgress = true });
+        var watcher = client.Watch(KeyRange.Of("unwritten"), new WatchOptions { TellsProgress = true });
         await using var changes = watcher.GetAsyncEnumerator();
         Assert.True(await changes.MoveNextAsync());
 

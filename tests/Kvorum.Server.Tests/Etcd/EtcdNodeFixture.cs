@@ -3,9 +3,11 @@ using Kvorum.Server.Tests.Hosting;
 namespace Kvorum.Server.Tests.Etcd;
 
 /// <summary>One node for the tests that need no more; each test uses keys of its own.</summary>
-public sealed class EtcdNodeFixture : IAsyncLifetime
+public sealed class EtcdNodeFixture : IAsyncLifetime, ISharedNode
 {
     private readonly TestCluster _cluster = new(nodes: 1);
+
+    public string Endpoint => Url("").GetLeftPart(UriPartial.Authority);
 
     internal EtcdClient Client { get; private set; } = new(new Uri("http://unused"));
 
@@ -32,6 +34,7 @@ public sealed class EtcdNodeFixture : IAsyncLifetime
 
 /// <summary>One after the other: some count revisions of the whole key space.</summary>
 [CollectionDefinition(Name)]
+[RevokesLeases<EtcdNodeFixture>]
 public sealed class EtcdNodeCollection : ICollectionFixture<EtcdNodeFixture>
 {
     public const string Name = "one node with etcd's interface";

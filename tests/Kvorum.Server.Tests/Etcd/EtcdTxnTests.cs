@@ -228,8 +228,8 @@ public class EtcdTxnTests(EtcdNodeFixture node)
             Assert.Equal(answer.Header.Revision, nested.Header.Revision);
         }
 
-        // Not one for each: leases of other tests may end meanwhile.
-        Assert.InRange((await _etcd.StatusAsync()).RaftIndex - before, 0UL, (ulong)Count - 1);
+        // The node's own upkeep may add a few.
+        Assert.InRange((await _etcd.StatusAsync()).RaftIndex - before, 0UL, (ulong)Count / 10);
     }
 
     [Fact]

@@ -4,7 +4,7 @@ using System.Text.Json;
 namespace Kvorum.SystemTests.Running;
 
 /// <summary>One node for all tests of commands that do it no harm; each test uses keys of its own.</summary>
-public sealed class CommandFixture : IAsyncLifetime
+public sealed class CommandFixture : IAsyncLifetime, ISharedNode
 {
     private Cluster? _cluster;
 
@@ -59,6 +59,7 @@ public sealed class CommandFixture : IAsyncLifetime
 }
 
 [CollectionDefinition(Name)]
+[RevokesLeases<CommandFixture>]
 public sealed class CommandCollection : ICollectionFixture<CommandFixture>
 {
     public const string Name = "one node for commands";
