@@ -18,10 +18,12 @@ internal sealed class InterfaceProbe : IDisposable
     private readonly int _port = FreePorts.Block(2);
     private readonly KvorumProcess _node;
     private readonly string _client;
+    private readonly AssemblyLoadContext _libraries;
 
     public InterfaceProbe(string server, string client, string settings)
     {
         _client = client;
+        _libraries = client == KvorumProcess.Binary ? AssemblyLoadContext.Default : new FolderContext(client);
         _down.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         _node = Start(server, Words(
             "serve --name n1 --data-dir $DIR/n1 --wal-segment-bytes 1MiB --lab --mirror redis://$DOWN --engine memory "
@@ -34,7 +36,7 @@ internal sealed class InterfaceProbe : IDisposable
     {
         ["kvorum", .. var words, "<", var input] => await SpawnAsync(words, input),
         ["kvorum", .. var words, "&"] => await FirstLineAsync(words),
-        ["kvorum", .. var words] => await (_client == KvorumProcess.Binary ? CallAsync(words) : SpawnAsync(words, "")),
+        ["kvorum", .. var words] => await CallAsync(words),
         ["constants", var assembly, var type] => Constants(assembly, type),
         ["until", var path, var name] => await UntilAsync(path, name),
         ["routes"] => InterfaceNames.OfOpenApi(await _http.GetStringAsync(new Uri($"{Url}/openapi.json"))),
@@ -53,8 +55,8 @@ internal sealed class InterfaceProbe : IDisposable
     private static KvorumProcess Start(string program, string[] words) =>
         KvorumProcess.Start(program, words, new Dictionary<string, string>());
 
-    /// <summary>In this process, which is far cheaper. The tests of this project run one at a time.</summary>
-    private static async Task<string[]> CallAsync(string[] words)
+    /// <summary>In this process, which is far cheaper. No other class of this project uses the console.</summary>
+    private async Task<string[]> CallAsync(string[] words)
     {
         var (stdout, stderr) = (Console.Out, Console.Error);
         using var output = new StringWriter();
@@ -62,13 +64,23 @@ internal sealed class InterfaceProbe : IDisposable
         {
             Console.SetOut(output);
             Console.SetError(TextWriter.Null);
-            return [$"exit={await CommandLine.RunAsync(words)}", .. InterfaceNames.Of(output.ToString())];
+            return [$"exit={await RunCommandLineAsync(words)}", .. InterfaceNames.Of(output.ToString())];
         }
         finally
         {
             Console.SetOut(stdout);
             Console.SetError(stderr);
         }
+    }
+
+    /// <summary>From 0.2, the entry point also prepares its process, and may restart it.</summary>
+    private Task<int> RunCommandLineAsync(string[] words)
+    {
+        var program = _libraries.LoadFromAssemblyName(new("kvorum"));
+        var run = program.GetType(typeof(CommandLine).FullName!)?.GetMethod("RunAsync", [typeof(string[])]);
+        return run is null
+            ? Task.Run(() => (int)program.EntryPoint!.Invoke(null, [words])!)
+            : (Task<int>)run.Invoke(null, [words])!;
     }
 
     private async Task<string[]> SpawnAsync(string[] words, string input)
@@ -107,9 +119,8 @@ internal sealed class InterfaceProbe : IDisposable
     private IEnumerable<string> Constants(string assembly, string type)
     {
         var isCurrent = _client == KvorumProcess.Binary;
-        var context = isCurrent ? AssemblyLoadContext.Default : new FolderContext(_client);
         assembly = isCurrent && assembly == "kvorum" ? "Kvorum.Commands" : assembly; // One project before 0.3.
-        return InterfaceNames.OfConstants(context.LoadFromAssemblyName(new(assembly)), type);
+        return InterfaceNames.OfConstants(_libraries.LoadFromAssemblyName(new(assembly)), type);
     }
 
     private string[] Words(string line) =>
@@ -121,8 +132,11 @@ internal sealed class InterfaceProbe : IDisposable
 
     private sealed class FolderContext(string program) : AssemblyLoadContext
     {
+        private readonly AssemblyDependencyResolver _resolver = new($"{program}.dll");
+
+        /// <summary>The folder has the DiagnosticSource for .NET 8, which the runtime replaces with its own.</summary>
         protected override System.Reflection.Assembly? Load(System.Reflection.AssemblyName name) =>
-            Path.GetFullPath($"../{name.Name}.dll", program) is var path && File.Exists(path)
+            name.Name != "System.Diagnostics.DiagnosticSource" && _resolver.ResolveAssemblyToPath(name) is { } path
                 ? LoadFromAssemblyPath(path)
                 : null;
     }
