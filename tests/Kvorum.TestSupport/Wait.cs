@@ -16,7 +16,8 @@ public static class Wait
     /// <exception cref="TimeoutException">
     /// It did not within <paramref name="limit"/>; names <paramref name="what"/>.
     /// </exception>
-    public static async Task<T> ForAsync<T>(string what, TimeSpan limit, Func<Task<T?>> find)
+    public static async Task<T> ForAsync<T>(
+        string what, TimeSpan limit, Func<Task<T?>> find, TimeSpan? interval = null)
         where T : class
     {
         var clock = Stopwatch.StartNew();
@@ -32,12 +33,12 @@ public static class Wait
                 throw new TimeoutException($"Waited {clock.Elapsed.TotalSeconds:0.0} s in vain for: {what}.");
             }
 
-            await Task.Delay(PollInterval);
+            await Task.Delay(interval ?? PollInterval);
         }
     }
 
-    public static Task UntilAsync(string what, TimeSpan limit, Func<Task<bool>> holds) =>
-        ForAsync(what, limit, async () => await holds() ? "" : null);
+    public static Task UntilAsync(string what, TimeSpan limit, Func<Task<bool>> holds, TimeSpan? interval = null) =>
+        ForAsync(what, limit, async () => await holds() ? "" : null, interval);
 
     public static Task UntilAsync(string what, TimeSpan limit, Func<bool> holds) =>
         UntilAsync(what, limit, () => Task.FromResult(holds()));

@@ -10,6 +10,9 @@ internal sealed class Deployment : IAsyncDisposable
 
     private const int AddressCount = 6;
 
+    /// <summary>Many conditions start a process or a TLS connection.</summary>
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
     private readonly TemporaryDirectory _directory = new();
     private readonly int _firstPort = FreePorts.Block(2 * (AddressCount + 3));
     private readonly List<Member> _members = [];
@@ -210,7 +213,7 @@ internal sealed class Deployment : IAsyncDisposable
     {
         try
         {
-            await Wait.UntilAsync("", 2 * Wait.Usual, holds);
+            await Wait.UntilAsync("", 2 * Wait.Usual, holds, PollInterval);
         }
         catch (TimeoutException e)
         {

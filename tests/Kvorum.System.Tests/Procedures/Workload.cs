@@ -12,6 +12,10 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
     /// <summary>Longer than any outage of a procedure, also on a busy machine.</summary>
     private static readonly TimeSpan LongTtl = TimeSpan.FromMinutes(3);
 
+    /// <summary>After so many bytes in a step, values stay small. Otherwise a slow machine gets more data.</summary>
+    private static readonly int StepBytesMax = Campaign.Size(sample: 3, full: 16) << 20;
+
+    private readonly ConcurrentDictionary<int, int> _sizes = [];
     private readonly CancellationTokenSource _stop = new();
     private readonly ConcurrentDictionary<int, bool> _acknowledged = [];
     private readonly ConcurrentDictionary<string, long> _watched = [];
@@ -20,6 +24,7 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
     private readonly List<Task> _loops = [];
     private Lease _lease = null!; // StartAsync sets it.
     private HeldLock _held = null!; // StartAsync sets it.
+    private int _stepBytes;
     private volatile int _sent;
     private volatile int _renewals;
     private volatile string _lastError = "none";
@@ -43,6 +48,7 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
     /// <summary>Waits for further writes, a renewal and a lock acquisition.</summary>
     public Task ProgressAsync()
     {
+        Volatile.Write(ref _stepBytes, 0);
         var (writes, renewals, tokens) = (_acknowledged.Count + 3, _renewals, _tokens.Count);
         return Deployment.EventuallyAsync(
             () => $"the workload: writes {_acknowledged.Count - writes + 3}, renewals {_renewals - renewals}, "
@@ -120,11 +126,18 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
     private static bool HasTtl(int number) => number % 4 == 3;
 
     /// <summary>Sizes are uniform on a logarithmic scale, and the second write has the largest.</summary>
+    private int ChooseSize(int number)
+    {
+        var bytesMax = Volatile.Read(ref _stepBytes) < StepBytesMax ? valueBytesMax : Math.Min(valueBytesMax, 1024);
+        var bytes = number == 2 ? valueBytesMax : (int)Math.Pow(bytesMax, new Random(number).NextDouble());
+        Interlocked.Add(ref _stepBytes, bytes);
+        return bytes;
+    }
+
     private byte[] ValueOf(int number)
     {
-        var random = new Random(number);
-        var value = new byte[number == 2 ? valueBytesMax : (int)Math.Pow(valueBytesMax, random.NextDouble())];
-        random.NextBytes(value);
+        var value = new byte[_sizes.GetOrAdd(number, ChooseSize)];
+        new Random(number).NextBytes(value);
         return value;
     }
 
