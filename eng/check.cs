@@ -188,7 +188,7 @@ internal sealed record StepRun(string Name, string Outcome, double Start, double
 
 internal sealed record TestRun(string Class, string? Name, string? Outcome, double Seconds, string? Message)
 {
-    /// <summary>A file of VSTest (TRX) or of Vitest (JUnit).</summary>
+    /// <summary>A file of xunit (TRX) or of Vitest (JUnit).</summary>
     public static IEnumerable<TestRun> Read(FileInfo file)
     {
         var root = XElement.Load(file.FullName);
@@ -196,16 +196,16 @@ internal sealed record TestRun(string Class, string? Name, string? Outcome, doub
         var classById = root.Descendants(trx + "UnitTest").ToLookup(
             test => (string?)test.Attribute("id"),
             test => (string?)test.Element(trx + "TestMethod")?.Attribute("className"));
-        var ofVsTest = root.Descendants(trx + "UnitTestResult").Select(test => new TestRun(
+        var ofXunit = root.Descendants(trx + "UnitTestResult").Select(test => new TestRun(
             classById[(string?)test.Attribute("testId")].FirstOrDefault() ?? "",
             (string?)test.Attribute("testName"), (string?)test.Attribute("outcome"),
             TimeSpan.Parse((string?)test.Attribute("duration") ?? "0", CultureInfo.InvariantCulture).TotalSeconds,
-            test.Descendants(trx + "Message").FirstOrDefault()?.Value));
+            (test.Descendants(trx + "Message").FirstOrDefault() ?? test.Element(trx + "Output"))?.Value));
         var ofVitest = root.Descendants("testcase").Select(test => new TestRun(
             (string?)test.Attribute("classname") ?? "", (string?)test.Attribute("name"),
             test.Element("failure") is not null ? "Failed" : test.Element("skipped") is null ? "Passed" : "NotExecuted",
             (double?)test.Attribute("time") ?? 0, test.Element("failure")?.Value));
-        return ofVsTest.Concat(ofVitest);
+        return ofXunit.Concat(ofVitest);
     }
 }
 

@@ -40,12 +40,13 @@ tune_sdk() {
   export DOTNET_TieredPGO=0 DOTNET_gcConcurrent=0 DOTNET_GCDynamicAdaptationMode=0 DOTNET_GCgen0size=0x8000000
 }
 
-run_tests() { dotnet test --no-build --logger trx --results-directory "$RESULTS" "$@"; }
+# run_tests PROJECT ARGUMENT...
+run_tests() { "tests/$1/bin/${build:-Debug}/net10.0/$1" "${report[@]}" "${@:2}"; }
 
-# run_campaigns PROJECT...
+# run_campaigns PROJECT...    Exit code 8 says that all tests were skipped, which eng/check.cs judges.
 run_campaigns() {
   local project code=0
-  for project in "$@"; do run_tests "$project" --filter "$campaigns" || code=$?; done
+  for project in "$@"; do run_tests "$project" "${campaigns[@]}" --ignore-exit-code 8 || code=$?; done
   return $code
 }
 
@@ -69,11 +70,11 @@ step_build() {
 
 step_format() {
   tune_sdk
-  dotnet format whitespace --folder --verify-no-changes --exclude '**/obj/' web
+  dotnet format whitespace --folder --verify-no-changes --exclude '**/obj/' web proto
 }
 
 # The README's command.
-step_test() { run_tests; }
+step_test() { dotnet test --no-build "${report[@]}"; }
 
 step_release() {
   need "gcc or clang" bash -c 'type gcc || type clang'
@@ -108,7 +109,7 @@ step_mutants() {
   local sample=(--mutants 2-6)
   if is_long; then sample=(); fi
   dotnet "$KVORUM_MUTANTS" verify mutants --seed 1000 "${sample[@]}"
-  run_tests tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true --filter Build=mutants
+  build=mutants/Release run_tests Kvorum.Simulator.Tests --filter-trait Build=mutants
 }
 
 step_recordings() {
@@ -157,7 +158,7 @@ step_simulation() {
 }
 
 step_windows_disk() {
-  KVORUM_TEST_DISK=windows run_tests tests/Kvorum.Storage.Tests
+  KVORUM_TEST_DISK=windows run_tests Kvorum.Storage.Tests
   "$kvorum" sim --windows-disk --seed "$seed" --seeds "$(size 50 1000)" --out "$RESULTS"
 }
 
@@ -169,25 +170,23 @@ step_image() {
   tests/Kvorum.Deploy.Tests/image.sh "$RESULTS/images"
 }
 
-step_system() { run_campaigns tests/Kvorum.System.Tests; }
+step_system() { run_campaigns Kvorum.System.Tests; }
 
-step_packages() { run_campaigns tests/Kvorum.Package.Tests; }
+step_packages() { run_campaigns Kvorum.Package.Tests; }
 
 # Those of every other project that has any.
 step_campaigns() {
   if [[ -f $RESULTS/images/kvorum ]]; then export KVORUM_TEST_IMAGES=$RESULTS/images; fi
   local projects
-  mapfile -t projects < <(grep -rl --include='*.cs' 'Trait("Campaign"' tests | cut -d / -f 1,2 | sort -u |
+  mapfile -t projects < <(grep -rl --include='*.cs' 'Trait("Campaign"' tests/*/ | cut -d / -f 2 | sort -u |
     grep -Ev 'Kvorum\.(System|Package)\.Tests')
   run_campaigns "${projects[@]}"
 }
 
 step_rocksdb() {
-  local name filter=
-  for name in Snapshot FailedSync $(size "" "Kill FullDisk Member Pause Up LabCommand"); do
-    filter+="|FullyQualifiedName~.${name}Tests"
-  done
-  KVORUM_ENGINE=rocksdb KVORUM_ENGINE_BUFFER_BYTES=1MiB run_tests tests/Kvorum.System.Tests --filter "${filter#|}"
+  local classes=('*.'{Snapshot,FailedSync}Tests)
+  if is_long; then classes+=('*.'{Kill,FullDisk,Member,Pause,Up,LabCommand}Tests); fi
+  KVORUM_ENGINE=rocksdb KVORUM_ENGINE_BUFFER_BYTES=1MiB run_tests Kvorum.System.Tests --filter-class "${classes[@]}"
 }
 
 step_cluster() {
@@ -208,8 +207,7 @@ step_wine() {
   if is_long; then publish_for win-x64 samples/ShopConfig -o "$RESULTS/shop"; fi
   KVORUM_TEST_EMULATOR=wine KVORUM_TEST_TARGET=$RESULTS/windows/kvorum.exe \
     KVORUM_TEST_SAMPLE=$RESULTS/shop/ShopConfig.exe \
-    eng/wine.sh dotnet test --no-build --logger trx --results-directory "$RESULTS" tests/Kvorum.Platform.Tests \
-    --filter "$campaigns"
+    eng/wine.sh tests/Kvorum.Platform.Tests/bin/Debug/net10.0/Kvorum.Platform.Tests "${report[@]}" "${campaigns[@]}"
 }
 
 step_arm() {
@@ -218,7 +216,7 @@ step_arm() {
   publish_for linux-arm64 src/Kvorum.Cli -o "$RESULTS/arm"
   QEMU_LD_PREFIX=/usr/aarch64-linux-gnu QEMU_SET_ENV=LD_LIBRARY_PATH=$KVORUM_TEST_ARM64_LIBRARIES \
     KVORUM_TEST_EMULATOR=qemu-aarch64 KVORUM_TEST_TARGET=$RESULTS/arm/kvorum \
-    run_tests tests/Kvorum.Platform.Tests --filter FullyQualifiedName~DataTests
+    run_tests Kvorum.Platform.Tests --filter-class '*.DataTests'
 }
 
 step_workflows() {
@@ -232,10 +230,10 @@ export KVORUM_FUZZ_SEED=$seed KVORUM_ETCD_SEED=$((seed % 1000000000)) KVORUM_PRO
 
 mapfile -t releases < <(awk '$1 !~ /^#/ && NF { print $2 }' eng/releases.txt)
 if is_long; then
-  campaigns='Campaign=sample|Campaign=long'
+  campaigns=(--filter-trait Campaign=sample Campaign=long)
   export KVORUM_TEST_RELEASES=${releases[*]} KVORUM_KILLS=220 KVORUM_FUZZ_INPUTS=125000
 else
-  campaigns='Campaign=sample'
+  campaigns=(--filter-trait Campaign=sample)
   export KVORUM_TEST_RELEASES="${releases[seed % (${#releases[@]} - 1)]} ${releases[-1]}" KVORUM_ETCD_REQUESTS=3000
 fi
 
@@ -247,6 +245,8 @@ if [[ -d $RESULTS/native && $step != test ]]; then
 fi
 export SharedCompilationId=${RESULTS##*/}-$step MSBUILDDISABLENODEREUSE=1 # No step stops another's servers.
 export KVORUM_TEST_CPU=$RESULTS KVORUM_MUTANTS=$RESULTS/mutated/kvorum.dll
+export DOTNET_EnableWriteXorExecute=0 # Short processes skip the cost of protecting compiled code.
+report=(--report-xunit-trx --results-directory "$RESULTS" --no-progress --no-ansi)
 debug=$PWD/src/Kvorum.Cli/bin/Debug/net10.0/kvorum
 kvorum=${KVORUM_PROGRAM:-$debug}
 

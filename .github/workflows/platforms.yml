@@ -28,7 +28,7 @@ jobs:
       - run: dotnet restore # Not locked: the lock files name packages of one SDK version.
       - run: dotnet build --no-restore
       - name: Run clusters of real processes
-        run: dotnet test tests/Kvorum.Platform.Tests --no-build --filter Campaign=sample
+        run: dotnet test --project tests/Kvorum.Platform.Tests --no-build --filter-trait Campaign=sample
         env:
           KVORUM_TEST_TARGET: ${{ github.workspace }}/src/Kvorum.Cli/bin/Debug/net10.0/kvorum${{ runner.os == 'Windows' && '.exe' || '' }}
       - run: dotnet test --no-build

@@ -58,6 +58,7 @@ public sealed class ConfigurationTests(ClusterFixture nodes)
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public Task Optional_settings_come_when_the_cluster_does() => Cluster.RunAsync(1, async cluster =>
     {
         var node = cluster.Nodes[0];

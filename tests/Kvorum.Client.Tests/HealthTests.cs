@@ -21,6 +21,7 @@ public sealed class HealthTests(ClusterFixture nodes)
     }
 
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData("/v3/maintenance/alarm", """{"action":"ACTIVATE","alarm":"NOSPACE"}""", "NOSPACE", "DEACTIVATE")]
     [InlineData("/lab/faults", """{"kind":"full-disk","nodes":["n1"]}""", "full", null)]
     public Task It_is_not_healthy_while_writes_fail(string path, string fault, string cause, string? undo) =>

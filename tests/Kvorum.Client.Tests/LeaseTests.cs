@@ -39,6 +39,7 @@ public sealed class LeaseTests(ClusterFixture nodes)
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public Task The_holder_hears_of_the_loss_before_the_cluster_lets_go() => Cluster.RunAsync(1, async cluster =>
     {
         await cluster.LeaderAsync();

@@ -9,6 +9,7 @@ public sealed class TtlTests
     private static readonly PutOptions Hour = new() { Ttl = TimeSpan.FromHours(1) };
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public Task Each_way_takes_one_log_entry_and_leaves_one_lease() => Cluster.RunAsync(1, async cluster =>
     {
         var node = await cluster.LeaderAsync();

@@ -11,7 +11,8 @@ public sealed class DeletedRangeTests : IDisposable
     private int _writes;
     private int _keyBytes;
 
-    public static TheoryData<int, int> Seeds => new MatrixTheoryData<int, int>([1, 2, 3, 4], [0, 40]);
+    public static TheoryData<int, int> Seeds =>
+        new MatrixTheoryData<int, int>(Enumerable.Range(1, TestSupport.Campaign.Size(sample: 2, full: 4)), [0, 40]);
 
     public void Dispose() => _engine.Dispose();
 

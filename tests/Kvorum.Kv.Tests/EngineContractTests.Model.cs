@@ -6,13 +6,10 @@ public abstract partial class EngineContractTests
 {
     private const int ModelSteps = 6_000;
 
+    public static TheoryData<int> ModelSeeds => TestSupport.Campaign.IsLong ? [1, 2, 3, 4, 5, 6] : [2, 3, 4];
+
     [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    [InlineData(3)]
-    [InlineData(4)]
-    [InlineData(5)]
-    [InlineData(6)]
+    [MemberData(nameof(ModelSeeds))]
     public void Agrees_with_a_simple_model_over_random_operations(int seed)
     {
         var engine = Open();

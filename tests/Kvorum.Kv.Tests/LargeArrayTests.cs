@@ -41,7 +41,7 @@ public sealed class LargeArrayTests
 
     private static async Task RunInLimitedProcessAsync(string test)
     {
-        var start = new ProcessStartInfo(Environment.ProcessPath ?? "", ["-method", $"*.{test}", "-noColor"])
+        var start = new ProcessStartInfo(Environment.ProcessPath ?? "", ["--filter-method", $"*.{test}", "--no-ansi"])
         {
             RedirectStandardOutput = true,
             Environment = { [LimitVariable] = $"{HeapBytes:x}" },
@@ -49,6 +49,6 @@ public sealed class LargeArrayTests
         using var process = Process.Start(start) ?? throw new InvalidOperationException("The test did not start.");
         var output = await process.StandardOutput.ReadToEndAsync(TestContext.Current.CancellationToken);
         await process.WaitForExitAsync(TestContext.Current.CancellationToken);
-        Assert.True(process.ExitCode == 0 && output.Contains("Total: 1,", StringComparison.Ordinal), output);
+        Assert.True(process.ExitCode == 0 && output.Contains("succeeded: 1", StringComparison.Ordinal), output);
     }
 }

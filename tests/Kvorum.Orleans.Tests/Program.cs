@@ -8,7 +8,7 @@ using Orleans.Configuration;
 
 if (args is not ["silo", var endpoints, .. var settings])
 {
-    return await Xunit.Runner.InProc.SystemConsole.ConsoleRunner.Run(args);
+    return await TestProgram.Main(args);
 }
 
 // A silo that a test can kill. Its providers come from configuration, as under Aspire.

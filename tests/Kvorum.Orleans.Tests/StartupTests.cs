@@ -84,6 +84,7 @@ public sealed class StartupTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_silo_is_unhealthy_and_waits_until_Kvorum_starts()
     {
         using var cluster = new Cluster(1, dataDirOf: null, []);
@@ -108,6 +109,7 @@ public sealed class StartupTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_role_for_the_prefix_is_enough_and_other_logins_fail_at_once()
     {
         using var cluster = Cluster.Start(1);

@@ -8,10 +8,11 @@ public sealed class MembershipClusterTests
 {
     private const int NodesMax = 7;
 
+    public static TheoryData<int, int> Seeds =>
+        TestSupport.Campaign.IsLong ? [(0, 100), (100, 100), (200, 100)] : [(0, 100)];
+
     [Theory]
-    [InlineData(0, 100)]
-    [InlineData(100, 100)]
-    [InlineData(200, 100)]
+    [MemberData(nameof(Seeds))]
     public void Members_change_and_replicas_agree(int firstSeed, int count)
     {
         var changes = 0;

@@ -6,10 +6,11 @@ namespace Kvorum.Raft.Tests;
 /// </summary>
 public sealed class RandomClusterTests
 {
+    public static TheoryData<int, int> Seeds =>
+        TestSupport.Campaign.IsLong ? [(0, 100), (100, 100), (200, 100)] : [(0, 100)];
+
     [Theory]
-    [InlineData(0, 100)]
-    [InlineData(100, 100)]
-    [InlineData(200, 100)]
+    [MemberData(nameof(Seeds))]
     public void Replicas_agree_whatever_the_network_and_the_disks_do(int firstSeed, int count)
     {
         for (var seed = firstSeed; seed < firstSeed + count; seed++)

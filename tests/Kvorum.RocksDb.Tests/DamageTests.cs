@@ -7,7 +7,7 @@ namespace Kvorum.RocksDb.Tests;
 public sealed class DamageTests : IDisposable
 {
     private const int Keys = 2_000;
-    private static readonly int FlipsPerFile = Environment.GetEnvironmentVariable("KVORUM_LONG") is null ? 10 : 40;
+    private static readonly int FlipsPerFile = Campaign.Size(sample: 10, full: 40);
 
     private readonly TestDirectory _directory = new();
 

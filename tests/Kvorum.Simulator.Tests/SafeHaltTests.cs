@@ -25,12 +25,13 @@ public class SafeHaltTests
     /// entry behind it, the cluster mends itself and goes on, and every rule holds.
     /// </summary>
     [Theory]
-    [InlineData(2, 1, 40, 0)]
-    [InlineData(2, 4, 40, 0)]
-    [InlineData(3, 1, 40, 0)]
-    public void Logs_that_rot_at_different_places_are_mended(int nodes, int bits, int seeds, int haltsMax)
+    [InlineData(2, 1, 0)]
+    [InlineData(2, 4, 0)]
+    [InlineData(3, 1, 0)]
+    public void Logs_that_rot_at_different_places_are_mended(int nodes, int bits, int haltsMax)
     {
         MutantCatalog.SwitchOn(0);
+        var seeds = TestSupport.Campaign.Size(sample: 12, full: 40);
         var (halts, mended) = (0, 0L);
         for (var seed = 1UL; seed <= (ulong)seeds; seed++)
         {

@@ -30,15 +30,9 @@ public sealed class SimulationTests
     }
 
     [Fact]
-    public void Ten_seeds_are_clean_and_run_twice_the_same() => RunTwice(100, 110);
-
-    [Fact]
-    [Trait("Campaign", "long")]
-    public void Forty_more_seeds_are_clean_and_run_twice_the_same() => RunTwice(110, 150);
-
-    private static void RunTwice(ulong start, ulong end)
+    public void Seeds_are_clean_and_run_twice_the_same()
     {
-        for (var seed = start; seed < end; seed++)
+        for (var seed = 100UL; seed < 100 + (ulong)TestSupport.Campaign.Size(sample: 4, full: 50); seed++)
         {
             var first = Simulation.Run(Simulation.Plan(seed));
             var second = Simulation.Run(Simulation.Plan(seed));

@@ -9,7 +9,7 @@ public class SpaceTests
     [Fact]
     public void History_is_trimmed_and_alarms_come_and_go_in_drawn_runs()
     {
-        var count = Environment.GetEnvironmentVariable("KVORUM_LONG") == "1" ? 60 : 5;
+        var count = TestSupport.Campaign.Size(sample: 5, full: 60);
         var results = Enumerable.Range(1, 10_000).Select(seed => Simulation.Plan((ulong)seed, voters: 3, rate: 5))
             .Where(plan => plan.Settings is { QuotaBytes: > 0 and < 5_000, DuplicatePerMillion: < 50_000 })
             .Take(count).Select(plan => Simulation.Run(plan)).ToArray();

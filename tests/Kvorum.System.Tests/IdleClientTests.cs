@@ -4,6 +4,7 @@ namespace Kvorum.SystemTests;
 
 /// <summary>Many clients with a watch and a lease each, on a node with the heap limit of a container.</summary>
 [Trait("Campaign", "sample")]
+[Collection(nameof(KillTests))] // Alone: Kestrel closes a connection whose frames it reads five seconds late.
 public sealed class IdleClientTests
 {
     private const int MiB = 1 << 20;
@@ -17,7 +18,7 @@ public sealed class IdleClientTests
 
     /// <summary>KVORUM_LONG=1 asks for the full size.</summary>
     private static (int ContainerMiB, int Clients) Size =>
-        Environment.GetEnvironmentVariable("KVORUM_LONG") == "1" ? (1_024, 10_000) : (256, 1_500);
+        Campaign.IsLong ? (1_024, 10_000) : (256, 1_500);
 
     [Theory]
     [InlineData("stop reading")]

@@ -13,7 +13,7 @@ public sealed class MemoryLimitTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     /// <summary>KVORUM_LONG=1 asks for every combination.</summary>
-    public static IEnumerable<ITheoryDataRow> Cases => Environment.GetEnvironmentVariable("KVORUM_LONG") == "1"
+    public static IEnumerable<ITheoryDataRow> Cases => Campaign.IsLong
         ? new MatrixTheoryData<int, string, int>([256, 1024], ["memory", "rocksdb"], [10, 100_000, LargestValue])
         : new TheoryData<int, string, int> { { 256, "memory", LargestValue } };
 

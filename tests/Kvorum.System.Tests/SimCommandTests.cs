@@ -19,6 +19,7 @@ public sealed class SimCommandTests
     }
 
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData("--trace: expected a writable file", "sim", "--seed", "1", "--trace", "/nonexistent/trace")]
     [InlineData("--trace: expected a writable file", "sim", "--seed", "1", "--trace", "/")]
     [InlineData("--scenario: expected a file or a name", "sim", "--scenario", "/")]

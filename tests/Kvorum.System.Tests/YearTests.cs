@@ -19,9 +19,8 @@ public sealed class YearTests
     /// <summary>On default settings, shorter runs end before the log has filled twice in each third.</summary>
     private const long DefaultsLevelWritesMin = 3_000_000;
 
-    private static readonly bool IsLong = Environment.GetEnvironmentVariable("KVORUM_LONG") == "1";
-    private static readonly long Writes = Setting("KVORUM_YEAR_WRITES") ?? (IsLong ? 32_000_000 : 48_000);
-    private static readonly int Batch = (int)(Setting("KVORUM_YEAR_BATCH") ?? (IsLong ? 1 : 20));
+    private static readonly long Writes = Setting("KVORUM_YEAR_WRITES") ?? (Campaign.IsLong ? 32_000_000 : 48_000);
+    private static readonly int Batch = (int)(Setting("KVORUM_YEAR_BATCH") ?? (Campaign.IsLong ? 1 : 20));
 
     private static readonly Limits Defaults = new(96 * MiB, ["--wal-segment-bytes", "64MiB"]);
 

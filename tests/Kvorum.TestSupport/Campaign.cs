@@ -13,6 +13,9 @@ public static class Campaign
     /// <summary>Whether tests run at full size, instead of a sample.</summary>
     public static bool IsLong { get; } = Environment.GetEnvironmentVariable("KVORUM_LONG") == "1";
 
+    /// <summary>The number of seeds or rounds in this run.</summary>
+    public static int Size(int sample, int full) => IsLong ? full : sample;
+
     /// <summary>Fails a test that is no campaign.</summary>
     internal static void Require(string because) => Assert.True(
         TestContext.Current.Test?.Traits.ContainsKey("Campaign") ?? true,

@@ -12,6 +12,7 @@ public sealed class WalRunsTests
     private static readonly WalOptions _options = Logs.Options(segmentBytes: 1024);
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public void A_flipped_bit_at_any_byte_leaves_the_end_of_the_log_and_its_vote()
     {
         var (disk, story) = Make();

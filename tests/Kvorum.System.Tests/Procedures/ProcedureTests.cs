@@ -10,12 +10,15 @@ public sealed class ProcedureTests
 {
     private const int Lanes = 4;
 
+    private static readonly Lazy<Combination[]> Chosen = new(Choose);
+
     [Fact]
     public void The_sample_has_every_procedure_and_every_value_of_each_dimension() => Assert.All(
         Enumerable.Range(0, 5).Select(Combinations.Sample),
         sample => Assert.Equal(Values(Combinations.All), Values(sample)));
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public void The_long_run_has_every_possible_pair() => Assert.Equal(
         Combinations.All.SelectMany(one => one.Pairs).ToHashSet(),
         Combinations.AllPairs(seed: 1).SelectMany(one => one.Pairs).ToHashSet());
@@ -23,19 +26,24 @@ public sealed class ProcedureTests
     private static HashSet<(int, int)> Values(IEnumerable<Combination> combinations) =>
         [.. combinations.SelectMany(one => one.Choices.Index())];
 
-    private static TheoryData<string> Chosen(int lane)
+    private static Combination[] Choose()
     {
         var seed = int.Parse(
             Environment.GetEnvironmentVariable("KVORUM_PROCEDURE_SEED") ?? "0", CultureInfo.InvariantCulture);
         var chosen = Environment.GetEnvironmentVariable("KVORUM_PROCEDURE") is { } part
             ? Combinations.All.Where(one => $"{one}".Contains(part, StringComparison.Ordinal))
-            : Environment.GetEnvironmentVariable("KVORUM_LONG") is null
+            : !Campaign.IsLong
                 ? Combinations.Sample(seed)
                 : Combinations.AllPairs(seed);
         Assert.NotEmpty(chosen);
-        return [.. chosen.Where((_, i) => i % Lanes == lane)
-            .Select(one => new TheoryDataRow<string>($"{one}") { TestDisplayName = $"Procedure {one}" })];
+        return [.. chosen];
     }
+
+    private static TheoryData<string> NamesOf(int lane) =>
+    [
+        .. Chosen.Value.Where((_, i) => i % Lanes == lane)
+            .Select(one => new TheoryDataRow<string>($"{one}") { TestDisplayName = $"Procedure {one}" }),
+    ];
 
     private static async Task RunAsync(string name)
     {
@@ -66,7 +74,7 @@ public sealed class ProcedureTests
     [Trait("Campaign", "sample")]
     public sealed class Lane1
     {
-        public static TheoryData<string> Names { get; } = Chosen(lane: 0);
+        public static TheoryData<string> Names { get; } = NamesOf(lane: 0);
 
         [Theory(SkipTestWithoutData = true)]
         [MemberData(nameof(Names))]
@@ -76,7 +84,7 @@ public sealed class ProcedureTests
     [Trait("Campaign", "sample")]
     public sealed class Lane2
     {
-        public static TheoryData<string> Names { get; } = Chosen(lane: 1);
+        public static TheoryData<string> Names { get; } = NamesOf(lane: 1);
 
         [Theory(SkipTestWithoutData = true)]
         [MemberData(nameof(Names))]
@@ -86,7 +94,7 @@ public sealed class ProcedureTests
     [Trait("Campaign", "sample")]
     public sealed class Lane3
     {
-        public static TheoryData<string> Names { get; } = Chosen(lane: 2);
+        public static TheoryData<string> Names { get; } = NamesOf(lane: 2);
 
         [Theory(SkipTestWithoutData = true)]
         [MemberData(nameof(Names))]
@@ -96,7 +104,7 @@ public sealed class ProcedureTests
     [Trait("Campaign", "sample")]
     public sealed class Lane4
     {
-        public static TheoryData<string> Names { get; } = Chosen(lane: 3);
+        public static TheoryData<string> Names { get; } = NamesOf(lane: 3);
 
         [Theory(SkipTestWithoutData = true)]
         [MemberData(nameof(Names))]

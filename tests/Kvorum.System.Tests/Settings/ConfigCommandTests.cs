@@ -5,6 +5,7 @@ using Kvorum.SystemTests.Running;
 namespace Kvorum.SystemTests.Settings;
 
 /// <summary>'kvorum config' shows what 'serve' would use, without secrets and without writing anything.</summary>
+[Trait("Campaign", "sample")]
 public sealed class ConfigCommandTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

@@ -5,6 +5,7 @@ using Kvorum.Client;
 namespace Kvorum.SystemTests.Tracing;
 
 /// <summary>Traces as a collector gets them, from a caller with OpenTelemetry's SDK and from node processes.</summary>
+[Trait("Campaign", "sample")]
 public sealed class TraceTests(TracedCluster traced) : IClassFixture<TracedCluster>
 {
     private const string CallerSpan = "b7ad6b7169203331";
