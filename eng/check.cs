@@ -60,6 +60,11 @@ Step[] steps =
 
 var (isQuick, isLong, isCi) = (args.Contains("--quick"), args.Contains("--long"), args.Contains("--ci"));
 var asked = args.Except(["--quick", "--long", "--ci"]).Concat(isQuick ? ["build", "format", "test"] : []).ToList();
+if (asked.Intersect(["mutants", "recordings", "cluster-mutants"]).Any())
+{
+    asked.Add("mutants-build");
+}
+
 if (!File.Exists("Kvorum.slnx") || (isQuick && isLong) || asked.Except(steps.Select(step => step.Name)).Any())
 {
     Console.Error.WriteLine("Usage, in the repository's root: dotnet run eng/check.cs -- [--quick | --long] [--ci] "
@@ -77,6 +82,11 @@ if (!OperatingSystem.IsLinux())
 var results = Directory.CreateTempSubdirectory("kvorum-check-");
 results.UnixFileMode |= UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
 var (total, machineCpuAtStart) = (Stopwatch.StartNew(), MachineCpuSeconds());
+
+// After a hang or Ctrl-C, the running steps fail, and their output is still shown.
+using var stop = new CancellationTokenSource(TimeSpan.FromMinutes(isLong ? 24 * 60 : 85));
+using var onInterrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
+using var onTerminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
 var runs = new ConcurrentQueue<StepRun>();
 var tasks = new Dictionary<string, Task>();
 foreach (var step in steps)
@@ -110,11 +120,22 @@ failed.AddRange(skipped.Where(test => isCi && test.Message?.Contains(ExpectedSki
 List("tests that no step has run", skipped);
 List("failed tests", failed);
 var passed = tests.Count(test => test.Outcome == "Passed");
-var failedSteps = runs.Count(run => run.Outcome == StepRun.Failed);
+var failedSteps = runs.Count(run => run.Outcome == StepRun.Failed) + (stop.IsCancellationRequested ? 1 : 0);
+if (asked.Count == 0 && failedSteps == 0)
+{
+    // A filter that matches nothing fails no step.
+    var projects = Directory.GetDirectories("tests", "Kvorum.*").Select(Path.GetFileName);
+    foreach (var project in projects.Except(tests.Select(test => test.Project).Append("Kvorum.TestSupport")))
+    {
+        Console.WriteLine($"No step has run a test of {project}.");
+        failedSteps++;
+    }
+}
+
 Console.WriteLine($"Took {total.Elapsed.TotalSeconds:F0} s. The whole machine used "
     + $"{MachineCpuSeconds() - machineCpuAtStart:F0} s of CPU time on {Environment.ProcessorCount} cores.");
 Console.WriteLine($"{passed} passed, {Math.Max(failed.Count, failedSteps)} failed");
-return failed.Count + failedSteps == 0 && (passed > 0 || asked.Count > 0) ? 0 : 1;
+return failed.Count + failedSteps == 0 && (passed > 0 || !runs.Any(run => run.Name == "test")) ? 0 : 1;
 
 async Task RunAfterAsync(Step step, Task[] earlier)
 {
@@ -122,7 +143,8 @@ async Task RunAfterAsync(Step step, Task[] earlier)
     var isChosen = step.Name == "tools" ? isCi
         : asked.Count > 0 ? asked.Contains(step.Name)
         : isLong || !step.IsLong;
-    if (isChosen && !runs.Any(run => run is { Name: "tools" or "build", Outcome: StepRun.Failed }))
+    var isHopeless = runs.Any(run => run is { Name: "tools" or "build", Outcome: StepRun.Failed });
+    if (isChosen && !isHopeless && !stop.IsCancellationRequested)
     {
         Console.WriteLine($"== {step.Name}: started");
         var run = await RunAsync(step);
@@ -132,7 +154,12 @@ async Task RunAfterAsync(Step step, Task[] earlier)
     }
 }
 
-// A step that hangs fails.
+void Stop(PosixSignalContext signal)
+{
+    signal.Cancel = true;
+    stop.Cancel();
+}
+
 async Task<StepRun> RunAsync(Step step)
 {
     var start = new ProcessStartInfo(
@@ -142,8 +169,7 @@ async Task<StepRun> RunAsync(Step step)
     start.Environment["KVORUM_LONG"] = isLong ? "1" : null;
     var began = total.Elapsed.TotalSeconds;
     using var process = Process.Start(start) ?? throw new InvalidOperationException($"{step.Name} did not start.");
-    using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(isLong ? 240 : 75));
-    await using var _ = limit.Token.Register(() => process.Kill(entireProcessTree: true));
+    await using var _ = stop.Token.Register(() => process.Kill(entireProcessTree: true));
     await process.WaitForExitAsync();
 
     var cpu = Number(ReadResult($"{step.Name}.ticks")) / TicksPerSecond;
@@ -188,6 +214,8 @@ internal sealed record StepRun(string Name, string Outcome, double Start, double
 
 internal sealed record TestRun(string Class, string? Name, string? Outcome, double Seconds, string? Message)
 {
+    public string? Project { get; private init; }
+
     /// <summary>A file of xunit (TRX) or of Vitest (JUnit).</summary>
     public static IEnumerable<TestRun> Read(FileInfo file)
     {
@@ -205,7 +233,9 @@ internal sealed record TestRun(string Class, string? Name, string? Outcome, doub
             (string?)test.Attribute("classname") ?? "", (string?)test.Attribute("name"),
             test.Element("failure") is not null ? "Failed" : test.Element("skipped") is null ? "Passed" : "NotExecuted",
             (double?)test.Attribute("time") ?? 0, test.Element("failure")?.Value));
-        return ofXunit.Concat(ofVitest);
+        var assembly = (string?)root.Descendants(trx + "TestMethod").FirstOrDefault()?.Attribute("codeBase");
+        return ofXunit.Select(test => test with { Project = Path.GetFileNameWithoutExtension(assembly) })
+            .Concat(ofVitest);
     }
 }
 

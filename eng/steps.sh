@@ -10,7 +10,7 @@ exec < /dev/null &> "$RESULTS/$step.log"
 
 # Stops what the step has left running, and records the CPU time of all its processes.
 finish() {
-  local children stat
+  local children=() stat
   while read -ra children < "/proc/$$/task/$$/children" || ((${#children[@]} > 0)); do
     kill -KILL "${children[@]}" 2> /dev/null || true
     sleep 0.1
@@ -24,6 +24,12 @@ is_long() { [[ ${KVORUM_LONG:-} ]]; }
 
 # size SAMPLE FULL
 size() { if is_long; then echo "$2"; else echo "$1"; fi; }
+
+# fail_with COMMAND...    The command explains the failure.
+fail_with() {
+  "$@" || true
+  exit 1
+}
 
 # need WHAT COMMAND...
 need() {
@@ -138,7 +144,7 @@ step_web() {
   run_vitest --outputFile="$RESULTS/web.xml"
   npx vite build --outDir "$RESULTS/dashboard" --emptyOutDir
   diff -rq ../src/Kvorum.Server/Dashboard/Assets "$RESULTS/dashboard" ||
-    { echo "The committed dashboard differs from a fresh build: run 'npm run build' in web/ and commit." && false; }
+    fail_with echo "The committed dashboard differs from a fresh build: run 'npm run build' in web/ and commit."
 }
 
 step_browser() {
@@ -152,13 +158,13 @@ step_browser() {
 
 step_simulation() {
   "$kvorum" verify simulation --seed "$seed" --seeds "$(size 200 1000)" --out "$RESULTS" ||
-    { cat "$RESULTS"/*.txt && false; }
+    fail_with cat "$RESULTS"/*.txt
   "$kvorum" verify determinism --seed "$seed" --seeds "$(size 4 20)" --other "$debug.dll"
   "$debug" verify determinism --seed "$seed" --seeds "$(size 2 20)" # Varies the JIT's settings.
 }
 
 step_windows_disk() {
-  KVORUM_TEST_DISK=windows run_tests Kvorum.Storage.Tests
+  KVORUM_TEST_DISK=windows run_tests Kvorum.Storage.Tests --filter-class '*' # With its campaigns.
   "$kvorum" sim --windows-disk --seed "$seed" --seeds "$(size 50 1000)" --out "$RESULTS"
 }
 
@@ -184,15 +190,16 @@ step_campaigns() {
 }
 
 step_rocksdb() {
-  local classes=('*.'{Snapshot,FailedSync}Tests)
-  if is_long; then classes+=('*.'{Kill,FullDisk,Member,Pause,Up,LabCommand}Tests); fi
+  local classes=('*.'{Snapshot,FailedSync,FullDisk}Tests)
+  if is_long; then classes+=('*.'{Kill,Member,Pause,Up,LabCommand}Tests); fi
   KVORUM_ENGINE=rocksdb KVORUM_ENGINE_BUFFER_BYTES=1MiB run_tests Kvorum.System.Tests --filter-class "${classes[@]}"
 }
 
+# Its ports are below those of the tests that run beside it.
 step_cluster() {
   for engine in memory $(size "" rocksdb); do
-    "$kvorum" verify cluster --minutes 1 --engine "$engine" --seed "$KVORUM_ETCD_SEED" --out "$RESULTS/$engine" ||
-      { tail -n 60 "$RESULTS/$engine"/nodes/*.log && false; }
+    "$kvorum" verify cluster --minutes 1 --engine "$engine" --seed "$KVORUM_ETCD_SEED" --out "$RESULTS/$engine" \
+      --port 9500 || fail_with tail -n 60 "$RESULTS/$engine"/nodes/*.log
   done
 }
 
