@@ -4,7 +4,7 @@ namespace Kvorum.SystemTests;
 
 /// <summary>Many clients with a watch and a lease each, on a node with the heap limit of a container.</summary>
 [Trait("Campaign", "sample")]
-[Collection(nameof(KillTests))] // Alone: Kestrel closes a connection whose frames it reads five seconds late.
+[Collection(nameof(KillTests))] // Kestrel closes a connection whose frames it reads five seconds late.
 public sealed class IdleClientTests
 {
     private const int MiB = 1 << 20;

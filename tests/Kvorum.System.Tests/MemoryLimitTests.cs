@@ -12,6 +12,9 @@ public sealed class MemoryLimitTests
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
+    public static TheoryData<int> LargeSizes =>
+        Campaign.IsLong ? [86_000, 90_000, 100_000, 120_000, MiB] : [100_000, MiB];
+
     /// <summary>KVORUM_LONG=1 asks for every combination.</summary>
     public static IEnumerable<ITheoryDataRow> Cases => Campaign.IsLong
         ? new MatrixTheoryData<int, string, int>([256, 1024], ["memory", "rocksdb"], [10, 100_000, LargestValue])
@@ -38,8 +41,7 @@ public sealed class MemoryLimitTests
 
     /// <summary>Dead large arrays must leave room for the small objects of other requests.</summary>
     [Theory]
-    [InlineData(100_000)]
-    [InlineData(MiB)]
+    [MemberData(nameof(LargeSizes))]
     public async Task Overwrites_of_large_values_beside_small_requests_exhaust_no_memory(int valueBytes)
     {
         using var cluster = Cluster.Start(1, Limit(256));

@@ -25,8 +25,9 @@ internal static class Combinations
     ];
 
     /// <summary>Each procedure once.</summary>
-    public static List<Combination> Sample(int seed) => Choose(
-        seed, (chosen, candidate) => chosen.TrueForAll(one => one.Procedure != candidate.Procedure));
+    public static List<Combination> Sample(int seed) => Choose(seed, (chosen, candidate) =>
+        chosen.TrueForAll(one => one.Procedure != candidate.Procedure)
+        && (candidate.Procedure.Prefers?.Invoke(candidate.Setup) ?? true));
 
     /// <summary>Every possible pair of a procedure and a dimension's value, or of two dimensions' values.</summary>
     public static List<Combination> AllPairs(int seed) => Choose(seed, (_, _) => true);

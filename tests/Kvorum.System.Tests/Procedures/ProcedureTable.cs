@@ -2,7 +2,9 @@ namespace Kvorum.SystemTests.Procedures;
 
 /// <param name="Run">Starts a cluster, follows the manual, and leaves running exactly the intended members.</param>
 /// <param name="Needs">The setups in which the procedure exists; null for all.</param>
-internal sealed record Procedure(string Name, Func<Deployment, Task> Run, Func<Setup, bool>? Needs = null)
+/// <param name="Prefers">The setups that a sample chooses from, because only they can fail one of its checks.</param>
+internal sealed record Procedure(
+    string Name, Func<Deployment, Task> Run, Func<Setup, bool>? Needs = null, Func<Setup, bool>? Prefers = null)
 {
     public bool AppliesTo(Setup setup) => Needs?.Invoke(setup) ?? true;
 }
@@ -13,7 +15,7 @@ internal static class ProcedureTable
     public static Procedure[] Rows { get; } =
     [
         new("bootstrap and restart", Maintenance.RestartAllAsync),
-        new("join", Membership.JoinAsync),
+        new("join", Membership.JoinAsync, Prefers: setup => setup.Engine == "rocksdb"),
         new("member add", Membership.AddAsync),
         new("member add as a learner, move and promote", Membership.MoveLearnerAsync),
         new("etcdctl member remove and add", Membership.ReplaceWithEtcdctlAsync),
@@ -31,7 +33,7 @@ internal static class ProcedureTable
         new("backup and restore", Recovery.RestoreAsync),
         new("scheduled backup and restore", Recovery.RestoreScheduledAsync),
         new("restore from the archive", Recovery.RestoreArchivedAsync, setup => setup.HasArchive),
-        new("loss of quorum", Recovery.RestoreFromSurvivorAsync),
+        new("loss of quorum", Recovery.RestoreFromSurvivorAsync, Prefers: setup => setup.HasPasswords),
         new("forced new cluster", Recovery.ForceAsync),
         new("lost root password", Recovery.ResetRootAsync, setup => setup.HasPasswords),
         new("quota exceeded", Recovery.FreeSpaceAsync, setup => setup.ValueBytesMax < 1024),
