@@ -19,6 +19,7 @@ public sealed class RotTests
     private const int EntriesMade = 30;
 
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData(3)]
     [InlineData(1)]
     public void A_flipped_bit_at_any_byte_is_harmless_or_detected(int voters)

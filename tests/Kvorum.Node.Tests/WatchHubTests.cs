@@ -446,5 +446,5 @@ public class WatchHubTests
         Assert.Equal(["a=1@2"], world.TakeAll(first));
     }
 
-    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 60)];
+    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, Campaign.Size(sample: 20, full: 60))];
 }

@@ -7,6 +7,7 @@ namespace Kvorum.Simulator.Tests;
 public sealed class RunRecorderTests
 {
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData(7UL)]
     [InlineData(102UL)]
     [InlineData(117UL)]

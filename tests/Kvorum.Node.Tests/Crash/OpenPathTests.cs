@@ -22,6 +22,7 @@ public sealed class OpenPathTests
     ];
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public void A_node_that_opens_any_of_two_thousand_crash_images_keeps_what_it_promised()
     {
         var total = new CrashStory(new CrashDisk()).Run();
