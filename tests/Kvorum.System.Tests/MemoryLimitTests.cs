@@ -47,19 +47,16 @@ public sealed class MemoryLimitTests
         using var cluster = Cluster.Start(1, Limit(256));
         var node = await cluster.LeaderAsync();
 
-        var writes = KvorumProcess.RunAsync(
-            [
-                "bench", "--endpoints", node.ClientUrl, "--op", "put", "--clients", "4", "--keys", "4",
-                "--value-size", $"{valueBytes}", "--total", $"{200 * MiB / valueBytes}",
-            ],
-            []);
+        using var bench = KvorumProcess.Start(
+            "bench", "--endpoints", node.ClientUrl, "--op", "put", "--clients", "4", "--keys", "4",
+            "--value-size", $"{valueBytes}", "--total", $"{200 * MiB / valueBytes}");
+        var writes = bench.WaitForExitAsync(Tool.Limit);
         while (!writes.IsCompleted)
         {
             Assert.True((await node.SendAsync(HttpMethod.Get, "/v1/kv/absent")).Status == 404, node.Log);
         }
 
-        using var bench = await writes;
-        Assert.True(bench.ExitCode == 0, bench.Errors + node.Log);
+        Assert.True(await writes == 0, bench.Errors + node.Log);
         await ConvergeAsync(cluster);
     }
 

@@ -8,7 +8,7 @@ namespace Kvorum.SystemTests.Procedures;
 /// </summary>
 public sealed class ProcedureTests
 {
-    private const int Lanes = 4;
+    private const int Lanes = 3;
 
     private static readonly Lazy<Combination[]> Chosen = new(Choose);
 
@@ -95,16 +95,6 @@ public sealed class ProcedureTests
     public sealed class Lane3
     {
         public static TheoryData<string> Names { get; } = NamesOf(lane: 2);
-
-        [Theory(SkipTestWithoutData = true)]
-        [MemberData(nameof(Names))]
-        public Task Nothing_is_lost_or_exposed(string combination) => RunAsync(combination);
-    }
-
-    [Trait("Campaign", "sample")]
-    public sealed class Lane4
-    {
-        public static TheoryData<string> Names { get; } = NamesOf(lane: 3);
 
         [Theory(SkipTestWithoutData = true)]
         [MemberData(nameof(Names))]
