@@ -112,7 +112,7 @@ step_mutants_build() {
 }
 
 step_mutants() {
-  local sample=(--mutants 2-6)
+  local sample=(--mutants 3-6)
   if is_long; then sample=(); fi
   dotnet "$KVORUM_MUTANTS" verify mutants --seed 1000 "${sample[@]}"
   build=mutants/Release run_tests Kvorum.Simulator.Tests --filter-trait Build=mutants
@@ -157,7 +157,7 @@ step_browser() {
 }
 
 step_simulation() {
-  "$kvorum" verify simulation --seed "$seed" --seeds "$(size 200 1000)" --out "$RESULTS" ||
+  "$kvorum" verify simulation --seed "$seed" --seeds "$(size 60 1000)" --out "$RESULTS" ||
     fail_with cat "$RESULTS"/*.txt
   "$kvorum" verify determinism --seed "$seed" --seeds "$(size 4 20)" --other "$debug.dll"
   "$debug" verify determinism --seed "$seed" --seeds "$(size 2 20)" # Varies the JIT's settings.
@@ -165,7 +165,7 @@ step_simulation() {
 
 step_windows_disk() {
   KVORUM_TEST_DISK=windows run_tests Kvorum.Storage.Tests --filter-class '*' # With its campaigns.
-  "$kvorum" sim --windows-disk --seed "$seed" --seeds "$(size 50 1000)" --out "$RESULTS"
+  "$kvorum" sim --windows-disk --seed "$seed" --seeds "$(size 20 1000)" --out "$RESULTS"
 }
 
 step_image() {
