@@ -18,7 +18,7 @@ public sealed class PackageFeed : IAsyncLifetime
     ];
 
     public static string UsersCache { get; } = Environment.GetEnvironmentVariable("NUGET_PACKAGES")
-        ?? $"{Environment.GetFolderPath(Environment.SpecialFolder.UserProfile)}/.nuget/packages";
+        ?? $"{Environment.GetFolderPath(Environment.SpecialFolder.UserProfile)}/.nuget/packages/";
 
     /// <summary>eng/check.cs passes the one that it has already built.</summary>
     public string Clone => Environment.GetEnvironmentVariable("KVORUM_TEST_CLONE") ?? Path("clone");

@@ -7,6 +7,11 @@ namespace Kvorum.Package.Tests;
 [Trait("Campaign", "sample")]
 public sealed class ReadmeTests(PackageFeed feed) : IDisposable
 {
+    /// <summary>With the package cache and version that the clone was packed with, nothing compiles again.</summary>
+    private static readonly string AsBuilt = Campaign.IsLong
+        ? "env"
+        : $"env -u NUGET_FALLBACK_PACKAGES NUGET_PACKAGES='{PackageFeed.UsersCache}' IsShipping=true";
+
     private readonly TemporaryDirectory _home = new();
 
     [Fact]
@@ -15,20 +20,27 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
         var command = Commands("dotnet run -c").Split('#')[0];
         var port = FreePorts.Block(30);
 
-        // The clone is built already. With the version of its packages, nothing is compiled again.
-        var version = Campaign.IsLong ? "" : "IsShipping=true";
-        using var up = Start(feed.Clone, $"{version} exec {command} --port {port} --data-dir ~/kvorum-data");
-        await Wait.UntilAsync("the table", Tool.Limit, () => up.HasExited || up.Output.Contains("Ctrl-C stops"));
+        using var up = Start(feed.Clone, $"exec {AsBuilt} {command} --port {port} --data-dir ~/kvorum-data");
+        try
+        {
+            await Wait.UntilAsync("the table", Tool.Limit, () => up.HasExited || up.Output.Contains("Ctrl-C stops"));
+            Assert.Matches("n[123] +[0-9]+ +leader", up.Output + up.Errors);
+            Assert.Equal("OK", await KvorumAsync("put", "greeting", "hello"));
+            await RunAsync("/", Assert.Single(Regex.Matches(up.Output, "kill -9 [0-9]+")).Value);
+            Assert.Equal("hello", await KvorumAsync("get", "greeting"));
+        }
+        finally
+        {
+            up.Signal(KvorumProcess.SigTerm); // Killing 'dotnet run' would leave the cluster running.
+            await up.WaitForExitAsync(Wait.Usual);
+        }
 
-        Assert.Matches("n[123] +[0-9]+ +leader", up.Output + up.Errors);
-        var program = Regex.Match(up.Output, "(?m)^Try: +(.+) put greeting hello").Groups[1].Value;
-        var kill = Regex.Match(up.Output, "kill -9 [0-9]+").Value;
-        var nodes = $"--timeout 30s --endpoints 127.0.0.1:{port},127.0.0.1:{port + 10},127.0.0.1:{port + 20}";
-        Assert.Equal("OK\nhello", await RunAsync(
-            feed.Clone, $"{program} put greeting hello {nodes}\n{kill}\n{program} get greeting {nodes}"));
-        Assert.StartsWith("kill -9 ", kill);
-        up.Signal(KvorumProcess.SigTerm);
-        await up.WaitForExitAsync(Wait.Usual);
+        async Task<string> KvorumAsync(params string[] arguments)
+        {
+            var nodes = $"127.0.0.1:{port},127.0.0.1:{port + 10},127.0.0.1:{port + 20}";
+            using var run = await KvorumProcess.RunAsync([.. arguments, "--endpoints", nodes, "--timeout", "25s"]);
+            return run.ExitCode == 0 ? run.Output : run.Errors;
+        }
     }
 
     [Fact]
@@ -144,7 +156,7 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
 
     private async Task<string> RunAsync(string folder, string script)
     {
-        using var shell = Start(folder, script);
+        using var shell = Start(folder, script.Replace("dotnet pack ", $"{AsBuilt} dotnet pack "));
         Assert.True(await shell.WaitForExitAsync(Tool.Limit) == 0, $"{script}\n{shell.Output}\n{shell.Errors}");
         return shell.Output;
     }
