@@ -228,7 +228,7 @@ internal sealed record TestRun(string Class, string? Name, string? Outcome, doub
             classById[(string?)test.Attribute("testId")].FirstOrDefault() ?? "",
             (string?)test.Attribute("testName"), (string?)test.Attribute("outcome"),
             TimeSpan.Parse((string?)test.Attribute("duration") ?? "0", CultureInfo.InvariantCulture).TotalSeconds,
-            (test.Descendants(trx + "Message").FirstOrDefault() ?? test.Element(trx + "Output"))?.Value));
+            (test.Descendants(trx + "ErrorInfo").FirstOrDefault() ?? test.Element(trx + "Output"))?.Value));
         var ofVitest = root.Descendants("testcase").Select(test => new TestRun(
             (string?)test.Attribute("classname") ?? "", (string?)test.Attribute("name"),
             test.Element("failure") is not null ? "Failed" : test.Element("skipped") is null ? "Passed" : "NotExecuted",
