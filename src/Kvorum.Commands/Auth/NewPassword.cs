@@ -27,9 +27,10 @@ internal static class NewPassword
             ? PasswordFile.Read(Flag, path)
             : PasswordInput.Variable(Variable) ?? Prompt(user));
         var bytes = Encoding.UTF8.GetByteCount(password);
+        var advice = bytes == 0 ? " 'kvorum user add --no-password' adds a user without one." : "";
         return bytes is > 0 and <= BytesMax
             ? password
-            : throw new UsageException($"New password: expected 1 to {BytesMax} bytes, found {bytes}.");
+            : throw new UsageException($"New password: expected 1 to {BytesMax} bytes, found {bytes}.{advice}");
     }
 
     private static string Prompt(string user)

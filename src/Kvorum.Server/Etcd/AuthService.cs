@@ -154,7 +154,8 @@ internal sealed class AuthService(EtcdNode node)
 
         if (hashed.Length == 0)
         {
-            throw new ArgumentException("kvorum: the new password is empty");
+            // No password matches this. Unlike null, which stands for no_password, a later change replaces it.
+            return Task.FromResult("");
         }
 
         var hash = Base64.IsValid(hashed) ? Encoding.UTF8.GetString(Convert.FromBase64String(hashed)) : "";

@@ -51,7 +51,6 @@ public sealed class LoginTests
         foreach (var (body, message) in new (object, string)[]
         {
             (new { name = "a", password = new string('é', 37) }, "exceeds 72 bytes"),
-            (new { name = "a" }, "password is empty"), (new { name = "a", password = "" }, "password is empty"),
             (new { name = "a\n", password = "x" }, "control"), (new { name = "" }, "user name is empty"),
             (new { name = new string('a', 70_000) }, "bytes"), (new { name = "a", hashedPassword = "eA==" }, "bcrypt"),
         })
@@ -68,6 +67,27 @@ public sealed class LoginTests
     }
 
     [Fact]
+    public async Task An_empty_password_admits_nobody_until_it_is_replaced()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.AdminAsync("user/add", new { name = "added", password = "" });
+        await cluster.AdminAsync("user/changepw", new { name = "alice", password = "" });
+        Assert.Equal(401, await cluster.StatusAsync(Alice, "GET /"));
+
+        foreach (var name in (string[])["added", "alice"])
+        {
+            var login = new { name, password = "" };
+            Assert.Equal(401, await cluster.StatusAsync(Basic(name, ""), "GET /"));
+            Assert.Equal(401, await cluster.StatusAsync(null, "POST /v1/auth/login", login));
+            Assert.Contains(
+                "authentication failed", (await cluster.AskAsync(null, "POST /v3/auth/authenticate", login)).Text);
+
+            await cluster.AdminAsync("user/changepw", new { name, password = PasswordOf(name) });
+            Assert.Equal(200, await cluster.StatusAsync(Basic(name), "GET /"));
+        }
+    }
+
+    [Fact]
     public async Task A_common_name_is_a_user_except_over_json_and_for_other_sites()
     {
         using var certificates = new TestCertificates();
@@ -75,7 +95,8 @@ public sealed class LoginTests
             1, options => options with { ClientTls = options.ClientTls with { DemandsCertificate = true } },
             certificates: certificates);
         Assert.Equal(403, await cluster.StatusAsync(null, "GET /"));
-        await cluster.AddUserAsync("client", "app");
+        await cluster.AdminAsync("user/add", new { name = "client", password = "" }); // As etcd's own tests do.
+        await cluster.AdminAsync("user/grant", new { user = "client", role = "app" });
 
         Assert.Equal("peer-ca-shared", $"{(await cluster.OkAsync(null, "GET /"))?["status"]?["auth_warnings"]?[0]}");
         Assert.Equal(400, await cluster.StatusAsync(null, "POST /v3/maintenance/status", new { }));
