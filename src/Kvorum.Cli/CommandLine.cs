@@ -84,6 +84,12 @@ internal static class CommandLine
             return ExitCode.Done;
         }
 
+        if (args is ["gateway" or "grpc-proxy", ..])
+        {
+            Report($"Kvorum has no '{args[0]}'. Give clients all endpoints, use a TCP load balancer, or run etcd's.");
+            return ExitCode.Usage;
+        }
+
         args = EtcdCommandLine.Translate(args, isNamedEtcd, Environment.GetEnvironmentVariable);
         var isJson = JsonFailure.IsWanted(args, Environment.GetEnvironmentVariable);
         Action<string> report = isJson ? message => JsonFailure.Write(message, []) : Report;

@@ -12,9 +12,7 @@ internal enum Treatment
 }
 
 /// <summary>Flags of etcd that are treated alike: one row of <see cref="EtcdFlagTable"/> and of the manual.</summary>
-/// <param name="Flags">
-/// Separated by spaces. A flag that is not honored is a switch, or ends in =N, =TIME or =TEXT.
-/// </param>
+/// <param name="Flags">Separated by spaces. A flag that is not honored is a switch, or ends in '='.</param>
 /// <param name="Note">Why, or what to use instead; for an honored flag, how it differs from etcd's.</param>
 internal sealed record EtcdFlagRow(Treatment Treatment, string Flags, string Note = "")
 {
@@ -36,21 +34,14 @@ internal sealed record EtcdFlagRow(Treatment Treatment, string Flags, string Not
         from flag in Flags.Split(' ')
         let parts = flag.Replace(EitherPrefix, "", StringComparison.Ordinal).Split('=')
         from prefix in Prefixes.Take(flag.StartsWith(EitherPrefix, StringComparison.Ordinal) ? 2 : 1)
-        select new EtcdFlag(prefix + parts[0], Setting ?? parts[0], parts.ElementAtOrDefault(1), this);
+        select new EtcdFlag(prefix + parts[0], Setting ?? parts[0], HasValue: parts.Length > 1, this);
 }
 
 /// <summary>One flag of etcd.</summary>
 /// <param name="Key">The name under which its value is kept; the same for all names of a setting.</param>
-/// <param name="ValueName">N, TIME or TEXT; null for a switch, and where the setting says it.</param>
-internal sealed record EtcdFlag(string Name, string Key, string? ValueName, EtcdFlagRow Row)
+/// <param name="HasValue">False for a switch, and for an honored flag, whose setting says it.</param>
+internal sealed record EtcdFlag(string Name, string Key, bool HasValue, EtcdFlagRow Row)
 {
-    /// <summary>The gates of etcd 3.6. Each replaces a flag that is ignored.</summary>
-    private static readonly string[] FeatureGates =
-    [
-        "AllAlpha", "AllBeta", "CompactHashCheck", "InitialCorruptCheck", "LeaseCheckpoint", "LeaseCheckpointPersist",
-        "SetMemberLocalAddr", "StopGRPCServiceOnDefrag", "TxnModeWriteWithSharedBuffer",
-    ];
-
     public string Variable => $"ETCD_{Name.Replace('-', '_').ToUpperInvariant()}";
 
     /// <summary>Reports a value of a flag that is not honored.</summary>
@@ -86,18 +77,7 @@ internal sealed record EtcdFlag(string Name, string Key, string? ValueName, Etcd
         }
     }
 
-    private string Canonical(string text) => ValueName switch
-    {
-        _ when Row == EtcdFlagTable.Obsolete => text,
-        null => SettingText.Boolean(text) ? "true" : "false",
-        "N" => $"{Amount.Count(text, 0, long.MaxValue)}",
-        "TIME" => $"{Amount.GoDuration(text, TimeSpan.Zero)}",
-        _ when Name == "feature-gates" && !SettingText.Words(text).All(IsFeatureGate) =>
-            throw new FormatException($"NAME=true or NAME=false for {string.Join(", ", FeatureGates)}"),
-        _ => text,
-    };
-
-    private static bool IsFeatureGate(string text) =>
-        text.Split('=', StringSplitOptions.TrimEntries) is [var name, var value] && FeatureGates.Contains(name)
-        && bool.TryParse(value, out _);
+    /// <summary>A value without an effect is not checked: a later etcd may accept more than today's.</summary>
+    private string Canonical(string text) =>
+        HasValue || Row == EtcdFlagTable.Obsolete ? text : SettingText.Boolean(text) ? "true" : "false";
 }

@@ -2,12 +2,13 @@ using static Kvorum.Commands.Serve.Treatment;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>Every flag of etcd 3.4 to 3.6. SettingsPageTests writes docs/etcd-flags.md from it.</summary>
+/// <summary>Every flag of etcd 3.4 to 3.7. SettingsPageTests writes docs/etcd-flags.md from it.</summary>
 internal static class EtcdFlagTable
 {
     public static EtcdFlagRow Obsolete { get; } = new(
         Refused, "cluster-active-size cluster-remove-delay cluster-sync-interval config force max-result-buffer "
-        + "max-retry-attempts peer-heartbeat-interval peer-election-timeout retry-interval snapshot v vv",
+        + "max-retry-attempts peer-heartbeat-interval peer-election-timeout retry-interval snapshot v vv "
+        + "test.coverprofile test.outputdir",
         "Obsolete: remove it. A node that is started as etcd only warns.");
 
     public static IReadOnlyList<EtcdFlagRow> Rows { get; } = [.. HonoredRows(), .. IgnoredRows(), .. RefusedRows()];
@@ -21,7 +22,7 @@ internal static class EtcdFlagTable
 
     /// <summary>Whether a flag of either program may stand without a value.</summary>
     public static bool IsSwitch(string name) => ServeSettingsTable.Find(KeyOf(name) ?? "")?.IsSwitch
-        ?? Find(name) is { ValueName: null, Row.Treatment: not Honored };
+        ?? Find(name) is { HasValue: false, Row.Treatment: not Honored };
 
     private static EtcdFlagRow[] HonoredRows() =>
     [
@@ -49,55 +50,54 @@ internal static class EtcdFlagTable
 
     private static EtcdFlagRow[] IgnoredRows() =>
     [
-        new(Ignored, "max-snapshots=N max-wals=N", "Log segments and snapshots are deleted once they are not needed."),
-        new(Ignored, "backend-batch-interval=TIME backend-batch-limit=N "
-            + "[experimental-]backend-bbolt-freelist-type=TEXT "
-            + "[experimental-]bootstrap-defrag-threshold-megabytes=N experimental-stop-grpc-service-on-defrag "
+        new(Ignored, "max-snapshots= max-wals=", "Log segments and snapshots are deleted once they are not needed."),
+        new(Ignored, "backend-batch-interval= backend-batch-limit= "
+            + "[experimental-]backend-bbolt-freelist-type= "
+            + "[experimental-]bootstrap-defrag-threshold-megabytes= experimental-stop-grpc-service-on-defrag "
             + "experimental-txn-mode-write-with-shared-buffer [experimental-]memory-mlock",
             "Kvorum does not store its data in bbolt."),
-        new(Ignored, "[experimental-]compaction-batch-limit=N [experimental-]compaction-sleep-interval=TIME",
+        new(Ignored, "[experimental-]compaction-batch-limit= [experimental-]compaction-sleep-interval=",
             "Compaction paces itself."),
-        new(Ignored, "experimental-initial-corrupt-check [experimental-]corrupt-check-time=TIME "
-            + "experimental-compact-hash-check-enabled [experimental-]compact-hash-check-time=TIME",
+        new(Ignored, "experimental-initial-corrupt-check [experimental-]corrupt-check-time= "
+            + "experimental-compact-hash-check-enabled [experimental-]compact-hash-check-time=",
             "Checksums are always verified; 'kvorum doctor' compares replicas."),
         new(Ignored, "experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist",
             "Lease checkpoints are always on."),
-        new(Ignored, "feature-gates=TEXT", "Each gate replaces a flag that has no effect."),
+        new(Ignored, "feature-gates=", "No gate has an effect, so any name is accepted."),
         new(Ignored, "pre-vote strict-reconfig-check", "This is always on."),
-        new(Ignored, "initial-election-tick-advance raft-read-timeout=TIME raft-write-timeout=TIME "
-            + "[experimental-]downgrade-check-time=TIME experimental-set-member-localaddr "
+        new(Ignored, "initial-election-tick-advance raft-read-timeout= raft-write-timeout= "
+            + "[experimental-]downgrade-check-time= experimental-set-member-localaddr "
             + "next-cluster-version-compatible", "Kvorum has its own peer protocol."),
         new(Ignored, "[experimental-]peer-skip-client-san-verification",
             "A peer's source address is never checked; use --peer-cert-allowed-hostname.") { Unless = "true" },
         new(Ignored, "unsafe-no-fsync", "Writes are always synced; for tests, put --data-dir on a tmpfs.")
         { Unless = "false" },
-        new(Ignored, "[experimental-]max-learners=N", "A cluster has at most 16 members, learners included."),
-        new(Ignored, "grpc-keepalive-min-time=TIME", "Clients may ping at any rate."),
+        new(Ignored, "[experimental-]max-learners=", "A cluster has at most 16 members, learners included."),
+        new(Ignored, "grpc-keepalive-min-time=", "Clients may ping at any rate."),
         new(Ignored, "socket-reuse-address socket-reuse-port", "A port can be reused once its node has stopped."),
-        new(Ignored, "logger=TEXT debug log-package-levels=TEXT", "Use --log-level and --log-format."),
-        new(Ignored, "enable-log-rotation log-rotation-config-json=TEXT", "Use logrotate; no signal is needed."),
-        new(Ignored, "[experimental-]warning-apply-duration=TIME [experimental-]warning-unary-request-duration=TIME",
+        new(Ignored, "logger= debug log-package-levels= disable-log-sampling", "Use --log-level and --log-format."),
+        new(Ignored, "enable-log-rotation log-rotation-config-json=", "Use logrotate; no signal is needed."),
+        new(Ignored, "[experimental-]warning-apply-duration= [experimental-]warning-unary-request-duration=",
             "The threshold for slow requests follows --election-timeout."),
-        new(Ignored, "metrics=TEXT", "All metrics are always exported."),
+        new(Ignored, "metrics=", "All metrics are always exported."),
         new(Ignored, "enable-pprof [experimental-]enable-distributed-tracing "
-            + "[experimental-]distributed-tracing-address=TEXT [experimental-]distributed-tracing-service-name=TEXT "
-            + "[experimental-]distributed-tracing-instance-id=TEXT [experimental-]distributed-tracing-sampling-rate=N",
+            + "[experimental-]distributed-tracing-address= [experimental-]distributed-tracing-service-name= "
+            + "[experimental-]distributed-tracing-instance-id= [experimental-]distributed-tracing-sampling-rate=",
             "There are no Go profiles; for traces, set OTEL_EXPORTER_OTLP_ENDPOINT."),
-        new(Ignored, "enable-v2 experimental-enable-v2v3=TEXT "
-            + "v2-deprecation=TEXT proxy-failure-wait=N proxy-refresh-interval=N proxy-dial-timeout=N "
-            + "proxy-write-timeout=N proxy-read-timeout=N", "There is no v2 API."),
-        new(Ignored, "discovery-fallback=TEXT discovery-dial-timeout=TIME discovery-request-timeout=TIME "
-            + "discovery-keepalive-time=TIME discovery-keepalive-timeout=TIME discovery-insecure-transport "
-            + "discovery-insecure-skip-tls-verify", "There is no discovery."),
+        new(Ignored, "enable-v2 experimental-enable-v2v3= "
+            + "v2-deprecation= proxy-failure-wait= proxy-refresh-interval= proxy-dial-timeout= "
+            + "proxy-write-timeout= proxy-read-timeout=", "There is no v2 API."),
+        new(Ignored, "discovery-fallback= discovery-dial-timeout= discovery-request-timeout= "
+            + "discovery-keepalive-time= discovery-keepalive-timeout= discovery-insecure-transport "
+            + "discovery-insecure-skip-tls-verify discovery-proxy= discovery-srv-name= discovery-cert= discovery-key= "
+            + "discovery-cacert= discovery-user= discovery-password=", "There is no discovery."),
     ];
 
     private static EtcdFlagRow[] RefusedRows() =>
     [
-        new(Refused, "discovery=TEXT discovery-proxy=TEXT discovery-srv=TEXT discovery-srv-name=TEXT "
-            + "discovery-token=TEXT discovery-endpoints=TEXT discovery-cert=TEXT discovery-key=TEXT "
-            + "discovery-cacert=TEXT discovery-user=TEXT discovery-password=TEXT",
+        new(Refused, "discovery= discovery-srv= discovery-token= discovery-endpoints=",
             "Use --initial-cluster or --join. A member that has data only warns.") { IsForFirstStart = true },
-        new(Refused, "proxy=TEXT",
+        new(Refused, "proxy=",
             "Give clients all endpoints, or use a TCP load balancer. A member that has data only warns.")
         { Unless = "off", IsForFirstStart = true },
         Obsolete,

@@ -11,11 +11,25 @@ internal static class EtcdValues
         foreach (var (key, value) in given.ToArray())
         {
             var text = TypedText.Clean(value.Text);
+            var isForEtcd = IsForEtcd(key, value, isEtcd);
+            if (isForEtcd && UnknownItems(key, text) is [_, ..] unknown)
+            {
+                // Only their names: an option of --auth-token may hold a secret.
+                var names = unknown.Select(item => SettingText.Shown(item.Split('=')[0]));
+                warnings.Add($"--{key}: ignoring {string.Join(", ", names)} ({value.Source})");
+                Replace(key, string.Join(',', ItemsOf(text).Except(unknown)) is [_, ..] rest ? rest : null);
+                continue;
+            }
+
             var adapted = key switch
             {
                 "initial-cluster" when isEtcd || TextOf("initial-cluster-state") == "existing" => OneUrlEach(text),
-                _ when !value.IsFromEtcdFile => text,
-                "auto-compaction-retention" when TextOf("auto-compaction-mode") == "revision" => Revisions(text),
+                _ when !isForEtcd => text,
+                "auto-compaction-retention" => Retention(text, TextOf("auto-compaction-mode")),
+                "log-level" or "log-format" or "tls-max-version" => FailureOf(key, text) is null ? text : null,
+
+                // Templates of files have these without TLS. A flag or a variable is a demand, and is never dropped.
+                _ when !value.IsFromEtcdFile => WithinLimits(key, text),
                 "client-cert-auth" when text == "true" && !HasTls("") => "false",
                 "peer-client-cert-auth" when text == "true" && !HasTls("peer-") => "false",
                 "client-cert-allowed-cn" or "client-cert-allowed-hostname" when !HasTls("") => null,
@@ -28,10 +42,14 @@ internal static class EtcdValues
             }
 
             warnings.Add($"--{key}: using {adapted ?? "the default"} for {SettingText.Shown(text)} ({value.Source})");
-            given.Remove(key);
-            if (adapted is not null)
+            Replace(key, adapted);
+        }
+
+        void Replace(string key, string? text)
+        {
+            if (given.Remove(key, out var value) && text is not null)
             {
-                given[key] = value with { Text = adapted };
+                given[key] = value with { Text = text };
             }
         }
 
@@ -42,6 +60,31 @@ internal static class EtcdValues
             || TextOf($"{port}auto-tls") is not ("" or "false");
     }
 
+    /// <summary>Kvorum's own flags, variables and files are strict, so that they reveal typing mistakes.</summary>
+    private static bool IsForEtcd(string key, GivenSetting value, bool isEtcd) => value.Origin switch
+    {
+        SettingOrigin.Flag => isEtcd && EtcdFlagTable.All.Any(flag => flag.Key == key),
+        SettingOrigin.Variable => value.Place?.StartsWith(EtcdEnvironment.Prefix, StringComparison.Ordinal) is true,
+        _ => value.IsFromEtcdFile,
+    };
+
+    private static string[] ItemsOf(string list) =>
+        [.. list.Split(',').Select(TypedText.Clean).Where(item => item.Length > 0)];
+
+    /// <summary>The items that Kvorum cannot use, if the list allows no more without them.</summary>
+    private static string[] UnknownItems(string key, string list) => (key, ItemsOf(list)) switch
+    {
+        ("cors", var origins) => [.. origins.Where(origin => !OptionCheck.IsOrigin(origin))],
+
+        // An empty list would allow every suite.
+        ("cipher-suites", var suites) when suites.Any(suite => FailureOf(key, suite) is null) =>
+            [.. suites.Where(suite => FailureOf(key, suite) is not null)],
+        ("auth-token", ["simple", .. var options]) => options,
+        ("auth-token", ["jwt", .. var options]) =>
+            [.. options.Where(option => option.Split('=') is [var name, _] && !JwtTokens.IsOption(name.Trim()))],
+        _ => [],
+    };
+
     /// <summary>
     /// etcd repeats a name for each of its peer URLs, and 'etcdctl member add' prints none for a member that has not
     /// started yet.
@@ -50,31 +93,42 @@ internal static class EtcdValues
         ',',
         members.Split(',').Where(member => !member.StartsWith('=')).DistinctBy(member => member.Split('=')[0]));
 
-    /// <summary>etcd takes a duration for its nanoseconds, which is more revisions than there ever are.</summary>
-    private static string? Revisions(string text)
+    /// <summary>As revisions, etcd takes a duration for its nanoseconds, which is more than there ever are.</summary>
+    private static string? Retention(string text, string mode)
     {
         try
         {
-            return Quantity.Count(text) is null && Quantity.Milliseconds(text, 1, 0) >= Quantity.Second ? null : text;
-        }
-        catch (FormatException)
-        {
-            return text; // The setting reports it.
-        }
-    }
+            if (mode.Equals("revision", StringComparison.OrdinalIgnoreCase))
+            {
+                var isDuration = Quantity.Count(text) is null && Quantity.Milliseconds(text, 1, 0) >= Quantity.Second;
+                return isDuration ? null : text;
+            }
 
-    /// <returns>Null for the default, which is what 0 stands for in a generated file.</returns>
-    private static string? WithinLimits(string key, string text)
-    {
-        try
-        {
-            ServeSettingsTable.Find(key)?.Read(new ServeSettings(), text);
+            _ = Amount.Retention(text);
             return text;
         }
         catch (FormatException e)
         {
-            // Like etcd, it takes the default for a wrong cost: the nearest would be the weakest or the slowest.
-            return e is not OutOfRangeException range ? text : key == "bcrypt-cost" ? null : range.Nearest;
+            return (e as OutOfRangeException)?.Nearest ?? text; // The setting reports any other mistake.
+        }
+    }
+
+    /// <returns>Null for the default, which is what 0 stands for in a generated file.</returns>
+    private static string? WithinLimits(string key, string text) =>
+        FailureOf(key, text) is not OutOfRangeException range ? text
+        : key == "bcrypt-cost" ? null // As in etcd: the nearest cost would be the weakest or the slowest.
+        : range.Nearest;
+
+    private static FormatException? FailureOf(string key, string text)
+    {
+        try
+        {
+            ServeSettingsTable.Find(key)?.Read(new ServeSettings(), text);
+            return null;
+        }
+        catch (FormatException e)
+        {
+            return e;
         }
     }
 }

@@ -16,6 +16,8 @@ internal static class LogOutputs
         {
             "default" or "systemd/journal" or "/dev/stderr" or StandardError => StandardError,
             "/dev/stdout" or StandardOutput => StandardOutput,
+            _ when output.StartsWith("file:///", StringComparison.Ordinal) =>
+                SettingText.File(Uri.UnescapeDataString(output["file://".Length..])),
             _ => SettingText.File(output),
         }).Distinct(),
     ];

@@ -135,10 +135,10 @@ internal static class SettingText
 
     private static Uri Url(string text) => TcpUrl(text, portMin: 1);
 
-    private static Uri OwnUrl(string text) =>
-        text.StartsWith("unix://", StringComparison.Ordinal) || text.StartsWith("unixs://", StringComparison.Ordinal)
-            ? SocketUrl.ParseUnix(text)
-            : TcpUrl(text, portMin: 0);
+    /// <summary>etcd also takes unix:PATH, without the two slashes.</summary>
+    private static Uri OwnUrl(string text) => text.Split(':', 2) is [var scheme and ("unix" or "unixs"), var path]
+        ? SocketUrl.ParseUnix(path is ['/', '/', ..] ? text : $"{scheme}://{path}")
+        : TcpUrl(text, portMin: 0);
 
     private static Uri TcpUrl(string text, int portMin)
     {

@@ -35,6 +35,8 @@ internal sealed partial class JwtTokens(
 
     public bool CanSign => signingKey is not null;
 
+    public static bool IsOption(string name) => name is "sign-method" or "priv-key" or "pub-key" or "ttl";
+
     /// <returns>Null for simple tokens.</returns>
     /// <exception cref="ArgumentException">The setting or a key file is invalid.</exception>
     public static JwtTokens? Parse(string setting, TimeProvider time) =>
@@ -51,7 +53,7 @@ internal sealed partial class JwtTokens(
         foreach (var pair in parts.Skip(1).Select(part => part.Split('=', 2, StringSplitOptions.TrimEntries)))
         {
             Require(
-                pair is ["sign-method" or "priv-key" or "pub-key" or "ttl", _] && values.TryAdd(pair[0], pair[1]),
+                pair is [var name, _] && IsOption(name) && values.TryAdd(pair[0], pair[1]),
                 "sign-method=, priv-key=, pub-key= and ttl=, each at most once", TypedText.Quote(pair[0]));
         }
 

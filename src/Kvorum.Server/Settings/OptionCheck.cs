@@ -69,7 +69,7 @@ internal static class OptionCheck
     }
 
     /// <summary>As browsers write one: scheme, name and unusual port, and nothing behind them.</summary>
-    private static bool IsOrigin(string text) => text == AnyOrigin
+    public static bool IsOrigin(string text) => text == AnyOrigin
         || (Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Scheme is "http" or "https"
             && url.GetLeftPart(UriPartial.Authority) == text);
 

@@ -116,6 +116,16 @@ public sealed class EtcdReplacementTests : IDisposable
     }
 
     [Theory]
+    [InlineData("gateway")]
+    [InlineData("grpc-proxy")]
+    public async Task A_proxy_of_etcd_is_refused_with_the_alternatives(string command)
+    {
+        using var proxy = KvorumProcess.Start(_etcd, [command, "start"], new Dictionary<string, string>());
+        Assert.Equal(2, await proxy.WaitForExitAsync(Wait.Usual));
+        Assert.Matches($"no '{command}'.*load balancer", proxy.Errors);
+    }
+
+    [Theory]
     [InlineData("ignore", "serve --listen-client-urls http://127.0.0.1:$1 --listen-peer-urls http://127.0.0.1:0")]
     [InlineData("block", "serve --listen-client-urls http://127.0.0.1:$1 --listen-peer-urls http://127.0.0.1:0")]
     [InlineData("ignore", "up --nodes 1 --port $1")]

@@ -87,9 +87,11 @@ public sealed class EtcdSettingsTests : IDisposable
     [InlineData("name", "a/b", "error", "letters, digits")]
     [InlineData("name", "名名名名名名名名名名名名名名名名名名名名名名", "error", "64 bytes")]
     [InlineData("discovery-srv", "example.com", "error", "Use --initial-cluster")]
-    [InlineData("max-wals", "five", "error", "a whole number")]
+    [InlineData("discovery-user", "a", "warning", "no discovery")]
+    [InlineData("compaction-batch-limit", "-1", "warning", "has no effect")]
+    [InlineData("corrupt-check-time", "-1s", "warning", "has no effect")]
     [InlineData("pre-vote", "ture", "error", "true or false")]
-    [InlineData("feature-gates", "InitialCoruptCheck=true", "error", "NAME=true")]
+    [InlineData("feature-gates", "FastLeaseKeepAlive=0,OfALaterRelease=true", "warning", "has no effect")]
     [InlineData("grpc-keepalive-interval", "30", "error", "a duration such as 5s")]
     [InlineData("watch-progress-notify-interval", "9000h", "error", "to 720h")]
     [InlineData("backend-batch-interval", "500us", "warning", "bbolt")]
@@ -218,6 +220,54 @@ public sealed class EtcdSettingsTests : IDisposable
         Assert.Equal(expected, Describe(Read(flags)));
         Assert.Equal(warnings, _warnings.Count);
     }
+
+    /// <summary>The result equals that of the plain value; null stands for the default.</summary>
+    [Theory]
+    [InlineData("bcrypt-cost", "99", null)]
+    [InlineData("max-txn-ops", "0", null)]
+    [InlineData("auth-token-ttl", "0", null)]
+    [InlineData("heartbeat-interval", "5", "10")]
+    [InlineData("grpc-keepalive-interval", "500ms", "1s")]
+    [InlineData("grpc-keepalive-timeout", "-1s", null)]
+    [InlineData("snapshot-count", "18446744073709551615", "9223372036854775807")]
+    [InlineData("snapshot-catchup-entries", "200000000", "100000000")]
+    [InlineData("auto-compaction-retention", "100000", "3660d")]
+    [InlineData("log-level", "later", null)]
+    [InlineData("log-format", "later", null)]
+    [InlineData("tls-max-version", "TLS1.4", null)]
+    [InlineData("cipher-suites", "TLS_LATER,TLS_AES_128_GCM_SHA256", "TLS_AES_128_GCM_SHA256")]
+    [InlineData("cors", "https://a:443,http://b:8080", "http://b:8080")]
+    [InlineData("auth-token", "jwt,later=s3cret,ttl=1m", "jwt,ttl=1m")]
+    [InlineData("auth-token", "simple,ttl=1m", "simple")]
+    public void A_harmless_value_for_etcd_only_warns_in_every_source(string name, string value, string? plain)
+    {
+        var path = _directory.At("etcd.conf.yml");
+        File.WriteAllText(path, $"{name}: '{value}'");
+        var asEtcd = new Dictionary<string, string> { [EtcdCommandLine.AsEtcd] = "true" };
+        var expected = Describe(Read(new(asEtcd) { [name] = plain ?? "" }));
+
+        Assert.Equal(expected, Describe(Read(new(asEtcd) { [name] = value })));
+        Assert.Equal(expected, Describe(Read(asEtcd, new() { [EtcdFlagTable.Find(name)!.Variable] = value })));
+        Assert.Equal(expected, Describe(Read(new(asEtcd) { ["config-file"] = path })));
+        Assert.Equal(3, _warnings.Count);
+        Assert.DoesNotContain("s3cret", string.Concat(_warnings), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("cipher-suites", "TLS_LATER")]
+    [InlineData("tls-min-version", "TLS1.4")]
+    [InlineData("auto-compaction-mode", "later")]
+    [InlineData("auto-compaction-retention", "soon")]
+    [InlineData("leader-priority", "101")]
+    public void In_the_place_of_etcd_an_unsafe_value_or_a_wrong_flag_of_kvorum_is_refused(string name, string value) =>
+        Assert.Throws<UsageException>(() => Read(new() { [EtcdCommandLine.AsEtcd] = "true", [name] = value }));
+
+    [Theory]
+    [InlineData("listen-client-urls", "unix:/run/a.sock", "unix:///run/a.sock")]
+    [InlineData("advertise-client-urls", "unixs:a.sock", "unixs://a.sock")]
+    [InlineData("log-outputs", "file:///var/log/a%20b", "/var/log/a b")]
+    public void Other_spellings_of_etcd_mean_the_same(string name, string value, string plain) =>
+        Assert.Equal(Describe(Read(new() { [name] = plain })), Describe(Read(new() { [name] = value })));
 
     [Fact]
     public void A_restriction_in_the_file_of_etcd_is_never_ignored()
