@@ -104,6 +104,7 @@ public sealed partial class RaftNode
             lead.Transferee = null;
         }
 
+        ReplaceSilentTransferee(lead);
         TickPeers(lead);
     }
 

@@ -8,6 +8,9 @@ public sealed partial class RaftNode
     /// <summary>A learner is promoted by itself after it kept up for so many catch-up rounds in a row.</summary>
     internal const int PromotionRounds = 3;
 
+    /// <summary>A transfer passes over a voter that was silent for so many heartbeats.</summary>
+    private const int SilentHeartbeatsMax = 3;
+
     private readonly MembershipHistory _memberships;
     private readonly List<Standing> _standings = [];
     private readonly ForwardMemory _forwards = new();
@@ -449,6 +452,7 @@ public sealed partial class RaftNode
     {
         if (lead.Transferee is { } under)
         {
+            lead.IsTransferToAnybody |= to is null; // A leader that stops asks only once.
             return (AdminResult.Busy, $"leadership is being handed to node {under}.");
         }
 
@@ -462,29 +466,51 @@ public sealed partial class RaftNode
             return (AdminResult.Refused, $"node {wanted} is no voter.");
         }
 
+        if (BestSuccessor(lead, to) is not { } best)
+        {
+            return (AdminResult.Refused, to is null ? "no other voter answers." : $"node {to} does not answer.");
+        }
+
+        lead.Transferee = best.Node;
+        lead.IsTransferToAnybody = to is null;
+        lead.TransferBegunAt = _now;
+        lead.IsTimeoutNowSent = false;
+        return (AdminResult.Accepted, "");
+    }
+
+    /// <summary>The deadline stays, because writes wait until it. Should both voters campaign, votes decide.</summary>
+    private void ReplaceSilentTransferee(LeaderState lead)
+    {
+        if (lead is { Transferee: { } target, IsTransferToAnybody: true }
+            && FindProgress(lead, target) is { } chosen && !IsAnswering(chosen)
+            && BestSuccessor(lead, to: null) is { } next && IsAnswering(next))
+        {
+            lead.Transferee = next.Node;
+            lead.IsTimeoutNowSent = false;
+        }
+    }
+
+    private PeerProgress? BestSuccessor(LeaderState lead, NodeId? to)
+    {
         PeerProgress? best = null;
         foreach (var peer in lead.Peers)
         {
-            if ((to is null || peer.Node == to) && peer.Peer is { IsIncoming: true, Counts: true, IsLinkLost: false }
+            // Not IsLinkLost: the last messages of a peer that has stopped may arrive after its connection is lost.
+            if ((to is null || peer.Node == to) && peer.Peer is { IsIncoming: true, Counts: true, IsUnconnected: false }
                 && IsActive(peer) && (best is null || MeritOf(peer).CompareTo(MeritOf(best)) > 0))
             {
                 best = peer;
             }
         }
 
-        if (best is null)
-        {
-            return (AdminResult.Refused, to is null ? "no other voter answers." : $"node {to} does not answer.");
-        }
-
-        lead.Transferee = best.Node;
-        lead.TransferBegunAt = _now;
-        lead.IsTimeoutNowSent = false;
-        return (AdminResult.Accepted, "");
+        return best;
     }
 
-    private (int Rank, ulong Match) MeritOf(PeerProgress peer) =>
-        (_ranks.FirstOrDefault(rank => rank.Node == peer.Node).Rank, peer.Match.Value);
+    private (bool IsAnswering, int Rank, ulong Match) MeritOf(PeerProgress peer) =>
+        (IsAnswering(peer), _ranks.FirstOrDefault(rank => rank.Node == peer.Node).Rank, peer.Match.Value);
+
+    private bool IsAnswering(PeerProgress peer) =>
+        !peer.Peer.IsUnconnected && _now - peer.HeardAt < (ulong)(SilentHeartbeatsMax * _options.HeartbeatTicks);
 
     /// <summary>The largest value a majority has reached, of both sets in a joint membership.</summary>
     private ulong ReachedByVoters(LeaderState lead, ulong own, Func<PeerProgress, ulong> valueOf)

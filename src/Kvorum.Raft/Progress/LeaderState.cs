@@ -25,6 +25,9 @@ internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
     /// <summary>To whom leadership is being handed; null for nobody.</summary>
     public NodeId? Transferee { get; set; }
 
+    /// <summary>The transfer names no target, so another voter may take the place of a silent one.</summary>
+    public bool IsTransferToAnybody { get; set; }
+
     public ulong TransferBegunAt { get; set; }
 
     public bool IsTimeoutNowSent { get; set; }

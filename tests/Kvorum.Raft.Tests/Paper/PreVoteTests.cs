@@ -234,6 +234,51 @@ public sealed class PreVoteTests
     }
 
     [Fact]
+    public void Transfer_avoids_a_stopped_voter_whose_last_message_came_after_its_connection_was_lost()
+    {
+        var node = SettledLeader(nodes: 5);
+        node.Step(new ConnectionLost(new NodeId(2)));
+        node.Step(new Receive(Messages.HeartbeatReply(2, 1)));
+
+        Assert.Equal(AdminResult.Refused, Assert.Single(node.Step(new TransferLeadership(new NodeId(2))).Admin).Result);
+        Assert.Equal(3UL, Assert.Single(node.Step(new TransferLeadership()).Send.OfType<TimeoutNow>()).To.Value);
+    }
+
+    [Fact]
+    public void Transfer_goes_to_the_next_voter_when_the_connection_to_the_first_is_lost()
+    {
+        var node = SettledLeader(nodes: 5);
+        Sent<TimeoutNow>(node.Step(new TransferLeadership()).Send, 2);
+        node.Step(new ConnectionLost(new NodeId(2)));
+
+        Assert.Equal(3UL, Assert.Single(TickFor(node, 1).OfType<TimeoutNow>()).To.Value);
+    }
+
+    /// <summary>Node 2 is asked first and says nothing more. A target of 0 leaves the choice to the leader.</summary>
+    [Theory]
+    [InlineData(new ulong[] { 0 }, new ulong[] { 2, 3 })]
+    [InlineData(new ulong[] { 2 }, new ulong[] { 2 })]
+    [InlineData(new ulong[] { 2, 0 }, new ulong[] { 2, 3 })]
+    public void Only_a_transfer_without_a_target_replaces_a_silent_voter(ulong[] targets, ulong[] asked)
+    {
+        var node = SettledLeader();
+        var sent = new List<Message>();
+        foreach (var target in targets)
+        {
+            sent.AddRange(node.Step(new TransferLeadership(target == 0 ? null : new NodeId(target))).Send);
+        }
+
+        for (var i = 0; i < 10; i++)
+        {
+            sent.AddRange(TickFor(node, 10));
+            node.Step(new Receive(Messages.HeartbeatReply(3, 1)));
+        }
+
+        Assert.Equal(asked, sent.OfType<TimeoutNow>().Select(timeout => timeout.To.Value));
+        Assert.False(node.IsTransferring);
+    }
+
+    [Fact]
     public void Transfer_is_given_up_after_an_election_timeout()
     {
         var node = SettledLeader();
