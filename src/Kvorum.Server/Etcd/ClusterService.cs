@@ -66,7 +66,9 @@ internal sealed class ClusterService(EtcdNode node)
     {
         await RequireMemberAsync(request.ID, call).ConfigureAwait(false);
         var change = new MemberChange(MemberChangeKind.Remove, request.ID, New: null);
-        await ChangeAsync(change, EtcdErrors.QuorumInDanger(), call).ConfigureAwait(false);
+        var isLastVoter = node.Status.Members.Count(member => member.IsVoter) == 1;
+        await ChangeAsync(change, isLastVoter ? EtcdErrors.QuorumInDanger() : EtcdErrors.Unhealthy(), call)
+            .ConfigureAwait(false);
         var response = new V3.MemberRemoveResponse { Header = node.Header(0) };
         response.Members.AddRange(Members());
         return response;

@@ -53,6 +53,8 @@ internal static class EtcdErrors
     public static GrpcException QuorumInDanger() =>
         Failed("etcdserver: re-configuration failed due to not enough started members");
 
+    public static GrpcException Unhealthy() => new(GrpcStatusCode.Unavailable, "etcdserver: unhealthy cluster");
+
     public static GrpcException Failed(string text) => new(GrpcStatusCode.FailedPrecondition, text);
 
     public static GrpcException Unknown(string text) => new(GrpcStatusCode.Unknown, text);

@@ -14,6 +14,7 @@ internal static class EtcdMetrics
         page.Gauge("etcd_server_has_leader", "1 while a leader is known.", status.Leader is null ? 0 : 1);
         page.Gauge(
             "etcd_server_is_leader", "1 while this node is the leader.", status.Role is NodeRole.Leader ? 1 : 0);
+        page.Gauge("etcd_server_is_learner", "1 while this node is a learner.", Readiness.IsLearner(status) ? 1 : 0);
         page.Counter("etcd_server_leader_changes_seen_total", "Leader changes seen by this node.",
             Volatile.Read(ref metrics.LeaderChanges));
         page.Gauge("etcd_server_proposals_committed_total", "Entries committed, as a log index.", status.CommitIndex);

@@ -211,6 +211,25 @@ public sealed class EtcdClusterTests : IAsyncLifetime
         Assert.Equal((200, "ok\n"), await _cluster.GetAsync(1, "/readyz/non_learner"));
         Assert.Equal(503, (await _cluster.GetAsync(4, "/readyz/non_learner")).Status);
         await _cluster.GetUntilAsync(4, "/readyz", 200);
+        Assert.Contains("\netcd_server_is_learner 0\n", (await _cluster.GetAsync(1, "/metrics")).Item2);
+        Assert.Contains("\netcd_server_is_learner 1\n", (await _cluster.GetAsync(4, "/metrics")).Item2);
+    }
+
+    [Fact]
+    public async Task A_removal_that_would_lose_the_quorum_is_refused_as_unhealthy()
+    {
+        var (voter, stopped) = (_cluster.Servers[1].Node.Status.Node, _cluster.Servers[2].Node.Status.Node);
+        await _cluster.Servers[2].StopAsync();
+        await Wait.UntilAsync("the leader to miss a voter", Wait.Usual, () => Task.FromResult(
+            _cluster.Servers.Take(2).Select(server => server.Node.Status).Any(status =>
+                status.Role is NodeRole.Leader
+                && status.Members.Any(member => member.Node == stopped && !member.IsActive))));
+
+        Assert.Equal(
+            (GrpcStatusCode.Unavailable, "etcdserver: unhealthy cluster"),
+            await FailureOfAsync(_nodes[0].Grpc.UnaryAsync(
+                "/etcdserverpb.Cluster/MemberRemove", new MemberRemoveRequest { ID = voter },
+                MemberRemoveResponse.Parser)));
     }
 
     /// <summary>What those do who keep many objects here: pages of one revision, a watch from there on.</summary>
