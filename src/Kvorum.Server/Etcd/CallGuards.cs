@@ -6,7 +6,7 @@ namespace Kvorum.Server.Etcd;
 
 /// <summary>
 /// Ends lasting calls while the node has no leader or is impaired. All share one timer, which runs while there are any,
-/// so an idle call costs no processor time. Thread-safe.
+/// so an idle call costs no processor time. The same timer reports compactions. Thread-safe.
 /// </summary>
 internal sealed class CallGuards(ServerContext context)
 {
@@ -18,14 +18,16 @@ internal sealed class CallGuards(ServerContext context)
     private ITimer? _timer;
     private long _ticks;
     private long _lastTickWithLeader;
+    private long _compactedRevision;
 
     /// <param name="needsLeader">False for a guard against impairment.</param>
-    public IDisposable Add(GrpcCall call, bool needsLeader)
+    /// <param name="onCompacted">Runs under a lock, within an election timeout after a compaction.</param>
+    public IDisposable Add(GrpcCall call, bool needsLeader, Action? onCompacted = null)
     {
         lock (_lock)
         {
             // A running timer's next tick comes early, and does not count.
-            var guard = new Guard(this, call, needsLeader, _timer is null ? _ticks : _ticks + 1);
+            var guard = new Guard(this, call, needsLeader, _timer is null ? _ticks : _ticks + 1, onCompacted);
             var period = context.Options.ElectionTimeout;
             _guards.Add(guard);
             using (ExecutionContext.SuppressFlow()) // The timer outlives this call.
@@ -58,6 +60,14 @@ internal sealed class CallGuards(ServerContext context)
             _ticks++;
             _lastTickWithLeader = status.Leader is null ? _lastTickWithLeader : _ticks;
             failed = status is { Leader: not null, IsRefusing: false } ? [] : [.. _guards.Where(HasFailed)];
+            if (_compactedRevision != status.CompactedRevision)
+            {
+                _compactedRevision = status.CompactedRevision;
+                foreach (var guard in _guards)
+                {
+                    guard.OnCompacted?.Invoke();
+                }
+            }
         }
 
         foreach (var guard in failed)
@@ -72,13 +82,16 @@ internal sealed class CallGuards(ServerContext context)
             : status.IsRefusing;
     }
 
-    private sealed class Guard(CallGuards owner, GrpcCall call, bool needsLeader, long startTick) : IDisposable
+    private sealed class Guard(CallGuards owner, GrpcCall call, bool needsLeader, long startTick, Action? onCompacted)
+        : IDisposable
     {
         public GrpcCall Call => call;
 
         public bool NeedsLeader => needsLeader;
 
         public long StartTick => startTick;
+
+        public Action? OnCompacted => onCompacted;
 
         public void Dispose() => owner.Remove(this);
     }

@@ -50,9 +50,10 @@ internal sealed class EtcdNode(ServerContext context)
     /// endpoint after Unavailable, unless its text is "no leader". The caller disposes what it gets.
     /// </summary>
     /// <exception cref="NodeImpairedException">It is impaired already.</exception>
-    public IDisposable GuardAgainstImpairment(GrpcCall call) => Status is { IsRefusing: true } status
-        ? throw new NodeImpairedException(status.Impairment)
-        : _guards.Add(call, needsLeader: false);
+    public IDisposable GuardAgainstImpairment(GrpcCall call, Action? onCompacted = null) =>
+        Status is { IsRefusing: true } status
+            ? throw new NodeImpairedException(status.Impairment)
+            : _guards.Add(call, needsLeader: false, onCompacted);
 
     /// <summary>
     /// Clients take a confirmed watch as proof of a leader, so it waits for one, or for its guard to end the call.

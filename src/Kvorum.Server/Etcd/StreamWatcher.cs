@@ -30,6 +30,10 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
 
     public long ToldAt { get; set; }
 
+    /// <summary>The revision after which its client would resume.</summary>
+    public long ToldRevision { get; set; } =
+        create.StartRevision > 0 ? create.StartRevision - 1 : watcher.MadeAtRevision;
+
     /// <summary>
     /// Clients resume after the last reported revision, so reporting this one would replay events before the start.
     /// etcd also withholds the revision just before the start; that one is harmless, and live collections wait for it.

@@ -21,8 +21,8 @@ internal sealed class WatchService(EtcdNode node)
         MessageReader<V3.WatchRequest> requests, MessageWriter<V3.WatchResponse> responses, GrpcCall call)
     {
         using var guard = node.GuardLeaderIfAsked(call);
-        using var impairment = node.GuardAgainstImpairment(call);
         using var stream = new WatchStream(node, new WatchWriter(node, _events, responses, call), call);
+        using var impairment = node.GuardAgainstImpairment(call, stream.OnCompacted);
         await stream.RunAsync(requests).ConfigureAwait(false);
     }
 }

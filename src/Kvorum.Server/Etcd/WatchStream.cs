@@ -55,6 +55,9 @@ internal sealed class WatchStream : IDisposable
     private int _servedWatchers;
     private bool _isProgressAsked;
 
+    /// <summary>Every event that was taken from a watcher has been sent, so progress cannot overtake one.</summary>
+    private bool _isBetweenTurns;
+
     /// <summary>Clients apply the stream's progress to every watcher, so it is never below what one was told.</summary>
     private long _toldRevision;
 
@@ -87,10 +90,27 @@ internal sealed class WatchStream : IDisposable
                 GrpcStatusCode.Unavailable,
                 "kvorum: too many events are queued for watchers; resume from the last event received", e);
         }
+        catch (OperationCanceledException) when (_isBetweenTurns && _node.Context.Lifetime.IsDraining)
+        {
+            // The others may compact before the client has reconnected.
+            using var patience = new CancellationTokenSource(ServerLimits.DrainTimeout, _node.Context.Time);
+            NotifyProgress(_node.Revision);
+            await FlushAsync(patience.Token).ConfigureAwait(false);
+            throw;
+        }
         finally
         {
             await stop.CancelAsync().ConfigureAwait(false);
             await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Any thread.</summary>
+    public void OnCompacted()
+    {
+        if (Volatile.Read(ref _ticker) is not null)
+        {
+            _work.Writer.TryWrite(TickMark);
         }
     }
 
@@ -150,6 +170,7 @@ internal sealed class WatchStream : IDisposable
     {
         while (await _work.Reader.WaitToReadAsync(cancel).ConfigureAwait(false))
         {
+            _isBetweenTurns = false;
             var done = _servedWatchers = 0;
             for (; done < WatchStreamLimits.WorkPerTurnMax && _work.Reader.TryRead(out var item); done++)
             {
@@ -162,6 +183,7 @@ internal sealed class WatchStream : IDisposable
             }
 
             await FlushAsync(cancel).ConfigureAwait(false);
+            _isBetweenTurns = true;
             if (_servedWatchers >= WatchStreamLimits.FanOutWatchersMin && _lagging == 0
                 && done < WatchStreamLimits.WorkPerTurnMax)
             {
@@ -199,7 +221,7 @@ internal sealed class WatchStream : IDisposable
 
                 break;
             default:
-                Tick();
+                NotifyProgress(_node.Status.CompactedRevision);
                 break;
         }
     }
@@ -439,7 +461,7 @@ internal sealed class WatchStream : IDisposable
 
         watcher.Revision = Math.Max(watcher.Revision, events[count - 1].Revision);
         _toldRevision = Math.Max(_toldRevision, watcher.Revision);
-        watcher.ToldAt = _node.Context.Time.GetTimestamp();
+        (watcher.ToldAt, watcher.ToldRevision) = (_node.Context.Time.GetTimestamp(), events[count - 1].Revision);
         _responses.AddPrepared(watcher);
         _servedWatchers++;
         return 0;
@@ -531,18 +553,23 @@ internal sealed class WatchStream : IDisposable
         _progressDelay *= _progressDelay < WatchStreamLimits.ProgressDelayMax ? 2 : 1;
     }
 
-    /// <summary>Watchers that ask for it hear now and then how far they are, even when nothing happens.</summary>
-    private void Tick()
+    /// <summary>
+    /// Watchers that ask for it hear now and then how far they are, even when nothing happens. The others never do:
+    /// their programs may expect an event in every response.
+    /// </summary>
+    /// <param name="revisionMin">A watcher that was last told an older revision does not wait for its interval.</param>
+    private void NotifyProgress(long revisionMin)
     {
         var time = _node.Context.Time;
         foreach (var watcher in _watchers.Values)
         {
             if (watcher.WantsProgress && watcher.IsCurrent
-                && time.GetElapsedTime(watcher.ToldAt) >= _node.Context.Options.WatchProgressInterval
+                && (watcher.ToldRevision < revisionMin
+                    || time.GetElapsedTime(watcher.ToldAt) >= _node.Context.Options.WatchProgressInterval)
                 && !watcher.StartsAfter(watcher.Watcher.CurrentRevision))
             {
-                watcher.ToldAt = time.GetTimestamp();
                 watcher.Revision = Math.Max(watcher.Revision, watcher.Watcher.CurrentRevision);
+                (watcher.ToldAt, watcher.ToldRevision) = (time.GetTimestamp(), watcher.Revision);
                 _toldRevision = Math.Max(_toldRevision, watcher.Revision);
                 _responses.Add(new V3.WatchResponse { Header = _node.Header(watcher.Revision), WatchId = watcher.Id });
             }

@@ -108,7 +108,10 @@ internal sealed class WatchRecord(GrpcStream<WatchResponse> stream, bool isBesid
         }
 
         watcher.Told.AddRange(response.Events);
-        if (response.Events.Count == 0)
+
+        // Kvorum also notifies after a compaction.
+        var isProgress = watcher.WantsProgress && response is { Created: false, Canceled: false };
+        if (response.Events.Count == 0 && !isProgress)
         {
             watcher.Told.Add(response);
         }
@@ -123,6 +126,8 @@ internal sealed class WatcherRecord(WatchCreateRequest request)
     public List<IMessage> Told { get; } = [];
 
     public bool StartsInFuture { get; init; }
+
+    public bool WantsProgress => request.ProgressNotify;
 
     public bool IsCanceled { get; set; }
 
