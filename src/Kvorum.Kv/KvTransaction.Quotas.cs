@@ -61,10 +61,16 @@ internal sealed partial class KvTransaction
             : new CommandResult(CommandStatus.TooManyLeases, Revision);
     }
 
-    /// <returns>Null if the sender may occupy the state machine for as long as the transaction takes.</returns>
+    /// <returns>Null if the transaction's work needs no measuring, or the cluster version has no such rule.</returns>
+    public TxnWork? MeasureWork(Txn txn) => ClusterVersion >= Kv.ClusterVersion.ActualWork && LimitedUser is { } user
+        ? TxnWork.Of(txn, this, user, Quotas.State.FindWorkQuota(user))
+        : null;
+
+    /// <returns>Null unless the transaction exceeds the work limit of cluster version 6.</returns>
     public CommandResult? RefuseWork(Txn txn) =>
-        LimitedUser is { } user && Quotas.State.LimitsOf(user).WorkMax is { } max
-        && TxnWork.Of(txn, this, Quotas.State, max).Units is var units && units > max
+        ClusterVersion == Kv.ClusterVersion.Quotas
+        && LimitedUser is { } user && Quotas.State.LimitsOf(user).WorkMax is { } max
+        && TxnWorkVersion6.Of(txn, this, Quotas.State, max).Units is var units && units > max
             ? RefusalOf(new QuotaExcess(QuotaResource.Work, user, units, max))
             : null;
 

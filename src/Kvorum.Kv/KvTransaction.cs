@@ -80,6 +80,9 @@ internal sealed partial class KvTransaction(
     /// <summary>Hears of every lease that is granted, renewed or gone; null when nobody watches the clock.</summary>
     public Action<LeaseChange>? LeaseChanged { get; set; }
 
+    /// <summary>Hears of every key that is created or deleted, while a transaction that needs counts runs.</summary>
+    public RangeCounts? Counts { get; set; }
+
     /// <summary>Where appends build their deltas.</summary>
     public ListBuffer DeltaBuffer { get; } = new();
 
@@ -416,6 +419,7 @@ internal sealed partial class KvTransaction(
     {
         Invariant.Holds(key.Length is > 0 and <= KvLimits.KeyBytesMax, "A key in the log has 1 to 65535 bytes.");
         KeysPut++;
+        Counts?.Change(key, isUpdate ? 0 : 1);
         var main = _before + 1;
         var create = isUpdate ? previous.CreateRevision : main;
         var version = isUpdate ? previous.Version + 1 : 1;
@@ -458,6 +462,7 @@ internal sealed partial class KvTransaction(
         var revision = new Revision(_before + 1, _writes);
         engine.Delete(key, revision);
         KeysDeleted++;
+        Counts?.Change(key, -1);
         Written?.Invoke(new Row(key, default, new RowHeader(revision, 0, 0, 0, IsTombstone: true)));
         _writes++;
         _hash.Add(key);

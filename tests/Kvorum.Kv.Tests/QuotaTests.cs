@@ -174,7 +174,7 @@ public class QuotaTests
     [InlineData("history")]
     [InlineData("value")]
     [InlineData("delete")]
-    public void A_users_transaction_has_a_limit_on_its_work_that_root_can_raise(string kind)
+    public void At_cluster_version_6_a_transaction_has_a_work_limit_that_root_can_raise(string kind)
     {
         using var test = Tenants();
         test.Do([.. Enumerable.Range(0, 1_000).Select(i => PutOf($"a/{i}", ""))]);

@@ -22,7 +22,8 @@ public sealed record UserLimits
     /// <summary>Requests per second on each node.</summary>
     public long? RequestsPerSecond { get; init; }
 
-    /// <summary>The keys and KiB that one writing transaction may examine; 100,000 unless a quota sets it.</summary>
+    /// <summary>The keys and KiB that one writing transaction may examine.</summary>
+    /// <remarks>Without a quota: 5,000,000, or eight times the transaction's largest range if that is more.</remarks>
     public long? Work { get; init; }
 }
 

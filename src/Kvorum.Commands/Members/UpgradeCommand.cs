@@ -70,7 +70,9 @@ internal static class UpgradeCommand
         }
 
         Terminal.Output().Write(table);
-        var rollback = UpgradeFindings.RollbackText(status.RollbackPossible);
+        var rollback = status.RollbackRelease is { } release
+            ? $"Rollback is possible to release {release} or later."
+            : UpgradeFindings.RollbackText(status.RollbackPossible);
         Console.WriteLine($"Cluster version {status.ClusterVersion}. {rollback} {status.Advice}".TrimEnd());
         if (status.SupportedVersion >= Kv.ClusterVersion.Unattended)
         {

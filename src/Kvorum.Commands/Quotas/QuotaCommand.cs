@@ -26,8 +26,7 @@ internal static class QuotaCommand
         ("--leases", "COUNT", "For a user: leases in the cluster."),
         ("--watchers", "COUNT", "For a user: watchers on each node."),
         ("--requests-per-second", "COUNT", "For a user: requests per second on each node."),
-        ("--work", "COUNT", "For a user: the keys and KiB that one writing transaction may examine. "
-            + "Above 100,000, it also raises the pace."),
+        ("--work", "COUNT", "For a user: the keys and KiB that one writing transaction may examine."),
     ];
 
     public static Command Create() => new("quota", "Limit what a prefix stores and what a user holds.")

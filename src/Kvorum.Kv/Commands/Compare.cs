@@ -73,15 +73,26 @@ public sealed record Compare(ReadOnlyMemory<byte> Key, CompareTarget Target, Com
     /// <summary>Whether the condition holds on the state as it is now.</summary>
     internal bool Holds(KvState kv)
     {
+        var tally = new WorkTally(long.MaxValue);
+        return Holds(kv, ref tally);
+    }
+
+    /// <param name="tally">Counts the rows that are examined. Beyond its maximum the result is false.</param>
+    internal bool Holds(KvState kv, ref WorkTally tally)
+    {
         if (RangeEnd.IsEmpty)
         {
-            return kv.TryGet(Key.Span, out var row) ? HoldsFor(row) : HoldsForNothing();
+            return kv.TryGet(Key.Span, out var row) ? HoldsFor(row, ref tally) : HoldsForNothing();
         }
 
-        var visitor = new EveryRow(this);
+        var visitor = new EveryRow(this, tally);
         kv.Scan(Ranges.Of(Key.Span, RangeEnd.Span), ref visitor);
+        tally = visitor.Tally;
         return visitor.IsEmpty ? HoldsForNothing() : visitor.IsHolding;
     }
+
+    private bool HoldsFor(in Row row, ref WorkTally tally) =>
+        tally.Add(row.Key.Length + (Target == CompareTarget.Value ? row.ValueLength : 0)) && HoldsFor(row);
 
     private bool HoldsFor(in Row row)
     {
@@ -109,8 +120,10 @@ public sealed record Compare(ReadOnlyMemory<byte> Key, CompareTarget Target, Com
         _ => order != 0,
     };
 
-    private struct EveryRow(Compare compare) : IRowVisitor
+    private struct EveryRow(Compare compare, WorkTally tally) : IRowVisitor
     {
+        public WorkTally Tally = tally;
+
         public bool IsEmpty { get; private set; } = true;
 
         public bool IsHolding { get; private set; } = true;
@@ -123,7 +136,7 @@ public sealed record Compare(ReadOnlyMemory<byte> Key, CompareTarget Target, Com
             }
 
             IsEmpty = false;
-            IsHolding = compare.HoldsFor(row);
+            IsHolding = compare.HoldsFor(row, ref Tally);
             return IsHolding;
         }
     }

@@ -41,6 +41,11 @@ public sealed record Txn(
     /// <summary>Whether a branch, at any level, writes a value; deletes are none.</summary>
     internal bool HasPuts => PutsIn(Then) || PutsIn(Else);
 
+    /// <summary>Whether a branch, at any level, reads or deletes a range of keys.</summary>
+    internal bool HasRanges => Any(static operation =>
+        operation is { Range.RangeEnd.IsEmpty: false } or { DeleteRange.RangeEnd.IsEmpty: false }
+            or { Txn.HasRanges: true });
+
     /// <summary>Runs a transaction that is read-only on a view, on any thread.</summary>
     public CommandResult Execute(IEngineView view) => Execute(view, long.MaxValue);
 

@@ -2,6 +2,25 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
+/// <summary>How a transaction reads a range.</summary>
+internal enum RangePlan
+{
+    /// <summary>Visits all of it in the newest state.</summary>
+    Scan,
+
+    /// <summary>Reads it from a view: at an old revision, or in a transaction that does not write.</summary>
+    View,
+
+    /// <summary>Needs only <see cref="RangeCounts"/>.</summary>
+    Count,
+
+    /// <summary>Visits the newest state up to the limit, and takes the count from <see cref="RangeCounts"/>.</summary>
+    Forward,
+
+    /// <summary>As <see cref="Forward"/>, from the end. Only a view can, so it must be unwritten so far.</summary>
+    Backward,
+}
+
 /// <summary>
 /// One execution of a transaction. First, on the state before it, every compare is decided and every operation that
 /// will run is checked; then they run, and nothing can fail any more. So the engine needs no way back.
@@ -14,18 +33,18 @@ namespace Kvorum.Kv;
 /// <param name="writer">The same, where the transaction may write: in the log; else null.</param>
 internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
 {
-    /// <summary>From so many ranges on, a view pays off: it counts keys without visiting them.</summary>
-    private const int RangesForView = 8;
-
     /// <summary>Which branch each transaction takes, in the order in which they are reached.</summary>
     private readonly List<bool> _path = [];
 
     private readonly TxnGrowth? _growth = writer is { Quotas.State.Prefixes.Count: > 0 } ? new(writer) : null;
 
-    /// <summary>The keys written so far, if other ranges are read from a view.</summary>
+    /// <summary>The reads of more than one key, in the order in which they run.</summary>
+    private readonly Queue<(RangeQuery Range, RangePlan Plan)> _ranges = new();
+
+    /// <summary>The keys that the operations checked so far will write; null if no range could meet them.</summary>
     private KeyRanges? _written;
 
-    private int _ranges;
+    private TxnWork? _work;
 
     private int _pathPosition;
 
@@ -46,15 +65,10 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
             return refusal;
         }
 
+        (_work, _written) = (writer?.MeasureWork(txn), writer is not null && txn.HasRanges ? new() : null);
         if (Prepare(txn) is not CommandStatus.Ok and var status)
         {
-            return new CommandResult(status, kv.Revision);
-        }
-
-        if (_ranges >= RangesForView)
-        {
-            kv.OpenHistory();
-            _written = new KeyRanges();
+            return writer?.RefusalOf(_work?.Excess) ?? new CommandResult(status, kv.Revision);
         }
 
         return (_grants == 0 ? null : Writer.RefuseLeases(_grants, _replaced)) ?? writer?.RefusalOf(_growth?.Check());
@@ -62,6 +76,11 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
 
     public CommandResult Execute(Txn txn)
     {
+        if (_pathPosition == 0 && _ranges.Any(IsCounted))
+        {
+            Writer.Counts = new RangeCounts(_ranges.Where(IsCounted).Select(static read => read.Range), kv);
+        }
+
         var holds = _path[_pathPosition++];
         var branch = holds ? txn.Then : txn.Else;
         var results = new object[branch.Count];
@@ -73,10 +92,17 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
         return new CommandResult(CommandStatus.Ok, kv.Revision, 0, new TxnResult(holds, results));
     }
 
-    public void Dispose() => kv.CloseHistory();
+    public void Dispose()
+    {
+        writer?.Counts = null;
+        kv.CloseHistory();
+    }
 
     private KvTransaction Writer =>
         writer ?? throw new InvariantException("A transaction that writes must go through the log.");
+
+    private static bool IsCounted((RangeQuery Range, RangePlan Plan) read) =>
+        read.Plan is RangePlan.Count or RangePlan.Forward or RangePlan.Backward;
 
     private CommandStatus Prepare(Txn txn)
     {
@@ -84,12 +110,17 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
         var holds = true;
         foreach (var compare in txn.Compares)
         {
-            holds = holds && compare.Holds(kv);
+            holds = holds && (_work?.Holds(compare) ?? compare.Holds(kv));
         }
 
         _path.Add(holds);
         foreach (var operation in holds ? txn.Then : txn.Else)
         {
+            if (_work?.Excess is not null)
+            {
+                break;
+            }
+
             var status = Prepare(operation);
             if (operation.Range is not null)
             {
@@ -101,7 +132,7 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
             }
         }
 
-        return isOutermost ? _readStatus : CommandStatus.Ok;
+        return _work?.Excess is not null ? CommandStatus.QuotaExceeded : isOutermost ? _readStatus : CommandStatus.Ok;
     }
 
     private CommandStatus Prepare(TxnOperation operation)
@@ -109,6 +140,20 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
         if (operation.Txn is { } nested)
         {
             return Prepare(nested);
+        }
+
+        if (operation.Range is { } range)
+        {
+            return Prepare(range);
+        }
+
+        if (operation.TryGetPutKey(out var key))
+        {
+            _written?.Add(key, default);
+            if (operation.Put is not { KeepsValue: false, ReturnPrevious: false })
+            {
+                _work?.AddValue(key);
+            }
         }
 
         if (operation.Put is { } put)
@@ -127,56 +172,72 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
             return status;
         }
 
-        if (operation.DeleteRange is { } delete)
-        {
-            _growth?.AddDelete(delete);
-        }
-
-        _ranges += operation.Range is { RangeEnd.IsEmpty: false } ? 1 : 0;
-
-        // Below 0 is the newest revision to a read of its own, and a compacted one here: as in etcd.
-        if (operation.Range is { AtRevision: not 0 } range)
-        {
-            if (range.AtRevision > kv.Revision)
-            {
-                return CommandStatus.FutureRevision;
-            }
-
-            if (range.AtRevision < kv.CompactedRevision)
-            {
-                return CommandStatus.Compacted;
-            }
-
-            kv.OpenHistory(); // Before anything is written.
-        }
-
+        var delete = operation.DeleteRange!; // An operation has exactly one part: the decoder makes no other.
+        _growth?.AddDelete(delete);
+        _work?.AddDelete(delete, _written);
+        _written?.Add(delete.Key, delete.RangeEnd);
         return CommandStatus.Ok;
     }
 
-    private object Execute(TxnOperation operation)
+    private CommandStatus Prepare(RangeQuery range)
     {
-        if (operation.Txn is { } nested)
+        if (range.AtRevision > kv.Revision)
         {
-            return Execute(nested);
+            return CommandStatus.FutureRevision;
         }
 
-        if (operation.Range is { } range)
+        // Below 0 is the newest revision to a read of its own, and a compacted one here: as in etcd.
+        if (range.AtRevision != 0 && range.AtRevision < kv.CompactedRevision)
         {
-            var isInView = range.AtRevision > 0 || (range is { RangeEnd.IsEmpty: false, Within: null }
-                && _written?.Overlaps(range.Key, range.RangeEnd) is false);
-            return isInView
-                ? range.Execute(kv.OpenHistory(), ref kv.Budget) with { Revision = kv.Revision }
-                : range.Execute(kv);
+            return CommandStatus.Compacted;
         }
 
-        if (operation.TryGetPutKey(out var key))
+        var plan = PlanOf(range);
+        if (plan is RangePlan.View or RangePlan.Backward)
         {
-            _written?.Add(key, default);
-            return operation.Put?.ApplyChecked(Writer) ?? operation.Append!.ApplyChecked(Writer); // One of the two.
+            kv.OpenHistory(); // Before anything is written.
         }
 
-        var delete = operation.DeleteRange!; // An operation has exactly one part: the decoder makes no other.
-        _written?.Add(delete.Key, delete.RangeEnd);
-        return delete.Apply(Writer);
+        if (!range.RangeEnd.IsEmpty)
+        {
+            _ranges.Enqueue((range, plan));
+        }
+
+        _work?.AddRead(range, plan, _written);
+        return CommandStatus.Ok;
+    }
+
+    private RangePlan PlanOf(RangeQuery range) => range switch
+    {
+        { AtRevision: > 0 } => RangePlan.View,
+        { RangeEnd.IsEmpty: true } or { Within: not null } or { VisitMax: < long.MaxValue } => RangePlan.Scan,
+        _ when writer is null => RangePlan.View,
+        { CountOnly: true } => RangePlan.Count,
+        { HasLimit: true, IsSorted: false } => RangePlan.Forward,
+        { HasLimit: true, SortTarget: SortTarget.Key, IsFiltered: false }
+            when _written?.Overlaps(range.Key, range.RangeEnd) is false => RangePlan.Backward,
+        _ => RangePlan.Scan,
+    };
+
+    private object Execute(TxnOperation operation) => operation switch
+    {
+        { Txn: { } nested } => Execute(nested),
+        { Range: { } range } => Execute(range, range.RangeEnd.IsEmpty ? PlanOf(range) : _ranges.Dequeue().Plan),
+        { Put: { } put } => put.ApplyChecked(Writer),
+        { Append: { } append } => append.ApplyChecked(Writer),
+        _ => operation.DeleteRange!.Apply(Writer), // An operation has exactly one part.
+    };
+
+    private RangeResult Execute(RangeQuery range, RangePlan plan)
+    {
+        var isCounted = IsCounted((range, plan));
+        var query = isCounted ? range with { SkipsCount = true } : range;
+        var result = plan switch
+        {
+            RangePlan.Count => new RangeResult(CommandStatus.Ok, kv.Revision, kv.CompactedRevision, [], 0, false),
+            RangePlan.Scan or RangePlan.Forward => query.Execute(kv),
+            _ => query.Execute(kv.OpenHistory(), ref kv.Budget) with { Revision = kv.Revision },
+        };
+        return isCounted ? result with { Count = Writer.Counts!.Of(range) } : result; // Set before the first operation.
     }
 }

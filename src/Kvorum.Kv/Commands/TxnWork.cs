@@ -1,176 +1,148 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Measures how long a transaction would occupy the state machine, by what every replica sees alike: one unit per key
-/// that either branch examines, one per kibibyte of values that it may read, and a charge per range.
+/// Adds up the work of a user's transaction while it is prepared: the comparisons that are evaluated, and the
+/// operations that will run. It counts only what every replica sees alike.
 /// </summary>
 /// <remarks>
-/// A deleted key was paid for by its put, so a delete counts only if it may be repeated in vain: in a transaction that
-/// also puts, which a quota can refuse after looking at the keys.
+/// Two kinds of work are free, because each takes at most one pass over the store, however often it is requested:
+/// deleting a key, and <see cref="RangeCounts"/>.
 /// </remarks>
-internal struct TxnWork
+/// <param name="quota">Null for the default limit, which grows with the largest range.</param>
+internal sealed class TxnWork(KvState kv, string user, long? quota)
 {
-    /// <summary>The charge for the tombstones in a range, which differ between replicas.</summary>
+    /// <summary>The default limit allows the largest range so many times.</summary>
+    private const int DefaultPasses = 8;
+
+    /// <summary>For finding a range, and for its tombstones, which differ between replicas.</summary>
     private const int UnitsPerRange = 200;
 
-    /// <summary>So few operations on single keys are not measured.</summary>
-    private const int FreeOperations = 16;
+    private long _units;
+    private long _limit = quota ?? UserQuota.WorkDefaultMin;
 
-    private const int SkippedKeysPerUnit = 16;
+    /// <summary>Null while the transaction is within its limit.</summary>
+    public QuotaExcess? Excess => _units > _limit ? new(QuotaResource.Work, user, _units, _limit) : null;
 
-    /// <summary>Locks need no more ranges, so their deleted keys never count as repeated.</summary>
-    private const int FirstRanges = 4;
-
-    private long _max;
-    private bool _countsDeletes;
-    private bool _isEstimate;
-
-    /// <summary>Only for an estimate with the memory engine.</summary>
-    private MemoryView? _view;
-
-    private long _skippedInFirstRanges;
-
-    /// <summary>The ranges of the deletes that an estimate has scanned.</summary>
-    private KeyRanges? _deletes;
-
-    /// <summary>Counting ends soon after it has passed the limit.</summary>
-    public readonly long Units => StoredUnits + (RangeCount * UnitsPerRange);
-
-    /// <summary>The part of <see cref="Units"/> that depends on what is stored.</summary>
-    private long StoredUnits { get; set; }
-
-    private long RangeCount { get; set; }
-
-    private readonly long SkippedKeys => _view?.SkippedKeys ?? 0;
-
-    private readonly long RepeatedUnits => (SkippedKeys - _skippedInFirstRanges) / SkippedKeysPerUnit;
-
-    /// <summary>An estimate counts the deleted keys themselves, instead of a charge per range.</summary>
-    private readonly long Room => _max - (_isEstimate ? StoredUnits : Units);
-
-    private readonly bool IsExceeded => Room < 0 || RepeatedUnits > _max;
-
-    /// <summary>Whether a transaction needs measuring; otherwise its work is 0.</summary>
-    public static bool IsMeasured(Txn txn) => txn.Compares.Count + txn.Then.Count + txn.Else.Count > FreeOperations
-        || txn.Compares.Any(static compare => !compare.RangeEnd.IsEmpty)
-        || txn.Any(static operation => operation is { Txn: not null } or { Range.RangeEnd.IsEmpty: false }
-            or { DeleteRange.RangeEnd.IsEmpty: false });
-
-    public static WorkEstimate Estimate(Txn txn, IEngineView view, QuotaState quotas, long max)
+    /// <returns>Null if the transaction needs no measuring.</returns>
+    public static TxnWork? Of(Txn txn, KvState kv, string user, long? quota)
     {
-        var work = Of(txn, new ViewState(view), quotas, max, view);
-        var units = work.StoredUnits + (work.SkippedKeys / SkippedKeysPerUnit);
-        return new WorkEstimate { Units = units, StoredUnits = work.StoredUnits, RepeatedUnits = work.RepeatedUnits };
+        var isAlwaysAllowed = quota is null && txn.Compares.Count + txn.Then.Count + txn.Else.Count <= DefaultPasses
+            && !txn.Any(static operation => operation.Txn is not null);
+        return isAlwaysAllowed || !TxnWorkVersion6.IsMeasured(txn) ? null : new TxnWork(kv, user, quota);
     }
 
-    public static TxnWork Of(Txn txn, KvState kv, QuotaState quotas, long max, IEngineView? estimatedOn = null)
+    /// <summary>Evaluates a comparison; false if that exceeds the limit.</summary>
+    public bool Holds(Compare compare)
     {
-        TxnWork work = new() { _max = max, _isEstimate = estimatedOn is not null, _view = estimatedOn as MemoryView };
-        if (IsMeasured(txn))
-        {
-            work._countsDeletes = quotas.Prefixes.Count > 0 && txn.HasPuts;
-            work.Add(txn, kv);
-        }
-
-        return work;
+        var tally = Begin();
+        var holds = compare.Holds(kv, ref tally);
+        Add(compare.RangeEnd, tally);
+        return holds && Excess is null;
     }
 
-    private void Add(Txn txn, KvState kv)
-    {
-        foreach (var compare in txn.Compares)
-        {
-            Add(kv, compare.Key.Span, compare.RangeEnd.Span, compare.Target is CompareTarget.Value ? long.MaxValue : 0);
-        }
+    /// <summary>Adds a write that reads the key's stored value.</summary>
+    public void AddValue(ReadOnlyMemory<byte> key) => AddRead(new RangeQuery(key, default), RangePlan.Scan, null);
 
-        foreach (var operation in txn.Then.Concat(txn.Else))
+    /// <param name="written">By the operations before it.</param>
+    public void AddRead(RangeQuery range, RangePlan plan, KeyRanges? written)
+    {
+        var rows = new Reader(range, plan is RangePlan.Forward ? range.Limit : long.MaxValue, written, Begin());
+        if (plan is RangePlan.Backward)
         {
-            switch (operation)
+            foreach (var row in (range with { SkipsCount = true }).Execute(kv.OpenHistory()).Rows)
             {
-                case { Txn: { } nested }:
-                    Add(nested, kv);
-                    break;
-                case { Range: { } range }:
-                    Add(kv, range.Key.Span, range.RangeEnd.Span, ValuesOf(range), range.AtRevision);
-                    break;
-                case { DeleteRange: { RangeEnd.IsEmpty: false } delete } when _countsDeletes:
-                    Add(kv, delete.Key.Span, delete.RangeEnd.Span, 0);
-                    break;
-                case { DeleteRange.RangeEnd.IsEmpty: false }:
-                    RangeCount++;
-                    EstimateDelete(kv, operation.DeleteRange);
-                    break;
-                case { Append: not null } or { Put.KeepsValue: true } or { Put.ReturnPrevious: true }
-                    when operation.TryGetPutKey(out var key):
-                    Add(kv, key.Span, default, 1);
-                    break;
+                rows.Tally.Add(row.Key.Length + row.Value.Length);
             }
         }
-    }
-
-    private static long ValuesOf(RangeQuery range) =>
-        range.CountOnly || (range.KeysOnly && range.SortTarget != SortTarget.Value) ? 0
-        : range is { HasLimit: true, IsSorted: false } ? range.Limit
-        : long.MaxValue;
-
-    /// <param name="values">How many of the rows have their values read.</param>
-    private void Add(KvState kv, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end, long values, long atRevision = 0)
-    {
-        RangeCount += end.IsEmpty ? 0 : 1;
-        if (IsExceeded || (end.IsEmpty && values == 0))
+        else if (plan is RangePlan.View)
         {
-            return;
+            range.Scan(kv.OpenHistory(), range.AtRevision, ref rows);
         }
-
-        var rows = new Rows(values, Room);
-        if (atRevision > 0 && atRevision <= kv.Revision && atRevision >= kv.CompactedRevision)
-        {
-            new RangeQuery(key.ToArray(), end.ToArray()).Scan(kv.OpenHistory(), atRevision, ref rows);
-        }
-        else if (!end.IsEmpty)
-        {
-            kv.Scan(Ranges.Of(key, end), ref rows);
-        }
-        else if (kv.TryGet(key, out var row))
+        else if (range.RangeEnd.IsEmpty && kv.TryGet(range.Key.Span, out var row))
         {
             rows.Visit(row);
         }
-
-        StoredUnits += rows.Units;
-        EndScan();
-    }
-
-    /// <summary>Finds the keys that a delete only passes: those deleted before, also by the same transaction.</summary>
-    private void EstimateDelete(KvState kv, DeleteRange delete)
-    {
-        if (_view is null || IsExceeded)
+        else if (!range.RangeEnd.IsEmpty && plan is not RangePlan.Count)
         {
-            return;
+            kv.Scan(Ranges.Of(range.Key.Span, range.RangeEnd.Span), ref rows);
         }
 
-        var rows = new Rows(values: 0, long.MaxValue);
-        kv.Scan(Ranges.Of(delete.Key.Span, delete.RangeEnd.Span), ref rows);
-        _view.SkippedKeys += (_deletes ??= new()).Overlaps(delete.Key, delete.RangeEnd) ? rows.Units : 0;
-        _deletes.Add(delete.Key, delete.RangeEnd);
-        EndScan();
+        Add(range.RangeEnd, rows.Tally);
     }
 
-    private void EndScan() => _skippedInFirstRanges = RangeCount <= FirstRanges ? SkippedKeys : _skippedInFirstRanges;
-
-    private struct Rows(long values, long max) : IRowVisitor
+    /// <summary>Adds the keys that a delete only passes, because the operations before it have deleted them.</summary>
+    public void AddDelete(DeleteRange delete, KeyRanges? written)
     {
-        private long _keys;
-        private long _bytes;
+        var tally = Begin();
+        if (!delete.RangeEnd.IsEmpty && written?.Overlaps(delete.Key, delete.RangeEnd) is true)
+        {
+            var rows = new Repeated(written, tally);
+            kv.Scan(Ranges.Of(delete.Key.Span, delete.RangeEnd.Span), ref rows);
+            tally = rows.Tally;
+        }
 
-        public readonly long Units => _keys + (_bytes >> 10);
+        Add(delete.RangeEnd, tally);
+    }
+
+    private WorkTally Begin() => new(quota - _units ?? long.MaxValue);
+
+    private void Add(ReadOnlyMemory<byte> rangeEnd, WorkTally tally)
+    {
+        // A single key costs only its size: the number of operations has a limit of its own.
+        var units = rangeEnd.IsEmpty ? tally.Units - tally.Keys : tally.Units + UnitsPerRange;
+        _units += units;
+        _limit = quota ?? Math.Max(_limit, DefaultPasses * units);
+    }
+
+    /// <summary>Visits the rows that a read will examine. It ends at the first row beyond so many results.</summary>
+    private struct Reader(RangeQuery range, long resultsMax, KeyRanges? written, WorkTally tally) : IRowVisitor
+    {
+        public WorkTally Tally = tally;
+
+        private readonly KeyRanges? _written =
+            resultsMax < long.MaxValue && written?.Overlaps(range.Key, range.RangeEnd) is true ? written : null;
+
+        private long _results;
 
         public bool Visit(in Row row)
         {
-            if (!row.Header.IsTombstone)
+            if (row.Header.IsTombstone)
             {
-                _bytes += row.Key.Length + (_keys++ < values ? row.ValueLength : 0);
+                return true;
             }
 
-            return Units <= max;
+            // A key that the transaction writes may be gone, or fail the filters, by the time it is read.
+            var isResult = !range.CountOnly && range.Passes(row.Header)
+                && _written?.Overlaps(row.Key.ToArray(), default) is not true;
+            _results += isResult ? 1 : 0;
+            var isCopied = isResult && (range.IsSorted || !range.HasLimit || _results <= range.Limit);
+            return Tally.Add(isCopied ? range.BytesOf(row) : row.Key.Length)
+                && _results <= resultsMax && Tally.Keys < range.VisitMax;
         }
+    }
+
+    private struct Repeated(KeyRanges written, WorkTally tally) : IRowVisitor
+    {
+        public WorkTally Tally = tally;
+
+        public bool Visit(in Row row) =>
+            row.Header.IsTombstone || !written.Overlaps(row.Key.ToArray(), default) || Tally.Add(row.Key.Length);
+    }
+}
+
+/// <summary>The work of one scan: a unit per key, and one per kibibyte of the keys and values that it reads.</summary>
+internal struct WorkTally(long unitsMax)
+{
+    private long _bytes;
+
+    public long Keys { get; private set; }
+
+    public readonly long Units => Keys + (_bytes >> 10);
+
+    /// <returns>False once the maximum is exceeded.</returns>
+    public bool Add(int rowBytes)
+    {
+        (Keys, _bytes) = (Keys + 1, _bytes + rowBytes);
+        return Units <= unitsMax;
     }
 }

@@ -17,7 +17,7 @@ public readonly struct WorkEstimate
 
     /// <summary>Whether a command needs an estimate; otherwise its work is 0.</summary>
     public static bool IsNeeded(Command command) =>
-        command is Txn txn ? TxnWork.IsMeasured(txn) : command is DeleteRange { RangeEnd.IsEmpty: false };
+        command is Txn txn ? TxnWorkVersion6.IsMeasured(txn) : command is DeleteRange { RangeEnd.IsEmpty: false };
 
     /// <summary>The bytes that a command adds to the log, without its sender and session.</summary>
     public static int BytesOf(Command command) => command.BodySize;
@@ -26,6 +26,6 @@ public readonly struct WorkEstimate
     public static WorkEstimate Of(Command command, IEngineView view, QuotaState quotas, long max)
     {
         var txn = command as Txn ?? new Txn([], command is DeleteRange one ? [new() { DeleteRange = one }] : [], []);
-        return TxnWork.Estimate(txn, view, quotas, max);
+        return TxnWorkVersion6.Estimate(txn, view, quotas, max);
     }
 }

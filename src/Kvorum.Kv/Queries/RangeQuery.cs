@@ -92,6 +92,12 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
 
     internal bool IsSorted => SortTarget != SortTarget.Key || SortOrder == SortOrder.Descend;
 
+    internal bool IsFiltered => this is not
+    {
+        ModRevisionMin: <= 0, ModRevisionMax: 0 or long.MaxValue,
+        CreateRevisionMin: <= 0, CreateRevisionMax: 0 or long.MaxValue,
+    };
+
     /// <summary>Every key that starts with <paramref name="prefix"/>; an empty prefix means all keys.</summary>
     public static RangeQuery Prefix(ReadOnlyMemory<byte> prefix) =>
         new(prefix.IsEmpty ? new byte[] { 0 } : prefix, Ranges.EndOfPrefix(prefix.Span));

@@ -103,8 +103,11 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix) : Quota
 /// <param name="User">Empty for the default, which supplies the limits that a user's own quota leaves out.</param>
 public sealed record UserQuota(string User) : Quota
 {
-    /// <summary>The <see cref="WorkMax"/> of a user for whom none is set.</summary>
+    /// <summary>The <see cref="WorkMax"/> of a user for whom none is set, at cluster version 6.</summary>
     public const long WorkDefault = 100_000;
+
+    /// <summary>At later versions the default grows with a transaction's largest range, from this minimum.</summary>
+    internal const long WorkDefaultMin = 5_000_000;
 
     internal const byte Tag = 2;
 
@@ -118,7 +121,6 @@ public sealed record UserQuota(string User) : Quota
     public long? RequestsPerSecondMax { get; init; }
 
     /// <summary>The work of one transaction that writes: roughly, the keys and kibibytes that it examines.</summary>
-    /// <remarks>Above <see cref="WorkDefault"/>, it raises the pace of the user's writes in proportion.</remarks>
     public long? WorkMax { get; init; }
 
     internal override byte[] Id => [Tag, .. System.Text.Encoding.UTF8.GetBytes(User)];

@@ -18,6 +18,9 @@ public sealed class QuotaState
     /// <summary>For lookups only; with the default filled in.</summary>
     private readonly Dictionary<string, UserQuota> _limits;
 
+    /// <summary>For lookups only; the work quotas that were set, with the default's under the empty name.</summary>
+    private readonly Dictionary<string, long?> _work;
+
     /// <param name="prefixes">Sorted by prefix.</param>
     /// <param name="users">Sorted by <see cref="Quota.Id"/>.</param>
     internal QuotaState(PrefixUse[] prefixes, UserQuota[] users)
@@ -37,6 +40,7 @@ public sealed class QuotaState
         HasByteQuota = Array.Exists(prefixes, static use => use.Quota.BytesMax is not null);
         var all = users is [{ User: "" } first, ..] ? first : new UserQuota("");
         _default = all with { WorkMax = all.WorkMax ?? UserQuota.WorkDefault };
+        _work = users.ToDictionary(static own => own.User, static own => own.WorkMax);
         _limits = users.ToDictionary(static own => own.User, own => new UserQuota(own.User)
         {
             LeasesMax = own.LeasesMax ?? _default.LeasesMax,
@@ -63,6 +67,13 @@ public sealed class QuotaState
 
     /// <summary>The limits in force for a user without the root role: its own, or else the default's.</summary>
     public UserQuota LimitsOf(string user) => _limits.GetValueOrDefault(user, _default);
+
+    /// <summary>The work that a transaction of a user without the root role may always cause.</summary>
+    public long WorkMaxOf(string user, int clusterVersion) => FindWorkQuota(user)
+        ?? (clusterVersion >= ClusterVersion.ActualWork ? UserQuota.WorkDefaultMin : UserQuota.WorkDefault);
+
+    /// <returns>Null if neither the user nor the default has one.</returns>
+    internal long? FindWorkQuota(string user) => _work.GetValueOrDefault(user) ?? _work.GetValueOrDefault("");
 
     /// <summary>Whether every quota has room for a new key with a value of this length. Any thread.</summary>
     public bool HasRoomFor(ReadOnlySpan<byte> key, int valueLength)

@@ -24,6 +24,9 @@ public static class ClusterVersion
     /// <summary>Quotas, owners of leases and sessions, and a limit on the work of a user's transaction.</summary>
     public const int Quotas = 6;
 
+    /// <summary>The work limit counts only what a transaction examines, and its default is higher.</summary>
+    public const int ActualWork = 7;
+
     /// <summary>The highest version that this build supports.</summary>
-    public static int Latest => Quotas;
+    public static int Latest => ActualWork;
 }

@@ -10,9 +10,11 @@ internal sealed record LeaderReport(
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Preferred = null);
 
 /// <summary>The response of <c>/v1/upgrade</c>.</summary>
+/// <param name="RollbackRelease">The oldest release that opens this node's data, while rollback is possible.</param>
 internal sealed record UpgradeReport(
     int ClusterVersion, int SupportedVersion, bool RollbackPossible, string? Advice,
-    IReadOnlyList<MemberVersion> Members);
+    IReadOnlyList<MemberVersion> Members,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? RollbackRelease = null);
 
 internal sealed record MemberVersion(string Name, string Id, int? Version, bool Connected);
 

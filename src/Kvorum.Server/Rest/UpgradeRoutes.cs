@@ -1,3 +1,4 @@
+using Kvorum.Kv;
 using Kvorum.Node;
 using Microsoft.AspNetCore.Http;
 
@@ -11,6 +12,15 @@ internal sealed class UpgradeRoutes(MemberDirectory directory)
         new(Verbs.Read, "/v1/upgrade", Access.User, GetAsync),
         new(Verbs.Post, "/v1/upgrade/finalize", Access.Root, FinalizeAsync),
     ];
+
+    /// <returns>Null for a cluster version that no earlier release supports.</returns>
+    internal static string? OldestReleaseFor(int clusterVersion) => clusterVersion switch
+    {
+        <= ClusterVersion.Initial => "0.1",
+        <= ClusterVersion.Migration => "0.2",
+        <= ClusterVersion.Quotas => "0.3",
+        _ => null,
+    };
 
     private async Task GetAsync(HttpContext http, RequestTarget target)
     {
@@ -35,6 +45,7 @@ internal sealed class UpgradeRoutes(MemberDirectory directory)
         return JsonResponse.SendAsync(http, new UpgradeReport(
             status.ClusterVersion, status.SupportedVersion, status.IsRollbackPossible,
             status.ClusterVersion >= status.SupportedVersion ? null : status.UpgradeAdvice(status.SupportedVersion),
-            [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)]));
+            [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)],
+            status.IsRollbackPossible ? OldestReleaseFor(status.RequiredVersion) : null));
     }
 }

@@ -129,7 +129,8 @@ internal sealed class UsageRoutes(RequestGate gate)
         TenantJson.WriteArray(json, "users", users.Take(RowsMax), use =>
         {
             var isLimited = auth.IsEnabled && auth.FindUser(use.User) is { IsRoot: false };
-            TenantJson.WriteUser(json, use, isLimited ? quotas.LimitsOf(use.User) : null);
+            var limits = quotas.LimitsOf(use.User) with { WorkMax = quotas.WorkMaxOf(use.User, status.ClusterVersion) };
+            TenantJson.WriteUser(json, use, isLimited ? limits : null);
         });
         json.WriteNumber("omitted", Math.Max(0, users.Count - RowsMax));
     }

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -18,8 +19,9 @@ public sealed class UpgradeTests
         await CreateAtVersion1Async(options);
         await cluster.StartAsync(options);
         Assert.StartsWith(
-            """{"clusterVersion":1,"supportedVersion":6,"rollbackPossible":true""",
+            """{"clusterVersion":1,"supportedVersion":7,"rollbackPossible":true""",
             await cluster.GetUntilAsync(1, "/v1/upgrade", 200));
+        Assert.Contains("\"rollbackRelease\":\"0.1\"", await cluster.GetUntilAsync(1, "/v1/upgrade", 200));
 
         var learner = $$"""{"name":"n2","peerUrl":"http://127.0.0.1:{{cluster.PeerPort(2)}}"}""";
         await PostAsync(cluster, "/v1/members", 201, learner);
@@ -32,11 +34,25 @@ public sealed class UpgradeTests
         await cluster.StartAsync(cluster.Options(2) with { IsExistingCluster = true });
         await cluster.GetUntilAsync(1, "/v1/upgrade", body => body.Contains("\"Run ", StringComparison.Ordinal));
         Assert.StartsWith(
-            """{"clusterVersion":6,"supportedVersion":6,"rollbackPossible":false,"advice":null""",
+            """{"clusterVersion":7,"supportedVersion":7,"rollbackPossible":false,"advice":null""",
             await PostAsync(cluster, "/v1/upgrade/finalize", 200));
         await cluster.GetUntilAsync(2, "/metrics", body =>
-            body.Contains("\nkvorum_cluster_version 6\n", StringComparison.Ordinal)
-            && MemberNote.Load(options.DataPath)?.Format == 6);
+            body.Contains("\nkvorum_cluster_version 7\n", StringComparison.Ordinal)
+            && MemberNote.Load(options.DataPath)?.Format == 7);
+    }
+
+    /// <summary>Otherwise the status would name a release that cannot open the data.</summary>
+    [Fact]
+    public void The_rollback_target_of_each_cluster_version_is_the_first_release_on_the_formats_page()
+    {
+        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "formats.md"));
+        var releases = Regex.Matches(page, @"^\| (\d+\.\d+) \| (?:1 to )?(\d+) \|", RegexOptions.Multiline);
+
+        Assert.Equal(ReleasedBuild.All, releases.Select(row => row.Groups[1].Value));
+        Assert.All(Enumerable.Range(1, Kv.ClusterVersion.Latest - 1), version => Assert.Equal(
+            releases.First(row => int.Parse(row.Groups[2].Value, provider: null) >= version).Groups[1].Value,
+            Kvorum.Server.Rest.UpgradeRoutes.OldestReleaseFor(version)));
+        Assert.Null(Kvorum.Server.Rest.UpgradeRoutes.OldestReleaseFor(Kv.ClusterVersion.Latest));
     }
 
     [Fact]

@@ -29,7 +29,7 @@ public sealed class ReleasedBuildTests
         Assert.Contains("git fetch --unshallow", Assert.IsType<SkipException>(build.Exception?.InnerException).Message);
     }
 
-    /// <summary>A release with the latest cluster version has nothing to finalize, so nothing may be refused.</summary>
+    /// <summary>A feature that the release already had needs no finalization.</summary>
     [Fact]
     [Trait("Campaign", "sample")]
     public async Task A_new_feature_is_refused_without_retries_until_the_upgrade_is_finalized()

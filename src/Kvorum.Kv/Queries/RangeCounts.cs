@@ -1,0 +1,87 @@
+namespace Kvorum.Kv;
+
+/// <summary>
+/// The counts of a transaction's ranges while it writes. The ranges' bounds cut the keys into disjoint parts, and each
+/// part is counted once, so all counts together take at most one pass over the store.
+/// </summary>
+internal sealed class RangeCounts
+{
+    /// <summary>A larger part is counted on a view, whose <see cref="KeyCounter"/> rarely has to visit it.</summary>
+    private const int ScannedKeysMax = 512;
+
+    /// <summary>Sorted. A part ends where the next begins; the last has no end.</summary>
+    private readonly byte[][] _starts;
+
+    /// <summary>Meaningless for a part that no range covers.</summary>
+    private readonly long[] _counts;
+
+    /// <param name="kv">The transaction has not written to it yet.</param>
+    public RangeCounts(IEnumerable<RangeQuery> ranges, KvState kv)
+    {
+        var (covered, bounds) = (new KeyRanges(), new SortedSet<byte[]>(ByteArrayOrder.Instance));
+        foreach (var (key, end) in ranges)
+        {
+            covered.Add(key, end);
+            bounds.Add(key.ToArray());
+            bounds.Add((end.Span is [0] ? key : end).ToArray());
+        }
+
+        (_starts, _counts) = ([.. bounds], new long[bounds.Count]);
+        for (var i = 0; i < _starts.Length; i++)
+        {
+            var part = i + 1 < _starts.Length
+                ? KeyRange.Between(_starts[i], _starts[i + 1])
+                : KeyRange.From(_starts[i]);
+            _counts[i] = covered.Overlaps(_starts[i], default) ? Count(kv, part) : 0;
+        }
+    }
+
+    /// <summary>Notes a key that is created (1) or deleted (-1).</summary>
+    public void Change(ReadOnlySpan<byte> key, int growth)
+    {
+        if (PartOf(key) is >= 0 and var part)
+        {
+            _counts[part] += growth;
+        }
+    }
+
+    /// <param name="range">One of those that it was created with.</param>
+    public long Of(RangeQuery range)
+    {
+        var end = range.RangeEnd.Span is [0] ? _counts.Length : PartOf(range.RangeEnd.Span);
+        var count = 0L;
+        for (var part = PartOf(range.Key.Span); part < end; part++)
+        {
+            count += _counts[part];
+        }
+
+        return count;
+    }
+
+    private static long Count(KvState kv, in KeyRange part)
+    {
+        var counter = default(Counter);
+        kv.Scan(part, ref counter);
+        return counter.Count <= ScannedKeysMax ? counter.Count : kv.OpenHistory().Count(part, kv.Revision);
+    }
+
+    /// <returns>-1 for a key before the first part.</returns>
+    private int PartOf(ReadOnlySpan<byte> key)
+    {
+        var (low, high) = (0, _starts.Length);
+        while (low < high)
+        {
+            var middle = (low + high) / 2;
+            (low, high) = key.SequenceCompareTo(_starts[middle]) >= 0 ? (middle + 1, high) : (low, middle);
+        }
+
+        return low - 1;
+    }
+
+    private struct Counter : IRowVisitor
+    {
+        public long Count;
+
+        public bool Visit(in Row row) => (Count += row.Header.IsTombstone ? 0 : 1) <= ScannedKeysMax;
+    }
+}
