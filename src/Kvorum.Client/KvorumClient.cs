@@ -197,8 +197,18 @@ public sealed partial class KvorumClient : IDisposable
         var (replaced, mayStream) = (CancellationToken.None, true);
         while (true)
         {
-            var page = await ListAsync(range, options with { Limit = Math.Min(left, ScanPageMax) }, cancel)
-                .ConfigureAwait(false);
+            // A node keeps a page small only if it has no count.
+            var uncounted = options with { Limit = Math.Min(left, ScanPageMax), SkipsCount = true };
+            var page = await ListAsync(range, uncounted, cancel).ConfigureAwait(false);
+            var needsCount = page.HasMore && !options.SkipsCount;
+            var consistency = ReadConsistency.AtLeast(page.Revision);
+            options = uncounted with { AtRevision = page.Revision, Consistency = consistency, Limit = options.Limit };
+            if (needsCount)
+            {
+                var count = await CountAsync(range, options with { Limit = null }, cancel).ConfigureAwait(false);
+                page = page with { Count = count };
+            }
+
             RequireSameCluster();
             yield return page;
             if (!Advance(page))
@@ -206,8 +216,6 @@ public sealed partial class KvorumClient : IDisposable
                 yield break;
             }
 
-            var consistency = ReadConsistency.AtLeast(page.Revision);
-            options = options with { AtRevision = page.Revision, Consistency = consistency, SkipsCount = true };
             if (!mayStream)
             {
                 continue;

@@ -95,7 +95,7 @@ internal sealed class Endpoint : IDisposable
         {
             using var request = Request(method.Path, body);
             request.Headers.TryAddWithoutValidation(GrpcText.TimeoutHeader, GrpcText.FormatTimeout(limit));
-            request.Headers.TryAddWithoutValidation(KvorumMetadata.Hints, "1");
+            request.Headers.TryAddWithoutValidation(KvorumMetadata.Hints, "2");
             if (method.Metadata is var (key, value))
             {
                 request.Headers.TryAddWithoutValidation(key, value);
@@ -154,7 +154,7 @@ internal sealed class Endpoint : IDisposable
         await IdentifyAsync(cancel).ConfigureAwait(false);
         var request = Request(path, requests);
         request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
-        request.Headers.TryAddWithoutValidation(KvorumMetadata.Hints, "1");
+        request.Headers.TryAddWithoutValidation(KvorumMetadata.Hints, "2");
         return await CallAsync(request, authorization, cancel).ConfigureAwait(false);
     }
 

@@ -27,7 +27,7 @@ public sealed record ListOptions : ReadOptions
 
     /// <summary>
     /// Skips counting the keys beyond the limit. The cost of a page in key order is then independent of the range's
-    /// size, and <see cref="KeyPage.Count"/> is only a lower bound.
+    /// size, and <see cref="KeyPage.Count"/> is only a lower bound. With a limit, such a page also ends at 16 MiB.
     /// </summary>
     public bool SkipsCount { get; init; }
 

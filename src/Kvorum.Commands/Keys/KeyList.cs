@@ -11,6 +11,9 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
     /// <summary>A table is for eyes: it has this many keys at most, unless more are asked for.</summary>
     private const int TableRowsMax = 1_000;
 
+    /// <summary>JSON is written out at this size: escaped, a page can take six times its own.</summary>
+    private const int PendingBytesMax = 64 << 10;
+
     public Task PrintAsync(string format, CancellationToken cancel) => format switch
     {
         OutputFormat.Json => PrintJsonAsync(cancel),
@@ -40,10 +43,13 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
             foreach (var item in page.Items)
             {
                 KeyJson.Of(item, options.IsKeysOnly).WriteTo(json);
+                if (json.BytesPending >= PendingBytesMax)
+                {
+                    await json.FlushAsync(cancel).ConfigureAwait(false);
+                }
             }
 
             printed += page.Items.Count;
-            await json.FlushAsync(cancel).ConfigureAwait(false);
         }
 
         json.WriteEndArray();

@@ -149,7 +149,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
     {
         var (prefix, limit) = DumpOptions(arguments);
         var view = await cluster.FindAsync(cancel).ConfigureAwait(false);
-        var list = new ListOptions { Limit = limit, Consistency = ReadConsistency.Local };
+        var list = new ListOptions { Limit = limit, SkipsCount = true, Consistency = ReadConsistency.Local };
         var copies = await Task.WhenAll(view.Answered.Select(async node =>
         {
             try

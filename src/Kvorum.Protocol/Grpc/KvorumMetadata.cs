@@ -13,6 +13,7 @@ public static class KvorumMetadata
     public const string Sequence = "kvorum-sequence";
 
     /// <summary>"true" on a Range with a limit: the caller ignores the count, so the rest is not scanned.</summary>
+    /// <remarks>With <see cref="Hints"/> it marks a page of a scan, which ends at 16 MiB.</remarks>
     public const string SkipCount = "kvorum-skip-count";
 
     /// <summary>
@@ -22,6 +23,7 @@ public static class KvorumMetadata
     public const string Ttl = "kvorum-ttl";
 
     /// <summary>Asks for <see cref="Leader"/>, <see cref="Incarnations"/> and <see cref="Migrated"/>.</summary>
+    /// <remarks>"2" from a client that sends <see cref="SkipCount"/> with every page of a scan, else "1".</remarks>
     public const string Hints = "kvorum-hints";
 
     /// <summary>In an answer: the URL of the leader, when another node answers.</summary>

@@ -28,15 +28,25 @@ internal sealed class RangeSender(
     /// <summary>gRPC's limit, less the fields beside the rows.</summary>
     private const long MessageBytesMax = int.MaxValue - 1_024;
 
+    /// <summary>A page of a scan. A client with 256 MiB holds several, each encoded and decoded.</summary>
+    private const long ScanPageBytesMax = 16 << 20;
+
+    /// <summary>Clients round their buffer up to a power of two, so the fields beside the rows must fit too.</summary>
+    private const long PageBytesMax = RangeQuery.AnswerBytesMax - 1_024;
+
     private const byte RangeResponseTag = 0x0A;
+
+    /// <summary>As in release 0.2, on whose small nodes small clients got small pages.</summary>
+    private static readonly long OldClientPageBytesMax =
+        Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12, ScanPageBytesMax, PageBytesMax);
 
     /// <summary>As one message. With a limit it ends early if it must; without one it is all or nothing.</summary>
     public async Task SendWholeAsync(V3.ResponseHeader header)
     {
-        // Kvorum's own clients accept no larger message, and rely on a short page instead.
-        var size = call.Metadata(KvorumMetadata.Hints) is null
-            ? new Size(query.KeysOnly, MessageBytesMax)
-            : new Size(query.KeysOnly, MessageBytesMax, RangeQuery.LimitMax, RangeQuery.AnswerBytesMax);
+        // etcd's clients get all that they ask for. Kvorum's accept no larger message, and go on after a short page.
+        var size = call.Metadata(KvorumMetadata.Hints) is { } hints
+            ? new Size(query.KeysOnly, PageBytesOf(hints), RangeQuery.LimitMax, RangeQuery.AnswerBytesMax)
+            : new Size(query.KeysOnly, MessageBytesMax);
         (var end, size) = await MeasureAsync(reader.Start, size).ConfigureAwait(false);
         if (!end.IsDone && query.Limit <= 0)
         {
@@ -65,6 +75,15 @@ internal sealed class RangeSender(
             cursor = end;
         }
     }
+
+    /// <param name="hints">"1" from the clients up to 0.3, which do not mark a scan's first page.</param>
+    private long PageBytesOf(string hints) => (hints, query) switch
+    {
+        (_, { SkipsCount: true }) or ("1", { Limit: 1_000 }) => ScanPageBytesMax,
+        ("1", { Limit: > 0 }) => OldClientPageBytesMax,
+        (_, { Limit: > 0 }) => PageBytesMax,
+        _ => MessageBytesMax,
+    };
 
     private V3.RangeResponse SummaryOf(in RangeCursor end, V3.ResponseHeader header) =>
         new() { Header = header, More = end.HasMore || !end.IsDone, Count = reader.Count(end) };
