@@ -40,9 +40,9 @@ public sealed class SmallClientTests
         // Counts the lines with a key or the right count, outside this process, which would hold all of the output.
         async Task<int> CountAsync(string program, string line)
         {
-            var script = $"set -o pipefail; \"$0\" {line} --endpoints {url} --timeout 60s | grep -c -e \"$1\" -e \"$2\"";
+            var script = $"set -o pipefail; \"$0\" {line} --endpoints {url} --timeout 60s | grep -cE \"$1\"";
             using var run = KvorumProcess.Start(
-                "bash", ["-c", script, program, "shop/[0-9]", $"count.: {Keys},"], Small);
+                "bash", ["-c", script, program, $"shop/[0-9]|count.: {Keys},"], Small);
             Assert.True(await run.WaitForExitAsync(2 * Wait.Usual) == 0, $"{program} {line}: {run.Errors}");
             return int.Parse(run.Output, provider: null);
         }
