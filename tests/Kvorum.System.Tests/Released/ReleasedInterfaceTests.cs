@@ -23,12 +23,13 @@ public sealed class ReleasedInterfaceTests
         key => Assert.Equal(
             $"KVORUM_{key.Replace('-', '_').ToUpperInvariant()}", ServeSettingsTable.Find(key)?.Variable));
 
+    /// <summary>Replaying an archive applies its log, so the program must support its cluster version.</summary>
     [Theory]
     [Trait("Campaign", "sample")]
     [ClassData(typeof(LiveReleases))]
-    public async Task The_released_command_line_works_against_this_server(string release) =>
-        await AssertKeptAsync(
-            release, await ReleasedBuild.ProgramAsync(release), probe => !Regex.IsMatch(probe, "--help|^kvorum sim"));
+    public async Task The_released_command_line_works_against_this_server(string release) => await AssertKeptAsync(
+        release, await ReleasedBuild.ProgramAsync(release),
+        probe => !Regex.IsMatch(probe, @"--help|^kvorum sim|^kvorum (backup verify|snapshot restore) \$DIR/archive "));
 
     /// <summary>KVORUM_REWRITE=1 records the names of a new probe.</summary>
     [Theory]
