@@ -42,6 +42,8 @@ tests:
       - { series: 'kvorum_wal_sync_duration_seconds_bucket{job="bad", le="0.4096"}', values: 0+100x20 }
       - { series: 'kvorum_wal_sync_duration_seconds_bucket{job="bad", le="+Inf"}', values: 0+100x20 }
       - { series: 'kvorum_memory_refusals_total{job="bad", use="requests"}', values: 0+9x20 }
+      - { series: 'kvorum_load_refusals_total{job="good", resource="quota"}', values: 0x15 9x4 }
+      - { series: 'kvorum_load_refusals_total{job="bad", resource="quota"}', values: 0+1x20 }
     promql_expr_test:
       - expr: *firing
         eval_time: 20m
@@ -49,6 +51,7 @@ tests:
           - { labels: '{alertname="KvorumWritesFailing", job="bad"}', value: 1 }
           - { labels: '{alertname="KvorumSlowDisk", job="bad"}', value: 1 }
           - { labels: '{alertname="KvorumMemoryBudgetExhausted", job="bad"}', value: 1 }
+          - { labels: '{alertname="KvorumRefusesClients", job="bad"}', value: 1 }
   - name: resources
     interval: 1m
     input_series:
@@ -71,6 +74,8 @@ tests:
       - { series: 'kvorum_node_info{job="bad", name="n1"}', values: 1x40 }
       - { series: 'process_open_fds{job="bad"}', values: 900x40 }
       - { series: 'process_max_fds{job="bad"}', values: 1024x40 }
+      - { series: 'kvorum_load_waits_total{job="good", resource="log"}', values: 0x25 0+9000x15 }
+      - { series: 'kvorum_load_waits_total{job="bad", resource="log"}', values: 0+9000x40 }
     promql_expr_test:
       - expr: *firing
         eval_time: 40m
@@ -79,6 +84,7 @@ tests:
           - { labels: '{alertname="KvorumArchiveLagging", job="bad"}', value: 1 }
           - { labels: '{alertname="KvorumBackupOverdue", job="bad"}', value: 1 }
           - { labels: '{alertname="KvorumFileDescriptorsLow", job="bad"}', value: 1 }
+          - { labels: '{alertname="KvorumClientsWait", job="bad"}', value: 1 }
   - name: self-check
     interval: 1m
     input_series:

@@ -2,11 +2,29 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>The way of a command from its caller through the <see cref="ProposalGate"/> to the replica.</summary>
+/// <summary>
+/// The way of a command from its caller to the replica: validation, the <see cref="LogWindow"/>, the
+/// <see cref="ProposalGate"/>, and the queue of proposals.
+/// </summary>
 public sealed partial class KvorumNode
 {
     private readonly ProposalGate _proposalGate;
     private int _waitingAtGate;
+
+    /// <summary>Called with the user of each write that has to wait, and what it waits for.</summary>
+    internal Action<LoadResource, string>? OnWait { get; set; }
+
+    internal SharedMemory SharedMemory { get; }
+
+    private LogWindow Window { get; }
+
+    /// <summary>Does nothing: no limit depends on which users are active.</summary>
+    [System.ComponentModel.EditorBrowsable(System.ComponentModel.EditorBrowsableState.Never)]
+#pragma warning disable CA1822, IDE0060 // A released member keeps its signature.
+    public void NoteActiveUser(string user)
+#pragma warning restore CA1822, IDE0060
+    {
+    }
 
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
         ProposeAsync(command, timeline: null, timeout, cancel);
@@ -15,58 +33,23 @@ public sealed partial class KvorumNode
     public Task<CommandResult> ProposeAsync(
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
-        var isLarge = CommandValidation.Check(command) is not null;
-        if (isLarge && CommandValidation.Check(command, _options.Limits) is { } problem)
+        var isLarge = Validate(command);
+        if (MissingFeature(command, isLarge) is var (version, feature))
         {
-            throw new ArgumentException(problem, nameof(command));
+            return ProposeOnceSupportedAsync(command, timeline, version, feature, timeout, cancel);
         }
 
-        if (command is SetClusterVersion)
+        if (!SupportsAuth && command.Identity is not null)
         {
-            throw new ArgumentException("Use FinalizeUpgradeAsync to raise the cluster version.", nameof(command));
-        }
-
-        if (command is Compact { IsTrim: true } or ExpireSessions { IsFair: true })
-        {
-            throw new ArgumentException("Only a node proposes a command with IsTrim or IsFair.", nameof(command));
-        }
-
-        if ((isLarge || command is MigrationCommand) && _recovery.Machine.ClusterVersion < ClusterVersion.Migration)
-        {
-            var feature = isLarge ? "A request above 1.5 MiB or 128 operations" : "A migration";
-            return ProposeOnceSupportedAsync(command, timeline, ClusterVersion.Migration, feature, timeout, cancel);
-        }
-
-        if (_recovery.Machine.ClusterVersion < ClusterVersion.Unattended && Put.HasTtl(command))
-        {
-            return ProposeOnceSupportedAsync(
-                command, timeline, ClusterVersion.Unattended, "A put with a time to live", timeout, cancel);
-        }
-
-        if (command is SetQuota && _recovery.Machine.ClusterVersion < ClusterVersion.Quotas)
-        {
-            return ProposeOnceSupportedAsync(command, timeline, ClusterVersion.Quotas, "A quota", timeout, cancel);
-        }
-
-        if (!SupportsAuth)
-        {
-            if (command is AuthChange or TokenChange)
-            {
-                return ProposeOnceSupportedAsync(
-                    command, timeline, ClusterVersion.Authentication, "Authentication", timeout, cancel);
-            }
-
             // Older builds cannot decode a sender. If this node lags and authentication is on, applying refuses it.
-            command = command.Identity is null ? command : command with { Identity = null };
+            command = command with { Identity = null };
         }
 
-        return TryPace(command, timeline, timeout, cancel) ?? TryRelay(command, timeout, cancel)
-            ?? AdmitAsync(command, timeline, timeout, cancel);
-    }
+        if (TryRelay(command, timeout, cancel) is { } relayed)
+        {
+            return relayed;
+        }
 
-    private Task<CommandResult> AdmitAsync(
-        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
-    {
         // A renewal keeps its lease once it is in the log, even if this node cannot report the result.
         if (command is not LeaseRenew
             && _judge.Refusal(isWrite: true, timeout.Ticks / _options.TickInterval.Ticks) is { } refusal)
@@ -74,6 +57,84 @@ public sealed partial class KvorumNode
             return Task.FromException<CommandResult>(refusal);
         }
 
+        return Window.CostOf(command, WorkOf(command), Volatile.Read(ref Metrics.ProposalsPending)) is > 0 and var bytes
+            ? AdmitInWindowAsync(command, bytes, timeline, timeout, cancel)
+            : AdmitAsync(command, timeline, timeout, cancel);
+    }
+
+    /// <returns>Whether the command is beyond the default limits, but within this node's.</returns>
+    private bool Validate(Command command)
+    {
+        var isLarge = CommandValidation.Check(command) is not null;
+        var problem = (isLarge ? CommandValidation.Check(command, _options.Limits) : null) ?? command switch
+        {
+            SetClusterVersion => "Use FinalizeUpgradeAsync to raise the cluster version.",
+            Compact { IsTrim: true } or ExpireSessions { IsFair: true } =>
+                "Only a node proposes a command with IsTrim or IsFair.",
+            _ => null,
+        };
+        return problem is null ? isLarge : throw new ArgumentException(problem, nameof(command));
+    }
+
+    /// <returns>Null if the cluster's version supports the command.</returns>
+    private (int Version, string Name)? MissingFeature(Command command, bool isLarge) =>
+        _recovery.Machine.ClusterVersion switch
+        {
+            < ClusterVersion.Migration when isLarge =>
+                (ClusterVersion.Migration, "A request above 1.5 MiB or 128 operations"),
+            < ClusterVersion.Migration when command is MigrationCommand => (ClusterVersion.Migration, "A migration"),
+            < ClusterVersion.Unattended when Put.HasTtl(command) =>
+                (ClusterVersion.Unattended, "A put with a time to live"),
+            < ClusterVersion.Quotas when command is SetQuota => (ClusterVersion.Quotas, "A quota"),
+            _ when command is AuthChange or TokenChange && !SupportsAuth =>
+                (ClusterVersion.Authentication, "Authentication"),
+            _ => null,
+        };
+
+    /// <summary>How long a command would occupy the apply thread, as far as the window needs to know.</summary>
+    private long WorkOf(Command command)
+    {
+        if (!WorkEstimate.IsNeeded(command) || _readable.IsLoading)
+        {
+            return 0;
+        }
+
+        using var view = _readable.TryOpenView();
+        return view is null ? 0 : WorkEstimate.Of(command, view, Quotas, LogWindow.UnitsMeasured).Units;
+    }
+
+    private async Task<CommandResult> AdmitInWindowAsync(
+        Command command, long bytes, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    {
+        var place = Window.Enter(command.Identity?.User ?? "", bytes, DeadlineTick(timeout / 4 * 3));
+        var lastIndex = 0UL;
+        try
+        {
+            if (place.MustWait)
+            {
+                var start = _time.GetTimestamp();
+                Interlocked.Increment(ref Metrics.ProposalsPaced);
+                OnWait?.Invoke(LoadResource.Log, place.User);
+                await place.Task.WaitAsync(cancel).ConfigureAwait(false);
+                timeout -= _time.GetElapsedTime(start);
+            }
+
+            return await AdmitAsync(command, timeline, timeout, cancel).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is OutcomeUnknownException or OperationCanceledException)
+        {
+            lastIndex = Status.LastLogIndex;
+            throw;
+        }
+        finally
+        {
+            Window.Leave(place, lastIndex);
+        }
+    }
+
+    private Task<CommandResult> AdmitAsync(
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    {
         if (!CommandCost.ReturnsDeletedRange(command) && !IsNearQuota(command) && CostOf(command) is var cost
             && !IsLargeAndDenied(command, cost) && _proposalGate.HasSessionRoom(command, cost)
             && !_proposalGate.NeedsReserveForKeys(command, cost)
@@ -99,12 +160,16 @@ public sealed partial class KvorumNode
             return refusal;
         }
 
+        var hasWaited = false;
         while (command.Session is not { } stamp
             || !await AskApplierAsync(machine => machine.HasApplied(stamp), cancel).ConfigureAwait(false))
         {
             if (!_proposalGate.HasSessionRoom(command, cost))
             {
-                throw new OverloadedException("the memory for cached results of retryable writes");
+                throw new OverloadedException("the memory for cached results of retryable writes")
+                {
+                    Resource = LoadResource.Retries,
+                };
             }
 
             if (_proposalGate.NeedsReserveForKeys(command, cost)
@@ -118,6 +183,12 @@ public sealed partial class KvorumNode
                 return status is CommandStatus.Ok
                     ? await SubmitAsync(command, cost, timeline, Left(), cancel).ConfigureAwait(false)
                     : new CommandResult(status, Revision);
+            }
+
+            if (!hasWaited)
+            {
+                hasWaited = true;
+                OnWait?.Invoke(LoadResource.State, command.Identity?.User ?? "");
             }
 
             await WaitAtGateAsync(hasTime: Left() > timeout / 4, cancel).ConfigureAwait(false);
@@ -141,7 +212,10 @@ public sealed partial class KvorumNode
             if (Interlocked.Increment(ref _waitingAtGate) > Math.Max(1, _options.InboxMax / 16) || !hasTime)
             {
                 Interlocked.Increment(ref Metrics.ProposalsFailed);
-                throw new OverloadedException("the memory for the state and for responses");
+                throw new OverloadedException("the memory for the state and for responses")
+                {
+                    Resource = LoadResource.State,
+                };
             }
 
             await Stopped.WaitAsync(_options.TickInterval, _time, cancel)

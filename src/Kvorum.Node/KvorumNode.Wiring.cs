@@ -74,8 +74,8 @@ public sealed partial class KvorumNode
             ResponseBytesMax = options.Memory.ResponseBytes,
         };
         _auth = new AuthProgress(recovery.Machine);
-        (_workPace, _bytesPace) = (new WorkPace(WorkBurst, time), new WorkPace(BytesBurst, time));
-        _recentUsers = new RecentUsers(options.TicksOf(ActiveWindow));
+        Window = new LogWindow(options, executor);
+        SharedMemory = new SharedMemory(options, recovery.Machine);
         _proposalGate = new ProposalGate(recovery.Machine, options);
         recovery.Machine.ResultBytesMax = options.Memory.ResultBytes;
         _raftOptions = options.ToRaft(NodeRecovery.Group, seed);
@@ -101,7 +101,7 @@ public sealed partial class KvorumNode
         _fence = new VersionFence(options, recovery, transport, logger);
         _judge = new ImpairmentJudge(options, logger);
         _fitness = new FitnessBook(time, options);
-        _board = new StatusBoard(options, _ledger, _fence, _fitness, recovery, _room, _judge);
+        _board = new StatusBoard(options, _ledger, _fence, _fitness, recovery, _room, _judge, SharedMemory);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
         // Each worker's turn is guarded: what it throws ends the node, never just the turn.
@@ -182,7 +182,6 @@ public sealed partial class KvorumNode
             Auth = _auth,
             Memory = _options.Memory,
             Marks = Marks,
-            OnUser = NoteActiveUser,
             IsStateCaptured = () => _running?.Log.Snapshots.HoldsState == true,
             Observer = _options.Observer,
         };
@@ -219,7 +218,7 @@ public sealed partial class KvorumNode
 
     private Replica NewReplica(RaftNode raft, ReplicaLog log, Applier applier, long now) => new(
         _options, raft, _time, _clock, now, _mending?.MetAs ?? _ledger.Identity.Incarnation, log,
-        new ReplicaState(_recovery.Machine, applier, _applierWorker, _leases, _checkpoints),
+        new ReplicaState(_recovery.Machine, applier, _applierWorker, _leases, _checkpoints, SharedMemory),
         new ReplicaRequests(_inbox, _proposals, _proposalGate, _reads, _admin, _relay),
         new ReplicaPeers(_transport, _ledger, _fitness, _fence),
         new ReplicaDiagnostics(_logger, Metrics, _board, _judge, _recorder, _events));

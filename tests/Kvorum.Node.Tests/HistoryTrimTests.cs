@@ -184,7 +184,7 @@ public sealed class HistoryTrimTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task With_a_byte_quota_a_tenants_history_gives_way_despite_a_retention(bool keepsAll)
+    public async Task A_retention_keeps_its_history_also_beside_a_byte_quota(bool keepsAll)
     {
         await using var cluster = await TestCluster.StartAsync(1, options => options with
         {
@@ -193,9 +193,33 @@ public sealed class HistoryTrimTests
             KeepsAllHistory = keepsAll,
         });
         await ProposeAsync(cluster[1], new SetQuota(new PrefixQuota(default(ReadOnlyMemory<byte>)) { BytesMax = MiB }));
-        await OverwriteAsync(cluster[1], 3 * Quota, keys: 1);
+        await FillAsync(cluster[1], keys: 1);
 
-        Assert.Empty(await cluster[1].AlarmsAsync(TestCluster.Patience, Cancel));
+        Assert.Equal(0, cluster[1].Status.CompactedRevision);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task History_gives_its_memory_to_clients_unless_a_retention_asks_for_it(bool keepsAll)
+    {
+        await using var cluster = await TestCluster.StartAsync(1, options => options with
+        {
+            MemoryBytesMax = 96 * MiB,
+            EngineBytesMax = 48 * MiB,
+            KeepsAllHistory = keepsAll,
+        });
+        var node = cluster[1];
+        await OverwriteAsync(node, 40 * MiB, keys: 10);
+        await TestCluster.UntilAsync("the status", () => node.Status.Revision == node.Revision);
+        var (free, spare) = (node.Status.FreeMemoryBytes, node.Status.SpareMemoryBytes);
+        Assert.InRange(spare - free, keepsAll ? 0 : 25 * MiB, keepsAll ? MiB : 40 * MiB);
+
+        node.SharedMemory.ClaimedBytes = spare + MiB;
+        await TestCluster.UntilAsync("all that was promised", () => node.Status.FreeMemoryBytes >= spare);
+
+        Assert.Equal(keepsAll, node.Status.CompactedRevision == 0);
+        Assert.InRange(node.Status.HistoryBytes, 3 * MiB, 41 * MiB);
     }
 
     [Fact]

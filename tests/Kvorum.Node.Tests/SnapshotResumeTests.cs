@@ -56,17 +56,17 @@ public sealed class SnapshotResumeTests
     }
 
     [Fact]
-    public void No_memory_is_spare_until_the_snapshot_is_installed()
+    public void Room_for_a_full_state_is_kept_until_the_snapshot_is_installed()
     {
         var node = new LoneNode(new CrashDisk(), 11, null, _sent.Add);
         Send(node, leader: 1, term: 1, 0, ChunkBytes);
         node.Tick();
-        Assert.Equal(0, node.Node.Status.SpareMemoryBytes);
+        var memory = LoneNode.Options.Memory;
+        Assert.InRange(node.Node.Status.SpareMemoryBytes, 1, memory.BytesMax - memory.DefaultStateBytes);
 
         Send(node, leader: 1, term: 1, ChunkBytes, _snapshot.Length);
         AssertInstalled(node);
-        var memory = LoneNode.Options.Memory;
-        Assert.InRange(node.Node.Status.SpareMemoryBytes, memory.BytesMax / 2, memory.SpareBytes - 1);
+        Assert.InRange(node.Node.Status.SpareMemoryBytes, memory.BytesMax / 4 * 3, memory.BytesMax);
     }
 
     [Fact]

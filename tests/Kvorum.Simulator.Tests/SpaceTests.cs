@@ -21,6 +21,21 @@ public class SpaceTests
     }
 
     [Fact]
+    public void Writes_wait_for_a_small_window_under_faults_and_runs_repeat_exactly()
+    {
+        var plans = Enumerable.Range(1, 10_000).Select(seed => Simulation.Plan((ulong)seed, voters: 3))
+            .Where(plan => plan.Settings is { MemoryBytesMax: 256 * 1024, ValueBytes: > 0, Clients: > 4 })
+            .Take(TestSupport.Campaign.Size(sample: 2, full: 40))
+            .Select(plan => plan with { Settings = plan.Settings with { MemoryBytesMax = 128 * 1024 } }).ToArray();
+
+        var results = Array.ConvertAll(plans, plan => Simulation.Run(plan));
+
+        Assert.All(results, result => Assert.True(result.Violation is null, $"{result.Plan.Seed}: {result.Violation}"));
+        var waited = results.First(result => result.Marks.ContainsKey("write.waited"));
+        Assert.Equal(waited.Marks, Simulation.Run(waited.Plan).Marks);
+    }
+
+    [Fact]
     public void History_above_the_quota_and_an_alarm_without_cause_break_S1()
     {
         var well = new NodeStatus

@@ -102,12 +102,15 @@ public sealed class IdleClientTests
     private static async Task GrowStateAsync(ClusterNode node, KvorumClient admin, long heapBytes)
     {
         var value = new string('v', MiB);
-        for (var i = 0; i < heapBytes / 16 * 7 / MiB; i++)
+        for (var i = 0; i < heapBytes / 32 * 15 / MiB; i++)
         {
             await admin.PutAsync($"large/{i}", value, cancel: Cancel);
         }
 
-        await Wait.UntilAsync("all loans to end", Wait.Usual, async () => await MetricAsync(node, Lent) == 0);
+        // The pool's reserve is an eighth of the budget.
+        var budget = await MetricAsync(node, "kvorum_memory_budget_bytes");
+        await Wait.UntilAsync("the clients to fit", Wait.Usual, async () => budget + await MetricAsync(node, Lent)
+            <= await MetricAsync(node, "kvorum_memory_pool_limit_bytes{pool=\"connections\"}") + (budget / 8));
         Assert.NotEqual(0, await MetricAsync(node, Closed));
     }
 

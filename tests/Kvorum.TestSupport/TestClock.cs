@@ -15,7 +15,6 @@ public sealed class TestClock(TimeSpan uptime = default) : TimeProvider
     private readonly Channel<(TimeSpan Delay, Action Fire)> _newTimers = Channel.CreateUnbounded<(TimeSpan, Action)>();
     private long _ticks = uptime.Ticks;
     private int _reads;
-    private int _counted;
 
     /// <summary>Whether the timestamp also advances with real time.</summary>
     public bool IsRunning { get; init; }
@@ -29,12 +28,6 @@ public sealed class TestClock(TimeSpan uptime = default) : TimeProvider
     public TimeSpan DateShift { get; set; }
 
     public int TimestampReads => Volatile.Read(ref _reads);
-
-    /// <summary>The delay of the timers that <see cref="CountedTimers"/> counts.</summary>
-    public TimeSpan? CountedDelay { get; set; }
-
-    /// <summary>How many of those timers have fired. Each is counted before its callback runs.</summary>
-    public int CountedTimers => Volatile.Read(ref _counted);
 
     /// <summary>Moves only the timestamp.</summary>
     public void Advance(TimeSpan time) => Interlocked.Add(ref _ticks, time.Ticks);
@@ -50,11 +43,6 @@ public sealed class TestClock(TimeSpan uptime = default) : TimeProvider
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
-        if (dueTime == CountedDelay)
-        {
-            callback = (_ => Interlocked.Increment(ref _counted)) + callback;
-        }
-
         if (HoldsTimers)
         {
             _timers.Enqueue(() => callback(state));

@@ -78,6 +78,19 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} refuses requests for lack of memory."
+      - alert: KvorumRefusesClients
+        # The rule above covers the two pools of memory, also for releases without this metric.
+        expr: rate(kvorum_load_refusals_total{resource!~"connections|requests"}[5m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} refuses clients for the resource {{ $labels.resource }}; run kvorum doctor."
+      - alert: KvorumClientsWait
+        expr: rate(kvorum_load_waits_total[5m]) > 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "Clients of {{ $labels.instance }} wait for the resource {{ $labels.resource }}; run kvorum doctor."
       - alert: KvorumFileDescriptorsLow
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) kvorum_node_info
         for: 5m

@@ -57,9 +57,9 @@ internal static class DoctorCommand
             Console.WriteLine();
         }
 
-        foreach (var forecast in DiskFindings.Outlook(checkup))
+        foreach (var line in ShortagesOf(checkup).Concat(DiskFindings.Outlook(checkup)))
         {
-            Console.WriteLine(forecast);
+            Console.WriteLine(line);
         }
 
         var names = string.Join(", ", checkup.Answered.Select(node => node.Name));
@@ -81,5 +81,10 @@ internal static class DoctorCommand
         }).ToJson(),
         ["answered"] = checkup.Answered.Select(node => node.Name).ToJson(),
         ["outlook"] = DiskFindings.Outlook(checkup).ToJson(),
+        ["shortages"] = ShortagesOf(checkup).ToJson(),
     });
+
+    /// <summary>These are not findings: a wait, or a refusal that has passed, does not fail the command.</summary>
+    private static IEnumerable<string> ShortagesOf(Checkup checkup) => checkup.Answered.SelectMany(
+        node => (node.Now.SelfCheck?.Shortages ?? []).Select(shortage => $"Recently on {node.Name}: {shortage}"));
 }

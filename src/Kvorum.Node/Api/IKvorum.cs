@@ -287,8 +287,11 @@ public sealed record NodeStatus
     /// <summary>The quota above which this node raises an alarm; <see cref="long.MaxValue"/> for no limit.</summary>
     public long EngineBytesMax { get; init; } = long.MaxValue;
 
-    /// <summary>Bytes of memory that are set aside for the state and that it will not need at short notice.</summary>
+    /// <summary>Bytes of memory that clients can use once the history that no retention asks for is dropped.</summary>
     public long SpareMemoryBytes { get; init; }
+
+    /// <summary>The part of <see cref="SpareMemoryBytes"/> that history does not occupy now.</summary>
+    internal long FreeMemoryBytes { get; init; }
 
     /// <summary>The active alarms of all nodes.</summary>
     public IReadOnlyList<Alarm> Alarms { get; init; } = [];

@@ -15,10 +15,10 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     public long BatchBytes => Math.Max(InflightBytes / 2, MiB);
 
     /// <summary>Messages from peers that the replica has not read yet.</summary>
-    public long MessageBytes => Math.Max(Share(16, 128 * MiB), 2 * PeerGate.FrameBytesMax);
+    public long MessageBytes => Math.Max(Share(32, 128 * MiB), 2 * PeerGate.FrameBytesMax);
 
     /// <summary>Log entries that are not yet both durable and applied.</summary>
-    public long UnappliedBytes => Share(12, 64 * MiB);
+    public long UnappliedBytes => Share(24, 64 * MiB);
 
     /// <summary>Applied log entries, cached for peers that lag a little.</summary>
     public long LogCacheBytes => Share(128, 24 * MiB);
@@ -48,8 +48,17 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     /// <summary>What a state in memory may grow to by the tombstones of a large delete.</summary>
     public long DeletingStateBytes => BytesMax / 16 * 11;
 
-    /// <summary>What an empty state leaves to other uses; 64 MiB are for the program and its collector.</summary>
-    public long SpareBytes => Math.Min(DeletingStateBytes, (BytesMax - (64 * MiB)) / 4 * 3);
+    /// <summary>A state in memory at the default quota, with its waste.</summary>
+    public long DefaultStateBytes => BytesMax / 16 * 9;
+
+    /// <summary>Frames that wait for one peer. Raft sends again what does not fit.</summary>
+    public int PeerBufferBytes => (int)Math.Max(Share(48, 32 * MiB), PeerGate.FrameBytesMax + (64 * 1024));
+
+    /// <summary>The program's own objects and its pools of buffers.</summary>
+    public long ProgramBytes => Share(48, 128 * MiB);
+
+    /// <summary>The events that the dashboard shows.</summary>
+    public int RecordingBytes => (int)Share(96, 16 * MiB);
 
     /// <summary>The rows of one response, and of the responses to all commands in flight.</summary>
     public long ResponseBytes => Math.Max(Share(12, 256 * MiB), Kv.KvMachine.ResultBytesMin);
@@ -67,7 +76,18 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     public long SessionPressureBytes => SessionBytes / 4 * 3;
 
     /// <summary>Recent watch events; likewise those not matched yet, and the queues of all watchers.</summary>
-    public long WatchBytes => Share(64, WatchLimits.RecentBytesMax);
+    public long WatchBytes => Share(128, WatchLimits.RecentBytesMax);
+
+    /// <summary>
+    /// What the fixed queues and caches leave to data, leases, sessions, clients and history. Commands that are not in
+    /// a log yet, and their results, count as requests of clients.
+    /// </summary>
+    public long SharedBytes(int peers)
+    {
+        var replication = MessageBytes + UnappliedBytes + LogCacheBytes + ((long)Math.Max(0, peers) * PeerBufferBytes);
+        var events = (4 * WatchBytes) + (WatchBytes / 4) + RecordingBytes;
+        return BytesMax - ProgramBytes - replication - events;
+    }
 
     /// <summary>With the quota that is in force at a cluster version.</summary>
     public MemoryShares At(int clusterVersion) =>

@@ -245,12 +245,8 @@ public sealed record NodeOptions
     /// <summary>The largest <see cref="EngineBytesMax"/> for the memory engine under a memory limit.</summary>
     public static long LargestQuotaIn(long memoryBytes) => new MemoryShares(memoryBytes, long.MaxValue).DataBytes;
 
-    /// <summary>
-    /// Whether this node drops history to make room. A byte quota overrides a retention, because it does not limit a
-    /// tenant's history. A migration's history belongs to its source.
-    /// </summary>
-    internal bool TrimsHistory(KvMachine machine) =>
-        ((!KeepsAllHistory && HistoryAge is null && HistoryRevisions is null) || machine.Quotas.HasByteQuota)
+    /// <summary>Whether this node drops history to make room. A migration's history belongs to its source.</summary>
+    internal bool TrimsHistory(KvMachine machine) => !KeepsAllHistory && HistoryAge is null && HistoryRevisions is null
         && machine is { ClusterVersion: >= ClusterVersion.Unattended, Migration: not { RefusesWrites: true } };
 
     internal long QuotaOf(KvMachine machine) => Memory.At(machine.ClusterVersion).QuotaBytes;

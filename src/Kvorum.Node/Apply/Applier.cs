@@ -79,9 +79,6 @@ internal sealed class Applier
 
     public required LogMarks Marks { get; init; }
 
-    /// <summary>Called with the sender of each entry that a user has sent.</summary>
-    public required Action<string> OnUser { get; init; }
-
     /// <summary>Whether a snapshot is being written, for which the engine keeps compacted rows.</summary>
     public required Func<bool> IsStateCaptured { get; init; }
 
@@ -292,11 +289,6 @@ internal sealed class Applier
         {
             _results[i] = _machine.Apply(span[i]);
             resultBytes += _machine.LastResultBytes;
-            if (_machine.LastUser is { } user)
-            {
-                OnUser(user);
-            }
-
             if (_machine.IsLastResultWithheld || _machine.IsLastCompactionAnticipated)
             {
                 var status = _machine.IsLastResultWithheld ? CommandStatus.SequenceReused : CommandStatus.Ok;

@@ -54,7 +54,7 @@ public sealed class Recording
     public Recording(string node, TimeProvider time)
         : this(
             node, time, DateTimeOffset.UnixEpoch,
-            (int)Math.Min(BytesMax, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48))
+            (int)Math.Min(BytesMax, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 96))
     {
     }
 

@@ -31,7 +31,7 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
     {
         var engine = machine.Engine;
         if (now >= _nextTick && !_isMeasuring && options.FreeDiskBytes is { } freeBytes
-            && (engine.Applied.Value != _measuredIndex || engine.HistoryBytes > HistoryTrimmer.HistoryBytesMin))
+            && (engine.Applied.Value != _measuredIndex || engine.HistoryBytes > SharedMemory.HistoryBytesMin))
         {
             (_nextTick, _measuredIndex) = (now + options.TicksOf(TimeSpan.FromSeconds(1)), engine.Applied.Value);
             _isMeasuring = true;
@@ -86,6 +86,6 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
         // The snapshot that frees the old files must fit beside them.
         return Math.Max(
             engine.KeepsRecords || share <= free ? share : free / 2,
-            HistoryTrimmer.LimitThatKeeps(live + Math.Max(HistoryTrimmer.HistoryBytesMin, free / ShareDivisor)));
+            HistoryTrimmer.LimitThatKeeps(live + Math.Max(SharedMemory.HistoryBytesMin, free / ShareDivisor)));
     }
 }

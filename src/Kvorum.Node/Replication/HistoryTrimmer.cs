@@ -4,8 +4,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Compacts the oldest history when this node's quota, memory or disk would otherwise run out. Every member does so
-/// for its own limits, so the tightest one decides. Replica's thread.
+/// Compacts the oldest history when this node's quota, memory or disk would otherwise run out, or its clients need
+/// the memory. Every member does so for its own limits, so the tightest one decides. Replica's thread.
 /// </summary>
 /// <remarks>
 /// A step is 1/32 of the limit. Two steps below the limit, history is dropped down to three steps below it. Recent
@@ -15,9 +15,6 @@ namespace Kvorum.Node;
 internal sealed class HistoryTrimmer(
     NodeOptions options, ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaDiagnostics diagnostics)
 {
-    /// <summary>Dropping less history than this saves too little disk or memory.</summary>
-    public const long HistoryBytesMin = 4 << 20;
-
     private const int StepsPerLimit = 32;
 
     private static readonly TimeSpan Recent = TimeSpan.FromSeconds(10);
@@ -49,13 +46,14 @@ internal sealed class HistoryTrimmer(
     {
         _wantedBytes = _found is null ? requests.Gate.TakeWantedBytes() : _wantedBytes;
         _packsUntil = _wantedBytes < long.MaxValue ? now + _second : _packsUntil;
-        if (state.Applier.IsShortOfMemory || now < _packsUntil)
+        var engineBytesMax = state.Memory.ForEngine(raft);
+        if (state.Applier.IsShortOfMemory || now < _packsUntil || _engine.BytesUsed > engineBytesMax)
         {
             state.Worker.Wake(); // Writers wait, and nobody tells the engine when a reader lets go.
         }
 
         NoteAge(now, raft);
-        var (limit, resource) = Limit(now);
+        var (limit, resource) = Limit(now, engineBytesMax);
         var step = limit / StepsPerLimit;
         var shortfall = state.Machine.BytesUsed - _wantedBytes;
         var excess = Math.Max(state.Machine.BytesUsed - limit, Math.Max(0, shortfall) - (2 * step));
@@ -103,16 +101,22 @@ internal sealed class HistoryTrimmer(
     }
 
     /// <summary>The most data that this node keeps, and what sets that limit. Tells the engine, too.</summary>
-    private (long Bytes, string Resource) Limit(long now)
+    /// <param name="engineBytesMax">What an engine in memory can hold beside the clients.</param>
+    private (long Bytes, string Resource) Limit(long now, long engineBytesMax)
     {
         var (quota, disk) = (options.QuotaOf(state.Machine), _disk.DataBytesMax(now));
         var shares = options.Memory;
-        var floor = state.Machine.BytesUsed - _engine.HistoryBytes + Math.Min(HistoryBytesMin, shares.BytesMax / 16);
-        var memory = _engine.KeepsRecords || quota < long.MaxValue
-            ? long.MaxValue
-            : Math.Max(shares.DataBytes, LimitThatKeeps(floor));
+        var memory = long.MaxValue;
+        if (!_engine.KeepsRecords)
+        {
+            var besideClients = SharedMemory.WithoutWaste(engineBytesMax) + state.Machine.LeaseBytes;
+            var alone = quota < long.MaxValue ? quota : shares.DataBytes;
+            memory = Math.Max(Math.Min(alone, besideClients), LimitThatKeeps(state.Memory.KeptBytes));
+        }
+
         var least = Math.Min(quota, Math.Min(memory, disk));
-        _engine.LimitWaste(_engine.KeepsRecords ? least : now < _packsUntil ? 0 : shares.PackedStateBytes);
+        var packedBytes = now < _packsUntil ? 0 : Math.Clamp(engineBytesMax, 0, shares.PackedStateBytes);
+        _engine.LimitWaste(_engine.KeepsRecords ? least : packedBytes);
         return (least, least == quota ? "quota" : least == memory ? "memory" : "disk");
     }
 

@@ -6,7 +6,8 @@ namespace Kvorum.Node;
 /// <summary>The state machine, the worker that applies entries to it, and its lease timers.</summary>
 /// <param name="Machine">For what any thread may ask: revisions, size, alarms.</param>
 internal sealed record ReplicaState(
-    KvMachine Machine, Applier Applier, IWorker Worker, LeaseClock Leases, LeaseCheckpoints Checkpoints);
+    KvMachine Machine, Applier Applier, IWorker Worker, LeaseClock Leases, LeaseCheckpoints Checkpoints,
+    SharedMemory Memory);
 
 /// <summary>The queues of inputs and of requests that await a result.</summary>
 internal sealed record ReplicaRequests(

@@ -15,6 +15,7 @@ internal sealed class StatusBoard
     private readonly NodeRecovery _recovery;
     private readonly LogRoom _room;
     private readonly ImpairmentJudge _judge;
+    private readonly SharedMemory _memory;
     private ulong[] _connected = []; // Replaced, never changed: whoever has it may read on.
     private readonly List<(Func<NodeStatus, bool> Condition, TaskCompletionSource Done)> _waiters = [];
     private Membership? _membership;
@@ -24,7 +25,7 @@ internal sealed class StatusBoard
 
     public StatusBoard(
         NodeOptions options, PeerLedger ledger, VersionFence fence, FitnessBook fitness, NodeRecovery recovery,
-        LogRoom room, ImpairmentJudge judge)
+        LogRoom room, ImpairmentJudge judge, SharedMemory memory)
     {
         _options = options;
         _ledger = ledger;
@@ -33,6 +34,7 @@ internal sealed class StatusBoard
         _recovery = recovery;
         _room = room;
         _judge = judge;
+        _memory = memory;
         _current = Empty();
     }
 
@@ -55,6 +57,7 @@ internal sealed class StatusBoard
         var engine = _recovery.Machine.Engine;
         var bytes = _recovery.Machine.BytesUsed;
         var unused = Math.Max(0, engine.BytesUsed - engine.DataBytes);
+        var (freeBytes, spareBytes) = _memory.ForClients(raft);
         var status = Current with
         {
             Role = (NodeRole)raft.Role,
@@ -72,7 +75,8 @@ internal sealed class StatusBoard
             EngineBytesMax = _options.QuotaOf(_recovery.Machine),
             HistoryBytes = Math.Clamp(engine.HistoryBytes, 0, Math.Max(0, bytes)),
             UnusedBytes = unused,
-            SpareMemoryBytes = SpareMemoryBytes(raft),
+            SpareMemoryBytes = Math.Max(0, spareBytes),
+            FreeMemoryBytes = Math.Max(0, freeBytes),
             OldestRevisionAge = OldestRevisionAge,
             TrimsHistory = _options.TrimsHistory(_recovery.Machine),
             Alarms = _recovery.Machine.Alarms,
@@ -233,17 +237,6 @@ internal sealed class StatusBoard
 
     private string? ReasonOf(bool mayVote) =>
         mayVote ? null : _ledger.Reason ?? "it was not promoted to a voter with this directory.";
-
-    /// <summary>One delete can double a state that is in memory, and a snapshot can be of any size.</summary>
-    private long SpareMemoryBytes(RaftNode raft)
-    {
-        var machine = _recovery.Machine;
-        var bytes = _options.Memory.SpareBytes - machine.LeaseBytes - machine.SessionBytes;
-        var neededBytes = machine.Engine.KeepsRecords ? 0
-            : raft.IsReceivingSnapshot ? bytes
-            : 2 * machine.Engine.BytesUsed;
-        return Math.Max(0, bytes - neededBytes);
-    }
 
     private NodeStatus Empty() => new()
     {

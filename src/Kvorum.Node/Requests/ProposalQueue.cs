@@ -42,7 +42,7 @@ internal sealed class ProposalQueue(ReplicaInbox inbox, int callersMax, long byt
             if (_proposals.Count + _callersHeld >= callersMax
                 || !ReplicaInbox.Fits(size, _proposals.Bytes + _bytesHeld, bytesMax))
             {
-                throw new OverloadedException("the proposal queue");
+                throw new OverloadedException("the proposal queue") { Resource = LoadResource.Log };
             }
 
             var slot = Reserve(size);

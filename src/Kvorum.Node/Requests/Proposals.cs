@@ -368,8 +368,9 @@ internal sealed class Proposals(
                 var waiter = batch.Waiters[i];
                 if ((waiter.DeadlineTick <= tick && (reason is null || !waiter.IsRelayed)) || waiter.IsDone)
                 {
-                    _completions.Fail(waiter, reason
-                        ?? (_isPaced ? new OverloadedException("the link to the peers") : new NoLeaderException()));
+                    _completions.Fail(waiter, reason ?? (_isPaced
+                        ? new OverloadedException("the link to the peers") { Resource = LoadResource.Log }
+                        : new NoLeaderException()));
                     batch.Bytes -= batch.Commands[i].Length;
                     continue;
                 }

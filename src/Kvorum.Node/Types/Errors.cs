@@ -20,6 +20,8 @@ public sealed class OverloadedException(string what)
     : KvorumException($"Overloaded: {what} is full. Nothing was proposed; retry later.")
 {
     public override bool IsSafeToRetry => true;
+
+    internal LoadResource Resource { get; init; }
 }
 
 /// <summary>A quota refused the request; nothing was changed.</summary>

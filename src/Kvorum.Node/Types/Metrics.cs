@@ -137,7 +137,7 @@ public sealed class NodeMetrics
     public long ProposalsAccepted;
     public long ProposalsFailed;
 
-    /// <summary>Writes that were delayed or rejected because their user had used up its share.</summary>
+    /// <summary>Writes that had to wait because earlier large or expensive writes were not applied yet.</summary>
     public long ProposalsPaced;
 
     public long ReadsConfirmed;

@@ -42,12 +42,15 @@ internal sealed class ReadableEngine(IEngine engine)
         }
     }
 
+    /// <summary>Opening a view would block until a snapshot is loaded.</summary>
+    public bool IsLoading => int.IsOddInteger(Volatile.Read(ref _generation));
+
     /// <summary>For callers that come in thousands, and must not block a thread each.</summary>
     public void ThrowIfLoading()
     {
-        if (int.IsOddInteger(Volatile.Read(ref _generation)))
+        if (IsLoading)
         {
-            throw new OverloadedException("the memory (a snapshot is being loaded)");
+            throw new OverloadedException("the memory (a snapshot is being loaded)") { Resource = LoadResource.State };
         }
     }
 

@@ -251,9 +251,9 @@ internal sealed class WatchStream : IDisposable
         var key = create.Key.IsEmpty ? new byte[] { 0 } : create.Key.Memory;
         var end = create.RangeEnd.Memory;
         if ((await CheckCallerAsync(Need.Read(key, end)).ConfigureAwait(false) ?? Check(create, key)
-            ?? Reserve(key.Length + end.Length)) is { } reason)
+            ?? await ReserveAsync(key.Length + end.Length).ConfigureAwait(false)) is { } reason)
         {
-            await RefuseAsync(reason).ConfigureAwait(false);
+            Refuse(reason);
             return;
         }
 
@@ -315,13 +315,26 @@ internal sealed class WatchStream : IDisposable
         _call.FollowCaller();
         var excess = _call.CountWatchRequest(out var wait);
         await PauseAsync(Task.Delay(wait, _node.Context.Time, _call.Cancel)).ConfigureAwait(false);
-        return refusal is Refusal.None
-            ? ReasonOf(excess)
-            : EtcdErrors.CancelReasonOf(_call.Caller.Refuse(refusal, need));
+        if (refusal is Refusal.None)
+        {
+            return ReasonOf(excess);
+        }
+
+        _call.CountRefusal(failure: null);
+        return EtcdErrors.CancelReasonOf(_call.Caller.Refuse(refusal, need));
     }
 
-    private static string? ReasonOf(QuotaExcess? excess) =>
-        excess is null ? null : EtcdErrors.StatusOf(new QuotaExceededException(excess)).Detail;
+    private string? ReasonOf(QuotaExcess? excess)
+    {
+        if (excess is null)
+        {
+            return null;
+        }
+
+        var failure = new QuotaExceededException(excess);
+        _call.CountRefusal(failure);
+        return EtcdErrors.StatusOf(failure).Detail;
+    }
 
     private string? Check(V3.WatchCreateRequest create, ReadOnlyMemory<byte> key) =>
         create.RangeEnd.Span is not ([] or [0]) && key.Span.SequenceCompareTo(create.RangeEnd.Span) >= 0 ? EmptyRange
@@ -331,8 +344,18 @@ internal sealed class WatchStream : IDisposable
         : null;
 
     /// <returns>Null, or why there is no room for another watcher.</returns>
-    private string? Reserve(int keyBytes)
+    private async ValueTask<string?> ReserveAsync(int keyBytes)
     {
+        try
+        {
+            await _call.Memory.WaitForHistoryAsync(_call.Cancel).ConfigureAwait(false);
+        }
+        catch (OverloadedException failure)
+        {
+            _call.CountRefusal(failure);
+            return NoMemory;
+        }
+
         var excess = _call.AddWatcher();
         if (excess is not null || _call.Memory.TryKeep(MemoryCosts.WatcherBytes + keyBytes))
         {
@@ -340,13 +363,12 @@ internal sealed class WatchStream : IDisposable
         }
 
         _call.RemoveWatcher();
-        _call.Memory.Budget.CountRefusal(MemoryUse.Streams);
+        _call.CountRefusal(_call.Memory.Budget.Refuse(MemoryUse.Streams));
         return NoMemory;
     }
 
-    private async ValueTask RefuseAsync(string reason)
+    private void Refuse(string reason)
     {
-        await PauseAsync(_call.DelayRefusalAsync()).ConfigureAwait(false);
         _responses.Add(new V3.WatchResponse
         {
             Header = _node.Header(_node.Revision),

@@ -23,6 +23,10 @@ internal sealed record SelfReport(IReadOnlyList<Finding> Problems, Forecast? Quo
 {
     public static readonly SelfReport Empty = new([], null, null);
 
+    /// <summary>Who waited or was refused in the last minute, and why. Only for root; null for none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<string>? Shortages { get; init; }
+
     /// <summary>Why requests to this node fail.</summary>
     [JsonIgnore]
     public IEnumerable<string> Failures =>

@@ -68,11 +68,13 @@ internal sealed class GrpcCall : ClientRequest
         }
     }
 
-    /// <inheritdoc cref="ClientRequest.EndRefusedAsync"/>
-    public Task EndIfRefusedAsync(GrpcStatusCode code, Exception failure) =>
-        code is GrpcStatusCode.ResourceExhausted || failure is CallerRefusedException
-            ? EndRefusedAsync()
-            : Task.CompletedTask;
+    public void CountIfRefused(GrpcStatusCode code, Exception failure)
+    {
+        if (code is GrpcStatusCode.ResourceExhausted || failure is CallerRefusedException or Node.OverloadedException)
+        {
+            CountRefusal(failure);
+        }
+    }
 
     /// <summary>Ends it without a status, and lets go of what the caller has yet to read.</summary>
     public void Abort() => Http.Abort();

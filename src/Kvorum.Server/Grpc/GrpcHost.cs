@@ -93,7 +93,7 @@ internal sealed class GrpcHost
                 _logger.CallFailed(failure, method.Path);
             }
 
-            await (call?.EndIfRefusedAsync(code, failure) ?? Task.CompletedTask).ConfigureAwait(false);
+            call?.CountIfRefused(code, failure);
             Fail(http, code, detail, failure, method, hadEffect: call is { IsApplied: true });
         }
         finally
@@ -139,6 +139,12 @@ internal sealed class GrpcHost
         if (failure is NodeImpairedException && !hadEffect && method is { IsStreaming: false, Name: not "Range" })
         {
             (response.Headers[KvorumMetadata.Reason], detail) = (detail, EtcdErrors.RetryWriteText);
+        }
+
+        // etcd's clients match the message, so the cause travels beside it.
+        if (failure is OverloadedException && !hadEffect && !response.HasStarted)
+        {
+            response.Headers[KvorumMetadata.Reason] = $"{detail}. {failure.Message}";
         }
 
         Fail(http, code, detail);

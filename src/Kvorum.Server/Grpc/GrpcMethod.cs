@@ -34,7 +34,7 @@ internal abstract class GrpcMethod(string service, string name)
     /// <summary>Streams may never end, and health checks would drown the other spans.</summary>
     public bool IsTraced => Spans.IsOn && !IsStreaming && Service != "grpc.health.v1.Health";
 
-    /// <summary>The share of the memory budget that admits its calls.</summary>
+    /// <summary>What its calls reserve memory as.</summary>
     public MemoryUse Use => _protectedUse ?? (MayLast ? MemoryUse.Streams : MemoryUse.Requests);
 
     /// <summary>One message in, one out.</summary>

@@ -136,7 +136,8 @@ public sealed partial class KvorumServer
                 new PeerUrlUpdate(context, () => host.Transport.HasOldPeer(), logger).RunAsync(stop),
                 audit?.RunAsync(stop) ?? Task.CompletedTask, RestoreRecord.MoveBesideAsync(context, logger, stop),
                 backups?.RunAsync(stop) ?? Task.CompletedTask, mirror?.RunAsync(stop) ?? Task.CompletedTask,
-                archiver?.RunAsync(stop) ?? Task.CompletedTask, selfCheck.RunAsync(stop), watch.RunAsync(stop));
+                archiver?.RunAsync(stop) ?? Task.CompletedTask, selfCheck.RunAsync(stop), watch.RunAsync(stop),
+                context.RunBudgetAsync(stop));
             server.LogUrls(options);
             return server;
         }

@@ -152,7 +152,7 @@ internal static class Listeners
         kestrel.RequestHeaderEncodingSelector = HeaderDecoding.For;
         var limits = kestrel.Limits;
         limits.MaxConcurrentConnections = ServerLimits.ClientConnectionsMax;
-        limits.MaxConcurrentUpgradedConnections = ServerLimits.WebSocketsMax;
+        limits.MaxConcurrentUpgradedConnections = ServerLimits.ClientConnectionsMax;
         limits.MaxRequestBodySize = ServerLimits.RequestBodyBytesMax;
         limits.MaxRequestHeaderCount = ServerLimits.RequestHeadersMax;
         limits.MaxRequestHeadersTotalSize = ServerLimits.RequestHeadersBytesMax;

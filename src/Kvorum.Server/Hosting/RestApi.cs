@@ -34,7 +34,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
             }
             catch (Exception e) when (IsRefusal(e))
             {
-                await request.EndRefusedAsync().ConfigureAwait(false);
+                request.CountRefusal(e);
                 throw;
             }
         }

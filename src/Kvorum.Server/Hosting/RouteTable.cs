@@ -88,14 +88,15 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
 
     private static async Task AdmitAsync(HttpContext http, RequestDelegate answer, RequestGate gate)
     {
+        using var request = new ClientRequest(gate, http, FrontEnd.Monitoring, MemoryUse.Operations);
         try
         {
-            using var request = new ClientRequest(gate, http, FrontEnd.Monitoring, MemoryUse.Operations);
             request.Enter();
             await answer(http).ConfigureAwait(false);
         }
         catch (KvorumException e)
         {
+            request.CountRefusal(e);
             await ProblemWriter.WriteAsync(http, ProblemWriter.Of(e), ProblemWriter.DetailOf(e)).ConfigureAwait(false);
         }
     }

@@ -75,7 +75,7 @@ internal static class MetricsPage
         page.Sample("kvorum_proposals_total", Volatile.Read(ref metrics.ProposalsAccepted), ("result", "accepted"));
         page.Sample("kvorum_proposals_total", Volatile.Read(ref metrics.ProposalsFailed), ("result", "failed"));
         page.Counter(
-            "kvorum_proposals_paced_total", "Writes delayed or rejected because their user had used up its share.",
+            "kvorum_proposals_paced_total", "Writes that waited for earlier large or expensive writes.",
             Volatile.Read(ref metrics.ProposalsPaced));
         page.Header("kvorum_reads_total", "Linearizable reads on this node, by outcome.", "counter");
         page.Sample("kvorum_reads_total", Volatile.Read(ref metrics.ReadsConfirmed), ("result", "confirmed"));
@@ -130,12 +130,26 @@ internal static class MetricsPage
         var budget = context.Budget;
         page.Gauge("kvorum_answers_unread_bytes", "Large responses and events not yet read by clients.",
             budget.BytesOf(MemoryUse.Responses));
-        page.Gauge("kvorum_memory_budget_bytes", "Memory that all clients of this node share.", budget.BytesMax);
+        page.Gauge("kvorum_memory_budget_bytes", "The base of the limits for client memory.", budget.BytesMax);
         page.Gauge("kvorum_memory_waiting_requests", "Requests waiting for memory.", budget.Waiters);
         page.Gauge("kvorum_memory_buffered_bytes", "Buffers of HTTP/2 connections.", context.Connections.BufferedBytes);
-        page.Gauge("kvorum_memory_lent_bytes", "Spare memory lent to connections.", context.Connections.LentBytes);
+        page.Gauge("kvorum_memory_lent_bytes", "Connections' memory beyond the budget.", context.Connections.LentBytes);
         WriteUses("kvorum_memory_reserved_bytes", "Memory reserved from the budget.", "gauge", budget.BytesOf);
         WriteUses("kvorum_memory_refusals_total", "Refusals for lack of memory.", "counter", budget.RefusalsOf);
+        page.Header("kvorum_memory_pool_limit_bytes", "What a pool of client memory can hold now.", "gauge");
+        page.Sample("kvorum_memory_pool_limit_bytes", budget.LimitOf(Pool.Connections), ("pool", "connections"));
+        page.Sample("kvorum_memory_pool_limit_bytes", budget.LimitOf(Pool.Requests), ("pool", "requests"));
+        WriteResources("kvorum_load_waits_total", "Waits for a full resource.", budget.Shortages.WaitsFor);
+        WriteResources("kvorum_load_refusals_total", "Refusals for a full resource.", budget.Shortages.RefusalsFor);
+
+        void WriteResources(string name, string help, Func<LoadResource, long> valueOf)
+        {
+            page.Header(name, help, "counter");
+            foreach (var resource in Enum.GetValues<LoadResource>())
+            {
+                page.Sample(name, valueOf(resource), ("resource", Shortages.NameOf(resource)));
+            }
+        }
 
         void WriteUses(string name, string help, string type, Func<MemoryUse, long> valueOf)
         {

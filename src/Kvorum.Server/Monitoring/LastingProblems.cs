@@ -26,7 +26,7 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
             return [];
         }
 
-        Finding?[] own = [Unavailable(), Impaired() ?? SlowDisk(), Overloaded(), Voteless()];
+        Finding?[] own = [Unavailable(), Impaired() ?? SlowDisk(), Overloaded(), QuotaExceeded(), Voteless()];
         return own.OfType<Finding>().Select(finding => finding with { Nodes = [Name] })
             .Concat(_now.Members.Where(member => member.IsVoter && member.Node != _now.Node).SelectMany(Voter))
             .Concat(HasLedThroughout ? samples[^1].RoundTripsMs.Keys.Select(Latency).OfType<Finding>() : []);
@@ -115,12 +115,28 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
             : null;
     }
 
-    private Finding? Overloaded() => SecondsWith((before, after) => after.Refusals > before.Refusals) >= ErrorSecondsMin
+    private Finding? Overloaded()
+    {
+        var resources = Enum.GetValues<LoadResource>().Where(resource => resource is not LoadResource.Quota).ToArray();
+        var names = resources.Where(resource => SecondsRefusing(resource) > 0).Select(Shortages.NameOf);
+        return SecondsRefusing(resources) >= ErrorSecondsMin
+            ? new Finding(
+                Severity.Weak, "overloaded",
+                $"{Name} keeps refusing clients, because these resources are full: {string.Join(", ", names)}.",
+                "Its log and 'kvorum doctor', run as root, name the users. Reduce their load, spread the clients over "
+                    + "all nodes, or raise the memory limit.")
+            : null;
+    }
+
+    private Finding? QuotaExceeded() => SecondsRefusing(LoadResource.Quota) >= ErrorSecondsMin
         ? new Finding(
-            Severity.Weak, "overloaded", $"{Name} keeps refusing clients because their memory budget is used up.",
-            "Raise its memory limit, or spread the clients over all nodes. The metric kvorum_memory_reserved_bytes "
-                + "shows what uses the budget.")
+            Severity.Advice, "quota-exceeded", $"{Name} keeps refusing requests that exceed a quota.",
+            "Its log and 'kvorum doctor', run as root, name the quota. Reduce its use, or raise it with 'kvorum quota "
+                + "set'.")
         : null;
+
+    private int SecondsRefusing(params LoadResource[] resources) => SecondsWith((before, after) =>
+        resources.Any(resource => after.Refusals[(int)resource] > before.Refusals[(int)resource]));
 
     private IEnumerable<Finding> Voter(MemberStatus voter)
     {

@@ -5,10 +5,11 @@ namespace Kvorum.Server.Monitoring;
 
 /// <summary>A node's state and counters at one moment.</summary>
 /// <param name="Failures">Writes and linearizable reads that have failed so far.</param>
-/// <param name="Refusals">Connections and requests refused for lack of memory so far.</param>
+/// <param name="Refusals">Connections and requests refused so far, by <see cref="LoadResource"/>.</param>
 /// <param name="RoundTripsMs">By peer name, as last measured while this node led.</param>
 internal sealed record Sample(
-    NodeStatus Status, SyncTimes Syncs, long Failures, long Refusals, IReadOnlyDictionary<string, long> RoundTripsMs)
+    NodeStatus Status, SyncTimes Syncs, long Failures, IReadOnlyList<long> Refusals,
+    IReadOnlyDictionary<string, long> RoundTripsMs)
 {
     public static Sample Of(ServerContext context, NodeReport own)
     {
@@ -17,7 +18,7 @@ internal sealed record Sample(
             context.Status,
             SyncTimes.Of(metrics.Sync),
             Volatile.Read(ref metrics.ProposalsFailed) + Volatile.Read(ref metrics.ReadsFailed),
-            Enum.GetValues<MemoryUse>().Sum(context.Budget.RefusalsOf),
+            Array.ConvertAll(Enum.GetValues<LoadResource>(), context.Gate.Shortages.RefusalsFor),
             own.PeerRoundTripsMs);
     }
 }

@@ -72,7 +72,11 @@ internal sealed partial class SelfCheck(
             : new LastingProblems([.. window, now], context.Members.NameOf, own.ElectionTimeoutMs).Find();
         var problems = Diagnosis.OfOneNode(own).Concat(lasting)
             .Concat(ports.SelectMany(port => CertificateExpiry.Of(port, own.Name, context.Time.GetUtcNow())));
-        return _forecasts with { Problems = [.. problems.OrderBy(problem => problem.Severity)] };
+        return _forecasts with
+        {
+            Problems = [.. problems.OrderBy(problem => problem.Severity)],
+            Shortages = context.Gate.Shortages.Recent() is [_, ..] recent ? recent : null,
+        };
     }
 
     /// <summary>The log and history that the node can drop grow only for a while, so they are no trend.</summary>

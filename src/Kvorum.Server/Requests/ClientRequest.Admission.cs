@@ -3,54 +3,30 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-// Charges a request to its user, and applies the fair shares and the user's quotas.
+// Charges a request to its user, and applies the user's quotas.
 internal partial class ClientRequest
 {
     /// <summary>Enough for one stream at the lowest rate.</summary>
     private static readonly TimeSpan WatcherWaitMax = TimeSpan.FromSeconds(1);
 
-    private Tenant _tenant;
-    private Tenant? _webSocketOwner;
-    private Guest _guest;
     private bool _isCounted;
     private bool _isStreamCounted;
     private int _watchers;
-    private CancellationTokenRegistration _eviction;
 
-    /// <summary>The allowance by which a request runs without a reservation until its caller is known.</summary>
-    private enum Guest : byte
-    {
-        None,
-        OfNode,
-        OfConnection,
-    }
-
-    public bool WastesRenewals => _tenant.RenewalPace.IsShort && _tenant.Rank is Rank.User;
-
-    private OpenConnection? Connection => Http.Features.Get<OpenConnection>();
+    private Tenant Tenant => Memory.Tenant;
 
     /// <summary>Null for root, for anonymous callers, and while no user has a quota.</summary>
     private UserQuota? Quota => _gate.Quotas is { Users.Count: > 0 } quotas && Caller.User is { IsRoot: false } user
         ? quotas.LimitsOf(user.Name)
         : null;
 
-    /// <summary>Reserves the request's memory. Every front end calls this first.</summary>
+    /// <summary>Every front end calls this first. A stream is admitted later, when its caller is known.</summary>
     /// <exception cref="OverloadedException">The memory budget does not admit it.</exception>
     public void Enter()
     {
         Caller.IdentifyAtOnce();
-        _tenant = CurrentTenant();
-        if (Memory.TryAdmit(_tenant))
-        {
-            return;
-        }
-
-        // This may be root, who has yet to log in or whose password has yet to be checked.
-        _guest = _tenant.Rank is not Rank.Anonymous ? Guest.None
-            : Connection?.TryAddGuest() is true ? Guest.OfConnection
-            : _gate.Shares.TryAddGuest() ? Guest.OfNode
-            : Guest.None;
-        if (_guest is Guest.None)
+        FollowCaller();
+        if (!Memory.IsStream && !Memory.TryAdmit())
         {
             throw Memory.Refuse();
         }
@@ -58,32 +34,36 @@ internal partial class ClientRequest
 
     /// <summary>Every front end calls this before it reads the request body.</summary>
     /// <param name="action">The gRPC method or the route, for the audit log.</param>
-    /// <exception cref="KvorumException">The rule, a fair share or a quota does not admit the caller.</exception>
-    public ValueTask AuthorizeAsync(Access rule, string action)
+    /// <exception cref="KvorumException">The rule, the memory budget or a quota does not admit the caller.</exception>
+    public async ValueTask AuthorizeAsync(Access rule, string action)
     {
-        var authorization = Caller.AuthorizeAsync(rule, action);
-        return authorization.IsCompletedSuccessfully && _guest is Guest.None
-            ? Charge()
-            : ChargeAfterAsync(authorization);
-    }
-
-    /// <exception cref="OverloadedException">Few are left, and the caller holds more than that.</exception>
-    public void AddWebSocket()
-    {
-        _webSocketOwner = _tenant;
-        if (!_gate.Shares.AddWebSocket(_tenant))
+        await Caller.AuthorizeAsync(rule, action).ConfigureAwait(false);
+        CountRequest();
+        if (Caller.Rule is not Access.Open && Memory.Use is not MemoryUse.Renewals
+            && TakeRate(TimeSpan.Zero, out _) is { } excess)
         {
-            throw new OverloadedException("the node's share of WebSockets");
+            throw new QuotaExceededException(excess);
+        }
+
+        if (Memory.IsStream)
+        {
+            await AdmitStreamAsync().ConfigureAwait(false);
         }
     }
 
-    /// <summary>Charges the request to a caller who has authenticated after its admission.</summary>
+    /// <summary>Charges the request and its connection to the caller, once that has authenticated.</summary>
     public void FollowCaller()
     {
-        if (CurrentTenant() is var tenant && tenant != _tenant && tenant != _gate.Tenants.Anonymous)
+        var tenant = Caller.Principal is not { } principal ? null
+            : principal == Principal.Member ? _gate.Tenants.Members
+            : Caller.User is { } user ? _gate.Tenants.Of(user)
+            : null;
+        if (tenant is not null && tenant != Tenant)
         {
-            MoveTo(tenant);
-            Connection?.Claim(tenant);
+            AddHeld(-1);
+            Memory.MoveTo(tenant);
+            AddHeld(1);
+            Memory.Connection?.Claim(tenant);
         }
     }
 
@@ -94,8 +74,14 @@ internal partial class ClientRequest
     /// <returns>Null, or the quota that refuses it.</returns>
     public QuotaExcess? CountWatchRequest(out TimeSpan wait)
     {
-        _tenant.CountRequest();
-        return TakeRate(WatcherWaitMax, out wait);
+        Tenant.CountRequest();
+        var excess = TakeRate(WatcherWaitMax, out wait);
+        if (wait > TimeSpan.Zero)
+        {
+            _gate.Shortages.CountWait(LoadResource.Quota, Tenant.Name);
+        }
+
+        return excess;
     }
 
     /// <summary>Counts a watcher of this stream, until <see cref="RemoveWatcher"/> or the end of the stream.</summary>
@@ -103,11 +89,11 @@ internal partial class ClientRequest
     public QuotaExcess? AddWatcher()
     {
         _watchers++;
-        var held = _tenant.AddWatchers(1) - 1;
+        var held = Tenant.AddWatchers(1) - 1;
         if (Quota?.WatchersMax is { } limit && held >= limit)
         {
             RemoveWatcher();
-            return new QuotaExcess(QuotaResource.Watchers, _tenant.Name, held, limit);
+            return new QuotaExcess(QuotaResource.Watchers, Tenant.Name, held, limit);
         }
 
         return null;
@@ -115,91 +101,63 @@ internal partial class ClientRequest
 
     public void RemoveWatcher()
     {
-        _tenant.AddWatchers(-1);
+        Tenant.AddWatchers(-1);
         _watchers--;
     }
 
-    /// <summary>Counts a renewal in flight, until <see cref="RemoveRenewals"/>.</summary>
-    public bool TryAddRenewal() => _gate.Shares.TryAddRenewal(_tenant);
-
-    public void RemoveRenewals(int count) => _gate.Shares.RemoveRenewals(_tenant, count);
-
-    /// <summary>Counts renewals that found no lease as refusals, and waits if the caller has had many.</summary>
-    public Task DelayMissedRenewalsAsync(int count) => _gate.Shares.DelayMissedRenewalsAsync(_tenant, count, Cancel);
-
-    /// <inheritdoc cref="RenewalPace.Add"/>
-    public TimeSpan CountWastedRenewals(int wasted) => _tenant.Rank is Rank.User
-        ? _tenant.RenewalPace.Add(wasted, _gate.CountLeases, TimeSpan.FromSeconds(TtlSecondsMin) / 4)
-        : TimeSpan.Zero;
-
-    /// <summary>Counts a refusal within a stream, and waits if the caller has had many.</summary>
-    public Task DelayRefusalAsync() =>
-        _gate.Shares.DelayRefusalAsync(_tenant, Memory.BodyBytes, Backoff.DelayMax, Cancel);
-
-    /// <summary>Ends a refused request, and then waits if the caller has had many refusals.</summary>
-    public Task EndRefusedAsync()
+    /// <summary>Every front end calls this for a request or watcher that it turns away.</summary>
+    /// <param name="failure">If it is for overload or a quota, the log and the metrics name its resource.</param>
+    public void CountRefusal(Exception? failure)
     {
-        var bodyBytes = Math.Max(Memory.BodyBytes, Http.Request.ContentLength ?? 0);
-        _ = Duration; // The delay is not the node's slowness.
-        Leave();
-
-        // A caller that times out cannot know that its write was refused.
-        return _gate.Shares.DelayRefusalAsync(_tenant, bodyBytes, Remaining / 2, Http.RequestAborted);
+        FollowCaller();
+        Tenant.CountRefusal();
+        LoadResource? full = failure switch
+        {
+            OverloadedException overloaded => overloaded.Resource,
+            QuotaExceededException => LoadResource.Quota,
+            CallerRefusedException { Refusal: Refusal.TooManyLogins } => LoadResource.Logins,
+            _ => null,
+        };
+        if (full is { } resource)
+        {
+            _gate.Shortages.CountRefusal(resource, Tenant.Name, (failure as QuotaExceededException)?.Excess);
+        }
     }
 
-    private Tenant CurrentTenant() => Caller.Principal is not { } principal ? _gate.Tenants.Anonymous
-        : principal == Principal.Member ? _gate.Tenants.Members
-        : Caller.User is { } user ? _gate.Tenants.Of(user)
-        : _gate.Tenants.Anonymous;
-
-    private async ValueTask ChargeAfterAsync(ValueTask authorization)
+    private async ValueTask AdmitStreamAsync()
     {
-        await authorization.ConfigureAwait(false);
-        if (_guest is not Guest.None && Memory.IsStream && Caller is { Principal: null, HasCredentials: true })
+        if (!Memory.TryAdmit())
         {
-            await Caller.CheckAsync(new Need(Access.User)).ConfigureAwait(false); // A watch stream is open to all.
-        }
+            // A watch stream is open to all, so a password is not verified before it matters.
+            if (Caller is { Principal: null, HasCredentials: true })
+            {
+                await Caller.CheckAsync(new Need(Access.User)).ConfigureAwait(false);
+                FollowCaller();
+            }
 
-        await Charge().ConfigureAwait(false);
-    }
-
-    private ValueTask Charge()
-    {
-        var anonymous = _gate.Tenants.Anonymous;
-        if (_tenant == anonymous && CurrentTenant() is var tenant && tenant != anonymous)
-        {
-            MoveTo(tenant);
-        }
-
-        var isNewConnection = _tenant != anonymous && Connection?.Claim(_tenant) is true;
-        if (_guest is not Guest.None && (_tenant != anonymous || Memory.IsStream))
-        {
-            EndGuest();
-            if (!Memory.TryAdmit(_tenant))
+            if (!Memory.TryAdmit())
             {
                 throw Memory.Refuse();
             }
         }
 
-        _isCounted = true;
-        _tenant.CountRequest();
-        if (Caller.Rule is not Access.Open && Memory.Use is not MemoryUse.Renewals
-            && TakeRate(TimeSpan.Zero, out _) is { } excess)
+        _isStreamCounted = true;
+        Tenant.AddStreams(1);
+        await Memory.WaitForHistoryAsync(Cancel).ConfigureAwait(false);
+    }
+
+    private void CountRequest()
+    {
+        if (Tenant == _gate.Tenants.Anonymous || Caller.Rule is Access.Open)
         {
-            throw new QuotaExceededException(excess);
+            FollowCaller(); // A password, or a login.
         }
 
-        if (_tenant.Name.Length > 0)
+        if (!_isCounted)
         {
-            _gate.NoteActiveUser(_tenant.Name);
+            _isCounted = true;
+            Tenant.CountRequest();
         }
-
-        if (Memory.IsStream)
-        {
-            CountStream();
-        }
-
-        return isNewConnection ? new(_gate.Shares.DelayNewConnectionAsync(_tenant, Cancel)) : default;
     }
 
     private QuotaExcess? TakeRate(TimeSpan waitMax, out TimeSpan wait)
@@ -210,81 +168,25 @@ internal partial class ClientRequest
             return null;
         }
 
-        var taken = _tenant.Rate.TryTake(limit, waitMax);
+        var taken = Tenant.Rate.TryTake(limit, waitMax);
         wait = taken ?? wait;
-        return taken is null ? new QuotaExcess(QuotaResource.RequestsPerSecond, _tenant.Name, limit, limit) : null;
-    }
-
-    private void CountStream()
-    {
-        _isStreamCounted = true;
-        _tenant.AddStreams(1);
-        if (_tenant.Rank is Rank.Anonymous)
-        {
-            _eviction = _gate.Shares.OnEviction(Http.Abort);
-        }
-    }
-
-    private void MoveTo(Tenant tenant)
-    {
-        _eviction.Dispose();
-        Memory.MoveTo(tenant);
-        AddHeld(-1);
-        _tenant = tenant;
-        AddHeld(1);
-        if (_webSocketOwner is { } former)
-        {
-            former.AddWebSockets(-1);
-            (_webSocketOwner = tenant).AddWebSockets(1);
-        }
+        return taken is null ? new QuotaExcess(QuotaResource.RequestsPerSecond, Tenant.Name, limit, limit) : null;
     }
 
     private void AddHeld(int sign)
     {
         if (_isStreamCounted)
         {
-            _tenant.AddStreams(sign);
-            _tenant.AddWatchers(sign * _watchers);
+            Tenant.AddStreams(sign);
+            Tenant.AddWatchers(sign * _watchers);
         }
     }
 
-    private void EndGuest()
-    {
-        if (_guest is Guest.OfNode)
-        {
-            _gate.Shares.RemoveGuest();
-        }
-        else if (_guest is Guest.OfConnection)
-        {
-            Connection?.RemoveGuest();
-        }
-
-        _guest = Guest.None;
-    }
-
-    /// <summary>Releases all that the request holds. It may be called twice.</summary>
     private void Leave()
     {
-        _eviction.Dispose();
-        if (_tenant == _gate.Tenants.Anonymous || Caller.Rule is Access.Open)
-        {
-            FollowCaller(); // A login, or a password whose user was then denied.
-        }
-
-        if (!_isCounted)
-        {
-            _isCounted = true;
-            _tenant.CountRequest();
-        }
-
+        CountRequest();
         AddHeld(-1);
-        EndGuest();
-        if (_webSocketOwner is { } owner)
-        {
-            _gate.Shares.RemoveWebSocket(owner);
-        }
-
-        (_isStreamCounted, _webSocketOwner) = (false, null);
+        _isStreamCounted = false;
         Memory.Dispose();
     }
 }

@@ -21,11 +21,11 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     /// <param name="timeout">The caller's own, for the whole request; it can only shorten the gate's.</param>
     public ClientRequest(RequestGate gate, HttpContext http, FrontEnd frontEnd, MemoryUse use, TimeSpan? timeout = null)
     {
-        (_gate, Http, _tenant) = (gate, http, gate.Tenants.Anonymous);
+        (_gate, Http) = (gate, http);
         _timing = new RequestTiming(gate, timeout, isTimed: use is MemoryUse.Requests);
         var credentials = Credentials.Of(http, isGateway: frontEnd is FrontEnd.Json, gate.TrustsCertificates);
         Caller = new Caller(gate, this, credentials, frontEnd, http.Request.Method, http.Connection.RemoteIpAddress);
-        Memory = new RequestMemory(gate.Budget, http, use);
+        Memory = new RequestMemory(gate.Budget, http, use, timeout);
     }
 
     public Caller Caller { get; }
@@ -123,6 +123,11 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         if (result.Detail is QuotaExcess excess)
         {
             throw new QuotaExceededException(excess);
+        }
+
+        if (result.Status is CommandStatus.TooManyLeases)
+        {
+            _gate.Shortages.CountRefusal(LoadResource.Leases, Tenant.Name);
         }
 
         Memory.MustRespond = IsApplied = true;
@@ -262,34 +267,17 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
             : lease;
     }
 
-    /// <param name="responseBytes">Reserved once it is the caller's turn.</param>
+    /// <param name="responseBytes">Reserved first, which also limits how many listings occupy the apply thread.</param>
     public async Task<IReadOnlyList<long>> LeasesAsync(long responseBytes)
     {
-        var isPaced = _tenant.Rank is Rank.User;
-        await (isPaced
-            ? _gate.Shares.Listings.EnterAsync(_tenant, Remaining / 2, ReserveAsync, Cancel)
-            : ReserveAsync(Cancel).AsTask()).ConfigureAwait(false);
-        IReadOnlyList<long> ids = [];
-        try
-        {
-            // The apply thread does the work even if the caller leaves, so leaving must not end the turn.
-            var cancel = isPaced ? CancellationToken.None : Cancel;
-            ids = await Node.LeasesAsync(Remaining, cancel).ConfigureAwait(false);
-            await Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
-            var isPermitted = !Caller.Auth.IsEnabled || (Caller.User is { } user
-                && await Node.AreLeasedKeysReadableAsync(user, cancel).ConfigureAwait(false));
-            return isPermitted ? ids : throw Caller.Refuse(Refusal.PermissionDenied);
-        }
-        finally
-        {
-            if (isPaced)
-            {
-                _ = _gate.Shares.Listings.ExitAsync(_tenant, ids.Count);
-            }
-        }
+        await Memory.Response.GrowAsync(responseBytes, MemoryCosts.WaiterBytes, Cancel).ConfigureAwait(false);
 
-        ValueTask ReserveAsync(CancellationToken cancel) =>
-            Memory.Response.GrowAsync(responseBytes, MemoryCosts.WaiterBytes, cancel);
+        // The apply thread does the work even if the caller leaves, so leaving must not release the reservation.
+        var ids = await Node.LeasesAsync(Remaining, CancellationToken.None).ConfigureAwait(false);
+        await Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        var isPermitted = !Caller.Auth.IsEnabled || (Caller.User is { } user
+            && await Node.AreLeasedKeysReadableAsync(user, CancellationToken.None).ConfigureAwait(false));
+        return isPermitted ? ids : throw Caller.Refuse(Refusal.PermissionDenied);
     }
 
     public async Task<IReadOnlyList<long>> LeasesOfAsync(string user, int limit)
@@ -399,7 +387,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
     private ValueTask ReserveResponseAsync(Command command, int copies)
     {
-        var bytes = (long)OperationsOf(command as Txn) * MemoryCosts.OperationBytes;
+        var bytes = (long)LogWindow.OperationsOf(command as Txn) * MemoryCosts.OperationBytes;
         var waitingBytes = bytes + MemoryCosts.WaiterBytes;
         if (CommandCost.NeedsView(command))
         {
@@ -437,8 +425,4 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         Txn { Then: [var first, ..] } => first.Range?.Key ?? KeyOf(first.Put ?? (Command?)first.DeleteRange),
         _ => default,
     };
-
-    private static int OperationsOf(Txn? txn) => txn is null
-        ? 0
-        : txn.Compares.Count + txn.Then.Concat(txn.Else).Sum(static operation => 1 + OperationsOf(operation.Txn));
 }

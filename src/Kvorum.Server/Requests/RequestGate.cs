@@ -23,7 +23,7 @@ internal sealed class RequestGate
     /// <summary>What the node knew before a lab restarted it, for as long as its successor knows less.</summary>
     private volatile AuthState? _authBeforeRestart;
 
-    /// <param name="logger">For slow requests.</param>
+    /// <param name="logger">For slow requests, waits and refusals.</param>
     public RequestGate(
         IKvorum node, NodeMetrics metrics, ServerOptions options, Recording recording, AuditLog? audit, ILogger logger,
         TimeProvider time)
@@ -31,12 +31,9 @@ internal sealed class RequestGate
         (_node, _metrics, Audit, Timeout) = (node, metrics, audit, options.RequestTimeout);
         (TrustsCertificates, AuditsWrites) = (options.ClientTls.DemandsCertificate, options.Auth.AuditsWrites);
         (_requiresAuth, _awaitsAuth) = (options.Auth.IsRequired, options.Auth.IsAwaited);
-        Budget = new MemoryBudget(
-            options.BudgetBytes, options.AnswerBytesMax,
-            TimeSpan.FromTicks(Math.Min(Timeout.Ticks, ServerLimits.MemoryWaitMax.Ticks)), time);
-        Tenants = new TenantLedger(() => Auth, time);
-        Shares = new FairShares(Tenants, Budget);
-        Budget.OnStreamsShort = Shares.EvictAnonymousStreams;
+        (Tenants, Shortages) = (new TenantLedger(() => Auth, time), new Shortages(logger, time));
+        Budget = new MemoryBudget(options.BudgetBytes, options.AnswerBytesMax, Timeout, Tenants, Shortages, time);
+        LocalNode?.OnWait = Shortages.CountWait;
         Limits = RequestLimits.Of(options);
         TtlSecondsMin = Math.Max(1, (long)Math.Ceiling(1.5m * (decimal)options.ElectionTimeout.TotalSeconds));
         Passwords = new Passwords(options.Auth.BcryptCost, time);
@@ -53,7 +50,7 @@ internal sealed class RequestGate
 
     public TenantLedger Tenants { get; }
 
-    public FairShares Shares { get; }
+    public Shortages Shortages { get; }
 
     public RequestLimits Limits { get; }
 
@@ -108,18 +105,20 @@ internal sealed class RequestGate
 
     public long Revision => RunningNode.Revision;
 
+    /// <summary>Null for a stand-in.</summary>
+    public KvorumNode? LocalNode => _node as KvorumNode;
+
     public IKvorum RunningNode => _closedBecause is { } reason ? throw new NodeStoppedException(reason) : _node;
 
     /// <summary>Operations fail with this reason until <see cref="Open"/>; the status stays readable.</summary>
     public void Close(string reason) => _closedBecause = reason;
 
-    public void Open(KvorumNode restarted) => (_metrics, _authBeforeRestart, _node, _closedBecause) =
-        (restarted.Metrics, IsAuthKnown ? Auth : null, restarted, null);
-
-    /// <inheritdoc cref="KvorumNode.NoteActiveUser"/>
-    public void NoteActiveUser(string user) => (_node as KvorumNode)?.NoteActiveUser(user);
-
-    public long CountLeases() => Holders.Sum(static holder => (long)holder.Leases);
+    public void Open(KvorumNode restarted)
+    {
+        restarted.OnWait = Shortages.CountWait;
+        (_metrics, _authBeforeRestart, _node, _closedBecause) =
+            (restarted.Metrics, IsAuthKnown ? Auth : null, restarted, null);
+    }
 
     public void OnAuthEnabled() => _awaitsAuth = false;
 

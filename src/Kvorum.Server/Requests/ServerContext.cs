@@ -11,19 +11,20 @@ internal sealed record ServerContext(
 {
     public ServerLifetime Lifetime { get; } = new(Time);
 
-    /// <summary>Loans extend neither an explicit budget nor one in an application's heap.</summary>
-    public ConnectionBudget Connections { get; } = new(
-        Gate.Budget,
-        Options.BudgetBytes == ServerLimits.BudgetBytesDefault && !Options.IsEmbedded
-            ? () => Gate.Status.SpareMemoryBytes
-            : null,
-        Gate.Tenants.Anonymous);
+    public ConnectionBudget Connections { get; } = new(Gate.Budget);
 
     public NodeStatus Status => Gate.Status;
 
     public NodeMetrics Metrics => Gate.Metrics;
 
     public MemoryBudget Budget => Gate.Budget;
+
+    /// <summary>An explicit budget has a fixed size, and so has one in an application's heap.</summary>
+    public Task RunBudgetAsync(CancellationToken stop)
+    {
+        var isFixed = Options.IsEmbedded || Options.BudgetBytes != ServerLimits.BudgetBytesDefault;
+        return Connections.RunAsync(() => isFixed ? null : Gate.LocalNode, stop);
+    }
 
     public void Dispose() => Lifetime.Dispose();
 }

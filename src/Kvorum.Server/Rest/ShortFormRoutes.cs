@@ -130,6 +130,11 @@ internal sealed class ShortFormRoutes(ServerContext context)
         }
         catch (KvorumException e) when (e is not CallerRefusedException)
         {
+            if (e is OverloadedException or QuotaExceededException)
+            {
+                ClientRequest.Of(http).CountRefusal(e);
+            }
+
             var problem = ProblemWriter.Of(e);
             await AnswerErrorAsync(http, problem.Status, "system error: " + ProblemWriter.DetailOf(e), problem.Outcome)
                 .ConfigureAwait(false);

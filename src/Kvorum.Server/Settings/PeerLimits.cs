@@ -8,9 +8,8 @@ internal static class PeerLimits
     /// <summary>
     /// Frames waiting for one peer; more are dropped and counted, because the protocol repeats itself.
     /// </summary>
-    public static readonly int OutgoingBytesMax = (int)Math.Clamp(
-        GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48, PeerGate.FrameBytesMax + InitialBufferBytes,
-        32 * 1024 * 1024);
+    public static readonly int OutgoingBytesMax =
+        new MemoryShares(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, long.MaxValue).PeerBufferBytes;
 
     /// <summary>A buffer that grew past this in a burst is given back when it runs half empty.</summary>
     public const int IdleBufferBytesMax = 1024 * 1024;

@@ -12,10 +12,7 @@ internal static class ServerLimits
 
     public const int ClientConnectionsMax = 20_000;
 
-    /// <summary>Connections that became WebSockets, beside the others.</summary>
-    public const int WebSocketsMax = 1_000;
-
-    /// <summary>How often such a caller is asked whether it is there, and how long it may take to answer.</summary>
+    /// <summary>How often a WebSocket is pinged, and how long it may take to answer.</summary>
     public static readonly TimeSpan WebSocketPingInterval = TimeSpan.FromSeconds(30);
 
     public const int RequestHeadersMax = 256;
@@ -38,9 +35,6 @@ internal static class ServerLimits
 
     /// <summary>The same for the reader of a response, which may be busy with something else.</summary>
     public static readonly TimeSpan ReaderGrace = TimeSpan.FromSeconds(30);
-
-    /// <summary>How long a request waits for memory, unless its timeout is shorter.</summary>
-    public static readonly TimeSpan MemoryWaitMax = TimeSpan.FromSeconds(3);
 
     /// <summary>How long the running requests may take to end when the server stops.</summary>
     public static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(2);
@@ -73,10 +67,11 @@ internal static class ServerLimits
     public static long EngineBytesDefault => Math.Max(1, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
 
     /// <summary>
-    /// For the <see cref="MemoryBudget"/>: a sixth of that memory, after 64 MiB for the program and its collector.
+    /// For the <see cref="MemoryBudget"/>: a sixth of that memory beyond 64 MiB.
     /// </summary>
-    public static long BudgetBytesDefault =>
-        Math.Max(8 << 20, (GC.GetGCMemoryInfo().TotalAvailableMemoryBytes - (64 << 20)) / 6);
+    public static long BudgetBytesDefault => BudgetBytesOf(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
+
+    public static long BudgetBytesOf(long heapBytes) => Math.Max(8 << 20, (heapBytes - (64 << 20)) / 6);
 
     public static readonly TimeSpan WatchProgressIntervalDefault = TimeSpan.FromMinutes(10);
 

@@ -110,7 +110,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             ElectionTimeoutMs = (long)context.Options.ElectionTimeout.TotalMilliseconds,
             PeerRoundTripsMs = RoundTripsOf(status),
             AuthWarnings = AuthWarnings.Of(context, sources),
-            SelfCheck = health,
+            SelfCheck = isForRoot ? health : health with { Shortages = null },
         };
     }
 

@@ -16,6 +16,8 @@ internal sealed class Marks(SimSettings settings) : WorldObserver
     /// <summary>Something worth seeing that is not seen in a single step.</summary>
     public void ReachIf(bool isReached, string name) => MarkIf(isReached, name);
 
+    public override void WriteWaits(int node) => MarkIf(true, "write.waited");
+
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
     {
         _membershipAt[node] = LogIndex.Zero;

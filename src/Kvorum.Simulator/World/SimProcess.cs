@@ -55,6 +55,7 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
         _kvorum = KvorumNode.Open(
             options, transport, disk, new SimExecutor(this), node.Clock, seed, newIncarnation,
             NullLoggerFactory.Instance);
+        _kvorum.OnWait = (_, _) => around.Observers.ForEach(observer => observer.WriteWaits(Place));
     }
 
     public void End()

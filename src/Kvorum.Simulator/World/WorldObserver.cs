@@ -48,6 +48,11 @@ internal abstract class WorldObserver
     {
     }
 
+    /// <summary>A write waits for the log's window.</summary>
+    public virtual void WriteWaits(int node)
+    {
+    }
+
     /// <summary>A damaged log was mended before the node's replica started, or was given up.</summary>
     /// <param name="mayVote">False when it was given up, or had given up its vote before.</param>
     public virtual void Mended(int node, bool mayVote)

@@ -8,20 +8,21 @@ public sealed class MemoryBudgetTests
 {
     private const long MiB = 1 << 20;
 
-    private readonly TestClock _time = new() { IsRunning = true, HoldsTimers = true };
+    private readonly TestBudget _test = new(hasAuth: false);
+    private readonly TestClock _time;
     private readonly MemoryBudget _budget;
 
-    public MemoryBudgetTests() => _budget = new MemoryBudget(16 * MiB, null, TimeSpan.FromSeconds(1), _time);
+    public MemoryBudgetTests() => (_budget, _time) = (_test.Budget, _test.Time);
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Waiters_are_served_in_order_and_newcomers_do_not_pass_them()
     {
-        Assert.True(_budget.TryReserve(MemoryUse.Bodies, 6 * MiB));
-        var first = _budget.ReserveAsync(MemoryUse.Bodies, 4 * MiB, MiB, null, Cancel);
-        var second = _budget.ReserveAsync(MemoryUse.Bodies, MiB, MiB, null, Cancel);
-        Assert.False(_budget.TryReserve(MemoryUse.Bodies, 1));
+        Assert.True(_budget.TryReserve(MemoryUse.Bodies, 6 * MiB, _test.Anonymous));
+        var first = _test.ReserveAsync(MemoryUse.Bodies, 4 * MiB, MiB, _test.Anonymous, Cancel);
+        var second = _test.ReserveAsync(MemoryUse.Bodies, MiB, MiB, _test.Anonymous, Cancel);
+        Assert.False(_budget.TryReserve(MemoryUse.Bodies, 1, _test.Anonymous));
 
         _budget.Release(MemoryUse.Bodies, 2 * MiB);
         await first;
@@ -34,12 +35,12 @@ public sealed class MemoryBudgetTests
     [Fact]
     public async Task A_wait_that_fails_leaves_nothing_reserved()
     {
-        Assert.True(_budget.TryReserve(MemoryUse.Bodies, 8 * MiB));
+        Assert.True(_budget.TryReserve(MemoryUse.Bodies, 8 * MiB, _test.Anonymous));
         using var cancel = new CancellationTokenSource();
-        var cancelled = _budget.ReserveAsync(MemoryUse.Bodies, MiB, 2 * MiB, null, cancel.Token);
-        var late = _budget.ReserveAsync(MemoryUse.Bodies, MiB, 2 * MiB, null, Cancel);
+        var cancelled = _test.ReserveAsync(MemoryUse.Bodies, MiB, 6 * MiB, _test.Anonymous, cancel.Token);
+        var late = _test.ReserveAsync(MemoryUse.Bodies, MiB, 6 * MiB, _test.Anonymous, Cancel);
         await Assert.ThrowsAsync<OverloadedException>(
-            () => _budget.ReserveAsync(MemoryUse.Bodies, MiB, 1, null, Cancel));
+            () => _test.ReserveAsync(MemoryUse.Bodies, MiB, 1, _test.Anonymous, Cancel));
 
         await cancel.CancelAsync();
         await Assert.ThrowsAsync<OperationCanceledException>(() => cancelled);
@@ -52,11 +53,46 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void All_uses_together_stay_near_the_budget_and_none_starves()
+    public void No_kind_of_request_starves_whatever_the_others_hold()
     {
-        var uses = Enum.GetValues<MemoryUse>();
-        Assert.All(uses, use => Assert.True(Enumerable.Range(0, 9_999).Count(_ => _budget.TryReserve(use, 4096)) > 32));
-        Assert.InRange(uses.Sum(_budget.BytesOf), 16 * MiB, 21 * MiB);
+        _test.Fill(MemoryUse.Streams, _test.Anonymous);
+        _budget.Overdraw(MemoryUse.Responses, _budget.ReservationBytesMax);
+        MemoryUse[] others = [MemoryUse.Connections, MemoryUse.Streams, MemoryUse.Responses];
+
+        Assert.All(
+            Enum.GetValues<MemoryUse>().Except(others),
+            use => Assert.Equal(_budget.ReserveBytes, _test.Fill(use, _test.Anonymous)));
+    }
+
+    /// <summary>With the default quota, every stored result for retries, and three members.</summary>
+    [Theory]
+    [InlineData(256)]
+    [InlineData(512)]
+    [InlineData(1_024)]
+    [InlineData(16_384)]
+    public void The_rows_of_the_memory_table_add_up_to_less_than_the_heap(long containerMiB)
+    {
+        var heapBytes = containerMiB * MiB / 4 * 3;
+        var shares = new MemoryShares(heapBytes, QuotaBytes: heapBytes / 2);
+        var budget = new TestBudget(hasAuth: false, ServerLimits.BudgetBytesOf(heapBytes)).Budget;
+
+        budget.Resize(spareBytes: 0, freeBytes: 0, bufferBytes: 0);
+
+        var clientBytes = budget.LimitOf(Pool.Connections) + budget.ReserveBytes + budget.RequestBytesMin;
+        Assert.InRange(shares.StateBytes + shares.SessionBytes + clientBytes, 0, shares.SharedBytes(peers: 2));
+    }
+
+    [Fact]
+    public void A_full_heap_takes_memory_from_clients_until_it_has_room_again()
+    {
+        var heap = new HeapLimit(_time);
+        long[] withheld = [.. new[] { (672, 0), (724, 10), (624, 110), (576, 158) }.Select(step =>
+        {
+            heap.Measured(liveBytes: step.Item1 * MiB, unusedBytes: step.Item2 * MiB, bytesMax: 768 * MiB);
+            return heap.UnaccountedBytes / MiB;
+        })];
+
+        Assert.Equal([0, 110, 110, 0], withheld);
     }
 
     [Fact]

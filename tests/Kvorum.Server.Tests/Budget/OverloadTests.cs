@@ -68,8 +68,10 @@ public sealed class OverloadTests : IAsyncLifetime
 
         Assert.All(statuses, status => Assert.Equal(HttpStatusCode.TooManyRequests, status));
         Assert.All(await calls, failure => Assert.Equal(GrpcStatusCode.ResourceExhausted, failure.Code));
+        Assert.All(await calls, failure => Assert.Equal("etcdserver: too many requests", failure.Detail));
         Assert.Contains("too many requests", await socket);
         Assert.Equal(revision, await _etcd.RevisionAsync());
+        Assert.Equal(15, Budget.Shortages.RefusalsFor(Node.LoadResource.Requests));
         await AssertSmallRequestsGoOnAsync();
         Budget.Release(MemoryUse.Bodies, BudgetBytes);
         Budget.Release(MemoryUse.Responses, BudgetBytes);
@@ -164,7 +166,7 @@ public sealed class OverloadTests : IAsyncLifetime
     {
         using var client = new HttpClient();
         var body = Encoding.ASCII.GetBytes("""{"name":"YQ=="}""" + new string(' ', 120_000)); // The rest is not read.
-        var calls = Enumerable.Range(0, 60).Select(_ => client.SendAsync(
+        var calls = Enumerable.Range(0, 90).Select(_ => client.SendAsync(
             new HttpRequestMessage(HttpMethod.Post, _cluster.Url(1, "/v3/election/observe"))
             {
                 Content = new ByteArrayContent(body),

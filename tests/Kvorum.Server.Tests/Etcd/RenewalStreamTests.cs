@@ -26,8 +26,8 @@ public sealed class RenewalStreamTests
         var budget = cluster.Servers[0].Context.Budget;
         await stream.WriteAsync(new LeaseKeepAliveRequest { ID = 1 });
         await stream.NextAsync();
-        budget.Overdraw(MemoryUse.Renewals, hasMemory ? 0 : budget.BytesMax);
-        var idleBytes = budget.BytesOf(MemoryUse.Renewals);
+        budget.Overdraw(MemoryUse.Small, hasMemory ? 0 : budget.LimitOf(Pool.Requests));
+        var idleBytes = budget.BytesOf(MemoryUse.Small);
         var writing = stream.WriteRawAsync(requests.WrittenSpan.ToArray());
         for (var id = 1; id <= renewals; id++)
         {
@@ -37,7 +37,7 @@ public sealed class RenewalStreamTests
 
         await writing;
         await Wait.UntilAsync(
-            "the batch's memory", Peers.TestNode.Patience, () => budget.BytesOf(MemoryUse.Renewals) == idleBytes);
+            "the batch's memory", Peers.TestNode.Patience, () => budget.BytesOf(MemoryUse.Small) == idleBytes);
         var (_, metrics) = await cluster.GetAsync(1, "/metrics");
         var syncs = metrics.Split("\netcd_disk_wal_fsync_duration_seconds_count ")[1].Split('\n')[0];
         Assert.InRange(long.Parse(syncs, null), hasMemory ? 1 : renewals / 16, renewals / 2);

@@ -18,7 +18,8 @@ public sealed class LastingProblemsTests
         ["no commit"] = ("commit-stalled n1", (one, second) =>
             one with { Status = one.Status with { CommitIndex = one.Status.CommitIndex - (100 * (ulong)second) } }),
         ["failures"] = ("requests-failing n1", (one, second) => one with { Failures = second }),
-        ["refusals"] = ("overloaded n1", (one, second) => one with { Refusals = second }),
+        ["refusals"] = ("overloaded n1", (one, second) => Refusing(one, LoadResource.Log, second)),
+        ["full quota"] = ("quota-exceeded n1", (one, second) => Refusing(one, LoadResource.Quota, second)),
         ["slow syncs"] = ("slow-disk n1", (one, second) => one with { Syncs = Syncs(0, slow: second) }),
         ["far peer"] = ("high-latency n1 n2",
             (one, _) => one with { RoundTripsMs = new Dictionary<string, long> { ["n2"] = 400 } }),
@@ -98,8 +99,13 @@ public sealed class LastingProblemsTests
             Members = [.. FakeKvorum.Leading.Members.Select(
                 member => member with { IsConnected = true, IsActive = true, Match = last - 2 })],
         };
-        return new Sample(status, Syncs(100 * second, slow: 0), 0, 0, new Dictionary<string, long> { ["n2"] = 5 });
+        return new Sample(
+            status, Syncs(100 * second, slow: 0), 0, new long[Enum.GetValues<LoadResource>().Length],
+            new Dictionary<string, long> { ["n2"] = 5 });
     }
+
+    private static Sample Refusing(Sample sample, LoadResource resource, long count) =>
+        sample with { Refusals = Array.ConvertAll(Enum.GetValues<LoadResource>(), one => one == resource ? count : 0) };
 
     private static SyncTimes Syncs(int fast, int slow) => new([(0.1024, fast), (double.PositiveInfinity, fast + slow)]);
 

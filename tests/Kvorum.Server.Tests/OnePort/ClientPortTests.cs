@@ -237,7 +237,7 @@ public sealed class ClientPortTests : IDisposable
 
     private async Task<WebApplication> ListenAsync(RecordingLoggers logs, RequestDelegate respond)
     {
-        var budget = new ConnectionBudget(new MemoryBudget(1 << 30, null, TimeSpan.Zero, TimeProvider.System));
+        var budget = new ConnectionBudget(new Budget.TestBudget(hasAuth: false, bytesMax: 1 << 30).Budget);
         var app = Listeners.BuildClients([new Uri("http://127.0.0.1:0")], LiveCredentials.None, budget, logs);
         app.Run(respond);
         await app.StartAsync(TestContext.Current.CancellationToken);

@@ -45,8 +45,26 @@ public sealed class FairShareTests
         await client.WatchAsync();
         Assert.True(Assert.Single(cluster.Gate.Tenants.Load()) is { User: "", Streams: 1, Watchers: 1 });
 
-        cluster.Budget.Overdraw(MemoryUse.Requests, BudgetBytes);
+        cluster.Budget.Overdraw(MemoryUse.Streams, BudgetBytes);
+        Assert.Equal(0, await FillWithStreamsAsync(client));
+    }
+
+    [Fact]
+    public async Task A_connection_can_always_make_one_request_at_a_time()
+    {
+        await using var cluster = await StartAsync(enables: false);
+        var client = await cluster.ConnectAsync(null);
+        cluster.Budget.Overdraw(MemoryUse.Requests, 2 * BudgetBytes);
+        cluster.Budget.Overdraw(MemoryUse.Bodies, BudgetBytes);
+        await client.GetAsync("a");
+        await UntilAsync(() => cluster.LoadOf("").MemoryBytes % MemoryCosts.ConnectionBytes == 0);
+
+        var waiting = client.PutAsync("a", 100_000);
+        await UntilAsync(() => cluster.Budget.Waiters == 1);
         Assert.Equal(GrpcStatusCode.ResourceExhausted, (await EtcdClient.FailureOfAsync(client.GetAsync("a"))).Code);
+
+        cluster.Budget.Release(MemoryUse.Bodies, BudgetBytes);
+        await waiting;
     }
 
     [Theory]
@@ -56,16 +74,13 @@ public sealed class FairShareTests
         await using var cluster = await StartAsync(proof);
         var alice = await cluster.ConnectAsync("alice");
         var held = await FillWithStreamsAsync(alice);
-        Assert.InRange(held, 350, 470);
+        Assert.InRange(held, 600, BudgetBytes / MemoryCosts.StreamBytes);
 
         var bob = await cluster.ConnectAsync("bob");
         var watch = await bob.WatchAsync();
         await bob.PutAsync("app/w");
         Assert.Single((await watch.NextAsync()).Events);
         Assert.Equal(0, await FillWithStreamsAsync(alice));
-
-        // The reserve is limited too, and root has its own.
-        Assert.InRange(await FillWithStreamsAsync(bob), 15, 30);
         await (await cluster.ConnectAsync("root")).WatchAsync();
     }
 
@@ -92,17 +107,17 @@ public sealed class FairShareTests
 
     [Theory]
     [MemberData(nameof(Proofs))]
-    public async Task A_user_who_holds_all_memory_in_flight_is_refused_and_others_are_not(Proof proof)
+    public async Task A_user_who_holds_all_memory_in_flight_waits_and_others_do_not(Proof proof)
     {
         await using var cluster = await StartAsync(proof);
         var alice = await cluster.ConnectAsync("alice");
-        foreach (var use in Enum.GetValues<MemoryUse>().Except([MemoryUse.Connections]))
+        foreach (var use in Enum.GetValues<MemoryUse>().Where(use => use.Pool() is Pool.Requests))
         {
             cluster.Budget.Overdraw(use, BudgetBytes / 2, cluster.TenantOf("alice"));
         }
 
-        Assert.Equal(GrpcStatusCode.ResourceExhausted, (await EtcdClient.FailureOfAsync(alice.GetAsync("app/"))).Code);
-        Assert.Equal(429, await cluster.Secured.StatusAsync(SecuredCluster.Alice, "GET /v1/kv/app/a"));
+        var waiting = alice.PutAsync("app/a", 500_000);
+        await UntilAsync(() => cluster.Budget.Waiters == 1 || waiting.IsCompleted);
         foreach (var user in new[] { "bob", "root" })
         {
             var client = await cluster.ConnectAsync(user);
@@ -112,6 +127,9 @@ public sealed class FairShareTests
 
         await cluster.Secured.OkAsync(await cluster.Secured.LogInAsync("root"), "GET /v1/members");
         Assert.Equal(200, await cluster.Secured.StatusAsync(null, "GET /readyz"));
+        Assert.False(waiting.IsCompletedSuccessfully);
+        Assert.All(cluster.Gate.Shortages.Recent(), line => Assert.StartsWith("User 'alice' ", line));
+        Assert.NotEmpty(cluster.Gate.Shortages.Recent());
     }
 
     [Fact]
@@ -120,12 +138,20 @@ public sealed class FairShareTests
         await using var cluster = await StartAsync();
         var stranger = await cluster.ConnectAsync(null);
         var stream = await stranger.OpenAsync();
-        Assert.True((await CreateAsync(stream)).Canceled);
-        cluster.Budget.Overdraw(MemoryUse.Streams, BudgetBytes * 5 / 8);
-        var failure = await EtcdClient.FailureOfAsync(CreateAsync(await stranger.OpenAsync()));
-        Assert.Equal((GrpcStatusCode.ResourceExhausted, 1), (failure.Code, cluster.LoadOf("").Streams));
+        await Assert.ThrowsAsync<GrpcException>(async () =>
+        {
+            for (var next = stream; ; next = await stranger.OpenAsync())
+            {
+                Assert.True((await CreateAsync(next)).Canceled);
+            }
+        });
 
-        await (await cluster.ConnectAsync("bob")).WatchAsync();
+        var bob = await cluster.ConnectAsync("bob");
+        for (var i = 0; i < 1.25 * cluster.Budget.ReserveBytes / MemoryCosts.StreamBytes; i++)
+        {
+            await bob.WatchAsync();
+        }
+
         await Assert.ThrowsAnyAsync<IOException>(stream.ReadAsync);
         await UntilAsync(() => cluster.LoadOf("").Streams == 0);
     }
@@ -135,43 +161,28 @@ public sealed class FairShareTests
     public async Task A_new_user_takes_a_connection_from_the_largest_holder(Proof proof)
     {
         await using var cluster = await StartAsync(proof);
-        for (var i = 0; i < 6; i++)
+        for (var i = 0; i < 12; i++)
         {
             await (await cluster.ConnectAsync("alice")).WatchAsync();
         }
 
+        // Alice's watchers fill the pool and its reserve.
         var (bob, root) = (await cluster.ConnectAsync("bob"), await cluster.ConnectAsync("root"));
-        cluster.Budget.Overdraw(MemoryUse.Connections, BudgetBytes * 3 / 4);
+        var room = BudgetBytes + cluster.Budget.ReserveBytes - cluster.Budget.BytesOf(Pool.Connections);
+        cluster.Budget.Overdraw(MemoryUse.Streams, room, cluster.TenantOf("alice"));
         GrpcStream<WatchResponse>[] watches = [await bob.WatchAsync(), await root.WatchAsync()];
-        await UntilAsync(() => cluster.LoadOf("alice").Streams == 4);
-        Assert.Equal(0, cluster.Budget.BytesOf(MemoryUse.Waiting)); // Neither connection is temporary.
+        await UntilAsync(() => cluster.LoadOf("alice").Streams < 12);
 
+        // A new connection of hers is temporary. When it has ended, the others would have too.
         var late = await cluster.ConnectAsync("alice");
-        await late.PutAsync("app/w");
-        await UntilAsync(() => cluster.Budget.BytesOf(MemoryUse.Waiting) == 0);
+        var refusals = cluster.Budget.RefusalsOf(MemoryUse.Connections);
+        await late.PutAsync("app/v");
+        await UntilAsync(() => cluster.Budget.RefusalsOf(MemoryUse.Connections) > refusals);
+        await root.PutAsync("app/w");
         foreach (var watch in watches)
         {
             Assert.Single((await watch.NextAsync()).Events);
         }
-    }
-
-    [Fact]
-    public async Task Renewals_without_a_lease_count_as_refusals_until_their_stream_renews_one()
-    {
-        await using var cluster = await StartAsync();
-        var alice = await cluster.ConnectAsync("alice");
-        var lease = await alice.Etcd.Grpc.UnaryAsync(
-            "/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { TTL = 600, ID = 7 }, LeaseGrantResponse.Parser,
-            alice.Metadata);
-        using var stream = await alice.Etcd.Grpc.OpenAsync(
-            "/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveResponse.Parser, alice.Metadata);
-        foreach (var id in new[] { 1, 2, lease.ID, 3, 4, lease.ID })
-        {
-            await stream.WriteAsync(new LeaseKeepAliveRequest { ID = id });
-            Assert.Equal(id == lease.ID ? 600 : 0, (await stream.NextAsync()).TTL);
-        }
-
-        Assert.Equal(2, cluster.LoadOf("alice").Refused);
     }
 
     [Fact]
@@ -183,7 +194,6 @@ public sealed class FairShareTests
             "/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { TTL = 600, ID = 1 }, LeaseGrantResponse.Parser,
             alice.Metadata);
         var before = cluster.Gate.Metrics.EntriesApplied;
-        cluster.TenantOf("alice").RenewalPace.Add(1_000_000, () => 1, TimeSpan.FromHours(1));
         using var http = new HttpClient { DefaultRequestHeaders = { { "Authorization", alice.Metadata[0].Value } } };
         using var body = new StringContent(string.Concat(Enumerable.Repeat("""{"ID":1} {"ID":2} """, 100)));
 
@@ -194,78 +204,7 @@ public sealed class FairShareTests
         Assert.Equal(
             Enumerable.Range(0, 200).Select(int.IsEvenInteger),
             lines.Select(line => line.Contains("\"TTL\":\"600\"", StringComparison.Ordinal)));
-        Assert.InRange(cluster.Gate.Metrics.EntriesApplied - before, 20, 100); // Two for each short batch.
-    }
-
-    [Fact]
-    public async Task Of_a_user_who_wastes_renewals_only_the_wasteful_stream_waits()
-    {
-        // The pause is then 750 ms, which no other timer of the node has.
-        await using var cluster = await StartAsync(electionTimeout: TimeSpan.FromSeconds(2));
-        var time = cluster.Secured.Time;
-        time.CountedDelay = TimeSpan.FromSeconds(cluster.Gate.TtlSecondsMin) / 4;
-        var alice = await cluster.ConnectAsync("alice");
-        await alice.Etcd.Grpc.UnaryAsync(
-            "/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { TTL = 600, ID = 1 }, LeaseGrantResponse.Parser,
-            alice.Metadata);
-        using var useful = await OpenAsync();
-        using var wasteful = await OpenAsync();
-
-        // Each renewal of a lease pays for one that finds none.
-        Assert.Equal(0, await PausesAsync(wasteful, lease: 1, count: 5));
-        Assert.Equal(0, await PausesAsync(wasteful, lease: 2, count: 4));
-        Assert.Equal(2, await PausesAsync(wasteful, lease: 2, count: 2));
-        Assert.Equal(0, await PausesAsync(useful, lease: 1, count: 5));
-
-        Task<GrpcStream<LeaseKeepAliveResponse>> OpenAsync() => alice.Etcd.Grpc.OpenAsync(
-            "/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveResponse.Parser, alice.Metadata);
-
-        async Task<int> PausesAsync(GrpcStream<LeaseKeepAliveResponse> stream, long lease, int count)
-        {
-            var before = time.CountedTimers;
-            for (var i = 0; i < count; i++)
-            {
-                cluster.TenantOf("alice").RenewalPace.Add(1_000_000, () => 1, TimeSpan.FromHours(1));
-                await stream.WriteAsync(new LeaseKeepAliveRequest { ID = lease });
-                await stream.NextAsync();
-            }
-
-            return time.CountedTimers - before;
-        }
-    }
-
-    [Fact]
-    public async Task A_user_who_only_reads_counts_as_active()
-    {
-        await using var cluster = await StartAsync();
-        var (alice, node) = (await cluster.ConnectAsync("alice"), (Node.KvorumNode)cluster.Gate.RunningNode);
-        await UntilAsync(() => !node.HasActiveUserBesides("bob"));
-        await cluster.Secured.StatusAsync(null, "GET /v1/kv/app/a");
-        Assert.False(node.HasActiveUserBesides("bob"));
-
-        await Wait.UntilAsync("alice to be seen", Wait.Usual, async () =>
-            await alice.GetAsync("app/a") is { Count: 0 } && node.HasActiveUserBesides("bob"));
-        Assert.False(node.HasActiveUserBesides("alice"));
-    }
-
-    [Fact]
-    public async Task A_listing_of_leases_waits_for_its_turn_unless_it_is_roots()
-    {
-        await using var cluster = await StartAsync();
-        var (alice, root) = (await cluster.ConnectAsync("alice"), await cluster.ConnectAsync("root"));
-        var (listings, bob) = (cluster.Gate.Shares.Listings, cluster.TenantOf("bob"));
-        await listings.EnterAsync(bob, Wait.Usual, _ => default, SecuredCluster.Cancel);
-        await ListAsync(root);
-        var waiting = ListAsync(alice);
-        await UntilAsync(() => cluster.TenantOf("alice").ListingTurn.CurrentCount == 0);
-        Assert.False(waiting.IsCompleted);
-
-        await listings.ExitAsync(bob, 0);
-        await waiting;
-        Assert.Empty((await ListAsync(alice)).Leases);
-
-        static Task<LeaseLeasesResponse> ListAsync(TenantClient client) => client.Etcd.Grpc.UnaryAsync(
-            "/etcdserverpb.Lease/LeaseLeases", new LeaseLeasesRequest(), LeaseLeasesResponse.Parser, client.Metadata);
+        Assert.InRange(cluster.Gate.Metrics.EntriesApplied - before, 2, 100); // Two for each batch.
     }
 
     /// <returns>How many it could open.</returns>

@@ -155,17 +155,24 @@ public sealed class NodeQuotaTests
     }
 
     [Fact]
-    public async Task A_delayed_refusal_holds_no_memory_and_ends_with_its_error()
+    public async Task Only_root_is_told_whom_a_full_quota_has_refused()
     {
         await using var cluster = await StartAsync();
         await cluster.SetAsync(new PrefixQuota("app/"u8.ToArray()) { BytesMax = 10 });
         var alice = await cluster.ConnectAsync("alice");
-        cluster.TenantOf("alice").CountRefusal(1L << 30);
 
-        var put = alice.PutAsync("app/a", 200_000);
-        await UntilAsync(() => cluster.LoadOf("alice").Refused == 2);
-        Assert.Equal((0, 0), (cluster.Budget.BytesOf(MemoryUse.Bodies), cluster.Budget.BytesOf(MemoryUse.Requests)));
-        Assert.Contains("prefix 'app/'", (await EtcdClient.FailureOfAsync(put)).Detail);
+        Assert.Contains("prefix 'app/'", (await EtcdClient.FailureOfAsync(alice.PutAsync("app/a", 200_000))).Detail);
+        Assert.Equal(507, await cluster.Secured.StatusAsync(SecuredCluster.Alice, "PUT /v1/kv/app/a", "0123456789"));
+
+        var health = (await cluster.Secured.OkAsync(SecuredCluster.Root, "GET /"))?["status"]?["health"];
+        Assert.Equal(
+            "User 'alice' was refused 2 times (resource 'quota'): "
+            + "prefix 'app/' holds 0 of 10 bytes, and the write does not fit.",
+            (string?)Assert.Single(health?["shortages"]?.AsArray() ?? []));
+        Assert.DoesNotContain("shortages", (await cluster.Secured.AskAsync(SecuredCluster.Basic("bob"), "GET /")).Text);
+        Assert.Contains(
+            "\nkvorum_load_refusals_total{resource=\"quota\"} 2\n",
+            (await cluster.Secured.AskAsync(null, "GET /metrics")).Text);
     }
 
     private static async Task<string> AskSocketAsync(TenantCluster cluster, string path, string message)

@@ -26,8 +26,7 @@ internal sealed class TenantCluster(SecuredCluster secured, Proof proof, TestCer
 
     public MemoryBudget Budget => Gate.Budget;
 
-    public static async Task<TenantCluster> StartAsync(
-        Proof proof = Proof.Token, bool enables = true, TimeSpan? electionTimeout = null)
+    public static async Task<TenantCluster> StartAsync(Proof proof = Proof.Token, bool enables = true)
     {
         var certificates = proof is Proof.Certificate ? new TestCertificates() : null;
         var secured = await SecuredCluster.StartAsync(
@@ -35,7 +34,6 @@ internal sealed class TenantCluster(SecuredCluster secured, Proof proof, TestCer
             options => options with
             {
                 BudgetBytes = BudgetBytes,
-                ElectionTimeout = electionTimeout ?? options.ElectionTimeout,
                 ClientTls = options.ClientTls with { DemandsCertificate = certificates is not null },
             },
             enables, certificates);

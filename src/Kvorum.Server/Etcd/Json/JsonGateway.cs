@@ -147,7 +147,7 @@ internal sealed class JsonGateway
                 Log.CallFailed(_logger, failure, method.Path);
             }
 
-            await (call?.EndIfRefusedAsync(code, failure) ?? Task.CompletedTask).ConfigureAwait(false);
+            call?.CountIfRefused(code, failure);
             await FailAsync(http, code, detail, method.IsStreaming).ConfigureAwait(false);
         }
         finally
@@ -173,7 +173,6 @@ internal sealed class JsonGateway
                 http, GrpcCall.TimeoutOf(http.Request), isJson: true, _context.Lifetime.NodeStreamsEnd, _context,
                 method.Use is MemoryUse.Renewals ? MemoryUse.Renewals : MemoryUse.Streams);
             call.Enter();
-            call.AddWebSocket();
             var protocol = http.WebSockets.WebSocketRequestedProtocols.Contains(TokenProtocol) ? TokenProtocol : null;
             var socket = await http.WebSockets.AcceptWebSocketAsync(protocol).ConfigureAwait(false);
             pipe = new SocketPipe(socket, call, method.IsStreaming) { Counters = counters };
@@ -198,7 +197,7 @@ internal sealed class JsonGateway
                 Log.CallFailed(_logger, failure, method.Path);
             }
 
-            await (call?.EndIfRefusedAsync(code, failure) ?? Task.CompletedTask).ConfigureAwait(false);
+            call?.CountIfRefused(code, failure);
         }
 
         using var ended = call;

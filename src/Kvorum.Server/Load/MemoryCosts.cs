@@ -20,6 +20,9 @@ internal static class MemoryCosts
 
     public const int StreamBytes = 11 * 1024;
 
+    /// <summary>A renewal in flight, and its response until that is sent.</summary>
+    public const int RenewalBytes = 1_200;
+
     /// <summary>Without its key and range end.</summary>
     public const int WatcherBytes = 640;
 

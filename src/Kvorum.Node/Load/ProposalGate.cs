@@ -14,9 +14,6 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
     /// <summary>Other nodes propose too, so each takes only a part of the room that it sees.</summary>
     private const int RoomDivisor = 4;
 
-    /// <summary>What an engine of any size may hold in chunks that are open or spare.</summary>
-    private const int WasteBytesMin = 4 << 20;
-
     private readonly Lock _lock = new();
     private readonly MemoryShares _memory = options.Memory;
     private long _growthBytes;
@@ -39,7 +36,7 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
     /// <summary>An engine in memory holds too much waste, until readers or maintenance free it.</summary>
     private bool AwaitsMemory => machine.Engine is { KeepsRecords: false, BytesUsed: var held } engine
         && held > _memory.At(machine.ClusterVersion).StateBytes
-        && held > (engine.DataBytes / 8 * 9) + WasteBytesMin;
+        && held > SharedMemory.WithWaste(engine.DataBytes);
 
     /// <summary>The newest revision's tombstones outlast any compaction, so only a write lets trimming go on.</summary>
     private bool IsTrimmingStuck => options.TrimsHistory(machine)
@@ -78,7 +75,7 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
 
         if (cost.TombstoneBytes > TombstoneRoom)
         {
-            var dataBytes = (_memory.DeletingStateBytes - cost.TombstoneBytes - WasteBytesMin) / 9 * 8;
+            var dataBytes = SharedMemory.WithoutWaste(_memory.DeletingStateBytes - cost.TombstoneBytes);
             return TryMakeRoom(dataBytes) ? null : CommandStatus.DeleteTooLarge;
         }
 

@@ -1,12 +1,12 @@
 namespace Kvorum.Server;
 
-/// <summary>What a <see cref="BudgetHolder"/> may claim when a resource runs short.</summary>
+/// <summary>What a <see cref="Tenant"/> may claim when a pool is full.</summary>
 internal enum Rank
 {
     /// <summary>Authentication is off, so callers cannot be told apart: first come, first served.</summary>
     Unranked,
 
-    /// <summary>Only what users leave free.</summary>
+    /// <summary>Its connections give way to those of any user.</summary>
     Anonymous,
 
     User,

@@ -5,25 +5,29 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Kvorum.Server;
 
 /// <summary>Everything one request holds of the budget; all of it is released when the request ends.</summary>
-internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, MemoryUse use) : IDisposable
+/// <param name="timeout">The caller's own. A wait leaves a quarter of it to the rest of the request.</param>
+internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, MemoryUse use, TimeSpan? timeout = null)
+    : IDisposable
 {
-    private BudgetHolder? _holder;
-    private ConnectionLoan? _loan;
     private long _fixedBytes;
     private long _keptBytes;
+    private bool _isExempt;
     private Reservation? _body;
     private Reservation? _response;
 
     public MemoryBudget Budget => budget;
 
+    /// <summary>Who is charged.</summary>
+    public Tenant Tenant { get; private set; } = budget.Tenants.Anonymous;
+
+    /// <summary>Null in an application's own web server.</summary>
+    public OpenConnection? Connection => field ??= http.Features.Get<OpenConnection>();
+
     public MemoryUse Use => use;
 
-    public bool IsStream => use is MemoryUse.Streams or MemoryUse.Renewals;
+    public bool IsStream => use.Pool() is Pool.Connections;
 
-    /// <summary>The length of the last body or message, also if its memory was refused.</summary>
-    public long BodyBytes { get; private set; }
-
-    public Reservation Response => _response ??= new Reservation(Budget, MemoryUse.Responses, _holder);
+    public Reservation Response => _response ??= NewReservation(MemoryUse.Responses);
 
     public bool HoldsResponse => _response is { Bytes: > 0 };
 
@@ -33,71 +37,62 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     /// <summary>That of a REST request.</summary>
     public static RequestMemory Of(HttpContext http) => http.Features.GetRequiredFeature<RequestMemory>();
 
-    /// <summary>Admits a request, or does so anew. There is no queue: a waiting one would cost as much.</summary>
-    public bool TryAdmit(BudgetHolder? holder)
+    /// <summary>Reserves the fixed cost. There is no queue: a waiting request would cost as much.</summary>
+    public bool TryAdmit()
     {
-        var bytes = BeginAdmission(holder);
-        var isAdmitted = budget.TryReserve(use, bytes, holder: holder);
-        _fixedBytes = isAdmitted ? bytes : 0;
-        if (!isAdmitted)
+        // Measuring takes time, and the headers of a few short requests do not matter.
+        var headerBytes = IsStream || budget.BytesOf(use) > budget.ReserveBytes / 2 ? HeaderBytes(http.Request) : 0;
+        var bytes = (IsStream ? MemoryCosts.StreamBytes : MemoryCosts.RequestBytes) + headerBytes;
+        if (!budget.TryReserve(use, bytes, Tenant))
         {
-            ReleaseFixed();
+            _isExempt = !IsStream && Connection?.TryExemptRequest() is true;
+            if (!_isExempt)
+            {
+                return false;
+            }
+
+            budget.Overdraw(use, bytes, Tenant);
         }
 
-        return isAdmitted;
+        _fixedBytes = bytes;
+        (IsStream ? Connection : null)?.AddKept(bytes);
+        return true;
     }
 
     /// <summary>The failure of a request that is not admitted.</summary>
     public OverloadedException Refuse()
     {
-        if (IsStream)
-        {
-            http.Features.Get<ConnectionBuffers>()?.CountRefusedStream(budget.Time);
-        }
-
+        (IsStream ? Connection : null)?.Buffers.CountRefusedStream(budget.Time);
         return budget.Refuse(use);
     }
 
-    /// <summary>Changes who is charged, except for a body or response that has been reserved for already.</summary>
-    public void MoveTo(BudgetHolder holder)
-    {
-        _holder?.Add(use, -_fixedBytes);
-        _holder?.Add(MemoryUse.Streams, -_keptBytes);
-        _holder = holder;
-        holder.Add(use, _fixedBytes);
-        holder.Add(MemoryUse.Streams, _keptBytes);
-    }
+    /// <inheritdoc cref="MemoryBudget.WaitForHistoryAsync"/>
+    public ValueTask WaitForHistoryAsync(CancellationToken cancel) => budget.WaitForHistoryAsync(use, Tenant, cancel);
 
-    /// <summary>Adds to the cost of its admission. It can do without, so it takes nothing from a reserve.</summary>
-    public bool TryGrowFixed(long bytes)
+    /// <summary>Changes who is charged, except for a body or response that has been reserved for already.</summary>
+    public void MoveTo(Tenant tenant)
     {
-        if (!budget.TryReserve(use, bytes))
+        if (_fixedBytes + _keptBytes > 0)
         {
-            return false;
+            Tenant.Add(use, -_fixedBytes);
+            Tenant.Add(MemoryUse.Streams, -_keptBytes);
+            tenant.Add(use, _fixedBytes);
+            tenant.Add(MemoryUse.Streams, _keptBytes);
         }
 
-        _fixedBytes += bytes;
-        _holder?.Add(use, bytes);
-        return true;
-    }
-
-    public void ShrinkFixed(long bytes)
-    {
-        _fixedBytes -= bytes;
-        budget.Release(use, bytes, _holder);
+        Tenant = tenant;
     }
 
     /// <summary>Reserves for a body or message that is about to be read.</summary>
     /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
     public ValueTask ReserveBodyAsync(long length, int copies)
     {
-        BodyBytes = length;
         if (length * copies <= MemoryCosts.IncludedBytes)
         {
             return default;
         }
 
-        _body ??= new Reservation(Budget, MemoryUse.Bodies, _holder);
+        _body ??= NewReservation(MemoryUse.Bodies);
         if (_body.TryGrow(length * copies))
         {
             return default;
@@ -138,8 +133,8 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     /// <summary>Reserves memory that a stream keeps without a time limit.</summary>
     public bool TryKeep(long bytes)
     {
-        var isReserved = Budget.TryReserve(MemoryUse.Streams, bytes, holder: _holder);
-        _keptBytes += isReserved ? bytes : 0;
+        var isReserved = Budget.TryReserve(MemoryUse.Streams, bytes, Tenant);
+        AddKept(isReserved ? bytes : 0);
         return isReserved;
     }
 
@@ -162,14 +157,14 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     /// <summary>Keeps memory whatever the budget holds.</summary>
     public void Overdraw(long bytes)
     {
-        _keptBytes += bytes;
-        Budget.Overdraw(MemoryUse.Streams, bytes, _holder);
+        AddKept(bytes);
+        Budget.Overdraw(MemoryUse.Streams, bytes, Tenant);
     }
 
     public void ReleaseKept(long bytes)
     {
-        _keptBytes -= bytes;
-        Budget.Release(MemoryUse.Streams, bytes, _holder);
+        AddKept(-bytes);
+        Budget.Release(MemoryUse.Streams, bytes, Tenant);
     }
 
     /// <summary>The deadline for the rest of the body; null while nothing is reserved for it.</summary>
@@ -190,7 +185,14 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
             ReleaseKept(_keptBytes);
         }
 
-        ReleaseFixed();
+        if (_fixedBytes > 0)
+        {
+            (IsStream ? Connection : null)?.AddKept(-_fixedBytes);
+            budget.Release(use, _fixedBytes, Tenant);
+        }
+
+        (_isExempt ? Connection : null)?.EndExemptRequest();
+        (_fixedBytes, _isExempt) = (0, false);
     }
 
     private static long HeaderBytes(HttpRequest request)
@@ -208,29 +210,12 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         return characters * sizeof(char);
     }
 
-    /// <returns>The fixed cost of the request.</returns>
-    private long BeginAdmission(BudgetHolder? holder)
+    private Reservation NewReservation(MemoryUse largeUse) =>
+        new(budget, largeUse, Tenant, timeout / 4 * 3 is { } own && own < budget.WaitMax ? own : budget.WaitMax);
+
+    private void AddKept(long bytes)
     {
-        ReleaseFixed();
-        _holder = holder;
-        long bytes = IsStream ? MemoryCosts.StreamBytes : MemoryCosts.RequestBytes;
-        if (IsStream && http.Features.Get<ConnectionLoan>() is { } loan && loan.TryAddStream())
-        {
-            (_loan, bytes) = (loan, 0);
-        }
-
-        // Measuring takes time, and the headers of a few short requests do not matter.
-        return IsStream || budget.BytesOf(use) > budget.BytesMax / 16 ? bytes + HeaderBytes(http.Request) : bytes;
-    }
-
-    private void ReleaseFixed()
-    {
-        if (_fixedBytes > 0)
-        {
-            budget.Release(use, _fixedBytes, _holder);
-        }
-
-        _loan?.RemoveStream();
-        (_fixedBytes, _loan) = (0, null);
+        _keptBytes += bytes;
+        Connection?.AddKept(bytes);
     }
 }

@@ -51,13 +51,17 @@ internal sealed class TenantLedger
         }
     }
 
-    /// <summary>Another user has made a request in the last five to ten seconds.</summary>
-    public bool HasActiveUserBesides(Tenant user)
+    /// <summary>What the largest holder has of a pool. Anonymous callers and deleted users count as one.</summary>
+    public long MostHeldOf(Pool pool, long usedBytes)
     {
-        lock (_lock)
+        var (most, others) = (0L, usedBytes);
+        foreach (var (_, user) in _users)
         {
-            return _users.Any(other => other.Value != user && other.Value.Requests > other.Value.Samples.Older);
+            most = Math.Max(most, user.BytesOf(pool));
+            others -= user.BytesOf(pool);
         }
+
+        return Math.Max(most, others);
     }
 
     /// <summary>Called more often than once a second.</summary>

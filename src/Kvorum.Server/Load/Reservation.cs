@@ -5,7 +5,8 @@ namespace Kvorum.Server;
 /// may still run on the node after its request has ended.
 /// </summary>
 /// <param name="largeUse">Where it counts once it is not small.</param>
-internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, BudgetHolder? holder)
+/// <param name="waitMax">How long it waits before it is refused.</param>
+internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Tenant tenant, TimeSpan waitMax)
 {
     private readonly Lock _lock = new();
     private MemoryUse _use = MemoryUse.Small;
@@ -47,14 +48,14 @@ internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Budge
         }
 
         Shrink(0);
-        await budget.ReserveAsync(largeUse, bytes, waitingBytes, holder, cancel).ConfigureAwait(false);
+        await budget.ReserveAsync(largeUse, bytes, waitingBytes, tenant, waitMax, cancel).ConfigureAwait(false);
         Replace(bytes);
     }
 
     /// <summary>Takes this size whatever the budget holds.</summary>
     public void Overdraw(long bytes)
     {
-        budget.Overdraw(largeUse, bytes, holder);
+        budget.Overdraw(largeUse, bytes, tenant);
         Replace(bytes);
     }
 
@@ -65,7 +66,7 @@ internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Budge
         {
             if (bytes < Bytes)
             {
-                budget.Release(_use, Bytes - bytes, holder);
+                budget.Release(_use, Bytes - bytes, tenant);
                 Bytes = bytes;
             }
         }
@@ -88,7 +89,7 @@ internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Budge
     private bool TryMove(MemoryUse use, long bytes)
     {
         var held = use == _use ? Bytes : 0;
-        if (!budget.TryReserve(use, bytes - held, held, holder))
+        if (!budget.TryReserve(use, bytes - held, tenant, held))
         {
             return false;
         }

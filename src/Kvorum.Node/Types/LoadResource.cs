@@ -1,0 +1,31 @@
+namespace Kvorum.Node;
+
+/// <summary>What a request waits for or is refused for. The names are metric labels and appear in the manual.</summary>
+internal enum LoadResource
+{
+    /// <summary>Any other bounded queue, such as that of reads or of membership changes.</summary>
+    Queue,
+
+    /// <summary>The memory for connections, streams and watchers.</summary>
+    Connections,
+
+    /// <summary>The memory for requests in flight.</summary>
+    Requests,
+
+    /// <summary>The writes that are proposed but not applied, and the links to the peers.</summary>
+    Log,
+
+    /// <summary>The memory for the state, while history is dropped or a snapshot is loaded.</summary>
+    State,
+
+    Leases,
+
+    /// <summary>The queue of passwords to verify.</summary>
+    Logins,
+
+    /// <summary>The memory for the stored results of retryable writes.</summary>
+    Retries,
+
+    /// <summary>A quota of a user or a prefix.</summary>
+    Quota,
+}

@@ -1,0 +1,180 @@
+using Kvorum.Node;
+using Kvorum.Server.Grpc;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+
+namespace Kvorum.Server;
+
+/// <summary>Holds Kestrel's client connections and buffers within the budget, and the budget within the heap.</summary>
+internal sealed class ConnectionBudget
+{
+    /// <summary>A temporary connection is asked to close after this time.</summary>
+    private static readonly TimeSpan TemporaryTime = TimeSpan.FromSeconds(2);
+
+    private static readonly TimeSpan TemporaryTimeMax = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan ResizeInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly MemoryBudget _budget;
+    private readonly ConnectionPool _connections;
+    private readonly BlockPools _pools;
+    private readonly HeapLimit _heap;
+    private long _bufferedBytes;
+    private int _isFreeing;
+
+    public ConnectionBudget(MemoryBudget budget)
+    {
+        (_budget, _connections, _heap) = (budget, new ConnectionPool(budget), new HeapLimit(budget.Time));
+        _pools = new BlockPools(Math.Min(budget.BytesMax / 8, 64 << 20), OnBuffersGrown);
+    }
+
+    public IMemoryPoolFactory<byte> Pools => _pools;
+
+    /// <summary>What connections, streams and watchers hold of the memory that the state may need later.</summary>
+    public long LentBytes => Math.Max(0, _budget.BytesOf(Pool.Connections) - _budget.BytesMax);
+
+    /// <summary>The buffers of HTTP/2 streams.</summary>
+    public long BufferedBytes => Volatile.Read(ref _bufferedBytes);
+
+    /// <summary>Buffers of streams and sockets that no reservation covers, as when clients stall.</summary>
+    private long UnreservedBytes => Math.Max(0, Math.Max(_pools.RentedBytes, BufferedBytes)
+        - _budget.BytesOf(MemoryUse.Waiting) - _budget.BytesOf(MemoryUse.Small)
+        - ((_budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses)) / 2));
+
+    private long ExcessBufferBytes => UnreservedBytes - _connections.ClosingBytes
+        - Math.Max(_budget.BytesMax / 4 * 3, _budget.FreeBytes - _budget.RequestBytesMin);
+
+    public void Configure(Http2Limits limits)
+    {
+        // More than the budget admits as watches: at this limit a client would hang instead of seeing an error.
+        var heapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+        limits.MaxStreamsPerConnection =
+            (int)Math.Clamp(heapBytes / MemoryCosts.StreamBytes, 100, GrpcLimits.StreamsPerConnectionMax);
+        limits.InitialStreamWindowSize = _budget.StreamWindowBytes;
+
+        // Requests that wait for memory must not use up the window that the others on their connection need.
+        limits.InitialConnectionWindowSize = (int)Math.Clamp(heapBytes, 1 << 20, 1 << 30);
+    }
+
+    /// <summary>The first middleware of a client connection.</summary>
+    /// <param name="isSecure">Its port accepts TLS.</param>
+    public ConnectionDelegate Use(ConnectionDelegate next, bool isSecure) => async connection =>
+    {
+        // The memory outside the heap holds the TLS library's buffers for the first connections only.
+        var tlsBytes = MemoryCosts.TlsBytes + (LentBytes > 0 ? MemoryCosts.TlsNativeBytes : 0);
+        var pool = connection.Features.GetRequiredFeature<IMemoryPoolFeature>().MemoryPool;
+        using var buffers = new ConnectionBuffers(pool, CountBuffered);
+        var open = _connections.Add(connection, buffers, MemoryCosts.ConnectionBytes + (isSecure ? tlsBytes : 0));
+        connection.Features.Set<IMemoryPoolFeature>(buffers);
+        connection.Features.Set(open);
+        try
+        {
+            if (open.IsTemporary)
+            {
+                await ServeBrieflyAsync(open, next).ConfigureAwait(false);
+                return;
+            }
+
+            await _budget.WaitForHistoryAsync(MemoryUse.Connections, open.Owner, default).ConfigureAwait(false);
+            await next(connection).ConfigureAwait(false);
+        }
+        catch (OverloadedException refusal)
+        {
+            _budget.Shortages.CountRefusal(refusal.Resource, open.Owner.Name);
+        }
+        finally
+        {
+            _connections.Remove(open);
+        }
+    };
+
+    /// <summary>Keeps the budget at the size that the node's state leaves to it.</summary>
+    /// <param name="node">Returns null if the budget has a fixed size.</param>
+    public async Task RunAsync(Func<KvorumNode?> node, CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            if (node() is { } running)
+            {
+                Resize(running);
+            }
+
+            FreeExcess();
+            await Task.Delay(ResizeInterval, _budget.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private void Resize(KvorumNode node)
+    {
+        var (status, buffers) = (node.Status, UnreservedBytes);
+        var held = _budget.BytesOf(Pool.Connections) + _budget.BytesOf(Pool.Requests) + buffers;
+        _heap.Update(unusedBytes: status.FreeMemoryBytes - held, mayShrink: held > _budget.BytesMax);
+        var unaccounted = _heap.UnaccountedBytes;
+        _budget.Resize(status.SpareMemoryBytes - unaccounted, status.FreeMemoryBytes - unaccounted, buffers);
+
+        // History stays a whole budget away, which is for large payloads and for what arrives until it has given way.
+        var payloads = _budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses);
+        node.SharedMemory.ClaimedBytes = Math.Max(0, held - payloads) + _budget.BytesMax + unaccounted;
+    }
+
+    /// <summary>Long enough for a probe or an operator's command, or to authenticate and get a lasting place.</summary>
+    private async Task ServeBrieflyAsync(OpenConnection open, ConnectionDelegate next)
+    {
+        var lifetime = open.Context.Features.Get<IConnectionLifetimeNotificationFeature>();
+        using var close = new CancellationTokenSource(TemporaryTime, _budget.Time);
+        using var abort = new CancellationTokenSource(TemporaryTimeMax, _budget.Time);
+        using var aborting = abort.Token.Register(() => (open.IsTemporary ? open.Context : null)?.Abort());
+        using var closing = close.Token.Register(() =>
+        {
+            if (open.IsTemporary)
+            {
+                _connections.CountRefusal(open);
+                lifetime?.RequestClose();
+            }
+        });
+        await next(open.Context).ConfigureAwait(false);
+    }
+
+    private void CountBuffered(long bytes)
+    {
+        Interlocked.Add(ref _bufferedBytes, bytes);
+        if (bytes > 0)
+        {
+            OnBuffersGrown();
+        }
+    }
+
+    /// <summary>At once: the thread pool is behind here, and aborting a socket takes no HTTP/2 lock.</summary>
+    private void OnBuffersGrown()
+    {
+        if (ExcessBufferBytes > 0)
+        {
+            FreeExcess();
+        }
+    }
+
+    private void FreeExcess()
+    {
+        if (Interlocked.Exchange(ref _isFreeing, 1) == 1)
+        {
+            return;
+        }
+
+        var bytes = ExcessBufferBytes;
+        if (bytes > 0)
+        {
+            bytes = _connections.Free(bytes, static connection => connection.Buffers.Bytes);
+        }
+
+        // The buffers of a socket cannot be traced to its connection.
+        bytes = Math.Max(bytes, _connections.ExcessBytes - _connections.ClosingBytes);
+        if (bytes > 0)
+        {
+            _connections.Free(bytes, static connection => connection.IsTemporary ? 0 : connection.HeldBytes);
+        }
+
+        Volatile.Write(ref _isFreeing, 0);
+    }
+}

@@ -1,0 +1,167 @@
+using System.Net;
+using Microsoft.AspNetCore.Connections;
+
+namespace Kvorum.Server;
+
+/// <summary>Decides who keeps a connection when there is no room for all. Thread-safe.</summary>
+/// <remarks>
+/// A connection that finds no room is temporary. It becomes lasting if a user who may use the reserve authenticates on
+/// it. When the pool holds too much, the user who holds most loses the newest connection. Closing a connection is the
+/// only way to take memory back: clients reconnect and resume, whereas they take a cancelled watcher as final.
+/// </remarks>
+/// <param name="countMax">The web server's limit, at which it would refuse root too.</param>
+internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerLimits.ClientConnectionsMax)
+{
+    private const int TemporaryMin = 32;
+
+    private readonly Lock _lock = new();
+    private readonly HashSet<OpenConnection> _lasting = [];
+
+    /// <summary>Oldest first.</summary>
+    private readonly List<OpenConnection> _temporary = [];
+
+    private long _lastNumber;
+    private long _closingBytes;
+
+    /// <summary>How much the pool and the count of connections are above their limits, and their reserves.</summary>
+    public long ExcessBytes => Math.Max(
+        budget.BytesOf(Pool.Connections) - budget.LimitOf(Pool.Connections) - budget.ReserveBytes,
+        (long)(_lasting.Count - LastingMax) * MemoryCosts.ConnectionBytes);
+
+    /// <summary>What the connections that the node is closing still hold.</summary>
+    public long ClosingBytes => Volatile.Read(ref _closingBytes);
+
+    /// <summary>Two such reserves are below the web server's limit: for temporary connections, and for users.</summary>
+    private int ReserveCount => countMax / 40;
+
+    private int LastingMax => countMax - (2 * ReserveCount);
+
+    private long TemporaryMax =>
+        Math.Min(ReserveCount, Math.Max(TemporaryMin, budget.ReserveBytes / MemoryCosts.ConnectionBytes));
+
+    /// <summary>Always succeeds, if need be at the expense of another temporary connection.</summary>
+    public OpenConnection Add(ConnectionContext context, ConnectionBuffers buffers, long bytes)
+    {
+        var connection = new OpenConnection(context, buffers, bytes, budget.Tenants.Anonymous, this)
+        {
+            Number = Interlocked.Increment(ref _lastNumber),
+            Source = ClientSource.Of((context.RemoteEndPoint as IPEndPoint)?.Address),
+        };
+        OpenConnection? displaced = null;
+        lock (_lock)
+        {
+            connection.Owner.AddConnections(1);
+            if (!TryKeep(connection))
+            {
+                displaced = _temporary.Count >= TemporaryMax ? LeastDeserving() : null;
+                _temporary.RemoveAll(other => other == displaced);
+                _temporary.Add(connection);
+                connection.IsTemporary = true;
+            }
+        }
+
+        Close(displaced);
+        return connection;
+    }
+
+    public void Claim(OpenConnection connection, Tenant user)
+    {
+        lock (_lock)
+        {
+            var isLasting = _lasting.Contains(connection);
+            if (!isLasting && !_temporary.Contains(connection))
+            {
+                return; // It has ended, or is about to.
+            }
+
+            connection.Owner.AddConnections(-1);
+            connection.Owner.Add(MemoryUse.Connections, isLasting ? -connection.Bytes : 0);
+            connection.Owner = user;
+            user.AddConnections(1);
+            user.Add(MemoryUse.Connections, isLasting ? connection.Bytes : 0);
+            if (!isLasting && TryKeep(connection))
+            {
+                _temporary.Remove(connection);
+                connection.IsTemporary = false;
+            }
+        }
+    }
+
+    /// <summary>Called once, when the connection has ended.</summary>
+    public void Remove(OpenConnection connection)
+    {
+        lock (_lock)
+        {
+            connection.Owner.AddConnections(-1);
+            _temporary.Remove(connection);
+            if (_lasting.Remove(connection))
+            {
+                budget.Release(MemoryUse.Connections, connection.Bytes, connection.Owner);
+            }
+
+            Interlocked.Add(ref _closingBytes, -connection.ClosingBytes);
+        }
+    }
+
+    /// <summary>Closes connections to free so much: anonymous ones first, then the largest holder's.</summary>
+    /// <param name="bytesOf">What a connection holds of the memory that is short.</param>
+    /// <returns>The bytes that it could not free.</returns>
+    public long Free(long bytes, Func<OpenConnection, long> bytesOf)
+    {
+        List<OpenConnection> closed = [];
+        lock (_lock)
+        {
+            var owners = new PriorityQueue<Stack<OpenConnection>, (bool IsUser, long NegatedBytes)>();
+            foreach (var owned in _lasting.Concat(_temporary)
+                .Where(connection => connection.ClosingBytes == 0 && bytesOf(connection) > 0)
+                .OrderBy(connection => (connection.Buffers.Bytes, connection.Number))
+                .GroupBy(connection => connection.Owner))
+            {
+                owners.Enqueue(new(owned), (owned.Key.Rank is not Rank.Anonymous, -owned.Sum(bytesOf)));
+            }
+
+            while (bytes > 0 && owners.TryDequeue(out var owned, out var order))
+            {
+                var connection = owned.Pop();
+                var freed = Math.Max(1, bytesOf(connection));
+                bytes -= freed;
+                connection.ClosingBytes = freed;
+                Interlocked.Add(ref _closingBytes, freed);
+                closed.Add(connection);
+                if (owned.Count > 0)
+                {
+                    owners.Enqueue(owned, (order.IsUser, order.NegatedBytes + freed));
+                }
+            }
+        }
+
+        closed.ForEach(Close);
+        return bytes;
+    }
+
+    public void CountRefusal(OpenConnection connection) =>
+        budget.Shortages.CountRefusal(budget.Refuse(MemoryUse.Connections).Resource, connection.Owner.Name);
+
+    private bool TryKeep(OpenConnection connection)
+    {
+        var owner = connection.Owner;
+        var hasPlace = _lasting.Count < LastingMax
+            || (_lasting.Count < LastingMax + ReserveCount && budget.MayUseReserve(Pool.Connections, owner));
+        return hasPlace && budget.TryReserve(MemoryUse.Connections, connection.Bytes, owner)
+            && _lasting.Add(connection);
+    }
+
+    /// <summary>One whose user found no room, or else the oldest from the address that has most.</summary>
+    /// <remarks>Closing silent connections first would hit root during its TLS handshake.</remarks>
+    private OpenConnection LeastDeserving() => _temporary.Find(other => other.Owner.Rank is Rank.User)
+        ?? _temporary.GroupBy(other => other.Source).OrderByDescending(source => source.Count()).First().First();
+
+    private void Close(OpenConnection? connection)
+    {
+        if (connection is not null)
+        {
+            CountRefusal(connection);
+            connection.Context.Abort(new ConnectionAbortedException("The node needs its memory."));
+        }
+    }
+}

@@ -1,0 +1,53 @@
+using Microsoft.AspNetCore.Connections;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// A client connection and its owner, the user who last authenticated on it. The lock of the
+/// <see cref="ConnectionPool"/> guards its setters.
+/// </summary>
+internal sealed class OpenConnection(
+    ConnectionContext context, ConnectionBuffers buffers, long bytes, Tenant owner, ConnectionPool pool)
+{
+    private long _keptBytes;
+    private int _hasExemptRequest;
+
+    public ConnectionContext Context => context;
+
+    public ConnectionBuffers Buffers => buffers;
+
+    /// <summary>The cost of the connection itself.</summary>
+    public long Bytes => bytes;
+
+    /// <summary>With its streams and watchers.</summary>
+    public long HeldBytes => bytes + Volatile.Read(ref _keptBytes);
+
+    /// <summary>Later connections have higher numbers.</summary>
+    public long Number { get; init; }
+
+    /// <summary>Stands for its client's address.</summary>
+    public uint Source { get; init; }
+
+    public Tenant Owner { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = owner;
+
+    /// <summary>It arrived when there was no room, and is closed soon unless its owner is entitled to some.</summary>
+    public bool IsTemporary { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>What its end will free, once the node has begun to close it; else 0.</summary>
+    public long ClosingBytes { get; set; }
+
+    public void AddKept(long keptBytes) => Interlocked.Add(ref _keptBytes, keptBytes);
+
+    public void Claim(Tenant user)
+    {
+        if (Owner != user || IsTemporary)
+        {
+            pool.Claim(this, user);
+        }
+    }
+
+    /// <summary>One request at a time is always admitted: it may be a probe, or root's login.</summary>
+    public bool TryExemptRequest() => Interlocked.Exchange(ref _hasExemptRequest, 1) == 0;
+
+    public void EndExemptRequest() => Volatile.Write(ref _hasExemptRequest, 0);
+}

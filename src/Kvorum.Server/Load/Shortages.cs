@@ -1,0 +1,119 @@
+using Kvorum.Kv;
+using Kvorum.Node;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+/// <summary>Counts waits and refusals by resource, and logs them by resource and user. Thread-safe.</summary>
+internal sealed partial class Shortages(ILogger logger, TimeProvider time)
+{
+    /// <summary>Further combinations of a resource and a user are only counted.</summary>
+    private const int RecentMax = 100;
+
+    /// <summary>How long one is listed, and how often it is logged.</summary>
+    private static readonly TimeSpan RecentTime = TimeSpan.FromMinutes(1);
+
+    private readonly long[] _waits = new long[Enum.GetValues<LoadResource>().Length];
+    private readonly long[] _refusals = new long[Enum.GetValues<LoadResource>().Length];
+    private readonly Lock _lock = new();
+    private readonly Dictionary<Kind, Entry> _recent = [];
+
+    public static string NameOf(LoadResource resource) => resource.ToString().ToLowerInvariant();
+
+    public long WaitsFor(LoadResource resource) => Volatile.Read(ref _waits[(int)resource]);
+
+    public long RefusalsFor(LoadResource resource) => Volatile.Read(ref _refusals[(int)resource]);
+
+    public void CountWait(LoadResource resource, string user)
+    {
+        Interlocked.Increment(ref _waits[(int)resource]);
+        Note(new Kind(resource, user, IsRefusal: false, Quota: null), quota: null);
+    }
+
+    public void CountRefusal(LoadResource resource, string user, QuotaExcess? quota = null)
+    {
+        Interlocked.Increment(ref _refusals[(int)resource]);
+        Note(new Kind(resource, user, IsRefusal: true, quota is null ? null : (quota.Resource, quota.Subject)), quota);
+    }
+
+    /// <summary>One sentence for each resource and user of the last minute, refusals first.</summary>
+    public IReadOnlyList<string> Recent()
+    {
+        lock (_lock)
+        {
+            foreach (var (kind, _) in _recent.Where(pair => time.GetElapsedTime(pair.Value.LastAt) > RecentTime))
+            {
+                _recent.Remove(kind);
+            }
+
+            return [.. _recent.OrderBy(pair => !pair.Key.IsRefusal).Select(pair => Describe(pair.Key, pair.Value))];
+        }
+    }
+
+    private static string Describe(Kind kind, Entry entry)
+    {
+        var user = kind.User.Length > 0 ? $"User '{kind.User}'" : "An anonymous caller";
+        var outcome = kind.IsRefusal ? "was refused" : "waited";
+        var times = entry.Count == 1 ? "once" : $"{entry.Count} times";
+        var cause = entry.Quota?.ToString() ?? kind.Resource switch
+        {
+            LoadResource.Connections => "the memory for connections, streams and watchers was full",
+            LoadResource.Requests => "the memory for requests in flight was full",
+            LoadResource.Log => "earlier writes were not replicated and applied yet",
+            LoadResource.State => "the memory for the state was full",
+            LoadResource.Leases => "the cluster had as many leases as it can hold",
+            LoadResource.Logins => "too many passwords from its address waited to be verified",
+            LoadResource.Retries => "the memory for the results of retryable writes was full",
+            LoadResource.Quota => "it created watchers faster than its quota on the request rate allows",
+            _ => "an internal queue was full",
+        };
+        return $"{user} {outcome} {times} (resource '{NameOf(kind.Resource)}'): {cause}.";
+    }
+
+    private void Note(Kind kind, QuotaExcess? quota)
+    {
+        string line;
+        lock (_lock)
+        {
+            if (!_recent.TryGetValue(kind, out var entry))
+            {
+                if (_recent.Count == RecentMax)
+                {
+                    return;
+                }
+
+                _recent[kind] = entry = new Entry();
+            }
+
+            entry.Count++;
+            (entry.LastAt, entry.Quota) = (time.GetTimestamp(), quota);
+            if (entry.Count > 1 && time.GetElapsedTime(entry.LoggedAt) < RecentTime)
+            {
+                return;
+            }
+
+            entry.LoggedAt = entry.LastAt;
+            line = Describe(kind, entry);
+        }
+
+        LogShortage(logger, kind.IsRefusal ? LogLevel.Warning : LogLevel.Information, line);
+    }
+
+    [LoggerMessage(EventId = 2771, Message = "{Shortage}")]
+    private static partial void LogShortage(ILogger logger, LogLevel level, string shortage);
+
+    private readonly record struct Kind(
+        LoadResource Resource, string User, bool IsRefusal, (QuotaResource, string)? Quota);
+
+    private sealed class Entry
+    {
+        /// <summary>Since it last was absent for a minute.</summary>
+        public long Count { get; set; }
+
+        public long LastAt { get; set; }
+
+        public long LoggedAt { get; set; }
+
+        public QuotaExcess? Quota { get; set; }
+    }
+}
