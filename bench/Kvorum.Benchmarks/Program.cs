@@ -7,6 +7,7 @@ using BenchmarkDotNet.Loggers;
 using BenchmarkDotNet.Running;
 using BenchmarkDotNet.Toolchains.InProcess.Emit;
 using Kvorum.Benchmarks;
+using Kvorum.Workloads;
 
 var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
 {
@@ -31,6 +32,8 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["tenants"] = TenantsScenario.RunAsync,
     ["thin-links"] = ThinLinksScenario.RunAsync,
     ["tracing"] = TracingScenario.RunAsync,
+    [WorkloadProgram.Command] = arguments => WorkloadProgram.RunAsync(arguments.Values),
+    ["workloads"] = WorkloadsScenario.RunAsync,
 };
 if (args is [not ['-', ..] and var name, .. var rest])
 {

@@ -15,6 +15,15 @@ internal sealed class Arguments(string[] values)
     public TimeSpan Seconds(int index, double fallback) =>
         TimeSpan.FromSeconds(index < values.Length ? double.Parse(values[index], null) : fallback);
 
+    /// <summary>Names separated by commas; by default, or for "all", every known one.</summary>
+    public string[] Names(int index, IEnumerable<string> known)
+    {
+        string[] names = Text(index, "all") is not "all" and var text ? text.Split(',') : [.. known];
+        return names.Except(known).FirstOrDefault() is { } unknown
+            ? throw new UsageException($"Expected 'all' or any of {string.Join(',', known)}, found '{unknown}'.")
+            : names;
+    }
+
     public string Program(int index) => index < values.Length && File.Exists(values[index])
         ? Path.GetFullPath(values[index])
         : throw new UsageException($"Expected the path of a program as argument {index + 1}.");

@@ -1,84 +1,170 @@
+using System.Buffers;
+using System.Buffers.Binary;
 using System.Net;
+using Google.Protobuf;
+using Kvorum.Protocol.Grpc;
+using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Benchmarks;
 
-/// <summary>One user's requests. Unlike the .NET client it never retries, so every refusal shows.</summary>
-/// <remarks>A failure throws <see cref="HttpRequestException"/> or <see cref="IOException"/>.</remarks>
-internal sealed class TenantCaller(string url, string token, Version version) : IDisposable
+/// <summary>One user's gRPC calls to Kvorum or etcd. It never retries, so every refusal shows.</summary>
+/// <param name="timeout">Of each call; by default none.</param>
+internal sealed class TenantCaller(string url, string token, TimeSpan? timeout = null) : IDisposable
 {
-    private readonly HttpClient _http = new(new SocketsHttpHandler
+    private readonly HttpMessageInvoker _http = new(new SocketsHttpHandler
     {
         UseProxy = false,
         EnableMultipleHttp2Connections = true,
-        ResponseDrainTimeout = TimeSpan.Zero,
-    })
-    {
-        BaseAddress = new Uri(url),
-        DefaultRequestHeaders = { Authorization = new("Bearer", token) },
-    };
+    });
 
-    public Task<string> GetAsync(string key) => ReadAsync(Request(HttpMethod.Get, $"/v1/kv/{key}", content: null));
+    public static bool IsFailure(Exception e) => e is HttpRequestException or IOException or OperationCanceledException;
 
-    /// <param name="isRetryable">It has a new idempotency key, which the node must remember.</param>
-    public Task<string> PutAsync(string key, byte[] value, bool isRetryable = false)
-    {
-        var request = Request(HttpMethod.Put, $"/v1/kv/{key}", new ByteArrayContent(value));
-        if (isRetryable)
-        {
-            request.Headers.Add("Idempotency-Key", $"{Guid.NewGuid():N}");
-        }
+    public static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
-        return ReadAsync(request);
-    }
+    public static ByteString EndOf(string prefix) => Bytes(prefix[..^1] + (char)(prefix[^1] + 1));
 
-    public Task<string> PostAsync(string call, string json) => ReadAsync(Post(call, json));
+    /// <summary>The same user on a connection of its own.</summary>
+    public TenantCaller ConnectAgain() => new(url, token, timeout);
+
+    public async Task<V3.RangeResponse> GetAsync(string key) =>
+        V3.RangeResponse.Parser.ParseFrom(await CallAsync("KV/Range", new V3.RangeRequest { Key = Bytes(key) }));
+
+    /// <param name="isRetryable">It opens a session, which a Kvorum node must remember.</param>
+    public Task PutAsync(string key, ByteString value, bool isRetryable = false, long lease = 0) => CallAsync(
+        "KV/Put", new Frames([new V3.PutRequest { Key = Bytes(key), Value = value, Lease = lease }]), isRetryable);
+
+    /// <summary>Sends the request in pieces, with a pause after each.</summary>
+    public Task PutSlowlyAsync(string key, ByteString value, int pieceBytes, TimeSpan pause) => CallAsync(
+        "KV/Put",
+        new Frames([new V3.PutRequest { Key = Bytes(key), Value = value }]) { PieceBytes = pieceBytes, Pause = pause });
+
+    public async Task<long> GrantAsync(long seconds) => V3.LeaseGrantResponse.Parser
+        .ParseFrom(await CallAsync("Lease/LeaseGrant", new V3.LeaseGrantRequest { TTL = seconds })).ID;
+
+    /// <summary>Renews the leases on a new stream.</summary>
+    public Task RenewAsync(IEnumerable<long> leases) => CallAsync(
+        "Lease/LeaseKeepAlive", new Frames(leases.Select(lease => new V3.LeaseKeepAliveRequest { ID = lease })));
+
+    /// <returns>The first message of the response.</returns>
+    public Task<byte[]> CallAsync(string method, IMessage request) => CallAsync(method, new Frames([request]));
 
     /// <summary>Opens a watch stream, which lasts until the result is disposed.</summary>
-    /// <returns>The stream, and how many of the watchers the node has created.</returns>
-    public async Task<(IDisposable Stream, int Created)> WatchAsync(string key, int watchers)
+    /// <exception cref="IOException">The node created none of the watchers.</exception>
+    public async Task<IDisposable> WatchAsync(string key, int watchers)
     {
-        var create = $$$"""{"create_request":{"key":"{{{TenantSetup.Base64(key)}}}"}}""";
-        using var request = Post("watch", string.Join('\n', Enumerable.Repeat(create, watchers)));
-        var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        using var limit = new CancellationTokenSource(timeout ?? Timeout.InfiniteTimeSpan);
+        var create = new V3.WatchRequest { CreateRequest = new() { Key = Bytes(key) } };
+        var response = await _http.SendAsync(
+            Request("Watch/Watch", new Frames(Enumerable.Repeat(create, watchers))), limit.Token);
         try
         {
-            var lines = new StreamReader(await response.EnsureSuccessStatusCode().Content.ReadAsStreamAsync());
-            var created = 0;
-            for (var i = 0; i < watchers && await lines.ReadLineAsync() is { } line; i++)
+            var body = await response.Content.ReadAsStreamAsync(limit.Token);
+            var hasCreated = false;
+            for (var i = 0; i < watchers && await ReadMessageAsync(body, limit.Token) is { } message; i++)
             {
-                created += Has(line, "\"created\":true") && !Has(line, "\"canceled\":true") ? 1 : 0;
+                hasCreated |= V3.WatchResponse.Parser.ParseFrom(message) is { Created: true, Canceled: false };
             }
 
-            return created > 0 ? (response, created) : throw new IOException("The node created no watcher.");
+            return hasCreated
+                ? response
+                : throw new IOException($"No watcher was created. {HeaderOf(response, GrpcText.MessageHeader)}");
         }
         catch
         {
             response.Dispose();
             throw;
         }
-
-        static bool Has(string line, string field) => line.Contains(field, StringComparison.Ordinal);
     }
 
     public void Dispose() => _http.Dispose();
 
-    private HttpRequestMessage Post(string call, string json) =>
-        Request(HttpMethod.Post, $"/v3/{call}", new StringContent(json, null, "application/json"));
-
-    private HttpRequestMessage Request(HttpMethod method, string path, HttpContent? content) => new(method, path)
+    /// <returns>Null at the end of the stream.</returns>
+    private static async Task<byte[]?> ReadMessageAsync(Stream body, CancellationToken cancel)
     {
-        Version = version,
-        VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-        Content = content,
-    };
+        var header = new byte[GrpcFraming.HeaderBytes];
+        if (await body.ReadAtLeastAsync(header, header.Length, throwOnEndOfStream: false, cancel) < header.Length)
+        {
+            return null;
+        }
 
-    private async Task<string> ReadAsync(HttpRequestMessage request)
+        var message = new byte[BinaryPrimitives.ReadInt32BigEndian(header.AsSpan(1))];
+        await body.ReadExactlyAsync(message, cancel);
+        return message;
+    }
+
+    private static string? HeaderOf(HttpResponseMessage response, string name) =>
+        response.TrailingHeaders.TryGetValues(name, out var values) || response.Headers.TryGetValues(name, out values)
+            ? GrpcText.Decode(values.First())
+            : null;
+
+    private async Task<byte[]> CallAsync(string method, Frames content, bool isRetryable = false)
     {
-        using var sent = request;
-        using var response = await _http.SendAsync(sent);
-        var text = await response.Content.ReadAsStringAsync();
-        return response.StatusCode < HttpStatusCode.Ambiguous
-            ? text
-            : throw new IOException($"{request.RequestUri?.AbsolutePath}: {(int)response.StatusCode} {text}");
+        using var limit = new CancellationTokenSource(timeout ?? Timeout.InfiniteTimeSpan);
+        using var request = Request(method, content);
+        if (timeout is { } deadline)
+        {
+            request.Headers.Add(GrpcText.TimeoutHeader, GrpcText.FormatTimeout(deadline));
+        }
+
+        if (isRetryable)
+        {
+            request.Headers.Add(KvorumMetadata.Session, $"{Guid.NewGuid():N}");
+            request.Headers.Add(KvorumMetadata.Sequence, "1");
+        }
+
+        using var response = await _http.SendAsync(request, limit.Token);
+        var body = await response.Content.ReadAsStreamAsync(limit.Token);
+        var first = await ReadMessageAsync(body, limit.Token);
+        await body.CopyToAsync(Stream.Null, limit.Token);
+        return HeaderOf(response, GrpcText.StatusHeader) == "0" && first is not null
+            ? first
+            : throw new IOException($"{method}: {HeaderOf(response, GrpcText.MessageHeader)}");
+    }
+
+    private HttpRequestMessage Request(string method, Frames content) =>
+        new(HttpMethod.Post, $"{url}/etcdserverpb.{method}")
+        {
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Headers = { { "te", "trailers" }, { "token", token } },
+            Content = content,
+        };
+
+    /// <summary>Unlike the framework's own content types, this one is sent while the responses are read.</summary>
+    private sealed class Frames : HttpContent
+    {
+        private readonly ArrayBufferWriter<byte> _bytes = new();
+
+        public Frames(IEnumerable<IMessage> messages)
+        {
+            Headers.ContentType = new(GrpcText.ContentType);
+            foreach (var message in messages)
+            {
+                GrpcFraming.Write(_bytes, message);
+            }
+        }
+
+        public int PieceBytes { get; init; } = int.MaxValue;
+
+        public TimeSpan Pause { get; init; }
+
+        protected override async Task SerializeToStreamAsync(Stream stream, TransportContext? context)
+        {
+            var rest = _bytes.WrittenMemory;
+            for (; rest.Length > PieceBytes; rest = rest[PieceBytes..])
+            {
+                await stream.WriteAsync(rest[..PieceBytes]);
+                await stream.FlushAsync();
+                await Task.Delay(Pause);
+            }
+
+            await stream.WriteAsync(rest);
+        }
+
+        protected override bool TryComputeLength(out long length)
+        {
+            length = 0;
+            return false;
+        }
     }
 }

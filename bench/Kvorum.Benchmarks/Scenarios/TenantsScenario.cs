@@ -1,175 +1,120 @@
-using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Net;
-using System.Text.Json.Nodes;
+using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Benchmarks;
 
-/// <summary><c>tenants [rounds] [seconds to fill] [resources] [niceness]</c>: one user floods another.</summary>
+/// <summary><c>tenants [seconds] [floods]</c>: what one user's flood does to another, on Kvorum and on etcd.</summary>
 /// <remarks>
-/// For each resource, two new nodes have the heap limit of a 256 MiB container, and a <see cref="TenantFlood"/> loads
-/// one of them. Another user calls them by turns, and the flood is paused during the quiet node's turns.
-/// Exits with 1 if a request of that user fails, or if its 99th percentile more than doubles.
+/// For each flood, a new Kvorum node has the heap limit of a 256 MiB container, and a new etcd node has no limit. One
+/// after the other is loaded by a <see cref="TenantFlood"/> and called by a <see cref="CalmTenant"/>. Exits with 1 if,
+/// on Kvorum, a request of that user fails, its lease ends or the node does not survive. Latency has no target.
 /// </remarks>
-internal sealed class TenantsScenario(Process flood, TenantCaller[] callers)
+internal static class TenantsScenario
 {
-    private const int Quiet = 0, Flooded = 1, Callers = 4, Cycle = 50;
-    private const string Prefix = "calm/";
-
-    private static readonly TimeSpan Settling = TimeSpan.FromMilliseconds(200), Turn = TimeSpan.FromSeconds(1);
-    private static readonly byte[] Value = new byte[256];
-
-    private readonly ConcurrentQueue<string> _failures = [];
+    /// <summary>etcd has no sessions.</summary>
+    private const string OnlyOnKvorum = "sessions";
 
     public static async Task<int> RunAsync(Arguments arguments)
     {
-        var resources = arguments.Text(2, string.Join(',', TenantFlood.All.Keys)).Split(',');
-        if (resources.Except(TenantFlood.All.Keys).FirstOrDefault() is { } unknown)
+        var time = arguments.Seconds(0, 6);
+        var floods = arguments.Names(1, TenantFlood.All.Keys);
+        var etcd = Programs.Run(Programs.Etcd, "--version").Split('\n')[0].Replace(" Version:", "");
+
+        Console.WriteLine("| flood | store | its attempts accepted | refused | other user's requests | failed "
+            + "| lease | node | median in ms | p99 | slowest |");
+        Console.WriteLine("| --- | --- | ---: | ---: | ---: | ---: | --- | --- | ---: | ---: | ---: |");
+        var isUnharmed = true;
+        foreach (var flood in floods)
         {
-            throw new UsageException($"Expected any of {string.Join(',', TenantFlood.All.Keys)}, found '{unknown}'.");
+            isUnharmed &= await MeasureAsync(flood, "Kvorum", Programs.Built, time);
+            if (flood != OnlyOnKvorum)
+            {
+                await MeasureAsync(flood, etcd, Programs.Etcd, time);
+            }
         }
 
-        Console.WriteLine("| flood | its attempts accepted | refused | other user's requests | failed "
-            + "| p99 in µs, quiet | flooded | ratio |");
-        Console.WriteLine("| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |");
-        var isFair = true;
-        foreach (var resource in resources)
-        {
-            isFair &= await MeasureAsync(resource, arguments);
-        }
-
-        return isFair ? 0 : 1;
+        return isUnharmed ? 0 : 1;
     }
 
-    private static async Task<bool> MeasureAsync(string resource, Arguments arguments)
+    /// <returns>Whether the flood took place, and harmed neither the other user nor the node.</returns>
+    private static async Task<bool> MeasureAsync(string name, string store, string program, TimeSpan time)
     {
         using var workspace = new Workspace("tenants");
         workspace.Variables["DOTNET_GCHeapHardLimit"] = "0xC000000";
-        StoreNode[] nodes = [StartNode(workspace, resource), StartNode(workspace, resource)];
+        var node = workspace.StartCluster(program, 1, "--bcrypt-cost 4")[0];
         workspace.Variables.Clear();
-        using TenantCaller quiet = Connect(nodes[Quiet]), flooded = Connect(nodes[Flooded]);
+        await PrepareAsync(node, name, hasQuotas: program != Programs.Etcd);
+        await using var calm = await CalmTenant.ConnectAsync(node);
 
-        // The generator's own CPU time is not the node's unfairness, so by default it has the lowest priority.
-        var scenario = new TenantsScenario(
-            workspace.Start(
-                "nice",
-                $"-n {arguments.Count(3, 19)} dotnet \"{typeof(TenantFlood).Assembly.Location}\" tenant-flood "
-                    + $"{resource} {new Uri(nodes[Flooded].Url).Port} {nodes[Flooded].LogIn("noisy")}",
-                readsOutput: true),
-            [quiet, flooded]);
-        return await scenario.CompareAsync(resource, arguments.Count(0, 6), arguments.Seconds(1, 12));
+        var flood = workspace.Start(
+            "dotnet",
+            $"\"{typeof(TenantFlood).Assembly.Location}\" tenant-flood {name} {new Uri(node.Url).Port} "
+                + node.LogIn("noisy"),
+            readsOutput: true);
+        await CountAsync(flood); // It has started.
+        var latencies = await calm.CallAsync(time);
+        var (accepted, refused) = await CountAsync(flood);
+        flood.SetPaused(true); // It keeps what it holds. If it ended, etcd would log each broken call.
 
-        static TenantCaller Connect(StoreNode node) => new(node.Url, node.LogIn("calm"), HttpVersion.Version11);
+        var hasLease = await calm.FindLeaseAsync();
+        var hasSurvived = hasLease is not null && !node.Process.HasExited;
+        var lease = hasLease switch { true => "kept", false => "lost", null => "unknown" };
+        var state = hasSurvived ? "survived" : node.Process.HasExited ? "exited" : "no response";
+        string[] failures = [.. calm.Failures];
+        Console.WriteLine($"| {name} | {store} | {accepted:N0} | {refused:N0} | {latencies.Length:N0} "
+            + $"| {failures.Length:N0} | {lease} | {state} | {latencies.Median():N1} | {latencies.Percentile(99):N1} "
+            + $"| {latencies.Max():N1} |");
+        string[] problems = accepted > 0 ? failures : ["The node accepted nothing of the flood.", .. failures];
+        foreach (var problem in problems.Distinct().Take(3))
+        {
+            await Console.Error.WriteLineAsync($"{name} on {store}: {problem}");
+        }
+
+        return problems.Length == 0 && hasLease is true && hasSurvived;
     }
 
-    private static StoreNode StartNode(Workspace workspace, string resource)
+    private static async Task PrepareAsync(StoreNode node, string flood, bool hasQuotas)
     {
-        var node = workspace.StartCluster(Programs.Built, 1, "--bcrypt-cost 4")[0];
         node.WaitUntilHealthy();
-        node.AddUser("calm", Prefix);
+        node.AddUser(CalmTenant.User, CalmTenant.Prefix);
         node.AddUser("noisy", TenantFlood.Prefix);
-        if (resource is "history" or "values" or "memory")
+        if (hasQuotas && flood is ("history" or "values" or "memory"))
         {
             node.SetQuota($"prefixes?prefix={TenantFlood.Prefix}", """{"bytes":8388608}""");
         }
 
-        var count = resource is "apply" ? TenantFlood.RangeKeys
-            : resource is "tombstones" ? TenantFlood.DeletedKeys
-            : 0;
-        foreach (var keys in Enumerable.Range(0, count).Chunk(125))
-        {
-            var puts = keys.Select(key =>
-                $$$"""{"request_put":{"key":"{{{TenantSetup.Base64($"{TenantFlood.Prefix}range/{key}")}}}"}}""");
-            Http.Post($"{node.Url}/v3/kv/txn", $$"""{"success":[{{string.Join(',', puts)}}]}""");
-        }
-
-        if (resource is "tombstones")
-        {
-            Http.Post($"{node.Url}/v3/kv/deleterange", TenantFlood.WholeRange);
-        }
-
-        Http.Post($"{node.Url}/v3/lease/grant", $$"""{"ID":{{TenantFlood.Lease}},"TTL":3600}""");
         node.EnableAuth();
-        return node;
+        using var root = new TenantCaller(node.Url, node.LogIn("root"));
+        var keys = flood switch
+        {
+            "apply" or "reads" or "pages" => TenantFlood.RangeKeys,
+            "tombstones" => TenantFlood.DeletedKeys,
+            _ => 0,
+        };
+        var concurrently = new ParallelOptions { MaxDegreeOfParallelism = 16 };
+        await Parallel.ForEachAsync(Enumerable.Range(0, keys).Chunk(125), concurrently, async (numbers, _) =>
+            await root.CallAsync("KV/Txn", new V3.TxnRequest { Success = { numbers.Select(PutOf) } }));
+        if (flood is "tombstones")
+        {
+            await root.CallAsync("KV/DeleteRange", TenantFlood.WholeRange);
+        }
+
+        if (flood is "renewals" or "repeated-renewals")
+        {
+            using var noisy = new TenantCaller(node.Url, node.LogIn("noisy"));
+            await Parallel.ForEachAsync(TenantFlood.LeaseIds, concurrently, async (id, _) =>
+                await noisy.CallAsync("Lease/LeaseGrant", new V3.LeaseGrantRequest { ID = id, TTL = 3_600 }));
+        }
+
+        static V3.RequestOp PutOf(int number) =>
+            new() { RequestPut = new() { Key = TenantCaller.Bytes($"{TenantFlood.RangePrefix}{number}") } };
     }
 
-    /// <summary>Over HTTP/1.1 the end of a watch closes its connection, so the next request opens one.</summary>
-    private static async Task CallAsync(TenantCaller caller, string key, int step)
-    {
-        if (step == Cycle - 1)
-        {
-            (await caller.WatchAsync($"{Prefix}watched", 1)).Stream.Dispose();
-        }
-        else if (step == Cycle / 2)
-        {
-            var lease = JsonNode.Parse(await caller.PostAsync("lease/grant", """{"TTL":60}"""))?["ID"];
-            await caller.PostAsync("lease/revoke", $$"""{"ID":"{{lease}}"}""");
-        }
-        else
-        {
-            await (step % 2 == 0 ? caller.PutAsync(key, Value, isRetryable: true) : caller.GetAsync(key));
-        }
-    }
-
-    private async Task<bool> CompareAsync(string resource, int rounds, TimeSpan fillTime)
-    {
-        var clock = Stopwatch.StartNew();
-        while ((await CountAsync()).Refused == 0 && clock.Elapsed < fillTime)
-        {
-            await Task.Delay(200);
-        }
-
-        List<double>[] latencies = [[], []];
-        for (var turn = 0; turn < 2 * (rounds + 1); turn++)
-        {
-            var measured = await TurnAsync(turn % 2);
-            latencies[turn % 2].AddRange(turn < 2 ? [] : measured); // The first round warms up.
-        }
-
-        var (accepted, refused) = await CountAsync();
-        var (quiet, flooded) = (latencies[Quiet].Percentile(99), latencies[Flooded].Percentile(99));
-        Console.WriteLine($"| {resource} | {accepted:N0} | {refused:N0} | {latencies[Flooded].Count:N0} "
-            + $"| {_failures.Count:N0} | {quiet:N0} | {flooded:N0} | {flooded / quiet:F2} |");
-        _failures.Distinct().Take(3).ToList().ForEach(Console.Error.WriteLine);
-        return accepted == 0
-            ? throw new InvalidOperationException($"The node accepted nothing of the flood of {resource}.")
-            : _failures.IsEmpty && flooded <= 2 * quiet;
-    }
-
-    private async Task<(long Accepted, long Refused)> CountAsync()
+    private static async Task<(long Accepted, long Refused)> CountAsync(Process flood)
     {
         await flood.StandardInput.WriteLineAsync();
         return (await flood.StandardOutput.ReadLineAsync())?.Split(' ') is [var accepted, var refused]
             ? (long.Parse(accepted, null), long.Parse(refused, null))
             : throw new IOException("The flood has ended.");
-    }
-
-    /// <returns>Microseconds of the requests that began after the settling time. Failures count throughout.</returns>
-    private async Task<double[]> TurnAsync(int side)
-    {
-        flood.SetPaused(side == Quiet);
-        var (clock, latencies) = (Stopwatch.StartNew(), new ConcurrentBag<double>());
-        await Task.WhenAll(Enumerable.Range(0, Callers).Select(async caller =>
-        {
-            for (var step = 0; clock.Elapsed is var began && began < Settling + Turn; step++)
-            {
-                try
-                {
-                    await CallAsync(callers[side], $"{Prefix}{caller}", step % Cycle);
-                }
-                catch (Exception e) when (e is HttpRequestException or IOException)
-                {
-                    _failures.Enqueue(e.Message);
-                }
-
-                if (began >= Settling)
-                {
-                    latencies.Add((clock.Elapsed - began).TotalMicroseconds);
-                }
-
-                await Task.Delay(2);
-            }
-        }));
-        return [.. latencies];
     }
 }
