@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Text;
 
 namespace Kvorum.SystemTests.Procedures;
@@ -38,7 +39,8 @@ internal sealed class AnonymousProbe(SslClientAuthenticationOptions tls, bool is
     {
         if (isGuarded && !_loops.ContainsKey(url))
         {
-            _loops[url] = Task.WhenAll(Requests(url).Select(request => Task.Run(() => RepeatAsync(request))));
+            var port = new NodePort(new Uri(url).Port, _stop.Token);
+            _loops[url] = Task.WhenAll(Requests(url).Select(request => Task.Run(() => RepeatAsync(request, port))));
         }
     }
 
@@ -80,23 +82,26 @@ internal sealed class AnonymousProbe(SslClientAuthenticationOptions tls, bool is
 
     private string Served() => $"[{string.Join(", ", _served.Keys)}]";
 
-    private async Task RepeatAsync(Request request)
+    private async Task RepeatAsync(Request request, NodePort port)
     {
         while (!_stop.IsCancellationRequested)
         {
             // The risky moments are those after a start, until the node refuses for the right reason.
-            var isSteady = await SendAsync(request);
-            await Task.Delay(isSteady ? 25 * Interval : Interval);
+            await (await SendAsync(request) switch
+            {
+                Reach.Closed => port.WaitUntilOpenAsync(),
+                Reach.Early => Task.Delay(Interval),
+                _ => Task.Delay(25 * Interval),
+            });
         }
     }
 
-    /// <returns>Whether a node was reached, and was past its start.</returns>
-    private async Task<bool> SendAsync(Request request)
+    private async Task<Reach> SendAsync(Request request)
     {
         var rules = Rules;
         if (rules == ProbeRules.Off || (rules == ProbeRules.SecretOnly && request.Leak is null))
         {
-            return false;
+            return Reach.Early;
         }
 
         using var message = request.ToMessage();
@@ -113,15 +118,16 @@ internal sealed class AnonymousProbe(SslClientAuthenticationOptions tls, bool is
                 _served[$"{request.Method} {request.Url}: {(int)response.StatusCode}"] = true;
             }
 
-            return response.Headers.TryGetValues("grpc-status", out var status)
-                ? status.First() != "14"
-                : response.StatusCode != HttpStatusCode.ServiceUnavailable;
+            var isUnavailable = response.Headers.TryGetValues("grpc-status", out var status)
+                ? status.First() == "14"
+                : response.StatusCode == HttpStatusCode.ServiceUnavailable;
+            return isUnavailable ? Reach.Early : Reach.Steady;
         }
         catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
         {
             var wasConnected = e is not HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError };
             Interlocked.Add(ref _responses, wasConnected ? 1 : 0);
-            return wasConnected;
+            return wasConnected ? Reach.Steady : Reach.Closed;
         }
     }
 
@@ -136,6 +142,55 @@ internal sealed class AnonymousProbe(SslClientAuthenticationOptions tls, bool is
         }
 
         return Encoding.Latin1.GetString(buffer, 0, length);
+    }
+
+    private enum Reach
+    {
+        /// <summary>Nothing listens on the port.</summary>
+        Closed,
+
+        /// <summary>The node is starting, or the rules do not allow the request yet.</summary>
+        Early,
+
+        Steady,
+    }
+
+    /// <summary>Polls a closed port for all requests at once, without the cost of their exceptions.</summary>
+    private sealed class NodePort(int port, CancellationToken stop)
+    {
+        private readonly Lock _lock = new();
+        private Task _polling = Task.CompletedTask;
+
+        public Task WaitUntilOpenAsync()
+        {
+            lock (_lock)
+            {
+                return _polling = _polling.IsCompleted ? PollAsync() : _polling;
+            }
+        }
+
+        private async Task PollAsync()
+        {
+            do
+            {
+                await Task.Delay(Interval, CancellationToken.None);
+            }
+            while (!stop.IsCancellationRequested && !await IsOpenAsync());
+        }
+
+        private async Task<bool> IsOpenAsync()
+        {
+            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            using var attempt = new SocketAsyncEventArgs { RemoteEndPoint = new IPEndPoint(IPAddress.Loopback, port) };
+            var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            attempt.Completed += (_, _) => ended.SetResult();
+            if (socket.ConnectAsync(attempt))
+            {
+                await ended.Task;
+            }
+
+            return attempt.SocketError != SocketError.ConnectionRefused;
+        }
     }
 
     /// <param name="Leak">Text that only a response with the secret has.</param>
