@@ -9,7 +9,6 @@ namespace Kvorum.Node;
 public sealed partial class KvorumNode
 {
     private readonly ProposalGate _proposalGate;
-    private int _waitingAtGate;
 
     /// <summary>Called with the user of each write that has to wait, and what it waits for.</summary>
     internal Action<LoadResource, string>? OnWait { get; set; }
@@ -94,7 +93,7 @@ public sealed partial class KvorumNode
     /// <summary>How long a command would occupy the apply thread, as far as the window needs to know.</summary>
     private long WorkOf(Command command)
     {
-        if (!WorkEstimate.IsNeeded(command) || _readable.IsLoading)
+        if (!WorkEstimate.IsNeeded(command) || _readable.IsLoading || IsDenied(command))
         {
             return 0;
         }
@@ -106,7 +105,9 @@ public sealed partial class KvorumNode
     private async Task<CommandResult> AdmitInWindowAsync(
         Command command, long bytes, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
-        var place = Window.Enter(command.Identity?.User ?? "", bytes, DeadlineTick(timeout / 4 * 3));
+        // Renewals do not queue behind their user's other writes. No user's name contains a line break.
+        var user = LogWindow.UserOf(command);
+        var place = Window.Enter(command is LeaseRenew ? user + '\n' : user, bytes, DeadlineTick(timeout / 4 * 3));
         var lastIndex = 0UL;
         try
         {
@@ -114,7 +115,7 @@ public sealed partial class KvorumNode
             {
                 var start = _time.GetTimestamp();
                 Interlocked.Increment(ref Metrics.ProposalsPaced);
-                OnWait?.Invoke(LoadResource.Log, place.User);
+                OnWait?.Invoke(LoadResource.Log, user);
                 await place.Task.WaitAsync(cancel).ConfigureAwait(false);
                 timeout -= _time.GetElapsedTime(start);
             }
@@ -188,7 +189,7 @@ public sealed partial class KvorumNode
             if (!hasWaited)
             {
                 hasWaited = true;
-                OnWait?.Invoke(LoadResource.State, command.Identity?.User ?? "");
+                OnWait?.Invoke(LoadResource.State, LogWindow.UserOf(command));
             }
 
             await WaitAtGateAsync(hasTime: Left() > timeout / 4, cancel).ConfigureAwait(false);
@@ -207,25 +208,15 @@ public sealed partial class KvorumNode
             throw new NodeStoppedException(Stopped.IsFaulted ? ByItself : Asked);
         }
 
-        try
+        if (!hasTime)
         {
-            if (Interlocked.Increment(ref _waitingAtGate) > Math.Max(1, _options.InboxMax / 16) || !hasTime)
-            {
-                Interlocked.Increment(ref Metrics.ProposalsFailed);
-                throw new OverloadedException("the memory for the state and for responses")
-                {
-                    Resource = LoadResource.State,
-                };
-            }
+            Interlocked.Increment(ref Metrics.ProposalsFailed);
+            throw new OverloadedException("the memory for the state and results") { Resource = LoadResource.State };
+        }
 
-            await Stopped.WaitAsync(_options.TickInterval, _time, cancel)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            cancel.ThrowIfCancellationRequested();
-        }
-        finally
-        {
-            Interlocked.Decrement(ref _waitingAtGate);
-        }
+        await Stopped.WaitAsync(_options.TickInterval, _time, cancel)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancel.ThrowIfCancellationRequested();
     }
 
     private CommandCost CostOf(Command command)
@@ -236,8 +227,7 @@ public sealed partial class KvorumNode
             return CommandCost.Of(command, view: null);
         }
 
-        if (command.Identity is { IsTrusted: false } caller && Auth is { IsEnabled: true } auth
-            && auth.FindUser(caller.User)?.Permits(command) != true)
+        if (IsDenied(command))
         {
             return default; // Applying refuses or replays it. A refusal by size would reveal what its compares find.
         }
@@ -246,6 +236,9 @@ public sealed partial class KvorumNode
         using var view = _readable.TryOpenView();
         return CommandCost.Of(command, view, countsTombstones);
     }
+
+    private bool IsDenied(Command command) => command.Identity is { IsTrusted: false } caller
+        && Auth is { IsEnabled: true } auth && auth.FindUser(caller.User)?.Permits(command) != true;
 
     private Task<CommandResult> SubmitAsync(
         Command command, CommandCost cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
@@ -258,7 +251,7 @@ public sealed partial class KvorumNode
         }
         catch when (ProposalGate.IsReserved(cost))
         {
-            _proposalGate.Release(cost);
+            _proposalGate.Release(LogWindow.UserOf(command), cost);
             throw;
         }
 
@@ -269,7 +262,8 @@ public sealed partial class KvorumNode
 
         if (ProposalGate.IsReserved(cost))
         {
-            ReleaseAfter(pending.Task, cost, outgrowsEntry: cost.TombstoneBytes > 0 || CommandCost.NeedsView(command));
+            var outgrowsEntry = cost.TombstoneBytes > 0 || CommandCost.NeedsView(command);
+            ReleaseAfter(pending.Task, LogWindow.UserOf(command), cost, outgrowsEntry);
         }
 
         _replicaWorker.Wake(Handoff.AfterCallers);
@@ -279,18 +273,18 @@ public sealed partial class KvorumNode
     /// <param name="outgrowsEntry">
     /// The log's limits do not bound the command's effect, which may still come after its caller has given up.
     /// </param>
-    private void ReleaseAfter(Task end, CommandCost cost, bool outgrowsEntry) => _ = end.ContinueWith(
+    private void ReleaseAfter(Task end, string user, CommandCost cost, bool outgrowsEntry) => _ = end.ContinueWith(
         _ =>
         {
             if (end.IsCompletedSuccessfully || !outgrowsEntry)
             {
-                _proposalGate.Release(cost);
+                _proposalGate.Release(user, cost);
                 return;
             }
 
             var last = Status.LastLogIndex;
             var applied = WaitForAsync(status => status.AppliedIndex >= Math.Min(last, status.LastLogIndex));
-            ReleaseAfter(applied, cost, outgrowsEntry: false);
+            ReleaseAfter(applied, user, cost, outgrowsEntry: false);
         },
         CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 }

@@ -55,7 +55,7 @@ public sealed class IdleClientTests
 
             await admin.PutAsync("last", "written", cancel: Cancel);
             clients.ForEach(client => client.Dispose());
-            await Wait.UntilAsync("all loans to return", Wait.Usual, async () => await MetricAsync(node, Lent) == 0);
+            await Wait.UntilAsync("their memory to return", Wait.Usual, async () => await MetricAsync(node, Lent) == 0);
             Assert.DoesNotContain("OutOfMemory", node.Log, StringComparison.Ordinal);
         }
         catch (Exception e)
@@ -76,7 +76,7 @@ public sealed class IdleClientTests
             await admin.PutAsync(IdleClient.Key, new string('v', 1_500), cancel: Cancel);
         }
 
-        await Wait.UntilAsync("borrowers to be closed", Wait.Usual, async () => await MetricAsync(node, Closed) > 0);
+        await Wait.UntilAsync("clients to be closed", Wait.Usual, async () => await MetricAsync(node, Closed) > 0);
     }
 
     private static async Task WriteAtOnceAsync(ClusterNode node, List<IdleClient> clients)
@@ -89,7 +89,7 @@ public sealed class IdleClientTests
         }).ToArray();
         await Task.WhenAny(Task.WhenAll(writing)).WaitAsync(4 * Wait.Usual, Cancel);
 
-        // Half of the budget is for clients that borrow nothing, and buffers up to that size close no connection.
+        // Buffers up to half of the budget close no connection.
         var servedMin = await MetricAsync(node, "kvorum_memory_budget_bytes") / 2 / WriterBytesMax;
         Assert.InRange(writing.Count(task => task.IsCompletedSuccessfully), servedMin, clients.Count);
 

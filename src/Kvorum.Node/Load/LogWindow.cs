@@ -47,6 +47,9 @@ internal sealed class LogWindow
         _queue = new FairQueue<string, Place>(user => _held.GetValueOrDefault(user));
     }
 
+    /// <summary>Empty without authentication, and for the code in this process.</summary>
+    public static string UserOf(Command command) => command.Identity?.User ?? "";
+
     /// <summary>What a write takes of the window, in bytes.</summary>
     /// <param name="units">Its work, as far as it was measured.</param>
     /// <param name="pendingWrites">This node's writes in flight.</param>

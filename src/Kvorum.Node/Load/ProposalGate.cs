@@ -16,7 +16,10 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
 
     private readonly Lock _lock = new();
     private readonly MemoryShares _memory = options.Memory;
-    private long _growthBytes;
+
+    /// <summary>By user, so that one user's flood leaves the room to others too. The window bounds the sum.</summary>
+    private readonly SortedDictionary<string, long> _growthBytes = new(StringComparer.Ordinal);
+
     private long _responseBytes;
     private long _tombstoneBytes;
     private long _wantedBytes = long.MaxValue;
@@ -119,14 +122,18 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
             return TryMakeRoom(Quota - growth) ? null : CommandStatus.SpaceExceeded;
         }
 
-        return !IsReserved(cost) || TryReserve(cost, room) ? CommandStatus.Ok : null;
+        return !IsReserved(cost) || TryReserve(LogWindow.UserOf(command), cost, room) ? CommandStatus.Ok : null;
     }
 
-    public void Release(in CommandCost cost)
+    public void Release(string user, in CommandCost cost)
     {
         lock (_lock)
         {
-            _growthBytes -= cost.GrowthBytes;
+            if (cost.GrowthBytes > 0 && (_growthBytes[user] -= cost.GrowthBytes) == 0)
+            {
+                _growthBytes.Remove(user);
+            }
+
             _responseBytes -= cost.ResponseBytes;
             _tombstoneBytes -= cost.TombstoneBytes;
         }
@@ -173,13 +180,14 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
         }
     }
 
-    private bool TryReserve(in CommandCost cost, long room)
+    private bool TryReserve(string user, in CommandCost cost, long room)
     {
         // A follower that lags sees room that is gone, so what it has in flight is bounded in any case.
         var growthMax = room == long.MaxValue ? room : Math.Min(room / RoomDivisor, _memory.ProposalBytes / 2);
         lock (_lock)
         {
-            if (_growthBytes > growthMax || _responseBytes + cost.ResponseBytes > _memory.ResponseBytes
+            var growthBytes = _growthBytes.GetValueOrDefault(user);
+            if (growthBytes > growthMax || _responseBytes + cost.ResponseBytes > _memory.ResponseBytes
                 || (cost.TombstoneBytes > 0 && _tombstoneBytes + cost.TombstoneBytes > TombstoneRoom))
             {
                 return false;
@@ -190,7 +198,11 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
                 _wantedBytes = long.MaxValue; // It may have been this command's. Others that wait ask again.
             }
 
-            _growthBytes += cost.GrowthBytes;
+            if (cost.GrowthBytes > 0)
+            {
+                _growthBytes[user] = growthBytes + cost.GrowthBytes;
+            }
+
             _responseBytes += cost.ResponseBytes;
             _tombstoneBytes += cost.TombstoneBytes;
             return true;

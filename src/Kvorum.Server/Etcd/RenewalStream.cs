@@ -15,11 +15,6 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
     /// <summary>Renewals proposed together.</summary>
     public const int BatchMax = 2_048;
 
-    /// <summary>A batch of this size needs no reservation, and a longer one grows in such steps.</summary>
-    private const int BatchStep = 16;
-
-    private const int BatchStepBytes = BatchStep * MemoryCosts.RenewalBytes;
-
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly Queue<long> _batch = new();
@@ -55,21 +50,13 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
         }
     }
 
-    /// <summary>Without memory for a longer batch, the stream goes on with short ones.</summary>
+    /// <summary>The stream itself pays for one renewal, so without memory it goes on with one at a time.</summary>
     private bool TryGrowBatch()
     {
-        if (_batch.Count % BatchStep != 0)
-        {
-            return true;
-        }
-
-        if (_batch.Count == BatchMax || !call.Memory.Budget.TryReserve(MemoryUse.Small, BatchStepBytes, _tenant))
-        {
-            return false;
-        }
-
-        _reservedBytes += BatchStepBytes;
-        return true;
+        var isReserved = _batch.Count < BatchMax
+            && call.Memory.Budget.TryReserve(MemoryUse.Small, MemoryCosts.RenewalBytes, _tenant);
+        _reservedBytes += isReserved ? MemoryCosts.RenewalBytes : 0;
+        return isReserved;
     }
 
     private void ReleaseBatch()

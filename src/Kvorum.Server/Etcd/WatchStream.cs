@@ -85,6 +85,8 @@ internal sealed class WatchStream : IDisposable
         }
         catch (OverloadedException e)
         {
+            _call.CountRefusal(e);
+
             // Not ResourceExhausted: clients take that for the end, and after this they go on where they were.
             throw new GrpcException(
                 GrpcStatusCode.Unavailable,
@@ -346,16 +348,7 @@ internal sealed class WatchStream : IDisposable
     /// <returns>Null, or why there is no room for another watcher.</returns>
     private async ValueTask<string?> ReserveAsync(int keyBytes)
     {
-        try
-        {
-            await _call.Memory.WaitForHistoryAsync(_call.Cancel).ConfigureAwait(false);
-        }
-        catch (OverloadedException failure)
-        {
-            _call.CountRefusal(failure);
-            return NoMemory;
-        }
-
+        await PauseAsync(_call.Memory.WaitForHistoryAsync(_call.Cancel)).ConfigureAwait(false);
         var excess = _call.AddWatcher();
         if (excess is not null || _call.Memory.TryKeep(MemoryCosts.WatcherBytes + keyBytes))
         {
@@ -381,7 +374,7 @@ internal sealed class WatchStream : IDisposable
 
     private async ValueTask PauseAsync(Task delay)
     {
-        if (!delay.IsCompleted)
+        if (!delay.IsCompletedSuccessfully)
         {
             await FlushAsync(_call.Cancel).ConfigureAwait(false);
             await delay.ConfigureAwait(false);

@@ -15,6 +15,9 @@ internal sealed class ConnectionBudget
 
     private static readonly TimeSpan TemporaryTimeMax = TimeSpan.FromSeconds(10);
 
+    /// <summary>A new connection may be a probe, which gives up after a second.</summary>
+    private static readonly TimeSpan HistoryWaitMax = TimeSpan.FromMilliseconds(500);
+
     private static readonly TimeSpan ResizeInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly MemoryBudget _budget;
@@ -71,18 +74,9 @@ internal sealed class ConnectionBudget
         connection.Features.Set(open);
         try
         {
-            if (open.IsTemporary)
-            {
-                await ServeBrieflyAsync(open, next).ConfigureAwait(false);
-                return;
-            }
-
-            await _budget.WaitForHistoryAsync(MemoryUse.Connections, open.Owner, default).ConfigureAwait(false);
-            await next(connection).ConfigureAwait(false);
-        }
-        catch (OverloadedException refusal)
-        {
-            _budget.Shortages.CountRefusal(refusal.Resource, open.Owner.Name);
+            var isLasting = !open.IsTemporary
+                && await _budget.WaitForHistoryAsync(open.Owner, HistoryWaitMax, default).ConfigureAwait(false);
+            await (isLasting ? next(connection) : ServeBrieflyAsync(open, next)).ConfigureAwait(false);
         }
         finally
         {
@@ -125,12 +119,14 @@ internal sealed class ConnectionBudget
         var lifetime = open.Context.Features.Get<IConnectionLifetimeNotificationFeature>();
         using var close = new CancellationTokenSource(TemporaryTime, _budget.Time);
         using var abort = new CancellationTokenSource(TemporaryTimeMax, _budget.Time);
-        using var aborting = abort.Token.Register(() => (open.IsTemporary ? open.Context : null)?.Abort());
+        var isClosing = false;
+        using var aborting = abort.Token.Register(() => (Volatile.Read(ref isClosing) ? open.Context : null)?.Abort());
         using var closing = close.Token.Register(() =>
         {
-            if (open.IsTemporary)
+            if (open.IsTemporary || (_budget.AwaitsHistory && open.Owner.Rank is not Rank.Root))
             {
-                _connections.CountRefusal(open);
+                Volatile.Write(ref isClosing, true);
+                _budget.CountAbort(MemoryUse.Connections, open.Owner);
                 lifetime?.RequestClose();
             }
         });

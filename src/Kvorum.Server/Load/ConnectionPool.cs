@@ -139,9 +139,6 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         return bytes;
     }
 
-    public void CountRefusal(OpenConnection connection) =>
-        budget.Shortages.CountRefusal(budget.Refuse(MemoryUse.Connections).Resource, connection.Owner.Name);
-
     private bool TryKeep(OpenConnection connection)
     {
         var owner = connection.Owner;
@@ -160,7 +157,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     {
         if (connection is not null)
         {
-            CountRefusal(connection);
+            budget.CountAbort(MemoryUse.Connections, connection.Owner);
             connection.Context.Abort(new ConnectionAbortedException("The node needs its memory."));
         }
     }

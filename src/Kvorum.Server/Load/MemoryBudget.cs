@@ -69,7 +69,7 @@ internal sealed class MemoryBudget
     public long RequestBytesMin => BytesMax / 4;
 
     /// <summary>Connections were admitted to memory that history has yet to give up.</summary>
-    private bool AwaitsHistory => _size.SpareBytes > _size.FreeBytes && FreeBytes < RequestBytesMin;
+    public bool AwaitsHistory => _size.SpareBytes > _size.FreeBytes && FreeBytes < RequestBytesMin;
 
     public long BytesOf(MemoryUse use) => Volatile.Read(ref _bytes[(int)use]);
 
@@ -137,23 +137,24 @@ internal sealed class MemoryBudget
     }
 
     /// <summary>Follows a reservation in the pool of connections, before its memory is allocated.</summary>
-    /// <exception cref="OverloadedException">History did not give way in time.</exception>
-    public async ValueTask WaitForHistoryAsync(MemoryUse use, Tenant tenant, CancellationToken cancel)
+    /// <returns>False if history did not give way in time.</returns>
+    public async ValueTask<bool> WaitForHistoryAsync(Tenant tenant, TimeSpan waitMax, CancellationToken cancel)
     {
-        if (!AwaitsHistory)
+        if (!AwaitsHistory || IsRootsReserve(Pool.Connections, tenant))
         {
-            return;
+            return true;
         }
 
         Shortages.CountWait(LoadResource.Connections, tenant.Name);
         var start = Time.GetTimestamp();
-        for (var size = _size; AwaitsHistory; size = _size)
+        while (_size is var size && AwaitsHistory && waitMax - Time.GetElapsedTime(start) is { Ticks: > 0 } left)
         {
-            var left = WaitMax - Time.GetElapsedTime(start);
-            await size.Replaced.Task.WaitAsync(left > TimeSpan.Zero ? left : throw Refuse(use), Time, cancel)
+            await size.Replaced.Task.WaitAsync(left, Time, cancel)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancel.ThrowIfCancellationRequested();
         }
+
+        return !AwaitsHistory;
     }
 
     /// <summary>Counts memory that cannot be refused.</summary>
@@ -178,11 +179,14 @@ internal sealed class MemoryBudget
             : new("the memory for requests in flight") { Resource = LoadResource.Requests };
     }
 
+    /// <summary>Counts a connection or a transfer that the node ends without an error message.</summary>
+    public void CountAbort(MemoryUse use, Tenant tenant) => Shortages.CountRefusal(Refuse(use).Resource, tenant.Name);
+
     /// <summary>Whether a user may go on although a pool is full.</summary>
     public bool MayUseReserve(Pool pool, Tenant tenant)
     {
         var (rank, held, used) = (tenant.Rank, tenant.BytesOf(pool), BytesOf(pool));
-        if (rank is Rank.Root && held < ReserveBytes)
+        if (IsRootsReserve(pool, tenant))
         {
             return true;
         }
@@ -200,6 +204,9 @@ internal sealed class MemoryBudget
         // One outsized response takes more than its pool, and must not block everybody else.
         return isOwed && used < Math.Max(LimitOf(pool), most) + reserve;
     }
+
+    private bool IsRootsReserve(Pool pool, Tenant tenant) =>
+        tenant.Rank is Rank.Root && tenant.BytesOf(pool) < ReserveBytes;
 
     private FairQueue<Tenant, Waiter>? QueueOf(MemoryUse use) =>
         use is MemoryUse.Bodies ? _bodies : use is MemoryUse.Responses ? _responses : null;

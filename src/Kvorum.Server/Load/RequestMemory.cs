@@ -66,8 +66,15 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         return budget.Refuse(use);
     }
 
-    /// <inheritdoc cref="MemoryBudget.WaitForHistoryAsync"/>
-    public ValueTask WaitForHistoryAsync(CancellationToken cancel) => budget.WaitForHistoryAsync(use, Tenant, cancel);
+    /// <summary>Before a stream or a watcher allocates its memory.</summary>
+    /// <exception cref="OverloadedException">History did not give way in time.</exception>
+    public async Task WaitForHistoryAsync(CancellationToken cancel)
+    {
+        if (!await budget.WaitForHistoryAsync(Tenant, budget.WaitMax, cancel).ConfigureAwait(false))
+        {
+            throw budget.Refuse(use);
+        }
+    }
 
     /// <summary>Changes who is charged, except for a body or response that has been reserved for already.</summary>
     public void MoveTo(Tenant tenant)
@@ -169,11 +176,11 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
 
     /// <summary>The deadline for the rest of the body; null while nothing is reserved for it.</summary>
     public TransferDeadline? BeginReceiving() =>
-        _body is { Bytes: > 0 } ? new TransferDeadline(Budget, http, ServerLimits.SenderGrace) : null;
+        _body is { Bytes: > 0 } ? new TransferDeadline(Budget, http, Tenant, MemoryUse.Bodies) : null;
 
     /// <summary>The deadline for reading the response; null while nothing is reserved for it.</summary>
     public TransferDeadline? BeginSending() => HoldsResponse || _body is { Bytes: > 0 }
-        ? new TransferDeadline(Budget, http, ServerLimits.ReaderGrace)
+        ? new TransferDeadline(Budget, http, Tenant, MemoryUse.Responses)
         : null;
 
     public void Dispose()

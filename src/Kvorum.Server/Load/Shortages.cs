@@ -60,7 +60,7 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
             LoadResource.Connections => "the memory for connections, streams and watchers was full",
             LoadResource.Requests => "the memory for requests in flight was full",
             LoadResource.Log => "earlier writes were not replicated and applied yet",
-            LoadResource.State => "the memory for the state was full",
+            LoadResource.State => "the store was full of data, or of history that was still being dropped",
             LoadResource.Leases => "the cluster had as many leases as it can hold",
             LoadResource.Logins => "too many passwords from its address waited to be verified",
             LoadResource.Retries => "the memory for the results of retryable writes was full",

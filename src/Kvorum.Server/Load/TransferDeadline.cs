@@ -10,18 +10,17 @@ internal sealed class TransferDeadline : IDisposable
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
-    private readonly MemoryBudget _budget;
-    private readonly HttpContext _http;
-    private readonly TimeSpan _grace;
     private readonly Lock _lock = new();
+    private readonly TimeSpan _grace;
     private readonly ITimer _timer;
     private TimeSpan _left;
     private bool _isOver;
 
-    public TransferDeadline(MemoryBudget budget, HttpContext http, TimeSpan grace)
+    /// <param name="use">Bodies or responses.</param>
+    public TransferDeadline(MemoryBudget budget, HttpContext http, Tenant tenant, MemoryUse use)
     {
-        (_budget, _http, _grace, _left) = (budget, http, grace, grace);
-        _timer = budget.Time.CreateTimer(_ => Check(), null, CheckInterval, CheckInterval);
+        _left = _grace = use is MemoryUse.Bodies ? ServerLimits.SenderGrace : ServerLimits.ReaderGrace;
+        _timer = budget.Time.CreateTimer(_ => Check(budget, http, tenant, use), null, CheckInterval, CheckInterval);
     }
 
     /// <summary>Allows time for more bytes. A fast start earns no credit for a later stall.</summary>
@@ -44,15 +43,16 @@ internal sealed class TransferDeadline : IDisposable
         _timer.Dispose();
     }
 
-    private void Check()
+    private void Check(MemoryBudget budget, HttpContext http, Tenant tenant, MemoryUse use)
     {
         lock (_lock)
         {
             _left -= CheckInterval;
-            if (!_isOver && _left < TimeSpan.Zero && _budget.IsScarce)
+            if (!_isOver && _left < TimeSpan.Zero && budget.IsScarce)
             {
                 _isOver = true;
-                _http.Abort();
+                budget.CountAbort(use, tenant);
+                http.Abort();
             }
         }
     }

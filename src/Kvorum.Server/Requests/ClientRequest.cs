@@ -125,9 +125,11 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
             throw new QuotaExceededException(excess);
         }
 
-        if (result.Status is CommandStatus.TooManyLeases)
+        if (result.Status is CommandStatus.TooManyLeases
+            || (result.Status is CommandStatus.SpaceExceeded && _gate.Status.Alarms.Count == 0))
         {
-            _gate.Shortages.CountRefusal(LoadResource.Leases, Tenant.Name);
+            var resource = result.Status is CommandStatus.TooManyLeases ? LoadResource.Leases : LoadResource.State;
+            _gate.Shortages.CountRefusal(resource, Tenant.Name); // An alarm reports itself.
         }
 
         Memory.MustRespond = IsApplied = true;

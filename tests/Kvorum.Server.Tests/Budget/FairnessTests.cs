@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Net;
-using Kvorum.Node;
 using Microsoft.AspNetCore.Connections;
 using static Kvorum.Server.Tests.Budget.TestBudget;
 
@@ -87,17 +86,18 @@ public sealed class FairnessTests
     {
         Budget.Resize(spareBytes: 100 * MiB, freeBytes: 20 * MiB, bufferBytes: 0);
         Assert.True(Budget.TryReserve(MemoryUse.Streams, 30 * MiB, _test["alice"]));
-        var wait = Budget.WaitForHistoryAsync(MemoryUse.Streams, _test["alice"], Cancel).AsTask();
+        var wait = Budget.WaitForHistoryAsync(_test["alice"], Budget.WaitMax, Cancel).AsTask();
         Assert.False(wait.IsCompleted);
+        Assert.True(await Budget.WaitForHistoryAsync(_test["root"], Budget.WaitMax, Cancel));
 
         Budget.Resize(spareBytes: 100 * MiB, freeBytes: 50 * MiB, bufferBytes: 0);
-        await wait;
+        Assert.True(await wait);
 
         Budget.Resize(spareBytes: 100 * MiB, freeBytes: 20 * MiB, bufferBytes: 0);
-        wait = Budget.WaitForHistoryAsync(MemoryUse.Streams, _test["alice"], Cancel).AsTask();
+        wait = Budget.WaitForHistoryAsync(_test["alice"], Budget.WaitMax, Cancel).AsTask();
         _test.Time.Advance(2 * Budget.WaitMax);
         _test.Time.FireTimers();
-        await Assert.ThrowsAsync<OverloadedException>(() => wait);
+        Assert.False(await wait);
     }
 
     [Fact]

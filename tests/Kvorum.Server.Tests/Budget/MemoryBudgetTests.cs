@@ -121,7 +121,7 @@ public sealed class MemoryBudgetTests
         var (http, lifetime) = (new DefaultHttpContext(), new Lifetime());
         http.Features.Set<IHttpRequestLifetimeFeature>(lifetime);
         _budget.Overdraw(MemoryUse.Bodies, isScarce ? 8 * MiB : 0);
-        using (var deadline = new TransferDeadline(_budget, http, ServerLimits.SenderGrace))
+        using (var deadline = new TransferDeadline(_budget, http, _test.Anonymous, MemoryUse.Bodies))
         {
             for (var second = 0; second < 10; second++)
             {
@@ -132,6 +132,7 @@ public sealed class MemoryBudgetTests
 
         _time.FireTimers(times: 10);
         Assert.Equal(isAborted, lifetime.IsAborted);
+        Assert.Equal(isAborted ? 1 : 0, _budget.Shortages.RefusalsFor(LoadResource.Requests));
     }
 
     private sealed class Lifetime : IHttpRequestLifetimeFeature

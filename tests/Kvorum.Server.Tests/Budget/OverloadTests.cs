@@ -154,11 +154,15 @@ public sealed class OverloadTests : IAsyncLifetime
     public async Task A_connection_beyond_the_budget_serves_a_probe_and_is_closed()
     {
         Budget.Overdraw(MemoryUse.Connections, BudgetBytes);
-        using var client = new TcpClient("127.0.0.1", _cluster.ClientPort(1));
-        await client.GetStream().WriteAsync("GET /livez HTTP/1.1\r\nHost: a\r\n\r\n"u8.ToArray(), Cancel);
-        using var reader = new StreamReader(client.GetStream());
-        Assert.StartsWith(
-            "HTTP/1.1 200", await reader.ReadToEndAsync(Cancel).WaitAsync(Peers.TestNode.Patience, Cancel));
+        await AssertProbeIsServedAndClosedAsync();
+    }
+
+    [Fact]
+    public async Task While_history_cannot_give_way_a_connection_serves_a_probe_and_is_closed()
+    {
+        Budget.Resize(spareBytes: 100 * BudgetBytes, freeBytes: BudgetBytes, bufferBytes: 0);
+        Budget.Overdraw(MemoryUse.Connections, BudgetBytes);
+        await AssertProbeIsServedAndClosedAsync();
     }
 
     [Fact]
@@ -200,6 +204,15 @@ public sealed class OverloadTests : IAsyncLifetime
 
     private static Task UntilAsync(Func<bool> condition) =>
         Wait.UntilAsync("the condition", Peers.TestNode.Patience, condition);
+
+    private async Task AssertProbeIsServedAndClosedAsync()
+    {
+        using var client = new TcpClient("127.0.0.1", _cluster.ClientPort(1));
+        await client.GetStream().WriteAsync("GET /livez HTTP/1.1\r\nHost: a\r\n\r\n"u8.ToArray(), Cancel);
+        using var reader = new StreamReader(client.GetStream());
+        Assert.StartsWith(
+            "HTTP/1.1 200", await reader.ReadToEndAsync(Cancel).WaitAsync(Peers.TestNode.Patience, Cancel));
+    }
 
     private async Task AssertSmallRequestsGoOnAsync()
     {

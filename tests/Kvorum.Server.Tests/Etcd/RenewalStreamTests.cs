@@ -9,7 +9,7 @@ public sealed class RenewalStreamTests
 {
     [Theory]
     [InlineData(10_000, true)]
-    [InlineData(500, false)]
+    [InlineData(50, false)]
     public async Task Renewals_on_one_stream_share_their_syncs_and_are_answered_in_order(int renewals, bool hasMemory)
     {
         await using var cluster = new TestCluster(nodes: 1);
@@ -40,6 +40,7 @@ public sealed class RenewalStreamTests
             "the batch's memory", Peers.TestNode.Patience, () => budget.BytesOf(MemoryUse.Small) == idleBytes);
         var (_, metrics) = await cluster.GetAsync(1, "/metrics");
         var syncs = metrics.Split("\netcd_disk_wal_fsync_duration_seconds_count ")[1].Split('\n')[0];
-        Assert.InRange(long.Parse(syncs, null), hasMemory ? 1 : renewals / 16, renewals / 2);
+        var (least, most) = hasMemory ? (1, renewals / 2) : (renewals, 2 * renewals);
+        Assert.InRange(long.Parse(syncs, null), least, most);
     }
 }
