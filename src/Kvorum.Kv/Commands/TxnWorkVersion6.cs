@@ -18,37 +18,19 @@ internal struct TxnWorkVersion6
 
     private const int SkippedKeysPerUnit = 16;
 
-    /// <summary>Locks need no more ranges, so their deleted keys never count as repeated.</summary>
-    private const int FirstRanges = 4;
-
     private long _max;
     private bool _countsDeletes;
-    private bool _isEstimate;
 
-    /// <summary>Only for an estimate with the memory engine.</summary>
-    private MemoryView? _view;
+    /// <summary>Only for an estimate, which counts the tombstones themselves instead of a charge per range.</summary>
+    private IEngineView? _estimatedOn;
 
-    private long _skippedInFirstRanges;
-
-    /// <summary>The ranges of the deletes that an estimate has scanned.</summary>
-    private KeyRanges? _deletes;
+    private long _storedUnits;
+    private long _ranges;
 
     /// <summary>Counting ends soon after it has passed the limit.</summary>
-    public readonly long Units => StoredUnits + (RangeCount * UnitsPerRange);
-
-    /// <summary>The part of <see cref="Units"/> that depends on what is stored.</summary>
-    private long StoredUnits { get; set; }
-
-    private long RangeCount { get; set; }
-
-    private readonly long SkippedKeys => _view?.SkippedKeys ?? 0;
-
-    private readonly long RepeatedUnits => (SkippedKeys - _skippedInFirstRanges) / SkippedKeysPerUnit;
-
-    /// <summary>An estimate counts the deleted keys themselves, instead of a charge per range.</summary>
-    private readonly long Room => _max - (_isEstimate ? StoredUnits : Units);
-
-    private readonly bool IsExceeded => Room < 0 || RepeatedUnits > _max;
+    public readonly long Units => _storedUnits + (_estimatedOn is null
+        ? _ranges * UnitsPerRange
+        : ((_estimatedOn as MemoryView)?.SkippedKeys ?? 0) / SkippedKeysPerUnit);
 
     /// <summary>Whether a transaction needs measuring; otherwise its work is 0.</summary>
     public static bool IsMeasured(Txn txn) => txn.Compares.Count + txn.Then.Count + txn.Else.Count > FreeOperations
@@ -56,18 +38,16 @@ internal struct TxnWorkVersion6
         || txn.Any(static operation => operation is { Txn: not null } or { Range.RangeEnd.IsEmpty: false }
             or { DeleteRange.RangeEnd.IsEmpty: false });
 
-    public static WorkEstimate Estimate(Txn txn, IEngineView view, QuotaState quotas, long max)
+    public static WorkEstimate Estimate(Txn txn, IEngineView view, long max)
     {
-        var work = Of(txn, new ViewState(view), quotas, max, view);
-        var units = work.StoredUnits + (work.SkippedKeys / SkippedKeysPerUnit);
-        return new WorkEstimate { Units = units, StoredUnits = work.StoredUnits, RepeatedUnits = work.RepeatedUnits };
+        TxnWorkVersion6 work = new() { _max = max, _countsDeletes = true, _estimatedOn = view };
+        work.Add(txn, new ViewState(view));
+        return new WorkEstimate { Units = work.Units, StoredUnits = work._storedUnits };
     }
 
-    public static TxnWorkVersion6 Of(
-        Txn txn, KvState kv, QuotaState quotas, long max, IEngineView? estimatedOn = null)
+    public static TxnWorkVersion6 Of(Txn txn, KvState kv, QuotaState quotas, long max)
     {
-        TxnWorkVersion6 work = new() { _max = max, _isEstimate = estimatedOn is not null };
-        work._view = estimatedOn as MemoryView;
+        TxnWorkVersion6 work = new() { _max = max };
         if (IsMeasured(txn))
         {
             work._countsDeletes = quotas.Prefixes.Count > 0 && txn.HasPuts;
@@ -98,8 +78,7 @@ internal struct TxnWorkVersion6
                     Add(kv, delete.Key.Span, delete.RangeEnd.Span, 0);
                     break;
                 case { DeleteRange.RangeEnd.IsEmpty: false }:
-                    RangeCount++;
-                    EstimateDelete(kv, operation.DeleteRange);
+                    _ranges++;
                     break;
                 case { Append: not null } or { Put.KeepsValue: true } or { Put.ReturnPrevious: true }
                     when operation.TryGetPutKey(out var key):
@@ -117,13 +96,13 @@ internal struct TxnWorkVersion6
     /// <param name="values">How many of the rows have their values read.</param>
     private void Add(KvState kv, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end, long values, long atRevision = 0)
     {
-        RangeCount += end.IsEmpty ? 0 : 1;
-        if (IsExceeded || (end.IsEmpty && values == 0))
+        _ranges += end.IsEmpty ? 0 : 1;
+        if (Units > _max || (end.IsEmpty && values == 0))
         {
             return;
         }
 
-        var rows = new Rows(values, Room);
+        var rows = new Rows(values, _max - Units);
         if (atRevision > 0 && atRevision <= kv.Revision && atRevision >= kv.CompactedRevision)
         {
             new RangeQuery(key.ToArray(), end.ToArray()).Scan(kv.OpenHistory(), atRevision, ref rows);
@@ -137,26 +116,8 @@ internal struct TxnWorkVersion6
             rows.Visit(row);
         }
 
-        StoredUnits += rows.Units;
-        EndScan();
+        _storedUnits += rows.Units;
     }
-
-    /// <summary>Finds the keys that a delete only passes: those deleted before, also by the same transaction.</summary>
-    private void EstimateDelete(KvState kv, DeleteRange delete)
-    {
-        if (_view is null || IsExceeded)
-        {
-            return;
-        }
-
-        var rows = new Rows(values: 0, long.MaxValue);
-        kv.Scan(Ranges.Of(delete.Key.Span, delete.RangeEnd.Span), ref rows);
-        _view.SkippedKeys += (_deletes ??= new()).Overlaps(delete.Key, delete.RangeEnd) ? rows.Units : 0;
-        _deletes.Add(delete.Key, delete.RangeEnd);
-        EndScan();
-    }
-
-    private void EndScan() => _skippedInFirstRanges = RangeCount <= FirstRanges ? SkippedKeys : _skippedInFirstRanges;
 
     private struct Rows(long values, long max) : IRowVisitor
     {

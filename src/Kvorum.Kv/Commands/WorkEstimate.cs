@@ -9,11 +9,11 @@ public readonly struct WorkEstimate
     /// <summary>What depends on the stored keys. Counting ends soon after it has passed the maximum.</summary>
     public long Units { get; internal init; }
 
-    /// <summary>The part for existing keys, which the state machine checks against the limit too.</summary>
+    /// <summary>The part for existing keys, in both branches, including those that are deleted.</summary>
     public long StoredUnits { get; internal init; }
 
-    /// <summary>The part for deleted keys that a transaction of fewer ranges would avoid.</summary>
-    public long RepeatedUnits { get; internal init; }
+    /// <summary>Always 0: no limit tells repeated work from other work.</summary>
+    public long RepeatedUnits { get; }
 
     /// <summary>Whether a command needs an estimate; otherwise its work is 0.</summary>
     public static bool IsNeeded(Command command) =>
@@ -26,6 +26,6 @@ public readonly struct WorkEstimate
     public static WorkEstimate Of(Command command, IEngineView view, QuotaState quotas, long max)
     {
         var txn = command as Txn ?? new Txn([], command is DeleteRange one ? [new() { DeleteRange = one }] : [], []);
-        return TxnWorkVersion6.Estimate(txn, view, quotas, max);
+        return IsNeeded(command) ? TxnWorkVersion6.Estimate(txn, view, max) : default;
     }
 }

@@ -17,7 +17,7 @@ internal sealed class MemoryView(Moment moment) : IEngineView
     public bool MayHaveDeltas => Open.Store.HasHadDeltas;
 
     /// <summary>The keys that its scans have examined without returning them. Exact if one thread scans.</summary>
-    public long SkippedKeys { get; set; }
+    public long SkippedKeys { get; private set; }
 
     private Moment Open
     {
