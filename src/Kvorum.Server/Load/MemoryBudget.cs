@@ -233,7 +233,8 @@ internal sealed class MemoryBudget
     private bool Fits(MemoryUse use, long usedBytes, long bytes, long heldBytes)
     {
         // No kind of request can starve another, and an outsized body or response is served on its own.
-        if (usedBytes - heldBytes < ReserveBytes && use is not (MemoryUse.Connections or MemoryUse.Streams))
+        var ownBytes = use is MemoryUse.Responses ? _responseBytesMax / 6 : ReserveBytes; // Equal by default.
+        if (usedBytes - heldBytes < ownBytes && use is not (MemoryUse.Connections or MemoryUse.Streams))
         {
             return true;
         }

@@ -14,7 +14,7 @@ public sealed class SizeScaleTests
     [
         "ArchiveFormat.FrameBytesMax",
         "AuthRecord.ContentBytesMax", "BlockSums.TableBytesMax", "DashboardLimits.ReaderBytes", "IdentityFile.BytesMax",
-        "MembershipCodec.BytesMax", "PrefixQuota.PrefixBytesMax",
+        "MembershipCodec.BytesMax", "MemoryCosts.RenewalBytes", "PrefixQuota.PrefixBytesMax",
         "SnapshotFormat.FrameBytes", "SnapshotFormat.HeaderBytesMax",
         "SnapshotFormat.NoteBytesMax", "SnapshotRange.FrameBytes",
     ];
