@@ -79,8 +79,14 @@ public sealed class FullMemoryTests : IDisposable
         return bytes;
     }
 
-    private static long PeakMiB(ClusterNode node) =>
-        long.Parse(File.ReadAllText($"/proc/{node.Process.Pid}/status").Split("VmHWM:")[1].Split("kB")[0], null) / 1024;
+    /// <summary>The peak of resident memory, less the mapped files, which the kernel can drop.</summary>
+    private static long PeakMiB(ClusterNode node)
+    {
+        var status = File.ReadAllText($"/proc/{node.Process.Pid}/status");
+        return (KiB("VmHWM:") - KiB("RssFile:")) / 1024;
+
+        long KiB(string field) => long.Parse(status.Split(field)[1].Split("kB")[0], null);
+    }
 
     private static async Task<long> MetricAsync(ClusterNode node, string name)
     {

@@ -34,6 +34,12 @@ public sealed class IdleClientTests
         List<IdleClient> clients = [];
         try
         {
+            // The node has aged: it has little live data, and as much history as fits.
+            for (var i = 0; i < heapBytes / 2 / MiB; i++)
+            {
+                await admin.PutAsync("aged", new string('v', MiB), cancel: Cancel);
+            }
+
             foreach (var batch in Enumerable.Range(0, Size.Clients).Chunk(50))
             {
                 clients.AddRange(await Task.WhenAll(batch.Select(async _ => await IdleClient.ConnectAsync(
