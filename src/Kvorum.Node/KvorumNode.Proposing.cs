@@ -251,7 +251,7 @@ public sealed partial class KvorumNode
         }
         catch when (ProposalGate.IsReserved(cost))
         {
-            _proposalGate.Release(LogWindow.UserOf(command), cost);
+            _proposalGate.Release(ProposalGate.AccountOf(command, cost), cost);
             throw;
         }
 
@@ -263,7 +263,7 @@ public sealed partial class KvorumNode
         if (ProposalGate.IsReserved(cost))
         {
             var outgrowsEntry = cost.TombstoneBytes > 0 || CommandCost.NeedsView(command);
-            ReleaseAfter(pending.Task, LogWindow.UserOf(command), cost, outgrowsEntry);
+            ReleaseAfter(pending.Task, ProposalGate.AccountOf(command, cost), cost, outgrowsEntry);
         }
 
         _replicaWorker.Wake(Handoff.AfterCallers);
@@ -273,18 +273,18 @@ public sealed partial class KvorumNode
     /// <param name="outgrowsEntry">
     /// The log's limits do not bound the command's effect, which may still come after its caller has given up.
     /// </param>
-    private void ReleaseAfter(Task end, string user, CommandCost cost, bool outgrowsEntry) => _ = end.ContinueWith(
+    private void ReleaseAfter(Task end, string account, CommandCost cost, bool outgrowsEntry) => _ = end.ContinueWith(
         _ =>
         {
             if (end.IsCompletedSuccessfully || !outgrowsEntry)
             {
-                _proposalGate.Release(user, cost);
+                _proposalGate.Release(account, cost);
                 return;
             }
 
             var last = Status.LastLogIndex;
             var applied = WaitForAsync(status => status.AppliedIndex >= Math.Min(last, status.LastLogIndex));
-            ReleaseAfter(applied, user, cost, outgrowsEntry: false);
+            ReleaseAfter(applied, account, cost, outgrowsEntry: false);
         },
         CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 }

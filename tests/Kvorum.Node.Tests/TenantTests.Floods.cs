@@ -7,6 +7,21 @@ public partial class TenantTests
 {
     private static readonly Put Small = new("b"u8.ToArray(), new byte[600]);
 
+    [Fact]
+    public async Task Writes_that_store_values_again_wait_for_each_other_near_the_quota_whoever_sends_them()
+    {
+        await using var cluster = await StartAsync(options => options with { EngineBytesMax = 3 * MiB });
+        await AsAsync(cluster, "bob", new Put("a"u8.ToArray(), new byte[MiB]));
+        var gate = new ProposalGate(
+            await cluster[1].AskApplierAsync(machine => machine, Cancel), cluster.OptionsOf(1));
+        var again = PutOf("a") with { KeepsValue = true };
+        using var view = cluster[1].OpenView();
+        var cost = CommandCost.Of(again, view);
+
+        Assert.Equal(CommandStatus.Ok, gate.TryAdmit(again with { Identity = new("bob", ulong.MaxValue) }, cost));
+        Assert.Null(gate.TryAdmit(again with { Identity = new("alice", ulong.MaxValue) }, cost));
+    }
+
     [Theory]
     [InlineData("large values")]
     [InlineData("large values near the quota")]

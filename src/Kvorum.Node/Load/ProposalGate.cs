@@ -11,13 +11,16 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
     /// <summary>Smaller amounts are not reserved: the limits of the queues bound their sum.</summary>
     private const int ReservedBytesMin = 512;
 
+    /// <summary>More than the rows of an ordinary transaction take beyond their keys and values.</summary>
+    private const int OverheadBytesMax = 16 * 1024;
+
     /// <summary>Other nodes propose too, so each takes only a part of the room that it sees.</summary>
     private const int RoomDivisor = 4;
 
     private readonly Lock _lock = new();
     private readonly MemoryShares _memory = options.Memory;
 
-    /// <summary>By user, so that one user's flood leaves the room to others too. The window bounds the sum.</summary>
+    /// <summary>By <see cref="AccountOf"/>.</summary>
     private readonly SortedDictionary<string, long> _growthBytes = new(StringComparer.Ordinal);
 
     private long _responseBytes;
@@ -48,6 +51,13 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
 
     public static bool IsReserved(in CommandCost cost) =>
         Math.Max(cost.GrowthBytes + cost.TombstoneBytes, cost.ResponseBytes) >= ReservedBytesMin;
+
+    /// <summary>
+    /// Each user's growth in flight is bounded separately, so that a flood leaves room to others; the window bounds the
+    /// sum. It does not see stored values that a command writes again, so such commands share one account.
+    /// </summary>
+    public static string AccountOf(Command command, in CommandCost cost) =>
+        cost.GrowthBytes > (2L * WorkEstimate.BytesOf(command)) + OverheadBytesMax ? "\n" : LogWindow.UserOf(command);
 
     /// <summary>Null unless authentication is on and the command names a user with current credentials.</summary>
     public AuthUser? SenderOf(Command command) =>
@@ -122,16 +132,16 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
             return TryMakeRoom(Quota - growth) ? null : CommandStatus.SpaceExceeded;
         }
 
-        return !IsReserved(cost) || TryReserve(LogWindow.UserOf(command), cost, room) ? CommandStatus.Ok : null;
+        return !IsReserved(cost) || TryReserve(AccountOf(command, cost), cost, room) ? CommandStatus.Ok : null;
     }
 
-    public void Release(string user, in CommandCost cost)
+    public void Release(string account, in CommandCost cost)
     {
         lock (_lock)
         {
-            if (cost.GrowthBytes > 0 && (_growthBytes[user] -= cost.GrowthBytes) == 0)
+            if (cost.GrowthBytes > 0 && (_growthBytes[account] -= cost.GrowthBytes) == 0)
             {
-                _growthBytes.Remove(user);
+                _growthBytes.Remove(account);
             }
 
             _responseBytes -= cost.ResponseBytes;
@@ -180,13 +190,13 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
         }
     }
 
-    private bool TryReserve(string user, in CommandCost cost, long room)
+    private bool TryReserve(string account, in CommandCost cost, long room)
     {
         // A follower that lags sees room that is gone, so what it has in flight is bounded in any case.
         var growthMax = room == long.MaxValue ? room : Math.Min(room / RoomDivisor, _memory.ProposalBytes / 2);
         lock (_lock)
         {
-            var growthBytes = _growthBytes.GetValueOrDefault(user);
+            var growthBytes = _growthBytes.GetValueOrDefault(account);
             if (growthBytes > growthMax || _responseBytes + cost.ResponseBytes > _memory.ResponseBytes
                 || (cost.TombstoneBytes > 0 && _tombstoneBytes + cost.TombstoneBytes > TombstoneRoom))
             {
@@ -200,7 +210,7 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
 
             if (cost.GrowthBytes > 0)
             {
-                _growthBytes[user] = growthBytes + cost.GrowthBytes;
+                _growthBytes[account] = growthBytes + cost.GrowthBytes;
             }
 
             _responseBytes += cost.ResponseBytes;

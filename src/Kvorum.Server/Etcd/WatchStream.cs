@@ -88,9 +88,11 @@ internal sealed class WatchStream : IDisposable
             _call.CountRefusal(e);
 
             // Not ResourceExhausted: clients take that for the end, and after this they go on where they were.
+            var cause = e.Resource is LoadResource.Connections
+                ? "the memory for watchers is not free yet"
+                : "too many events are queued for watchers";
             throw new GrpcException(
-                GrpcStatusCode.Unavailable,
-                "kvorum: too many events are queued for watchers; resume from the last event received", e);
+                GrpcStatusCode.Unavailable, $"kvorum: {cause}; resume from the last event received", e);
         }
         catch (OperationCanceledException) when (_isBetweenTurns && _node.Context.Lifetime.IsDraining)
         {

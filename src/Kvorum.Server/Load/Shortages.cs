@@ -41,9 +41,13 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
     {
         lock (_lock)
         {
-            foreach (var (kind, _) in _recent.Where(pair => time.GetElapsedTime(pair.Value.LastAt) > RecentTime))
+            foreach (var (kind, entry) in _recent.Where(pair => time.GetElapsedTime(pair.Value.LastAt) > RecentTime))
             {
                 _recent.Remove(kind);
+                if (entry.Count > entry.LoggedCount)
+                {
+                    Log(kind, Describe(kind, entry)); // The total of a burst.
+                }
             }
 
             return [.. _recent.OrderBy(pair => !pair.Key.IsRefusal).Select(pair => Describe(pair.Key, pair.Value))];
@@ -92,12 +96,15 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
                 return;
             }
 
-            entry.LoggedAt = entry.LastAt;
+            (entry.LoggedAt, entry.LoggedCount) = (entry.LastAt, entry.Count);
             line = Describe(kind, entry);
         }
 
-        LogShortage(logger, kind.IsRefusal ? LogLevel.Warning : LogLevel.Information, line);
+        Log(kind, line);
     }
+
+    private void Log(Kind kind, string line) =>
+        LogShortage(logger, kind.IsRefusal ? LogLevel.Warning : LogLevel.Information, line);
 
     [LoggerMessage(EventId = 2771, Message = "{Shortage}")]
     private static partial void LogShortage(ILogger logger, LogLevel level, string shortage);
@@ -113,6 +120,8 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
         public long LastAt { get; set; }
 
         public long LoggedAt { get; set; }
+
+        public long LoggedCount { get; set; }
 
         public QuotaExcess? Quota { get; set; }
     }

@@ -179,6 +179,23 @@ public sealed class FairnessTests
     }
 
     [Fact]
+    public void A_burst_is_logged_when_it_begins_and_with_its_total_when_it_has_ended()
+    {
+        using var logs = new Peers.RecordingLoggers();
+        var shortages = new Shortages(logs.CreateLogger("test"), _test.Time);
+        for (var i = 0; i < 3; i++)
+        {
+            shortages.CountWait(Node.LoadResource.Log, "alice");
+        }
+
+        Assert.StartsWith("User 'alice' waited 3 times (resource 'log')", Assert.Single(shortages.Recent()));
+        _test.Time.Advance(TimeSpan.FromSeconds(61));
+        Assert.Empty(shortages.Recent());
+        Assert.Collection(
+            logs.Messages, first => Assert.Contains("waited once", first), last => Assert.Contains("3 times", last));
+    }
+
+    [Fact]
     public void A_rate_allows_one_second_at_once_and_then_its_pace()
     {
         var limit = _test["alice"].Rate;
