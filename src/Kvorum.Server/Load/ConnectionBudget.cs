@@ -47,7 +47,7 @@ internal sealed class ConnectionBudget
         - ((_budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses)) / 2));
 
     private long ExcessBufferBytes => UnreservedBytes - _connections.ClosingBytes
-        - Math.Max(_budget.BytesMax / 4 * 3, _budget.FreeBytes - _budget.RequestBytesMin);
+        - (_budget.BytesMax / 2) - _budget.BurstBytes;
 
     public void Configure(Http2Limits limits)
     {
@@ -104,6 +104,7 @@ internal sealed class ConnectionBudget
     {
         var (status, buffers) = (node.Status, UnreservedBytes);
         var held = _budget.BytesOf(Pool.Connections) + _budget.BytesOf(Pool.Requests) + buffers;
+        _heap.CollectDropped(status.FreeMemoryBytes, _budget.BytesOf(Pool.Connections) > _budget.BytesMax / 2);
         _heap.Update(unusedBytes: status.FreeMemoryBytes - held, mayShrink: held > _budget.BytesMax);
         var unaccounted = _heap.UnaccountedBytes;
         _budget.Resize(status.SpareMemoryBytes - unaccounted, status.FreeMemoryBytes - unaccounted, buffers);

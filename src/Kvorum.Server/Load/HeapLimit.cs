@@ -9,6 +9,7 @@ internal sealed class HeapLimit(TimeProvider time)
     /// <summary>While memory is withheld from clients, the heap is measured this often.</summary>
     private static readonly TimeSpan MeasureInterval = TimeSpan.FromSeconds(2);
 
+    private long _freeBytesMin = long.MaxValue;
     private long _lastFullIndex;
     private long _requestedAtIndex;
     private long _requestedAt;
@@ -37,6 +38,22 @@ internal sealed class HeapLimit(TimeProvider time)
         {
             (_requestedAtIndex, _requestedAt) = (last.Index, time.GetTimestamp());
             GC.Collect(2, GCCollectionMode.Forced, blocking: false);
+        }
+    }
+
+    /// <summary>
+    /// Dropped history is garbage in large arrays. Its memory stays committed, and a connection's small allocations
+    /// would fail before the collector returns it.
+    /// </summary>
+    /// <param name="freeBytes">What the state leaves to clients.</param>
+    /// <param name="isNeeded">Connections are about to take it.</param>
+    public void CollectDropped(long freeBytes, bool isNeeded)
+    {
+        _freeBytesMin = Math.Min(_freeBytesMin, freeBytes);
+        if (isNeeded && freeBytes - _freeBytesMin > GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16)
+        {
+            _freeBytesMin = freeBytes;
+            GC.Collect(2, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         }
     }
 

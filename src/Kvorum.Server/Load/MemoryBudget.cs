@@ -65,6 +65,12 @@ internal sealed class MemoryBudget
     /// <summary>What neither history nor the pool of connections occupies.</summary>
     public long FreeBytes => _size.FreeBytes - BytesOf(Pool.Connections);
 
+    /// <summary>
+    /// What requests, and likewise buffers, may take beyond their part of the budget. It is only a part of the free
+    /// memory, because after a burst the web server keeps its finished streams: about as much again as the connections.
+    /// </summary>
+    public long BurstBytes => Math.Max(0, FreeBytes - BytesOf(Pool.Connections) - BytesMax) / 4;
+
     /// <summary>What the pool of connections leaves to requests when it is full.</summary>
     public long RequestBytesMin => BytesMax / 4;
 
@@ -81,7 +87,7 @@ internal sealed class MemoryBudget
     /// <summary>Clients take a refused stream as final, so passing requests do not reduce the other pool.</summary>
     public long LimitOf(Pool pool) => pool is Pool.Connections
         ? _size.SpareBytes - RequestBytesMin - ReserveBytes
-        : Math.Max(RequestBytesMin, FreeBytes - _size.BufferBytes);
+        : Math.Clamp(FreeBytes - _size.BufferBytes, RequestBytesMin, BytesMax + BurstBytes);
 
     public long RefusalsOf(MemoryUse use) => Volatile.Read(ref _refusals[(int)use]);
 

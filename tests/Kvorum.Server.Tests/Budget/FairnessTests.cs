@@ -30,7 +30,7 @@ public sealed class FairnessTests
         Assert.True(Budget.TryReserve(use, 8 * 1024, _test["bob"]));
 
         Assert.Equal(Budget.LimitOf(use.Pool()) - (8 * 1024), _test.Fill(use, _test["alice"]));
-        Assert.InRange(Budget.LimitOf(use.Pool()), 90 * MiB, 100 * MiB);
+        Assert.Equal(use is MemoryUse.Streams ? 94 * MiB : 37 * MiB, Budget.LimitOf(use.Pool()));
     }
 
     [Theory]
@@ -44,6 +44,15 @@ public sealed class FairnessTests
         Assert.Equal(reserves * Budget.ReserveBytes, Enumerable.Range(0, 20).Sum(i => _test.Fill(use, _test[$"u{i}"])));
         Assert.Equal(Budget.ReserveBytes, _test.Fill(use, _test["root"]));
         Assert.Equal(0, _test.Fill(use, _test["alice"]) + _test.Fill(use, _test.Anonymous));
+    }
+
+    [Fact]
+    public void Beside_many_connections_requests_get_only_the_budget()
+    {
+        Budget.Resize(spareBytes: 100 * MiB, freeBytes: 100 * MiB, bufferBytes: 0);
+        Budget.Overdraw(MemoryUse.Connections, 50 * MiB);
+
+        Assert.Equal(Budget.BytesMax, _test.Fill(MemoryUse.Requests, _test["alice"]));
     }
 
     [Fact]

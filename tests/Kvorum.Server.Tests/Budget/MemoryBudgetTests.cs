@@ -37,8 +37,8 @@ public sealed class MemoryBudgetTests
     {
         Assert.True(_budget.TryReserve(MemoryUse.Bodies, 8 * MiB, _test.Anonymous));
         using var cancel = new CancellationTokenSource();
-        var cancelled = _test.ReserveAsync(MemoryUse.Bodies, MiB, 6 * MiB, _test.Anonymous, cancel.Token);
-        var late = _test.ReserveAsync(MemoryUse.Bodies, MiB, 6 * MiB, _test.Anonymous, Cancel);
+        var cancelled = _test.ReserveAsync(MemoryUse.Bodies, MiB, 15 * MiB / 4, _test.Anonymous, cancel.Token);
+        var late = _test.ReserveAsync(MemoryUse.Bodies, MiB, 15 * MiB / 4, _test.Anonymous, Cancel);
         await Assert.ThrowsAsync<OverloadedException>(
             () => _test.ReserveAsync(MemoryUse.Bodies, MiB, 1, _test.Anonymous, Cancel));
 

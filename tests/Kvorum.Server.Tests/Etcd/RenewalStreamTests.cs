@@ -26,7 +26,7 @@ public sealed class RenewalStreamTests
         var budget = cluster.Servers[0].Context.Budget;
         await stream.WriteAsync(new LeaseKeepAliveRequest { ID = 1 });
         await stream.NextAsync();
-        budget.Overdraw(MemoryUse.Small, hasMemory ? 0 : budget.LimitOf(Pool.Requests));
+        budget.Overdraw(MemoryUse.Small, hasMemory ? 0 : 2 * budget.LimitOf(Pool.Requests));
         var idleBytes = budget.BytesOf(MemoryUse.Small);
         var writing = stream.WriteRawAsync(requests.WrittenSpan.ToArray());
         for (var id = 1; id <= renewals; id++)
