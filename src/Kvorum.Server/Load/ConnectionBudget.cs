@@ -109,9 +109,9 @@ internal sealed class ConnectionBudget
         var unaccounted = _heap.UnaccountedBytes;
         _budget.Resize(status.SpareMemoryBytes - unaccounted, status.FreeMemoryBytes - unaccounted, buffers);
 
-        // History stays a whole budget away, which is for large payloads and for what arrives until it has given way.
+        // History leaves room for a budget of large payloads, and for the clients to double until it has given way.
         var payloads = _budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses);
-        node.SharedMemory.ClaimedBytes = Math.Max(0, held - payloads) + _budget.BytesMax + unaccounted;
+        node.SharedMemory.ClaimedBytes = (2 * Math.Max(0, held - payloads)) + _budget.BytesMax + unaccounted;
     }
 
     /// <summary>Long enough for a probe or an operator's command, or to authenticate and get a lasting place.</summary>

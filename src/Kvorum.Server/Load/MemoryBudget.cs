@@ -75,7 +75,7 @@ internal sealed class MemoryBudget
     public long RequestBytesMin => BytesMax / 4;
 
     /// <summary>Connections were admitted to memory that history has yet to give up.</summary>
-    public bool AwaitsHistory => _size.SpareBytes > _size.FreeBytes && FreeBytes < RequestBytesMin;
+    public bool AwaitsHistory => _size.SpareBytes > _size.FreeBytes && FreeBytes < BytesMax;
 
     public long BytesOf(MemoryUse use) => Volatile.Read(ref _bytes[(int)use]);
 
