@@ -23,6 +23,24 @@ public sealed class ArchiveInputTests
     [InlineData("2030-01-02 14:30:05,5 -0330", "2030-01-02T18:00:05.5Z")]
     [InlineData("2030-01-02t14:30+02", "2030-01-02T12:30:00Z")]
     [InlineData("Wed Jan  2 14:30:05 UTC 2030", "2030-01-02T14:30:05Z")]
+    [InlineData("2pm", "2030-07-02T12:00:00Z")]
+    [InlineData("yesterday at 12 AM", "2030-06-30T22:00:00Z")]
+    [InlineData("2 days ago", "2030-06-30T10:00:00Z")]
+    [InlineData("08:30:18 CEST", "2030-07-02T06:30:18Z")]
+    [InlineData("Wed Jan  2 08:30:18 CET 2030", "2030-01-02T07:30:18Z")]
+    [InlineData("Wed Jan  2 02:30:18 PM CET 2030", "2030-01-02T13:30:18Z")]
+    [InlineData("Wed 02 Jan 2030 02:30:18 PM CET", "2030-01-02T13:30:18Z")]
+    [InlineData("Wed  2 Jan 08:30:18 CET 2030", "2030-01-02T07:30:18Z")]
+    [InlineData("Wed Jan  2 08:30:18 -03 2030", "2030-01-02T11:30:18Z")]
+    [InlineData("Wed Jan 2 08:30:18 2030 +0530", "2030-01-02T03:00:18Z")]
+    [InlineData("Wed, 02 Jan 2030 08:30:18 +0100", "2030-01-02T07:30:18Z")]
+    [InlineData("Wed, 02 Jan 2030 08:30:18 GMT", "2030-01-02T08:30:18Z")]
+    [InlineData("Wed 2030-01-02 08:30:18 CET", "2030-01-02T07:30:18Z")]
+    [InlineData("2030-01-02 08:30:18.5 -0500 EST", "2030-01-02T13:30:18.5Z")]
+    [InlineData("Jul 01 08:30:18", "2030-07-01T06:30:18Z")]
+    [InlineData("January 2, 2030 2pm", "2030-01-02T13:00:00Z")]
+    [InlineData("Sun Oct 27 02:30:00 CEST 2030", "2030-10-27T00:30:00Z")]
+    [InlineData("Sun Oct 27 02:30:00 CET 2030", "2030-10-27T01:30:00Z")]
     [InlineData("20300102T143005Z", "2030-01-02T14:30:05Z")]
     [InlineData("@1893594605.25", "2030-01-02T14:30:05.25Z")]
     [InlineData("@1893594605250", "2030-01-02T14:30:05.25Z")]
@@ -42,7 +60,13 @@ public sealed class ArchiveInputTests
     [InlineData("2030-10-27 02:30", "an offset such as +01:00")]
     [InlineData("2030-03-31 02:30", "an offset such as +01:00")]
     [InlineData("01/02/2030", "a revision, or a time")]
-    [InlineData("14:30 CET", "a revision, or a time")]
+    [InlineData("2030-03-31 02:30 CET", "an offset such as +01:00")]
+    [InlineData("14:30 CET", "an offset such as +01:00, because the local zone Berlin is not on CET then")]
+    [InlineData("14:30 CST", "an offset such as +01:00")]
+    [InlineData("Thu Jan 2 08:30:18 CET 2030", "the weekday of that date, Wednesday")]
+    [InlineData("2 Jan 2030 08:30 2031", "a revision, or a time")]
+    [InlineData("monday 14:30", "a revision, or a time")]
+    [InlineData("13pm", "a revision, or a time")]
     [InlineData("2030-02-30", "a revision, or a time")]
     [InlineData("14:30+99", "a revision, or a time")]
     [InlineData("99999999999999999999", "a revision, or a time")]
@@ -50,6 +74,32 @@ public sealed class ArchiveInputTests
     [InlineData("", "a revision, or a time")]
     public void An_unclear_moment_is_refused(string text, string expected) =>
         Assert.StartsWith($"--at: expected {expected}", Assert.Throws<UsageException>(() => Parse(text)).Message);
+
+    [Theory]
+    [InlineData("EST5")]
+    [InlineData("UTC+3")]
+    [InlineData("CET-1CEST,M3.5.0,M10.5.0/3")]
+    [InlineData("Europe/Berln")]
+    [InlineData(":/missing/Berlin")]
+    public void A_zone_that_was_not_loaded_refuses_only_local_times(string variable)
+    {
+        var clock = new FallbackClock();
+
+        Assert.All(["9:30", "2030-01-02", "yesterday 2pm", "9:30 EST"], text => Assert.Contains(
+            $"TZ={variable} names no installed zone",
+            Assert.Throws<UsageException>(() => Moment.Parse("--at", text, clock, variable)).Message));
+        Assert.All(["9:30 UTC", "10:30+01:00", "30m ago"], text =>
+            Assert.Equal(Parse("11:30"), Moment.Parse("--at", text, clock, variable)));
+    }
+
+    [Theory]
+    [InlineData(null)]
+    [InlineData("")]
+    [InlineData("UTC0")]
+    [InlineData("Etc/UTC")]
+    [InlineData(":/etc/localtime")]
+    public void UTC_needs_no_zone_file(string? variable) =>
+        Assert.Equal(Parse("11:30"), Moment.Parse("--at", "9:30", new FallbackClock(), variable));
 
     [Fact]
     public void A_key_is_the_same_however_it_was_saved_and_a_bad_one_is_not_shown()
@@ -88,6 +138,13 @@ public sealed class ArchiveInputTests
     }
 
     private static Moment Parse(string text) => Moment.Parse("--at", text, new BerlinClock());
+
+    private sealed class FallbackClock : TimeProvider
+    {
+        public override TimeZoneInfo LocalTimeZone => TimeZoneInfo.Utc;
+
+        public override DateTimeOffset GetUtcNow() => new BerlinClock().GetUtcNow();
+    }
 
     private sealed class BerlinClock : TimeProvider
     {
