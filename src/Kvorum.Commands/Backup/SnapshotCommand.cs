@@ -5,6 +5,7 @@ using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
 using Kvorum.Server.Doctor;
+using Kvorum.Server.Etcd.Snapshots;
 using Kvorum.Storage;
 using Spectre.Console;
 
@@ -87,7 +88,8 @@ internal static class SnapshotCommand
             throw new UsageException($"FILE: expected a regular file path, found {fullPath}; '-' writes to stdout.");
         }
 
-        long revision, bytes;
+        long? revision;
+        long bytes;
         var link = new FileInfo(path).LinkTarget;
         try
         {
@@ -95,6 +97,7 @@ internal static class SnapshotCommand
             revision = await SaveAsync(cluster, saved.Content, stop).ConfigureAwait(false);
             bytes = saved.Content.Length;
             saved.Publish();
+            revision = revision > 0 ? revision : RevisionIn(saved.Content, path, stop);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -131,12 +134,27 @@ internal static class SnapshotCommand
         return revision;
     }
 
-    private static void Print(string format, string path, long revision, long bytes)
+    /// <summary>etcd does not send its snapshot's revision.</summary>
+    /// <returns>Null if it cannot be read, which does not undo the save.</returns>
+    private static long? RevisionIn(FileStream file, string path, CancellationToken stop)
+    {
+        try
+        {
+            return SnapshotContent.Open(file, path, _ => stop.ThrowIfCancellationRequested()).FindRevision();
+        }
+        catch (Exception e) when (e is InvalidDataException or IOException or OperationCanceledException)
+        {
+            Console.Error.WriteLine($"The snapshot was saved, but its revision was not read: {e.Message}");
+            return null;
+        }
+    }
+
+    private static void Print(string format, string path, long? revision, long bytes)
     {
         if (format == OutputFormat.Table)
         {
-            Console.WriteLine(string.Create(
-                CultureInfo.InvariantCulture, $"{path}: revision {revision:N0}, {SizeText.Of(bytes)}."));
+            var number = revision?.ToString("N0", CultureInfo.InvariantCulture) ?? "unknown";
+            Console.WriteLine($"{path}: revision {number}, {SizeText.Of(bytes)}.");
             return;
         }
 
