@@ -18,6 +18,9 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
     /// <summary>The archive has other timelines.</summary>
     public bool HasOthers { get; private set; }
 
+    /// <summary>Of any timeline: clients may have seen it.</summary>
+    public long HighestRevision { get; private set; }
+
     /// <param name="node">The restore's files go on the disk of its data directory.</param>
     public static ArchiveExport Create(
         ArchiveSource archive, Moment moment, ServerOptions node, CancellationToken cancel)
@@ -44,6 +47,7 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
                 export.Write(replay, cancel);
             }
 
+            export.HighestRevision = archive.HighestRevision(cancel);
             replay.Warnings.ForEach(Console.Error.WriteLine);
             return export;
         }
@@ -53,6 +57,12 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
             throw;
         }
     }
+
+    /// <summary>
+    /// An increase of the revision that passes every timeline by at least half a step. Whole steps let the nodes agree
+    /// on it, although the old cluster may still add to the archive between their restores.
+    /// </summary>
+    public long IncreaseIn(long steps) => steps * (((HighestRevision - Revision + (steps / 2)) / steps) + 1);
 
     public void Dispose() => scratch.Dispose();
 

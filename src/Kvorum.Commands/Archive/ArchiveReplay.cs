@@ -16,6 +16,9 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <summary>A clock that was set back by more may have been wrong for any time before.</summary>
     private const long JumpMillisecondsMin = 60_000;
 
+    /// <summary>Bounds the writes that are held back at a requested revision.</summary>
+    private const long HeldBytesMax = 16 << 20;
+
     private double _done;
     private long _revision;
 
@@ -25,26 +28,29 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <summary>The first mark after the requested time, if the replay came to it.</summary>
     private (long Revision, long Time)? _beyond;
 
+    /// <summary>The last entry that is known to leave the store at the requested revision.</summary>
+    private ulong _atRevision;
+
     public LogReplay State { get; } = new(engine);
 
     /// <summary>A time at which the store was at <see cref="State"/>.</summary>
     public long Time { get; private set; }
 
-    /// <summary>Full backups that could not be used, although an older one served instead.</summary>
+    /// <summary>Files that could not be used, although the moment was restored.</summary>
     public List<string> Warnings { get; } = [];
 
     public ProgressLine Show(string what) => ProgressLine.Bar(
         what, () => Volatile.Read(ref _done),
         () => Volatile.Read(ref _revision) is > 0 and var revision ? $"revision {revision}" : "loading a full backup");
 
+    /// <summary>A revision gives its last state: users, leases and quotas change without a new revision.</summary>
     /// <exception cref="ArchiveException">It cannot be restored; the message names the nearest moments.</exception>
     public void Restore(Period period, Moment moment)
     {
-        // A full backup at the revision itself may hold later changes of users and leases, so it is the last choice.
         ArchiveFile[] usable =
         [
             .. period.Fulls.Where(full => !(full.Time > moment.Time) && !(full.Revision > moment.Revision))
-                .OrderByDescending(full => (full.Revision != moment.Revision, full.Last)),
+                .OrderByDescending(full => full.Last),
         ];
         var next = period.Fulls.Reverse().TakeWhile(full => !usable.Contains(full)).LastOrDefault();
         _beyond = null;
@@ -52,6 +58,14 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         {
             LoadAny(usable);
             Advance(period.Timeline, moment, next?.Last ?? period.End.Last);
+            if (moment.Revision is not null && State.Index != _atRevision)
+            {
+                // Only applying an entry tells whether it raises the revision, and that cannot be taken back.
+                var last = _atRevision;
+                LoadAny(usable);
+                Advance(period.Timeline, moment, last);
+            }
+
             if (moment.Time is { } time)
             {
                 var stop = _beyond?.Time ?? (_reached?.Time >= time ? _reached?.Time : next?.Time) ?? period.EndTime;
@@ -150,10 +164,12 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
             }
             catch (ArchiveException e) when (!e.IsAboutKey && full != fulls[^1])
             {
-                Warnings.Add($"{e.Message} Another full backup is used instead.");
+                Warn($"{e.Message} Another full backup is used instead.");
             }
         }
     }
+
+    private void Warn(string text) => Warnings.AddRange(Warnings.Contains(text) ? [] : [text]);
 
     private void Load(ArchiveFile full)
     {
@@ -170,7 +186,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
             Require(reader.IsAtEnd && IsAt(end), full, "is damaged: it holds another state than it says");
             return true;
         });
-        (_reached, Time) = ((full.Revision, full.Time), full.Time);
+        (_reached, Time, _atRevision) = ((full.Revision, full.Time), full.Time, full.Last);
     }
 
     /// <param name="last">Where to stop if the moment does not come first.</param>
@@ -180,7 +196,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         foreach (var (file, open) in ReadAhead.Of(archive.Store, timeline.LogFrom(first, cancel), cancel))
         {
             cancel.ThrowIfCancellationRequested();
-            if (State.Index >= last || State.Revision >= moment.Revision || _reached?.Time >= moment.Time)
+            if (State.Index >= last || _reached?.Time >= moment.Time)
             {
                 break;
             }
@@ -190,7 +206,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
                 continue; // Another leader's file may still fill the hole.
             }
 
-            if (file.Last > State.Index && !Read(file, open, (reader, _) => Apply(file, reader, moment, last)))
+            if (file.Last > State.Index && !Apply(file, open, moment, last))
             {
                 return;
             }
@@ -210,6 +226,21 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     }
 
     /// <returns>False if the moment was reached before the end of the file.</returns>
+    private bool Apply(ArchiveFile file, Func<Stream> open, Moment moment, ulong last)
+    {
+        var (index, revision) = (State.Index, State.Revision);
+        try
+        {
+            return Read(file, open, (reader, _) => Apply(file, reader, moment, last));
+        }
+        catch (ArchiveException e) when (revision == moment.Revision && !e.IsAboutKey)
+        {
+            _atRevision = index;
+            Warn($"{e.Message} Any change of users, leases or quotas at revision {revision} that it holds is missing.");
+            return false;
+        }
+    }
+
     private bool Apply(ArchiveFile file, ArchiveReader reader, Moment moment, ulong last)
     {
         for (var index = file.After; index < file.Last;)
@@ -226,23 +257,54 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
                         + $"only that they were written by {Moment.Text(mark.UntilMilliseconds)}. Choose a revision.");
             }
 
-            for (; index < mark.Index; index++)
+            if (!ApplyRun(file, reader, mark, mark.Index - index, moment.Revision, last))
             {
-                State.Apply(reader.ReadEntry());
-                if (State.Revision >= moment.Revision || State.Index == last)
-                {
-                    Require(State.Index != mark.Index || IsAt(mark), file, "gives another state than the cluster had");
-                    Require(!(State.Revision > moment.Revision), file, "skips that revision, as a migration does");
-                    Time = mark.UntilMilliseconds;
-                    return false;
-                }
+                return false;
             }
 
-            Require(State.Index != mark.Index || IsAt(mark), file, "gives another state than the cluster had");
+            index = mark.Index;
         }
 
         Require(reader.IsAtEnd && State.Index == file.Last, file, "is damaged: it holds other entries than it says");
         return true;
+    }
+
+    /// <returns>False if the replay ends in this run.</returns>
+    private bool ApplyRun(ArchiveFile file, ArchiveReader reader, LogMark mark, ulong count, long? revision, ulong last)
+    {
+        // At the revision, a write of keys either ends it or changes nothing. It is needed only if more follows.
+        var (held, heldBytes) = (new List<byte[]>(), 0L);
+        for (; count > 0; count--)
+        {
+            held.Add(reader.ReadEntry());
+            if (State.Revision == revision && mark.Revision > revision
+                && (heldBytes += held[^1].Length) < HeldBytesMax && LogReplay.WritesOnlyKeys(held[^1]))
+            {
+                continue;
+            }
+
+            foreach (var entry in held)
+            {
+                var before = State.Revision;
+                State.Apply(entry);
+                Require(State.Index != mark.Index || IsAt(mark), file, "gives another state than the cluster had");
+                if (State.Revision > revision)
+                {
+                    Require(before == revision, file, "skips that revision, as a migration does");
+                    return false;
+                }
+
+                (_atRevision, Time) = (State.Index, State.Index > _atRevision ? mark.UntilMilliseconds : Time);
+                if (State.Index == last)
+                {
+                    return false;
+                }
+            }
+
+            held.Clear();
+        }
+
+        return held.Count == 0;
     }
 
     private bool IsAt(in LogMark mark) =>

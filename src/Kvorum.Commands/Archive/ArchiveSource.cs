@@ -90,31 +90,45 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
             ? found
             : throw new ArchiveException(
                 $"{location}: expected an archive, found "
-                + (store is DirectoryStore && !Directory.Exists(location) ? "no such directory." : "no timeline."));
+                + (store is DirectoryStore && !Directory.Exists(location) ? "no such directory."
+                    : ScheduledBackup.In(location).Count > 0 ? "the snapshot files of a --backup-dir."
+                    : "no timeline."));
     }
 
-    /// <exception cref="ArchiveException">No period holds the moment, or those of several timelines do.</exception>
+    /// <exception cref="ArchiveException">No period holds the moment, or several timelines could be meant.</exception>
     public static Period Find(IReadOnlyList<Survey> surveys, Moment moment)
     {
         Period[] periods = [.. surveys.SelectMany(survey => survey.Periods)];
         if (moment is { Revision: null, Time: null })
         {
             var newest = surveys.OrderBy(survey => survey.Last?.Time).Last();
-            RequireOne(
-                surveys.Where(one => one == newest || one.Last?.Time > newest.Timeline.Created)
-                    .Select(one => one.Timeline),
-                moment);
+            TimelineChoice.RequireSuccessor(newest, surveys, moment);
             return newest.IsComplete
                 ? newest.Periods[^1]
                 : throw new ArchiveException(
                     $"The latest changes cannot be restored. {ProblemsOf(newest).Last()} {Nearest(periods, moment)}");
         }
 
-        Period[] holding = [.. periods.Where(period => Place(period, moment) == 0)];
-        RequireOne(holding.Select(period => period.Timeline), moment);
-        return holding.FirstOrDefault() ?? throw new ArchiveException(
-            $"Cannot restore {moment}: {WhyNot(surveys, periods, moment)} {Nearest(periods, moment)}");
+        Survey[] holding = [.. surveys.Where(survey => survey.Periods.Any(period => Place(period, moment) == 0))];
+        if (holding is not [var chosen])
+        {
+            throw holding.Length > 0 ? TimelineChoice.Ask($"Several timelines hold {moment}", holding) : new(
+                $"Cannot restore {moment}: {WhyNot(surveys, periods, moment)} {Nearest(periods, moment)}");
+        }
+
+        if (moment.Revision is not null)
+        {
+            return chosen.Periods.Last(period => Place(period, moment) == 0);
+        }
+
+        TimelineChoice.RequireSuccessor(chosen, surveys, moment);
+        return chosen.Periods.First(period => Place(period, moment) == 0);
     }
+
+    /// <summary>The highest revision of any timeline, whichever is named.</summary>
+    public long HighestRevision(CancellationToken cancel) => Timeline.All(store, cancel)
+        .SelectMany(timeline => timeline.Fulls(cancel).Append(timeline.Tip(cancel)?.File))
+        .Max(file => file?.Revision) ?? 0;
 
     /// <summary>What is wrong with a timeline, as far as names tell. A gap is not among it.</summary>
     public static IEnumerable<string> ProblemsOf(Survey survey)
@@ -144,15 +158,6 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
         { Time: { } time } => period.EndTime < time ? -1 : period.Start.Time > time ? 1 : 0,
         _ => -1,
     };
-
-    private static void RequireOne(IEnumerable<Timeline> timelines, Moment moment)
-    {
-        if (timelines.Select(timeline => timeline.Name).Distinct().ToList() is { Count: > 1 } names)
-        {
-            throw new ArchiveException(
-                $"Several timelines hold {moment}; choose one with --timeline: {string.Join(", ", names)}.");
-        }
-    }
 
     private static string WhyNot(IReadOnlyList<Survey> surveys, Period[] periods, Moment moment)
     {

@@ -11,17 +11,20 @@ internal static class BackupCommand
 {
     private static readonly TimeSpan FullWaitMax = TimeSpan.FromMinutes(10);
 
-    public static Command Create() => new("backup", "Inspect the archive of continuous backup.")
+    public static Command Create() => new("backup", "Inspect an archive, or a directory of scheduled backups.")
     {
-        Subcommand("list", "Show the periods that can be restored. Exits with 1 if files are missing.", List),
-        Subcommand("verify", "Replay every period and compare its state hashes with the cluster's.", Verify),
+        Subcommand("list", "Show what can be restored. Exits with 1 if files of an archive are missing.", List),
+        Subcommand("verify", "Replay every period, comparing state hashes, and read every scheduled backup.", Verify),
         Subcommand("full", "Ask the cluster that writes the archive for a full backup, and wait for it.", Full),
     };
 
     private static Command Subcommand(
         string name, string description, Func<ParseResult, ArchiveOptions, ArchiveSource, CancellationToken, int> run)
     {
-        var location = new Argument<string>("ARCHIVE") { Description = "A directory or s3://BUCKET/PREFIX." };
+        var location = new Argument<string>("ARCHIVE")
+        {
+            Description = $"A directory or s3://BUCKET/PREFIX{(name == "full" ? "" : "; or a node's --backup-dir")}.",
+        };
         var (command, options) = (new Command(name, description) { location }, new ArchiveOptions());
         if (name != "full")
         {
@@ -39,14 +42,14 @@ internal static class BackupCommand
 
     private static int List(ParseResult parsed, ArchiveOptions options, ArchiveSource archive, CancellationToken stop)
     {
-        var surveys = archive.Survey(stop);
-        return Print(parsed.Format(), surveys, [.. surveys.SelectMany(ArchiveSource.ProblemsOf)], success: null);
+        var (surveys, backups) = Contents(archive, stop);
+        return Print(parsed.Format(), surveys, backups, [.. surveys.SelectMany(ArchiveSource.ProblemsOf)], []);
     }
 
     private static int Verify(ParseResult parsed, ArchiveOptions options, ArchiveSource archive, CancellationToken stop)
     {
         using var scratch = options.OpenEngine(parsed);
-        var surveys = archive.Survey(stop);
+        var (surveys, backups) = Contents(archive, stop);
         List<string> problems = [.. surveys.SelectMany(ArchiveSource.ProblemsOf)];
         var replay = new ArchiveReplay(archive, scratch.Engine, stop);
         using (replay.Show("verifying"))
@@ -64,7 +67,18 @@ internal static class BackupCommand
             }
         }
 
-        return Print(parsed.Format(), surveys, problems, "Every period was restored, with the cluster's state hashes.");
+        problems.AddRange(backups.Select(backup => backup.Verify(stop)).OfType<string>());
+        List<string> success = surveys.Count > 0 ? ["Every period was restored, with the cluster's state hashes."] : [];
+        success.AddRange(backups.Count > 0 ? ["Every backup was read, and matches its checksum."] : []);
+        return Print(parsed.Format(), surveys, backups, problems, success);
+    }
+
+    /// <summary>A directory may be an archive, a --backup-dir or both.</summary>
+    private static (IReadOnlyList<Survey>, IReadOnlyList<ScheduledBackup>) Contents(
+        ArchiveSource archive, CancellationToken stop)
+    {
+        var backups = archive.TimelineName is null ? ScheduledBackup.In(archive.Location) : [];
+        return (backups.Count > 0 && !ArchiveSource.IsArchive(archive.Location) ? [] : archive.Survey(stop), backups);
     }
 
     private static int Full(ParseResult parsed, ArchiveOptions options, ArchiveSource archive, CancellationToken stop)
@@ -90,7 +104,9 @@ internal static class BackupCommand
         return ExitCode.Done;
     }
 
-    private static int Print(string format, IReadOnlyList<Survey> surveys, List<string> problems, string? success)
+    private static int Print(
+        string format, IReadOnlyList<Survey> surveys, IReadOnlyList<ScheduledBackup> backups, List<string> problems,
+        List<string> success)
     {
         var periods = surveys.SelectMany(survey => survey.Periods);
         var gaps = surveys.SelectMany(one => one.Breaks).Where(gap => gap.IsGap).Select(ArchiveSource.Describe);
@@ -99,12 +115,43 @@ internal static class BackupCommand
             OutputFormat.Print(format, OutputFormat.Document(new JsonObject
             {
                 ["periods"] = periods.Select(Json).ToJson(),
+                ["backups"] = backups.Select(backup => backup.ToJson()).ToJson(),
                 ["gaps"] = gaps.ToJson(),
                 ["problems"] = problems.ToJson(),
             }));
             return problems.Count == 0 ? ExitCode.Done : ExitCode.Failed;
         }
 
+        if (surveys.Count > 0)
+        {
+            Terminal.Output().Write(TableOf(periods));
+        }
+
+        if (backups.Count > 0)
+        {
+            Terminal.Output().Write(TableOf(backups));
+        }
+
+        gaps.Concat(problems.Count == 0 ? success : []).ToList().ForEach(Console.WriteLine);
+        problems.ForEach(Console.Error.WriteLine);
+        return problems.Count == 0 ? ExitCode.Done : ExitCode.Failed;
+    }
+
+    private static FittedTable TableOf(IEnumerable<ScheduledBackup> backups)
+    {
+        var table = Terminal.Table("FILE", "TIME", "REVISION", "SIZE").Optional("SIZE");
+        foreach (var backup in backups)
+        {
+            string[] cells =
+                [backup.File.Name, Moment.Text(backup.Time), $"{backup.Revision}", SizeText.Of(backup.File.Length)];
+            table.AddRow(cells.Select(cell => new Text(cell)));
+        }
+
+        return table;
+    }
+
+    private static FittedTable TableOf(IEnumerable<Period> periods)
+    {
         var table = Terminal.Table("TIMELINE", "FROM", "TO", "REVISIONS", "FULL", "SIZE").Optional("SIZE", "FULL");
         foreach (var period in periods)
         {
@@ -116,10 +163,7 @@ internal static class BackupCommand
             table.AddRow(cells.Select(cell => new Text(cell)));
         }
 
-        Terminal.Output().Write(table);
-        gaps.Concat(problems.Count == 0 && success is not null ? [success] : []).ToList().ForEach(Console.WriteLine);
-        problems.ForEach(Console.Error.WriteLine);
-        return problems.Count == 0 ? ExitCode.Done : ExitCode.Failed;
+        return table;
     }
 
     private static JsonObject Json(Period period) => new()

@@ -8,12 +8,13 @@ namespace Kvorum.Commands.Archive;
 /// <summary>A private directory for a replay, and the engine that holds its state. Disposing deletes both.</summary>
 internal sealed class ReplayEngine : IDisposable
 {
+    private readonly string? _folder;
     private IEngine? _engine;
 
     /// <param name="path">Replaced if it exists, which removes what a killed run left.</param>
     public ReplayEngine(string path, bool isOnDisk)
     {
-        Folder = path;
+        _folder = path;
         Dispose();
         new FileDisk().CreateDirectory(path);
         try
@@ -30,12 +31,25 @@ internal sealed class ReplayEngine : IDisposable
         }
     }
 
-    public string Folder { get; }
+    private ReplayEngine() => _engine = MemoryEngine.Create();
+
+    public string Folder => _folder ?? throw new InvalidOperationException("A replay in memory has no directory.");
 
     public IEngine Engine => _engine ?? throw new ObjectDisposedException(nameof(ReplayEngine));
 
-    public static ReplayEngine Temporary(bool isOnDisk) =>
-        new(Path.Combine(Path.GetTempPath(), $"kvorum-replay-{Guid.NewGuid():N}"), isOnDisk);
+    /// <summary>In memory, it needs no writable directory.</summary>
+    public static ReplayEngine Temporary(bool isOnDisk)
+    {
+        try
+        {
+            return isOnDisk ? new(Path.Combine(Path.GetTempPath(), $"kvorum-replay-{Guid.NewGuid():N}"), true) : new();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed, $"--engine rocksdb: {e.Message} Set TMPDIR to a writable directory.");
+        }
+    }
 
     public void CloseEngine()
     {
@@ -46,9 +60,9 @@ internal sealed class ReplayEngine : IDisposable
     public void Dispose()
     {
         CloseEngine();
-        if (Directory.Exists(Folder))
+        if (Directory.Exists(_folder))
         {
-            Directory.Delete(Folder, recursive: true);
+            Directory.Delete(_folder, recursive: true);
         }
     }
 }

@@ -107,17 +107,19 @@ internal sealed class RestoreRun
         }
 
         var bump = parsed.GetValue(_bump) ?? _bumpDefault;
+        var isBumpDefault = bump > 0 && parsed.GetValue(_bump) is null;
         var progress = new BackupProgress();
+        using var export = Export(parsed, settings, stop);
         var import = new EtcdImportOptions
         {
             MayLackHash = parsed.GetValue(_mayLackHash),
             RevisionIncrease = bump,
             IsCompacted = bump > 0 || parsed.GetValue(_markCompacted),
-            PassesLastRestore = bump > 0 && parsed.GetValue(_bump) is null,
+            PassesLastRestore = isBumpDefault,
+            RevisionIncreaseMin = isBumpDefault && export is not null ? export.IncreaseIn(steps: bump) : 0,
             Progress = progress,
             Cancel = stop,
         };
-        using var export = Export(parsed, settings, stop);
         var file = export?.FilePath ?? SnapshotArgument.Read(parsed, _file);
         var result = Import(settings, file, import, progress);
         Print(parsed.GetRequiredValue(_output), settings.DataDir!, result, export); // Set whenever settings are read.
@@ -128,26 +130,26 @@ internal sealed class RestoreRun
                 + "every node the same copy: each member's file differs.");
         }
 
-        if (result.RevisionIncrease > bump)
-        {
-            Console.Error.WriteLine(
-                "Revisions continue above those of this node's last restore. Every node must print the "
-                + $"same revision; restore any other with --bump-revision {result.RevisionIncrease}.");
-        }
-        else if (bump > 0)
-        {
-            Console.Error.WriteLine(
-                "To restore this or an older file again on another machine or volume, use a larger --bump-revision.");
-        }
-        else
-        {
-            Console.Error.WriteLine(
-                $"Revisions continue from {Text(result.Revision)}. If clients may have seen later ones, restore again "
-                + "with --bump-revision.");
-        }
-
+        Console.Error.WriteLine(RevisionAdvice(result, bump, export));
         return ExitCode.Done;
     }
+
+    private static string RevisionAdvice(EtcdImportResult result, long bump, ArchiveExport? export) =>
+        result.Revision < export?.HighestRevision
+            ? $"Warning: revisions continue from {Text(result.Revision)}, but the archive shows them used up to "
+                + $"{Text(export.HighestRevision)}. Unless clients never saw those, or other nodes of this restore "
+                + "wrote them, restore again without --bump-revision."
+        : result.RevisionIncrease > bump
+            ? "Revisions continue above those of an earlier restore. Every node must print the same revision; "
+                + $"restore any other with --bump-revision {result.RevisionIncrease}. If nodes of this restore run "
+                + "already, restore this one again with their increase."
+        : bump == 0
+            ? $"Revisions continue from {Text(result.Revision)}. If clients may have seen later ones, restore again "
+                + "with --bump-revision."
+        : export is null
+            ? "To restore this or an older file again on another machine or volume, use a larger --bump-revision."
+            : "Revisions continue above all that the archive shows. Restore every node before you start any, or "
+                + $"give a later one --bump-revision {bump}.";
 
     /// <returns>Null unless the source is an archive.</returns>
     private ArchiveExport? Export(ParseResult parsed, ServeSettings settings, CancellationToken stop)
@@ -169,10 +171,11 @@ internal sealed class RestoreRun
         var export = ArchiveSource.Attempt(
             () => ArchiveExport.Create(archive, moment, settings.ToServerOptions(), stop));
         var again = moment.Revision is null ? Moment.Text(export.Time) : $"{export.Revision}";
+        var timeline = archive.TimelineName is null ? "" : $" --timeline {export.Timeline}";
         Console.Error.WriteLine(
             $"Restoring {Moment.Text(export.Revision, export.Time)} (time zone {TimeZoneInfo.Local.Id}) from timeline "
             + $"{export.Timeline}{(export.HasOthers ? ", one of several" : "")}. Restore every other node with "
-            + $"--at {again}.");
+            + $"--at {again}{timeline}.");
         return export;
     }
 
@@ -241,12 +244,9 @@ internal sealed class RestoreRun
                 $"Keys detached from missing leases: {Text(result.DetachedKeys)}.");
         }
 
-        if (result.UserCount > 0)
-        {
-            Console.Error.WriteLine(
-                $"Users: {Text(result.UserCount)}, roles: {Text(result.RoleCount)}. As in the snapshot, authentication "
-                + (result.IsAuthEnabled ? "is on; clients must log in again." : "is off; clients have full access."));
-        }
+        Console.Error.WriteLine(
+            $"Users: {Text(result.UserCount)}, roles: {Text(result.RoleCount)}. As in the snapshot, authentication "
+            + (result.IsAuthEnabled ? "is on; clients must log in again." : "is off; clients have full access."));
     }
 
     private static string Text(long count) => ChangeText.Number((ulong)count);

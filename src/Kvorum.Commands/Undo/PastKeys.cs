@@ -78,8 +78,11 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
 
     private static Period FindOwn(ArchiveSource archive, string clusterId, Moment moment, CancellationToken cancel)
     {
-        var surveys = archive.Survey(cancel).ToLookup(survey => archive.TimelineName is not null
-            || survey.Timeline.ClusterId.ToString("x16", CultureInfo.InvariantCulture) == clusterId);
+        // A cluster that is restarted on empty disks has the same id, but its revisions mean other changes.
+        var all = archive.Survey(cancel);
+        var current = all.Where(HasOwnId).MaxBy(survey => survey.Last?.Time);
+        var surveys = all.ToLookup(survey => archive.TimelineName is not null || (current is not null
+            && HasOwnId(survey) && (moment.Time < current.Timeline.Created || !current.IsRestartAfter(survey))));
         try
         {
             return surveys[true].Any()
@@ -92,6 +95,9 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
                 $"{e.Message} To use another cluster's timeline, such as the one that this cluster was restored from, "
                 + $"name it with --timeline: {string.Join(", ", surveys[false].Select(one => one.Timeline.Name))}.", e);
         }
+
+        bool HasOwnId(Survey survey) =>
+            survey.Timeline.ClusterId.ToString("x16", CultureInfo.InvariantCulture) == clusterId;
     }
 
     private static IEnumerable<KeyValue> Scan(ArchiveReplay replay, KeyRange range)

@@ -20,6 +20,11 @@ public sealed class LogReplay(IEngine engine)
 
     public ulong StateHash => _machine.StateHash;
 
+    /// <summary>Whether an entry is a put, a delete or a transaction, which changes nothing but keys.</summary>
+    public static bool WritesOnlyKeys(ReadOnlyMemory<byte> encoded) =>
+        EntryCodec.TryDecode(encoded, out var entry, out _) && entry.Kind is EntryKind.Command
+        && CommandCodec.TryDecode(entry.Payload, out var command) && command is Put or Append or DeleteRange or Txn;
+
     /// <summary>Replaces the state by what <see cref="KvCapture.WriteTo"/> wrote.</summary>
     /// <exception cref="InvalidDataException">The bytes are not such a state.</exception>
     public void Load(ByteSource source, ulong term)

@@ -46,6 +46,9 @@ public sealed record EtcdImportOptions
     /// <summary>Count the increase from the <see cref="RestoreRecord"/> if that is above the snapshot.</summary>
     internal bool PassesLastRestore { get; init; }
 
+    /// <summary>Applies after <see cref="PassesLastRestore"/>, to pass revisions that an archive shows.</summary>
+    internal long RevisionIncreaseMin { get; init; }
+
     /// <summary>Called frequently, on the caller's thread, while the snapshot is read.</summary>
     public IProgress<EtcdSnapshotProgress>? Progress { get; init; }
 
@@ -101,6 +104,7 @@ public static class EtcdImport
             import = import with { RevisionIncrease = import.RevisionIncrease + gap };
         }
 
+        import = import with { RevisionIncrease = Math.Max(import.RevisionIncrease, import.RevisionIncreaseMin) };
         return Fill(target, options, content, MemberNote.Initial(options, import.NameOf(content.Hash)), import);
     }
 

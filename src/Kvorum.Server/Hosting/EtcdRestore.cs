@@ -119,7 +119,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
         SaveNote(ids, written, hash);
         using var target = new RestoreTarget(_path, At("member"), mayHoldOtherFiles: true);
         var result = EtcdImport.Fill(target, options, content, note, new EtcdImportOptions { Cancel = cancel });
-        logger.RestoreConverted(result.Revision, result.KeyCount, note.Members.Count);
+        logger.RestoreConverted(
+            result.Revision, result.KeyCount, note.Members.Count, result.IsAuthEnabled ? "on" : "off");
     }
 
     private void SaveNote(string ids, DateTime written, string hash)

@@ -45,9 +45,10 @@ internal static partial class Log
     public static partial void ServingAlso(this ILogger logger, string option, string urls);
 
     [LoggerMessage(2170, LogLevel.Information,
-        "Converted etcd's restore: revision {Revision}, {Keys} keys, {Members} members. Its files in member/ are "
-        + "unchanged and no longer needed.")]
-    public static partial void RestoreConverted(this ILogger logger, long revision, long keys, int members);
+        "Converted etcd's restore: revision {Revision}, {Keys} keys, {Members} members, authentication "
+        + "{Authentication}. Its files in member/ are unchanged and no longer needed.")]
+    public static partial void RestoreConverted(
+        this ILogger logger, long revision, long keys, int members, string authentication);
 
     [LoggerMessage(2171, LogLevel.Warning,
         "Found a new restore of etcd in member/. This node's former data is now in {Path}; delete it when done.")]

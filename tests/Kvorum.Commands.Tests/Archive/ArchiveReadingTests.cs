@@ -49,6 +49,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         await Wait.UntilAsync(
             "a full backup", Wait.Usual, () => !isInFullBackup || _node.Survey()[0].Periods[0].Fulls[^1].Time > set);
         var revision = await _node.PutAsync("key", "limited");
+        await _node.PutAsync("key", "later");
         await SetAsync(quota with { BytesMax = null });
         await _node.PutAsync("key", "free");
         await _node.StopAsync();

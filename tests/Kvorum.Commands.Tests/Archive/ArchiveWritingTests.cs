@@ -34,7 +34,8 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
 
         Assert.Equal(
             [old.Timeline.ClusterId, old.Timeline.ClusterId], _node.Survey().Select(s => s.Timeline.ClusterId));
-        Assert.Equal("recreated", _node.Restore(new Moment()));
+        Assert.Equal("recreated", _node.Restore(new Moment(), timeline: _node.Survey()[1].Timeline.Name));
+        Assert.Contains("empty disk", Assert.Throws<ArchiveException>(() => _node.Restore(new Moment())).Message);
         Assert.Contains("--timeline", Assert.Throws<ArchiveException>(() => _node.Restore(new Moment(2))).Message);
         Assert.Equal("first", _node.Restore(new Moment(2), timeline: old.Timeline.Name));
     }

@@ -1,5 +1,7 @@
 using Kvorum.Client;
+using Kvorum.Commands.Archive;
 using Kvorum.Commands.Migrate;
+using Kvorum.SystemTests.Archive;
 
 namespace Kvorum.SystemTests.Migrate;
 
@@ -54,6 +56,33 @@ public sealed class MigrateTests
             await source.PutAsync("late", "1");
             await RunAsync(1, "were not copied", ["migrate", "cut-over", .. both]);
         });
+    }
+
+    [Fact]
+    public async Task The_revision_of_etcd_names_its_backup_and_the_cut_over_in_the_archive()
+    {
+        using var folder = new TemporaryDirectory();
+        using var etcd = await EtcdProcess.StartAsync();
+        using var source = Connect(etcd.ClientUrl);
+        var last = await source.PutAsync("k", "0");
+        using var saved = await KvorumProcess.RunAsync(
+            ["snapshot", "save", folder.At("db"), "--endpoints", etcd.ClientUrl]);
+        Assert.Contains($"revision {last},", saved.Output);
+        using var archive = ArchiveSource.Open(folder.At("archive"), keyPath: null, timeline: null);
+        await Cluster.RunAsync(1, async cluster =>
+        {
+            var url = (await cluster.LeaderAsync()).ClientUrl;
+            string[] both = ["--from", etcd.ClientUrl, "--endpoints", url];
+            await archive.ReachesAsync(1);
+            using var following = await FollowAsync(both);
+            await RunAsync(0, $"took over at revision {last}.", ["migrate", "cut-over", .. both]);
+            using var target = Connect(url);
+            await archive.ReachesAsync(await target.PutAsync("later", "1"));
+        }, $"--archive={archive.Location}");
+
+        await RunAsync(
+            0, $"Restoring revision {last} at",
+            ["snapshot", "restore", archive.Location, $"--at={last}", $"--data-dir={folder.At("restored")}"]);
     }
 
     [Fact]

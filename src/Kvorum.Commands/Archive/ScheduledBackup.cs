@@ -1,0 +1,57 @@
+using System.Globalization;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using Kvorum.Server;
+using Kvorum.Server.Archive;
+
+namespace Kvorum.Commands.Archive;
+
+/// <summary>A snapshot file in a node's --backup-dir, as its name describes it.</summary>
+/// <param name="Time">Unix milliseconds.</param>
+internal sealed partial record ScheduledBackup(FileInfo File, long Time, long Revision)
+{
+    /// <summary>Those of all nodes and clusters, oldest first. None if the location is not a directory.</summary>
+    public static IReadOnlyList<ScheduledBackup> In(string location) => !Directory.Exists(location)
+        ? []
+        : [
+            .. new DirectoryInfo(location).EnumerateFiles("*.db").Select(Parse).OfType<ScheduledBackup>()
+                .OrderBy(backup => backup.Time).ThenBy(backup => backup.File.Name, StringComparer.Ordinal),
+        ];
+
+    /// <summary>Reads the file as a restore would.</summary>
+    /// <returns>Its problem; null if it has none.</returns>
+    public string? Verify(CancellationToken cancel)
+    {
+        try
+        {
+            EtcdSnapshot.Inspect(File.FullName, progress: new Cancellation(cancel));
+            return null;
+        }
+        catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
+        {
+            return Path.Exists(File.FullName) ? e.Message : null; // Its node deletes old backups.
+        }
+    }
+
+    public JsonObject ToJson() => new()
+    {
+        ["file"] = File.Name,
+        ["time"] = Moment.Text(Time),
+        ["revision"] = Revision,
+        ["bytes"] = File.Length,
+    };
+
+    private static ScheduledBackup? Parse(FileInfo file) =>
+        NameForm().Match(file.Name) is { Success: true, Groups: var parts } && file.Exists
+        && ArchiveFile.ParseTime($"{parts[1].Value}000Z") is { } time
+            ? new(file, time, long.Parse(parts[2].Value, CultureInfo.InvariantCulture))
+            : null;
+
+    [GeneratedRegex(@"-[0-9a-f]{16}-([0-9]{8}T[0-9]{6})Z-r([0-9]{1,18})\.db$")]
+    private static partial Regex NameForm();
+
+    private sealed class Cancellation(CancellationToken cancel) : IProgress<EtcdSnapshotProgress>
+    {
+        public void Report(EtcdSnapshotProgress value) => cancel.ThrowIfCancellationRequested();
+    }
+}

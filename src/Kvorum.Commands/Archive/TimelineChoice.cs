@@ -1,0 +1,48 @@
+using Kvorum.Server.Archive;
+
+namespace Kvorum.Commands.Archive;
+
+/// <summary>Decides from file names whether a timeline is the one that an operator must mean.</summary>
+internal static class TimelineChoice
+{
+    /// <summary>Whether a cluster began without the data of an earlier timeline, as after a lost disk.</summary>
+    public static bool IsRestartAfter(this Survey later, Survey earlier)
+    {
+        // A log entry raises the revision by at most one, so only a store that was restored can be ahead of its log.
+        var first = later.Periods is [var period, ..] ? period.Start : later.Last;
+        return earlier.Timeline.Created < later.Timeline.Created && first is not null
+            && earlier.Last is { Revision: > 1 } last && (ulong)first.Revision <= first.Last
+            && (first.Revision < last.Revision || first.Last < last.Last);
+    }
+
+    /// <summary>A time does not name a cluster, so the timeline that holds it must continue those before it.</summary>
+    /// <exception cref="ArchiveException">Another timeline could be meant.</exception>
+    public static void RequireSuccessor(Survey chosen, IReadOnlyList<Survey> surveys, Moment moment)
+    {
+        Survey[] begun = [.. surveys.Where(one => one == chosen || !(one.Timeline.Created > moment.Time))];
+        if (begun.Any(earlier => chosen.IsRestartAfter(earlier)))
+        {
+            throw Ask(
+                $"The timeline with {moment} began without the data of an earlier one, as a node does that is "
+                + "restarted on an empty disk", begun);
+        }
+
+        // Changing the key node by node can also leave two timelines that overlap, but of one cluster.
+        if (begun.Any(one => begun.Any(other => Overlap(one, other)
+            && (one == chosen || one.Timeline.ClusterId != other.Timeline.ClusterId))))
+        {
+            throw Ask("Several clusters wrote to this archive at the same time", begun);
+        }
+    }
+
+    public static ArchiveException Ask(string reason, IEnumerable<Survey> choices) => new(
+        $"{reason}; choose one with --timeline:{string.Concat(choices.Select(one => $"\n  {Describe(one)}"))}");
+
+    private static bool Overlap(Survey one, Survey other) =>
+        one != other && one.Last?.Time > other.Timeline.Created && other.Last?.Time >= one.Timeline.Created;
+
+    private static string Describe(Survey survey) => survey.Periods is [var first, ..] and [.., var last]
+        ? $"{survey.Timeline.Name}  revisions {first.Start.Revision}-{last.End.Revision}, from "
+            + $"{Moment.Text(first.Start.Time)} to {Moment.Text(last.EndTime)}"
+        : $"{survey.Timeline.Name}  nothing that can be restored";
+}
