@@ -8,24 +8,22 @@ namespace Kvorum.Commands.Undo;
 /// </summary>
 internal sealed class LaterDeletes : IAsyncDisposable
 {
-    private const long BytesMax = 256 << 20;
-    private const int EntryBytes = 64;
-
     private static readonly TimeSpan AskInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly CancellationTokenSource _end = new();
     private readonly Dictionary<Bytes, long> _deleted = [];
     private readonly KvorumClient _cluster;
     private readonly KeyRange _range;
+    private readonly Func<Bytes, bool> _matters;
     private Watcher _watcher;
     private IAsyncEnumerator<KeyChanges> _batches;
     private Task<bool>? _next;
     private long _revision;
-    private long _bytes;
 
-    public LaterDeletes(KvorumClient cluster, KeyRange range, long previewed)
+    /// <param name="matters">Only these keys are remembered, so memory is bounded by the plan's size.</param>
+    public LaterDeletes(KvorumClient cluster, KeyRange range, long previewed, Func<Bytes, bool> matters)
     {
-        (_cluster, _range, _revision) = (cluster, range, previewed);
+        (_cluster, _range, _revision, _matters) = (cluster, range, previewed, matters);
         (_watcher, _batches) = Watch();
     }
 
@@ -35,8 +33,7 @@ internal sealed class LaterDeletes : IAsyncDisposable
     /// <summary>Whether the key was deleted after the preview and before a revision that the watch has seen.</summary>
     public bool Has(Bytes key, long before = long.MaxValue) => _deleted.TryGetValue(key, out var at) && at < before;
 
-    /// <param name="from">Keys that sort before it are finished, and not remembered.</param>
-    public async Task CatchUpAsync(long revision, Bytes from, CancellationToken cancel)
+    public async Task CatchUpAsync(long revision, CancellationToken cancel)
     {
         for (var silence = TimeSpan.Zero; _revision < revision;)
         {
@@ -50,7 +47,7 @@ internal sealed class LaterDeletes : IAsyncDisposable
             {
                 await _next.WaitAsync(AskInterval, cancel).ConfigureAwait(false);
                 (_next, silence) = (null, TimeSpan.Zero);
-                Take(_batches.Current, from);
+                Take(_batches.Current);
             }
             catch (TimeoutException)
             {
@@ -65,15 +62,6 @@ internal sealed class LaterDeletes : IAsyncDisposable
                 _revision = Math.Max(_revision + 1, (e.CompactedRevision ?? revision) - 1);
                 (_watcher, _batches) = Watch();
             }
-        }
-    }
-
-    /// <summary>Forgets finished keys.</summary>
-    public void Forget(IEnumerable<Bytes> keys)
-    {
-        foreach (var key in keys)
-        {
-            _bytes -= _deleted.Remove(key) ? key.Length + EntryBytes : 0;
         }
     }
 
@@ -92,18 +80,13 @@ internal sealed class LaterDeletes : IAsyncDisposable
         return (watcher, watcher.GetAsyncEnumerator(_end.Token));
     }
 
-    private void Take(KeyChanges batch, Bytes from)
+    private void Take(KeyChanges batch)
     {
-        foreach (var item in batch.Changes.Select(change => change.Current).Where(item => item.Key >= from))
+        foreach (var item in batch.Changes.Select(change => change.Current).Where(item => _matters(item.Key)))
         {
-            _bytes += _deleted.TryAdd(item.Key.ToArray(), item.ModRevision) ? item.Key.Length + EntryBytes : 0;
+            _deleted.TryAdd(item.Key.ToArray(), item.ModRevision);
         }
 
         _revision = Math.Max(_revision, batch.Revision);
-        if (_bytes > BytesMax)
-        {
-            throw new CommandFailedException(
-                ExitCode.Failed, "Too many keys were deleted since the preview. Remove the plan to preview again.");
-        }
     }
 }

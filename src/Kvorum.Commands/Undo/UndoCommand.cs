@@ -37,6 +37,11 @@ internal sealed class UndoCommand
         Description = "Also change keys that have or had a lease, such as locks.",
     };
 
+    private readonly Option<bool> _unordered = new("--unordered")
+    {
+        Description = "Recreate many keys at a time. This is faster, but loses the order of lists and queues.",
+    };
+
     private readonly Option<string?> _plan = new("--plan")
     {
         Description = "The file from which an interrupted undo resumes. [default: kvorum-undo-HASH.plan]",
@@ -54,7 +59,7 @@ internal sealed class UndoCommand
         var undo = new UndoCommand();
         var command = new Command("undo", "Put the keys of a prefix back to a past time or revision, as new writes.")
         {
-            undo._prefix, undo._to, undo._yes, undo._dryRun, undo._leased, undo._plan, undo._archive,
+            undo._prefix, undo._to, undo._yes, undo._dryRun, undo._leased, undo._unordered, undo._plan, undo._archive,
         };
         undo._archiveOptions.AddTo(command, replays: true);
         return command.WithClient((parsed, cluster, _) => Interruption.RunWithCleanupAsync(async stop =>
@@ -82,48 +87,51 @@ internal sealed class UndoCommand
 
         var (clusterId, archive) = await DescribeAsync(cluster, stop).ConfigureAwait(false);
         var options = (parsed.GetValue(_leased) ? " --include-leased" : "")
+            + (parsed.GetValue(_unordered) ? " --unordered" : "")
             + (parsed.GetValue<string?>("--timeline") is { } name ? $" --timeline {TypedText.Quote(name)}" : "");
         var request = new UndoRequest(clusterId, prefix, to, options);
         var path = PathArgument.Read("--plan", parsed.GetValue(_plan))
             ?? $"kvorum-undo-{ArchiveFormat.HashOf($"{clusterId}/{prefix}"):x16}.plan";
-        var result = new JsonObject();
-        if (parsed.GetValue(_dryRun) || !File.Exists(path))
+        var isDry = parsed.GetValue(_dryRun);
+        if (!isDry && File.Exists(path))
         {
-            var (preview, draft) = await PreviewAsync(parsed, cluster, request, moment, path, archive, stop)
-                .ConfigureAwait(false);
-            using (draft)
-            {
-                result = preview.ToJson();
-                preview.Print(parsed.Format() == OutputFormat.Table ? Console.Out : Console.Error, prefix);
-                if (File.Exists(path))
-                {
-                    await Console.Error.WriteLineAsync(
-                        $"Without --dry-run, the interrupted undo in {path} would resume instead. Remove that file to "
-                        + "make the changes above.").ConfigureAwait(false);
-                }
-
-                if (draft is null || preview.Count == 0)
-                {
-                    return Print(parsed, null, result, ExitCode.Done);
-                }
-
-                await (parsed.GetValue(_yes) ? Task.CompletedTask : AskAsync(stop)).ConfigureAwait(false);
-                draft.Confirm();
-            }
-        }
-
-        using var plan = UndoPlan.Open(path);
-        if (result.Count == 0)
-        {
-            Resume(plan, request);
+            using var interrupted = UndoPlan.Open(path);
+            Resume(interrupted, request);
             await (parsed.GetValue(_yes) ? Task.CompletedTask : AskAsync(stop)).ConfigureAwait(false);
+            return await ApplyAsync(parsed, cluster, interrupted, [], stop).ConfigureAwait(false);
         }
 
-        return await ApplyAsync(parsed, cluster, plan, result, stop).ConfigureAwait(false);
+        var hasFile = isDry || parsed.GetValue(_plan) is not null || UndoPlan.IsWritable(path);
+        var (preview, draft) = await PreviewAsync(
+            parsed, cluster, request, moment, hasFile ? path : null, archive, stop).ConfigureAwait(false);
+        using var plan = draft;
+        preview.Print(parsed.Format() == OutputFormat.Table ? Console.Out : Console.Error, prefix);
+        if (File.Exists(path))
+        {
+            await Console.Error.WriteLineAsync(
+                $"Without --dry-run, the interrupted undo in {path} would resume instead. Remove that file to "
+                + "make the changes above.").ConfigureAwait(false);
+        }
+
+        if (plan is null || preview.Count == 0)
+        {
+            return Print(parsed, null, preview.ToJson(), ExitCode.Done);
+        }
+
+        if (!hasFile)
+        {
+            await Console.Error.WriteLineAsync(
+                "The current directory is not writable, so there is no plan file. If this undo is interrupted, repeat "
+                + $"it with --to {plan.Target}.").ConfigureAwait(false);
+        }
+
+        await (parsed.GetValue(_yes) ? Task.CompletedTask : AskAsync(stop)).ConfigureAwait(false);
+        plan.Confirm();
+        return await ApplyAsync(parsed, cluster, plan, preview.ToJson(), stop).ConfigureAwait(false);
     }
 
     private async Task<(UndoPreview, UndoPlan?)> PreviewAsync(
-        ParseResult parsed, KvorumClient cluster, UndoRequest request, Moment moment, string path, string? location,
+        ParseResult parsed, KvorumClient cluster, UndoRequest request, Moment moment, string? path, string? location,
         CancellationToken stop)
     {
         var range = KeyRange.Prefix(request.Prefix);
@@ -166,14 +174,17 @@ internal sealed class UndoCommand
             }
 
             var present = cluster.ScanAsync(range, new ReadOptions { AtRevision = revision }, stop);
-            var preview = new UndoPreview(past, revision);
+            var preview = new UndoPreview(past, revision)
+            {
+                IncludesLeased = parsed.GetValue(_leased),
+                KeepsOrder = !parsed.GetValue(_unordered),
+            };
             var draft = parsed.GetValue(_dryRun)
                 ? null
                 : UndoPlan.Draft(path, request, revision, past.Revision, preview.Goal);
             try
             {
-                await preview.CompareAsync(present, parsed.GetValue(_leased), change => draft?.Add(change))
-                    .ConfigureAwait(false);
+                await preview.CompareAsync(present, change => draft?.Add(change)).ConfigureAwait(false);
                 return (preview, draft);
             }
             catch
@@ -244,9 +255,11 @@ internal sealed class UndoCommand
         }
         catch (Exception e) when (e is not IOException)
         {
-            await Console.Error.WriteLineAsync(
-                $"Stopped after {plan.Tally.Total} of {plan.Count} changes. Repeat the command to resume from "
-                + $"{plan.FilePath}.").ConfigureAwait(false);
+            var advice = plan.FilePath is null
+                ? $"Repeat the command with --to {plan.Target} to finish."
+                : $"Repeat the command to resume from {plan.FilePath}.";
+            await Console.Error.WriteLineAsync($"Stopped after {plan.Tally.Total} of {plan.Count} changes. {advice}")
+                .ConfigureAwait(false);
             throw;
         }
 

@@ -15,26 +15,26 @@ internal record struct UndoTally(long Written, long Changed, long LeaseEnded, lo
 }
 
 /// <summary>
-/// The previewed changes in a file, with a mark for how far they are applied. It keeps memory independent of the
-/// prefix's size, and lets an interrupted undo resume after the history is gone. docs/formats.md has the layout.
+/// The previewed changes in a file, with counts of the finished ones. It keeps the values out of memory, and lets an
+/// interrupted undo resume after the history is gone. docs/formats.md has the layout.
 /// </summary>
 internal sealed class UndoPlan : IDisposable
 {
+    /// <summary>For a plan without a file, whose process may share a container's memory with a node.</summary>
+    private const int MemoryBytesMax = 32 << 20;
+
     private const int RecordBytesMax = 64 << 20;
 
-    private readonly FileStream _file;
-    private readonly string _path;
-    private bool _isDraft;
-    private long _deletes;
-    private long _firstOffset;
+    /// <summary>Where the changes are, in the order in which they are made.</summary>
+    private readonly List<(long Rank, long Offset)> _order = [];
 
-    private UndoPlan(string path, bool isDraft)
-    {
-        (_path, _isDraft) = (path, isDraft);
-        _file = isDraft
-            ? OwnerOnly.Open(DraftPath, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.None)
-            : new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None);
-    }
+    /// <summary>The sorted hash codes of the keys to recreate.</summary>
+    private readonly List<int> _recreated = [];
+
+    private Stream _file;
+    private bool _isDraft;
+
+    private UndoPlan(string? path, Stream file) => (FilePath, _file) = (path, file);
 
     public UndoRequest Request { get; private set; } = new("", "", "", "");
 
@@ -47,40 +47,70 @@ internal sealed class UndoPlan : IDisposable
     /// <summary>That revision and its time, as the preview showed them.</summary>
     public string Goal { get; private set; } = "";
 
-    public long Count { get; private set; }
+    public long Count => _order.Count;
 
     public UndoTally Tally { get; private set; }
 
-    public string FilePath => _path;
+    /// <summary>Null for a plan in memory.</summary>
+    public string? FilePath { get; }
 
-    private static ReadOnlySpan<byte> Magic => "KVUNDO1\n"u8;
+    /// <summary>An earlier run may have made the next changes, or half of a move.</summary>
+    public bool IsResumed { get; private init; }
 
-    private string DraftPath => $"{_path}.new";
+    private static ReadOnlySpan<byte> Magic => "KVUNDO2\n"u8;
+
+    /// <summary>Of release 0.3, whose changes have no rank.</summary>
+    private static ReadOnlySpan<byte> FirstMagic => "KVUNDO1\n"u8;
+
+    /// <summary>Whether a plan can be created there.</summary>
+    public static bool IsWritable(string path)
+    {
+        try
+        {
+            RemoveDraft(path);
+            return true;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return File.Exists(DraftOf(path)); // Another run holds it, which creating the draft reports.
+        }
+    }
 
     /// <summary>Begins a plan that nothing will resume until it is confirmed.</summary>
-    public static UndoPlan Draft(string path, UndoRequest request, long previewed, long target, string goal)
+    /// <param name="path">Null keeps it in memory.</param>
+    public static UndoPlan Draft(string? path, UndoRequest request, long previewed, long target, string goal)
     {
-        // A draft that is still open cannot be opened again, so only the leftover of a killed run is removed.
-        OwnerOnly.Open($"{path}.new", FileMode.OpenOrCreate, FileAccess.Write, FileShare.None).Dispose();
-        File.Delete($"{path}.new");
-        var plan = new UndoPlan(path, isDraft: true)
+        Stream file = new MemoryStream();
+        if (path is not null)
         {
+            RemoveDraft(path);
+            file = OwnerOnly.Open(DraftOf(path), FileMode.CreateNew, FileAccess.ReadWrite, FileShare.None);
+        }
+
+        var plan = new UndoPlan(path, file)
+        {
+            _isDraft = true,
             Request = request,
             Previewed = previewed,
             Target = target,
             Goal = goal,
         };
-        plan.WriteHeader(next: 0);
+        plan.WriteHeader();
         return plan;
     }
 
     /// <exception cref="IOException">It is damaged, or another run uses it.</exception>
     public static UndoPlan Open(string path)
     {
-        var plan = new UndoPlan(path, isDraft: false);
+        var plan = new UndoPlan(path, OpenFile(path)) { IsResumed = true };
         try
         {
-            plan.ReadHeader();
+            for (var left = plan.ReadHeader(); left > 0; left--)
+            {
+                plan.Index(plan._file.Position, plan.ReadChange());
+            }
+
+            plan.Sort();
             return plan;
         }
         catch
@@ -92,6 +122,14 @@ internal sealed class UndoPlan : IDisposable
 
     public void Add(UndoChange change)
     {
+        if (FilePath is null && _file.Length + change.Size > MemoryBytesMax)
+        {
+            throw new IOException(
+                $"the changes exceed {MemoryBytesMax >> 20} MiB, and the current directory is not writable. Nothing "
+                + "was changed: name a file in a writable directory.");
+        }
+
+        Index(_file.Position, change);
         WriteRecord(output =>
         {
             output.Write(change.Seen);
@@ -100,43 +138,41 @@ internal sealed class UndoPlan : IDisposable
             output.Write(change.Key.Span);
             output.Write(change.Value?.Length ?? -1);
             output.Write(change.Value.GetValueOrDefault().Span);
+            output.Write(change.Rank);
+            output.Write(change.IsMove);
         });
-        Count++;
-        _deletes += change.Value is null ? 1 : 0;
     }
 
-    /// <summary>Makes the draft durable under its name, and closes it.</summary>
+    /// <summary>Makes the draft durable under its name, and ready to be applied.</summary>
     public void Confirm()
     {
-        WriteHeader(next: 0);
-        _file.Flush(flushToDisk: true);
-        _file.Dispose();
-        File.Move(DraftPath, _path, overwrite: false);
+        WriteHeader();
+        Sort();
+        if (FilePath is not null && _file is FileStream draft)
+        {
+            draft.Flush(flushToDisk: true);
+            draft.Dispose();
+            File.Move(DraftOf(FilePath), FilePath, overwrite: false);
+            _file = OpenFile(FilePath);
+        }
+
         _isDraft = false;
     }
 
-    /// <summary>The next changes, up to a count and about a size. Empty at the end.</summary>
-    /// <remarks>A first pass takes the deletes, which make room under a quota, and a second the rest.</remarks>
-    public List<UndoChange> Take(int countMax, int bytesMax)
+    /// <summary>True for every key that the plan recreates, and for few others.</summary>
+    public bool MayRecreate(Bytes key) => _recreated.BinarySearch(key.GetHashCode()) >= 0;
+
+    /// <summary>The next unfinished changes of one rank, up to a count and about a size. Empty at the end.</summary>
+    public List<UndoChange> Next(int countMax, int bytesMax)
     {
         List<UndoChange> changes = [];
-        var takesDeletes = Tally.Total < _deletes;
-        _file.Position = Tally.Total == _deletes ? _firstOffset : _file.Position;
-        for (var bytes = 0L; changes.Count < Math.Min(countMax, (takesDeletes ? _deletes : Count) - Tally.Total);)
+        var (first, bytes) = ((int)Tally.Total, 0L);
+        for (var i = first; i < Count && changes.Count < countMax && _order[i].Rank == _order[first].Rank; i++)
         {
-            var start = _file.Position;
-            using var input = ReadRecord();
-            var (seen, lease, key) = (input.ReadInt64(), input.ReadInt64(), input.ReadBytes(input.ReadInt32()));
-            var value = input.ReadInt32() is >= 0 and var length ? input.ReadBytes(length) : default(Bytes?);
-            var change = new UndoChange(key, value, lease, seen);
-            if (takesDeletes == value.HasValue)
-            {
-                continue;
-            }
-
+            _file.Position = _order[i].Offset;
+            var change = ReadChange();
             if ((bytes += change.Size) > bytesMax && changes.Count > 0)
             {
-                _file.Position = start;
                 break;
             }
 
@@ -146,19 +182,20 @@ internal sealed class UndoPlan : IDisposable
         return changes;
     }
 
-    /// <summary>Records that all changes taken so far are finished. Losing the record only repeats checks.</summary>
+    /// <summary>Records the finished changes. Losing the record only repeats checks.</summary>
     public void Advance(UndoTally tally)
     {
-        var next = _file.Position;
         Tally = tally;
-        WriteHeader(next);
-        _file.Position = next;
+        WriteHeader();
     }
 
     public void Delete()
     {
         _file.Dispose();
-        File.Delete(_isDraft ? DraftPath : _path);
+        if (FilePath is not null)
+        {
+            File.Delete(_isDraft ? DraftOf(FilePath) : FilePath);
+        }
     }
 
     public void Dispose()
@@ -170,32 +207,68 @@ internal sealed class UndoPlan : IDisposable
         }
     }
 
-    /// <param name="next">The offset of the first unfinished change; 0 for the one after the header.</param>
-    private void WriteHeader(long next)
+    private static string DraftOf(string path) => $"{path}.new";
+
+    private static FileStream OpenFile(string path) => new(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None);
+
+    /// <summary>A draft that is still open cannot be opened again, so only that of a killed run is removed.</summary>
+    private static void RemoveDraft(string path)
+    {
+        OwnerOnly.Open(DraftOf(path), FileMode.OpenOrCreate, FileAccess.Write, FileShare.None).Dispose();
+        File.Delete(DraftOf(path));
+    }
+
+    private void Index(long offset, UndoChange change)
+    {
+        _order.Add((change.Rank, offset));
+        if (change.Recreates)
+        {
+            _recreated.Add(change.Key.GetHashCode());
+        }
+    }
+
+    private void Sort()
+    {
+        _order.Sort();
+        _recreated.Sort();
+    }
+
+    private UndoChange ReadChange()
+    {
+        using var input = ReadRecord();
+        var (seen, lease, key) = (input.ReadInt64(), input.ReadInt64(), input.ReadBytes(input.ReadInt32()));
+        var value = input.ReadInt32() is >= 0 and var length ? input.ReadBytes(length) : default(Bytes?);
+        var change = new UndoChange(key, value, lease, seen);
+        return input.BaseStream.Position == input.BaseStream.Length
+            ? change
+            : change with { Rank = input.ReadInt64(), IsMove = input.ReadBoolean() };
+    }
+
+    private void WriteHeader()
     {
         _file.Position = 0;
         _file.Write(Magic);
         WriteRecord(output =>
         {
-            Array.ForEach([Previewed, Target, Count, _deletes, next], output.Write);
+            Array.ForEach([Previewed, Target, Count, 0, 0], output.Write);
             Array.ForEach([Tally.Written, Tally.Changed, Tally.LeaseEnded, Tally.TooLarge], output.Write);
             Array.ForEach([Request.Cluster, Request.Prefix, Request.To, Request.Options, Goal], output.Write);
         });
         _file.Flush();
     }
 
-    private void ReadHeader()
+    /// <returns>The number of changes.</returns>
+    private long ReadHeader()
     {
-        Require(Read(Magic.Length).AsSpan().SequenceEqual(Magic));
+        var magic = Read(Magic.Length).AsSpan();
+        Require(magic.SequenceEqual(Magic) || magic.SequenceEqual(FirstMagic));
         using var input = ReadRecord();
-        (Previewed, Target, Count) = (input.ReadInt64(), input.ReadInt64(), input.ReadInt64());
-        _deletes = input.ReadInt64();
-        var next = input.ReadInt64();
+        (Previewed, Target) = (input.ReadInt64(), input.ReadInt64());
+        var (count, _, _) = (input.ReadInt64(), input.ReadInt64(), input.ReadInt64());
         Tally = new(input.ReadInt64(), input.ReadInt64(), input.ReadInt64(), input.ReadInt64());
         Request = new(input.ReadString(), input.ReadString(), input.ReadString(), input.ReadString());
         Goal = input.ReadString();
-        _firstOffset = _file.Position;
-        _file.Position = Math.Max(next, _firstOffset);
+        return count;
     }
 
     private void WriteRecord(Action<BinaryWriter> write)
@@ -232,7 +305,7 @@ internal sealed class UndoPlan : IDisposable
         if (!condition)
         {
             throw new IOException(
-                $"{_path}: expected an undo plan, found a damaged or foreign file. Move it away to start again.");
+                $"{FilePath}: expected an undo plan, found a damaged or foreign file. Move it away to start again.");
         }
     }
 }

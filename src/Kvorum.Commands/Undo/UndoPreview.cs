@@ -10,9 +10,20 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
 {
     private const int ShownMax = 20;
 
+    /// <summary>This many transactions, one after the other, take seconds.</summary>
+    private const int SlowMin = 1_000;
+
     private readonly List<(string Action, Bytes Key, string Now, string Then)> _shown = [];
-    private readonly Dictionary<string, long> _counts = new() { ["recreate"] = 0, ["revert"] = 0, ["delete"] = 0 };
+    private readonly Dictionary<string, long> _counts =
+        new() { ["recreate"] = 0, ["revert"] = 0, ["delete"] = 0, ["move"] = 0 };
+
     private long _leased;
+
+    /// <summary>Otherwise keys with a lease, then or now, stay as they are.</summary>
+    public bool IncludesLeased { get; init; }
+
+    /// <summary>Otherwise keys are recreated in key order, many at a revision, and no item is moved.</summary>
+    public bool KeepsOrder { get; init; } = true;
 
     public long Count => _counts.Values.Sum();
 
@@ -23,28 +34,31 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
         (await cluster.ListAsync(KeyRange.Of(range.From), new() { IsKeysOnly = true }, cancel).ConfigureAwait(false))
         .Revision;
 
-    /// <param name="includesLeased">Otherwise keys with a lease, then or now, stay as they are.</param>
-    public async Task CompareAsync(IAsyncEnumerable<KeyValue> present, bool includesLeased, Action<UndoChange> add)
+    /// <param name="present">It is read twice if items of a list or queue must move.</param>
+    public async Task CompareAsync(IAsyncEnumerable<KeyValue> present, Action<UndoChange> add)
     {
-        await foreach (var (then, now) in UndoChange.DifferencesAsync(past.Items, present).ConfigureAwait(false))
+        var order = new ItemOrder();
+        await foreach (var (then, now) in UndoChange.PairsAsync(past.Items, present).ConfigureAwait(false))
         {
-            if (!includesLeased && (then is { LeaseId: not 0 } || now is { LeaseId: not 0 }))
-            {
-                _leased++;
-                continue;
-            }
-
-            var key = (then?.Key ?? now?.Key).GetValueOrDefault();
-            var change = new UndoChange(key, then?.Value, then?.LeaseId ?? 0, now?.ModRevision ?? 0);
-            _counts[change.Action]++;
-            add(change);
-            if (_shown.Count < ShownMax)
-            {
-                _shown.Add((change.Action, key.ToArray(), Short(now), Short(then)));
-            }
+            order.Add(KeepsOrder ? then : null, now);
+            Compare(then, now, add);
         }
 
-        static string Short(KeyValue? item) => item is null ? "(missing)" : ByteText.Short(item.Value);
+        if (!order.FindDisplaced())
+        {
+            return;
+        }
+
+        await foreach (var pair in UndoChange.PairsAsync(past.Items, present).ConfigureAwait(false))
+        {
+            if (pair is ({ } then, { } now) && order.IsDisplaced(then, now))
+            {
+                // For etcd's queue another put is enough, unless a revert changes the revision that it compares.
+                var isMove = !ItemOrder.IsOfEtcd(then.Key) || then.Value != now.Value;
+                var change = new UndoChange(then.Key, then.Value, 0, isMove ? now.CreateRevision : now.ModRevision);
+                Add(change with { Rank = ItemOrder.PlaceOf(then).Revision, IsMove = isMove }, then, add);
+            }
+        }
     }
 
     public void Print(TextWriter output, string prefix)
@@ -66,6 +80,26 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
         output.WriteLine(Count == 0
             ? "Nothing to change."
             : $"{_counts["recreate"]} to recreate, {_counts["revert"]} to revert, {_counts["delete"]} to delete.");
+        if (_counts["move"] > 0)
+        {
+            output.WriteLine(
+                $"{_counts["move"]} to move: items of lists or queues that are written again, so that they follow "
+                + "older ones. --unordered leaves them.");
+        }
+
+        if (_counts["recreate"] + _counts["move"] > 0)
+        {
+            output.WriteLine(KeepsOrder
+                ? "Keys that come back keep their order of creation, but get new revisions: they follow all keys that "
+                    + "stay, and subscribers receive them again."
+                : "Keys that come back lose their order of creation, which lists and queues rely on.");
+        }
+
+        if (KeepsOrder && _counts["recreate"] > SlowMin)
+        {
+            output.WriteLine("Keeping the order can take a transaction for each key; --unordered is much faster.");
+        }
+
         if (_leased > 0)
         {
             output.WriteLine($"Left alone because of a lease: {_leased}. --include-leased changes those keys too.");
@@ -80,7 +114,41 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
         ["recreate"] = _counts["recreate"],
         ["revert"] = _counts["revert"],
         ["delete"] = _counts["delete"],
+        ["move"] = _counts["move"],
         ["leased"] = _leased,
         ["changes"] = _shown.Select(one => new JsonObject { ["action"] = one.Action }.With("key", one.Key)).ToJson(),
     }.WithOptional("to_time", past.Time is { } time ? Moment.Text(time) : null);
+
+    private static string Short(Bytes? value) => value is { } bytes ? ByteText.Short(bytes) : "(missing)";
+
+    private void Compare(KeyValue? then, KeyValue? now, Action<UndoChange> add)
+    {
+        var key = (then?.Key ?? now?.Key).GetValueOrDefault();
+        var change = new UndoChange(key, then?.Value, then?.LeaseId ?? 0, now?.ModRevision ?? 0);
+        if (change.IsMetBy(now))
+        {
+            return;
+        }
+
+        if (!IncludesLeased && (then is { LeaseId: not 0 } || now is { LeaseId: not 0 }))
+        {
+            _leased++;
+            return;
+        }
+
+        var rank = then is null ? UndoChange.Deleting
+            : now is null ? (KeepsOrder ? ItemOrder.PlaceOf(then).Revision : 0)
+            : then.Value.Length < now.Value.Length ? UndoChange.Shrinking : 0;
+        Add(change with { Rank = rank }, now, add);
+    }
+
+    private void Add(UndoChange change, KeyValue? now, Action<UndoChange> add)
+    {
+        _counts[change.Action]++;
+        add(change);
+        if (_shown.Count < ShownMax)
+        {
+            _shown.Add((change.Action, change.Key.ToArray(), Short(now?.Value), Short(change.Value)));
+        }
+    }
 }

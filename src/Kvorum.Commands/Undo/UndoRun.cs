@@ -12,7 +12,11 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
     private const int BatchBytesMax = 256 << 10;
     private const int NotesMax = 20;
 
+    /// <summary>The changes made since the later deletes were last read, and their revisions.</summary>
+    private readonly List<(UndoChange Change, long Revision)> _unchecked = [];
+
     private UndoTally _tally = plan.Tally;
+    private bool _mayRepeat = plan.IsResumed;
     private int _noted;
 
     /// <summary>Called before each transaction.</summary>
@@ -21,14 +25,21 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
     public async Task RunAsync()
     {
         var range = KeyRange.Prefix(plan.Request.Prefix);
-        var deletes = new LaterDeletes(cluster, range, plan.Previewed);
+        var deletes = new LaterDeletes(cluster, range, plan.Previewed, plan.MayRecreate);
         await using var closes = deletes.ConfigureAwait(false);
         var revision = await UndoPreview.RevisionAsync(cluster, range, cancel).ConfigureAwait(false);
-        while (plan.Take(BatchMax, BatchBytesMax) is [var first, ..] batch)
+        await deletes.CatchUpAsync(revision, cancel).ConfigureAwait(false);
+        while (plan.Next(BatchMax, BatchBytesMax) is [_, ..] batch)
         {
-            await deletes.CatchUpAsync(revision, first.Position, cancel).ConfigureAwait(false);
+            await BeforeWrite().ConfigureAwait(false);
+            cancel.ThrowIfCancellationRequested();
             await ApplyAsync(batch, deletes).ConfigureAwait(false);
-            deletes.Forget(batch.Select(change => change.Key));
+            if (_unchecked.Count >= BatchMax || _tally.Total == plan.Count || cancel.IsCancellationRequested)
+            {
+                await KeepLaterDeletesAsync(deletes).ConfigureAwait(false);
+            }
+
+            _mayRepeat = false;
             plan.Advance(_tally);
         }
 
@@ -40,24 +51,64 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
         }
     }
 
+    /// <summary>It cannot be cancelled, so that no item is left between the halves of its move.</summary>
     private async Task ApplyAsync(List<UndoChange> batch, LaterDeletes deletes)
     {
-        var wanted = batch.ToLookup(change => !(change.Recreates && deletes.Has(change.Key)));
-        List<UndoChange> changes = [.. wanted[true]];
-        foreach (var change in wanted[false])
+        var removals = await CommitAsync([.. batch.Where(change => change.IsMove)], change => change.ToRemoval())
+            .ConfigureAwait(false);
+        List<UndoChange> changes = [];
+        foreach (var change in batch.Where(change => !change.IsMove || removals.ContainsKey(change)))
         {
-            Changed(change);
+            if (change.IsMove ? removals[change] > 0 || _mayRepeat : !(change.Recreates && deletes.Has(change.Key)))
+            {
+                changes.Add(change);
+            }
+            else
+            {
+                Changed(change);
+            }
         }
 
+        var revisions = await CommitAsync(changes, change => change.ToStep()).ConfigureAwait(false);
+        foreach (var change in changes.Where(revisions.ContainsKey))
+        {
+            if (revisions[change] > 0 || change.IsMetBy(await cluster.GetAsync(change.Key).ConfigureAwait(false)))
+            {
+                _tally.Written++; // Or by the run that was interrupted.
+                _unchecked.AddRange(revisions[change] > 0 ? [(change, revisions[change])] : []);
+            }
+            else
+            {
+                Changed(change);
+            }
+        }
+    }
+
+    /// <summary>Commits one transaction or, if it is refused, one for each change.</summary>
+    /// <returns>Each change's revision, or 0 if its condition failed. Those that cannot be made are left out.</returns>
+    private async Task<Dictionary<UndoChange, long>> CommitAsync(List<UndoChange> changes, Func<UndoChange, Step> step)
+    {
+        var revisions = new Dictionary<UndoChange, long>(ReferenceEqualityComparer.Instance);
         try
         {
-            await (changes.Count > 0 ? CommitAsync(changes, deletes) : Task.CompletedTask).ConfigureAwait(false);
+            if (changes.Count > 0)
+            {
+                var done = await cluster.CommitAsync(new Transaction().Then([.. changes.Select(step)]))
+                    .ConfigureAwait(false);
+                foreach (var (change, result) in changes.Zip(done.Steps))
+                {
+                    revisions[change] = result.Inner is { Succeeded: true } ? done.Revision : 0;
+                }
+            }
         }
-        catch (KvorumRefusedException e) when (changes.Count > 1 && (e.Reason == "InvalidArgument" || HasLeaseEnded(e)))
+        catch (KvorumRefusedException) when (changes.Count > 1)
         {
             foreach (var change in changes)
             {
-                await ApplyAsync([change], deletes).ConfigureAwait(false);
+                if ((await CommitAsync([change], step).ConfigureAwait(false)).TryGetValue(change, out var revision))
+                {
+                    revisions[change] = revision;
+                }
             }
         }
         catch (KvorumRefusedException e) when (IsTooLarge(e))
@@ -70,36 +121,24 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
             _tally.LeaseEnded++;
             Note(changes[0], "its lease has ended");
         }
+
+        return revisions;
     }
 
-    private async Task CommitAsync(List<UndoChange> changes, LaterDeletes deletes)
+    /// <summary>Deletes again the keys that someone created and deleted just before they were recreated.</summary>
+    private async Task KeepLaterDeletesAsync(LaterDeletes deletes)
     {
-        await BeforeWrite().ConfigureAwait(false);
-        cancel.ThrowIfCancellationRequested();
-        var transaction = new Transaction().Then([.. changes.Select(change => change.ToStep())]);
-        var done = await cluster.CommitAsync(transaction, cancel: CancellationToken.None).ConfigureAwait(false);
-        await deletes.CatchUpAsync(done.Revision, changes[0].Position, CancellationToken.None).ConfigureAwait(false);
-        foreach (var (change, step) in changes.Zip(done.Steps))
+        await deletes.CatchUpAsync(_unchecked.LastOrDefault().Revision, CancellationToken.None).ConfigureAwait(false);
+        foreach (var (change, revision) in _unchecked
+            .Where(one => one.Change.Recreates && deletes.Has(one.Change.Key, before: one.Revision)))
         {
-            var isWritten = step.Inner is { Succeeded: true };
-            if (isWritten && change.Recreates && deletes.Has(change.Key, before: done.Revision))
-            {
-                // Someone created and deleted it after the last check, so that delete is made to stand.
-                var again = new UndoChange(change.Key, null, 0, done.Revision).ToStep();
-                await cluster.CommitAsync(new Transaction().Then(again), cancel: CancellationToken.None)
-                    .ConfigureAwait(false);
-                Changed(change);
-            }
-            else if (isWritten
-                || change.IsMetBy(await cluster.GetAsync(change.Key, cancel: cancel).ConfigureAwait(false)))
-            {
-                _tally.Written++; // Or by the run that was interrupted.
-            }
-            else
-            {
-                Changed(change);
-            }
+            await cluster.CommitAsync(new Transaction().Then(new UndoChange(change.Key, null, 0, revision).ToStep()))
+                .ConfigureAwait(false);
+            _tally.Written--;
+            Changed(change);
         }
+
+        _unchecked.Clear();
     }
 
     private static bool HasLeaseEnded(KvorumRefusedException refusal) => refusal.Reason == "NotFound";

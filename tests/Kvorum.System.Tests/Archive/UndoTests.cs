@@ -52,7 +52,7 @@ public sealed class UndoTests : IDisposable
             "p/\e[31m=old p/changed=old p/deleted=old p/raced=later p/reborn=later p/same=old q=later",
             await DumpAsync(client));
         Assert.Equal(
-            ["p/new", "p/\e[31m", "p/changed", "p/deleted"], // Deletes first, to make room under a quota.
+            ["p/new", "p/changed", "p/deleted", "p/\e[31m"], // Deletes first, and last the recreated keys by age.
             await watch.SelectMany(batch => batch.Changes).Select(one => $"{one.Key}").Take(4).ToListAsync());
         Assert.Empty(Directory.GetFiles(_folder.At("")));
     });
@@ -125,7 +125,7 @@ public sealed class UndoTests : IDisposable
         string[] undo = ["undo", "--prefix=p/", $"--endpoints={url}", $"--plan={Plan}", "--yes"];
 
         using var first = await KvorumProcess.RunAsync([.. undo, $"--to={before}"]);
-        Assert.True(first.ExitCode == 1 && first.Errors.Contains("Stopped after 64 of 200"), first.Errors);
+        Assert.True(first.ExitCode == 1 && first.Errors.Contains("Stopped after 100 of 200"), first.Errors);
         using var lifted = await KvorumProcess.RunAsync(["quota", "remove", .. quota]);
         await client.DeleteAsync("p/100");
         await client.CompactAsync(await client.PutAsync("p/299", "later"));
@@ -142,7 +142,7 @@ public sealed class UndoTests : IDisposable
         Assert.True(damaged.ExitCode == 1 && damaged.Errors.Contains("damaged or foreign"), damaged.Errors);
         await File.WriteAllBytesAsync(Plan, whole);
         using var declined = await KvorumProcess.RunAsync([.. undo[..^1], $"--to={before}"], "n"u8.ToArray());
-        Assert.True(declined.ExitCode == 1 && declined.Errors.Contains("136 of 200"), declined.Errors);
+        Assert.True(declined.ExitCode == 1 && declined.Errors.Contains("100 of 200"), declined.Errors);
 
         using var second = await KvorumProcess.RunAsync([.. undo, $"--to={before}"]);
         Assert.True(second.Output.Contains("Put back 199 of 200 keys."), second.Output + second.Errors);
@@ -194,7 +194,8 @@ public sealed class UndoTests : IDisposable
         await client.Auth.GrantRoleAsync("ann", "team");
         await client.Auth.EnableAsync();
 
-        Assert.Equal(25, (int?)(await UndoAsync(url, $"--to={before}", "--user=ann:pw"))["written"]);
+        var result = await UndoAsync(url, $"--to={before}", "--user=ann:pw", "--unordered");
+        Assert.Equal(25, (int?)result["written"]);
         using var foreign = await KvorumProcess.RunAsync(
             ["undo", "--prefix=q/", $"--to={before}", $"--endpoints={url}", "--user=ann:pw", "--dry-run"]);
         Assert.True(foreign.ExitCode == 1 && foreign.Errors.Contains("ermission"), foreign.Errors);
@@ -228,8 +229,13 @@ public sealed class UndoTests : IDisposable
         },
         flags);
 
-    private static Task<long[]> PutAsync(KvorumClient client, params string[] keys) =>
-        Task.WhenAll(keys.Select(key => client.PutAsync(key, "old")));
+    private static async Task PutAsync(KvorumClient client, params string[] keys)
+    {
+        foreach (var key in keys)
+        {
+            await client.PutAsync(key, "old");
+        }
+    }
 
     private static async Task<string> DumpAsync(KvorumClient client) =>
         string.Join(' ', (await client.ListAsync(KeyRange.All)).Items.Select(item => $"{item.Key}={item.Text}"));

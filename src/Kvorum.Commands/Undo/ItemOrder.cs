@@ -1,0 +1,79 @@
+using System.Text;
+using System.Text.RegularExpressions;
+using Kvorum.Client;
+
+namespace Kvorum.Commands.Undo;
+
+/// <summary>
+/// Finds the items of lists and queues that would be out of order after an undo: a recreated item goes to the end, so
+/// all that followed it must move too. Only keys of a known form count, because a move is visible to watchers.
+/// </summary>
+internal sealed partial class ItemOrder
+{
+    /// <summary>By collection. An item that the undo writes has no present place.</summary>
+    private readonly Dictionary<Bytes, List<(ListPosition Then, ListPosition? Now)>> _items = [];
+
+    /// <summary>By collection, the past place of the first item that cannot stay where it is.</summary>
+    private readonly Dictionary<Bytes, ListPosition> _firstDisplaced = [];
+
+    /// <summary>Whether the key is one of etcd's Queue recipe, which ends in the Unix time in nanoseconds.</summary>
+    public static bool IsOfEtcd(Bytes key) => EtcdItem().IsMatch(NameOf(key));
+
+    /// <summary>etcd's queue takes the oldest modification; everything else, including locks, the oldest key.</summary>
+    public static ListPosition PlaceOf(KeyValue item) =>
+        IsOfEtcd(item.Key) ? new(item.ModRevision, 0) : ItemKeys.PositionOf(item);
+
+    public void Add(KeyValue? then, KeyValue? now)
+    {
+        if (then is null || CollectionOf(then, now) is not { } collection)
+        {
+            return;
+        }
+
+        if (!_items.TryGetValue(collection, out var items))
+        {
+            _items[collection.ToArray()] = items = [];
+        }
+
+        var stays = now is not null && (now.Value == then.Value || !IsOfEtcd(then.Key));
+        items.Add((PlaceOf(then), stays ? PlaceOf(now!) : null)); // It exists if it stays.
+    }
+
+    /// <summary>Call it after the last <see cref="Add"/>.</summary>
+    /// <returns>Whether any item is out of order or follows one that is.</returns>
+    public bool FindDisplaced()
+    {
+        foreach (var (collection, items) in _items)
+        {
+            items.Sort();
+            var staying = items.TakeWhile((item, i) => item.Now is not null
+                && (i == 0 || item.Now > items[i - 1].Now || item.Then == items[i - 1].Then)).Count();
+            if (staying < items.Count)
+            {
+                _firstDisplaced[collection] = items[staying].Then;
+            }
+        }
+
+        return _firstDisplaced.Count > 0;
+    }
+
+    public bool IsDisplaced(KeyValue then, KeyValue now) => CollectionOf(then, now) is { } collection
+        && _firstDisplaced.TryGetValue(collection, out var first) && PlaceOf(then) >= first;
+
+    /// <returns>Null for other keys. Those with a lease, such as the marks of taken items, never move.</returns>
+    private static Bytes? CollectionOf(KeyValue then, KeyValue? now) =>
+        then.LeaseId == 0 && now is not { LeaseId: not 0 } && NameOf(then.Key) is var name
+        && (KvorumItem().IsMatch(name) || EtcdItem().IsMatch(name))
+            ? new Bytes(then.Key.Memory[..^name.Length])
+            : default(Bytes?);
+
+    private static string NameOf(Bytes key) =>
+        Encoding.Latin1.GetString(key.Span[(key.Span.LastIndexOf((byte)'/') + 1)..]);
+
+    /// <summary>As <see cref="ItemKeys"/> writes it: a random UUID and an index below 128.</summary>
+    [GeneratedRegex("^[0-9a-f]{12}4[0-9a-f]{19}00[0-7][0-9a-f]$")]
+    private static partial Regex KvorumItem();
+
+    [GeneratedRegex("^[12][0-9]{18}$")]
+    private static partial Regex EtcdItem();
+}

@@ -1,0 +1,204 @@
+using Kvorum.Client;
+using Kvorum.Commands.Archive;
+using Kvorum.Commands.Tests.Archive;
+using Kvorum.Commands.Undo;
+using static Kvorum.Commands.Tests.Archive.ArchivedNode;
+
+namespace Kvorum.Commands.Tests.Undo;
+
+public sealed class UndoOrderTests : IAsyncLifetime
+{
+    private static readonly KeyRange Range = KeyRange.Prefix("p/");
+    private static readonly int[] Numbers = [.. Enumerable.Range(0, 80)];
+
+    private readonly ArchivedNode _node = new();
+
+    private KvorumClient Client => _node.Client;
+
+    private DistributedList<int> List => new(Client, "p/list");
+
+    private string Plan => _node.Folder.At("plan");
+
+    public ValueTask InitializeAsync() =>
+        new(_node.StartAsync(_node.Options() with { Archive = null }, waits: false));
+
+    public ValueTask DisposeAsync() => _node.DisposeAsync();
+
+    [Theory]
+    [InlineData(0, 80, 80)]
+    [InlineData(0, 3, 80)]
+    [InlineData(7, 1, 73)]
+    [InlineData(78, 2, 2)]
+    public async Task A_list_comes_back_in_order_for_readers_and_subscribers(int first, int removed, int written)
+    {
+        var before = await FillAsync();
+        foreach (var item in (await List.ReadAsync(Cancel)).Skip(first).Take(removed))
+        {
+            await List.RemoveAsync(item, Cancel);
+        }
+
+        Assert.Equal(new UndoTally { Written = written }, await UndoAsync(before));
+
+        var items = await List.ReadAsync(Cancel);
+        Assert.Equal(Numbers, items.Select(item => item.Value));
+        Assert.Equal(80, items.DistinctBy(item => item.Position).Count());
+        var resumed = List.FollowAsync(items[0].Position, Cancel).Select(item => item.Value).Take(79);
+        Assert.Equal(Numbers[1..], await resumed.ToArrayAsync(Cancel));
+        Assert.Equal(default, await UndoAsync(before));
+    }
+
+    [Fact]
+    public async Task Queues_of_both_kinds_get_their_consumed_items_back_in_front_and_other_keys_stay()
+    {
+        var queue = new DistributedQueue<int>(Client, "p/queue");
+        var before = 0L;
+        foreach (var number in Numbers[..6])
+        {
+            await queue.EnqueueAsync(number, Cancel);
+            await Client.PutAsync($"p/etcd/189359460500000000{9 - number}", $"{number}", cancel: Cancel);
+            before = await Client.PutAsync($"p/plain/{9 - number}", $"{number}", cancel: Cancel);
+        }
+
+        await queue.DequeueAsync(Cancel);
+        await Client.DeleteAsync("p/etcd/1893594605000000009", cancel: Cancel);
+        await Client.PutAsync("p/etcd/1893594605000000006", "overwritten", cancel: Cancel);
+        await Client.DeleteAsync("p/plain/9", cancel: Cancel);
+        await Client.DeleteAsync("p/plain/8", cancel: Cancel);
+
+        await UndoAsync(before);
+
+        foreach (var number in Numbers[..6])
+        {
+            Assert.Equal(number, await queue.DequeueAsync(Cancel));
+        }
+
+        Assert.Equal("012345", await ValuesAsync("p/etcd/", item => item.ModRevision));
+        Assert.Equal("234501", await ValuesAsync("p/plain/", item => item.CreateRevision));
+    }
+
+    [Fact]
+    public async Task A_list_that_was_put_back_without_its_order_is_repaired()
+    {
+        var before = await FillAsync();
+        await List.ClearAsync(Cancel);
+        await UndoAsync(before, keepsOrder: false);
+
+        await UndoAsync(before);
+
+        Assert.Equal(Numbers, (await List.ReadAsync(Cancel)).Select(item => item.Value));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_undo_that_was_killed_within_a_move_finishes_with_or_without_its_plan(bool hasPlan)
+    {
+        var before = await FillAsync();
+        var items = await List.ReadAsync(Cancel);
+        await List.RemoveAsync(items[0], Cancel);
+        using (var plan = await PlanAsync(before, Plan))
+        {
+            var run = new UndoRun(Client, plan, TextWriter.Null, Cancel)
+            {
+                BeforeWrite = () => plan.Tally.Total == 3 ? throw new TimeoutException() : Task.CompletedTask,
+            };
+            await Assert.ThrowsAsync<TimeoutException>(run.RunAsync);
+        }
+
+        await List.RemoveAsync(items[3], Cancel);
+
+        using var next = hasPlan ? UndoPlan.Open(Plan) : await PlanAsync(before, path: null);
+        await new UndoRun(Client, next, TextWriter.Null, Cancel).RunAsync();
+        Assert.Equal(Numbers, (await List.ReadAsync(Cancel)).Select(item => item.Value));
+    }
+
+    [Fact]
+    public async Task An_item_that_is_removed_after_the_preview_is_not_moved_back()
+    {
+        var before = await FillAsync();
+        var items = await List.ReadAsync(Cancel);
+        await List.RemoveAsync(items[0], Cancel);
+        using var plan = await PlanAsync(before, path: null);
+        await List.RemoveAsync(items[1], Cancel);
+
+        await new UndoRun(Client, plan, TextWriter.Null, Cancel).RunAsync();
+
+        Assert.Equal(new UndoTally { Written = 79, Changed = 1 }, plan.Tally);
+        Assert.Equal([0, .. Numbers[2..]], (await List.ReadAsync(Cancel)).Select(item => item.Value));
+    }
+
+    [Fact]
+    public async Task An_undo_completes_if_its_result_fits_the_quota()
+    {
+        var large = new byte[300_000]; // Each gets a transaction of its own.
+        await Client.PutAsync("p/a", large, cancel: Cancel);
+        await Client.PutAsync("p/b", large, cancel: Cancel);
+        var before = await Client.PutAsync("p/y", "", cancel: Cancel);
+        await Client.DeleteAsync("p/a", cancel: Cancel);
+        await Client.PutAsync("p/b", "", cancel: Cancel);
+        await Client.PutAsync("p/y", large, cancel: Cancel);
+        await Client.PutAsync("p/z", large, cancel: Cancel);
+        await Wait.UntilAsync(
+            "the cluster version", Wait.Usual,
+            () => _node.Server.Context.Status.ClusterVersion >= Kv.ClusterVersion.Quotas);
+        var quota = new Kv.PrefixQuota("p/"u8.ToArray()) { BytesMax = 600_009, KeysMax = 3 };
+        await _node.Server.Context.Gate.RunningNode.ProposeAsync(new Kv.SetQuota(quota), Wait.Usual, Cancel);
+
+        Assert.Equal(new UndoTally { Written = 4 }, await UndoAsync(before));
+    }
+
+    /// <summary>Release 0.3 wrote it, and stopped at a quota after deleting p/z.</summary>
+    [Fact]
+    public void A_plan_of_the_first_format_resumes()
+    {
+        File.Copy(Repository.At("tests/Kvorum.Commands.Tests/Undo/Version1.plan"), Plan);
+        using var plan = UndoPlan.Open(Plan);
+
+        Assert.Equal((3, 1), (plan.Count, plan.Tally.Written));
+        Assert.Equal(["recreate p/a", "recreate p/b"], plan.Next(64, 1_000).Select(one => $"{one.Action} {one.Key}"));
+    }
+
+    [Fact]
+    public void Without_a_writable_directory_a_large_undo_asks_for_one()
+    {
+        Assert.Equal((true, false), (UndoPlan.IsWritable(Plan), UndoPlan.IsWritable($"{Plan}/missing/plan")));
+        using var plan = UndoPlan.Draft(null, new("", "p/", "1", ""), 2, 1, "");
+
+        var refusal = Assert.Throws<IOException>(() => plan.Add(new("p/a", new byte[32 << 20], 0, 0)));
+
+        Assert.EndsWith("name a file in a writable directory.", refusal.Message);
+    }
+
+    /// <summary>Single appends around one that is larger than a transaction of an undo.</summary>
+    private async Task<long> FillAsync()
+    {
+        var last = default(ListPosition);
+        foreach (var items in Numbers[..5].Chunk(1).Append(Numbers[5..75]).Concat(Numbers[75..].Chunk(1)))
+        {
+            last = await List.AppendAsync(items, Cancel);
+        }
+
+        return last.Revision;
+    }
+
+    private async Task<string> ValuesAsync(string prefix, Func<KeyValue, long> order) => string.Concat(
+        (await Client.ListAsync(KeyRange.Prefix(prefix), cancel: Cancel)).Items.OrderBy(order).Select(one => one.Text));
+
+    private async Task<UndoPlan> PlanAsync(long revision, string? path, bool keepsOrder = true)
+    {
+        var (past, _) = await PastKeys.InHistoryAsync(Client, Range, new Moment(revision), Cancel);
+        var now = await UndoPreview.RevisionAsync(Client, Range, Cancel);
+        var plan = UndoPlan.Draft(path, new("", "p/", "", ""), now, revision, "");
+        await new UndoPreview(Assert.IsType<PastKeys>(past), now) { KeepsOrder = keepsOrder }
+            .CompareAsync(Client.ScanAsync(Range, new ReadOptions { AtRevision = now }, Cancel), plan.Add);
+        plan.Confirm();
+        return plan;
+    }
+
+    private async Task<UndoTally> UndoAsync(long revision, bool keepsOrder = true)
+    {
+        using var plan = await PlanAsync(revision, path: null, keepsOrder);
+        await new UndoRun(Client, plan, TextWriter.Null, Cancel).RunAsync();
+        return plan.Tally;
+    }
+}
