@@ -21,7 +21,7 @@ internal static class PruneCommand
         };
         var dryRun = new Option<bool>("--dry-run")
         {
-            Description = "Only print which members would be removed; the quorum is not checked.",
+            Description = "Only print which members would be removed.",
         };
         var command = new Command("prune", "Remove several members, one at a time. Safe to repeat.") { names, dryRun };
         return command.WithClient(async (parsed, cluster, cancel) =>
@@ -44,17 +44,34 @@ internal static class PruneCommand
         });
     }
 
-    /// <summary>Failed members go first: removing a healthy one before them could cost the quorum.</summary>
-    private static string[] Plan(MembersReport report, string[] unwanted) =>
-        report.Members.Any(member => !unwanted.Contains(member.Name) && member.Kind == "voter")
-            ? [
-                .. report.Members.Where(member => unwanted.Contains(member.Name))
-                    .OrderBy(member => (member.IsLeader, member.IsConnected && member.MayVote))
-                    .Select(member => member.Name),
-            ]
-            : throw new CommandFailedException(
+    /// <summary>
+    /// Failed members go first. Each later removal then lowers the margin, so if the remaining voters have a quorum,
+    /// every step has one.
+    /// </summary>
+    private static string[] Plan(MembersReport report, string[] unwanted)
+    {
+        var members = report.Members.ToLookup(member => unwanted.Contains(member.Name));
+        MemberReport[] voters = [.. members[false].Where(member => member.Kind == "voter")];
+        string[] failed = [.. voters.Where(member => !IsHealthy(member)).Select(member => member.Name)];
+        var now = $"Now: {ChangeText.Voters(report)}.";
+        if (voters is [])
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed, $"No voter would remain, so no member was removed. {now}");
+        }
+
+        if (members[true].Any(member => member.Kind == "voter") && 2 * failed.Length >= voters.Length)
+        {
+            throw new CommandFailedException(
                 ExitCode.Failed,
-                $"No voter would remain, so no member was removed. Now: {ChangeText.Voters(report)}.");
+                $"The remaining voters have no quorum without {ListOf(failed)}, so no member was removed. Restart, "
+                + $"replace or remove the failed members first. {now}");
+        }
+
+        return [.. members[true].OrderBy(member => (member.IsLeader, IsHealthy(member))).Select(member => member.Name)];
+    }
+
+    private static bool IsHealthy(MemberReport member) => member.IsConnected && member.MayVote;
 
     private static async Task<MembersReport> RemoveAsync(
         MemberCalls calls, string[] plan, int done, CancellationToken cancel)

@@ -35,7 +35,7 @@ public sealed class MemberCommandTests
     });
 
     [Fact]
-    public Task Prune_keeps_a_voter_and_says_how_far_it_came() => Cluster.RunAsync(3, async cluster =>
+    public Task Prune_removes_nobody_unless_a_quorum_remains() => Cluster.RunAsync(3, async cluster =>
     {
         var leader = await cluster.LeaderAsync();
         var others = cluster.Nodes.Where(node => node != leader).ToArray();
@@ -48,17 +48,18 @@ public sealed class MemberCommandTests
         var planned = await JsonAsync(cluster, "member", "prune", "n9", leader.Name, "idle", "--dry-run");
         Assert.Equal(["idle", leader.Name], Names(planned, "would_remove"));
 
-        // The learner can go, but without the second healthy voter there would be no quorum.
+        // The learner could go, but without the second healthy voter there would be no quorum.
         others[0].Kill();
         await Wait.UntilAsync("the leader to miss a voter", Wait.Usual, async () =>
         {
             using var trial = await KvorumProcess.RunAsync(
-                ["member", "remove", others[1].Name, "--dry-run", "--endpoints", leader.ClientUrl]);
+                ["member", "prune", others[1].Name, "--dry-run", "--endpoints", leader.ClientUrl]);
             return trial.ExitCode == 1;
         });
         using var half = await PruneAsync(others[1].Name, "idle");
         Assert.Equal(1, half.ExitCode);
-        Assert.Contains($"Removed idle, and stopped at {others[1].Name}.", half.Errors, StringComparison.Ordinal);
+        Assert.Contains($"without {others[0].Name}, so no member was removed", half.Errors, StringComparison.Ordinal);
+        Assert.Equal(["idle"], Names(await JsonAsync(cluster, "member", "prune", "idle"), "removed"));
 
         var rest = await JsonAsync(cluster, "member", "prune", others[1].Name, others[0].Name, "idle");
         Assert.Equal([others[0].Name, others[1].Name], Names(rest, "removed"));
