@@ -28,6 +28,11 @@ internal sealed class ClusterNodes(string path, List<string> errors)
         }
     }
 
+    /// <summary>Each node's own settings over the shared ones.</summary>
+    public IEnumerable<(string Name, Dictionary<string, GivenSetting> Settings)> All(
+        IReadOnlyDictionary<string, GivenSetting> shared) =>
+        _nodes.Select(node => (node.Key, node.Value.Concat(shared).DistinctBy(pair => pair.Key).ToDictionary()));
+
     /// <summary>Lays the settings of the named node over the shared ones, and adds the initial cluster.</summary>
     /// <param name="above">The flags and variables, which override the file.</param>
     public void Select(Dictionary<string, GivenSetting> shared, IReadOnlyDictionary<string, GivenSetting> above)

@@ -21,7 +21,7 @@ internal static class ConfigCommand
             var warnings = new List<string>();
             try
             {
-                var (settings, given) = options.ReadWithSources(parsed, warnings, hidesToken: true);
+                var (settings, given) = options.ReadWithSources(parsed, warnings, isReview: true);
                 Print(parsed.Format(), EffectiveSettings.Of(settings, given), warnings);
                 return ExitCode.Done;
             }

@@ -25,11 +25,12 @@ internal static class ServeSettingsReader
         ICollection<string> warnings) => ReadWithSources(flags, environment, warnings).Settings;
 
     /// <summary>As <see cref="Read"/>, and also the text that won for each setting.</summary>
+    /// <param name="isReview">For 'kvorum config': hides the token, and also checks the file's other nodes.</param>
     public static (ServeSettings Settings, IReadOnlyDictionary<string, GivenSetting> Given) ReadWithSources(
         IReadOnlyDictionary<string, string> flags,
         IReadOnlyDictionary<string, string> environment,
         ICollection<string> warnings,
-        bool hidesToken = false)
+        bool isReview = false)
     {
         var errors = new List<string>();
         var given = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
@@ -48,8 +49,9 @@ internal static class ServeSettingsReader
         var inFile = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
         if (file is not null && !(isEtcd && file.Length == 0))
         {
-            new SettingsFile(PathArgument.Read("--config-file", file), isEtcd, warnings, errors)
-                .ReadInto(inFile, above: given);
+            var reader = new SettingsFile(PathArgument.Read("--config-file", file), isEtcd, warnings, errors);
+            reader.ReadInto(inFile, above: given);
+            errors.AddRange(isReview && errors.Count == 0 ? OtherNodes.Problems(reader, given, inFile) : []);
         }
 
         // etcd obeys its file rather than its flags, so the file says where its data is.
@@ -75,7 +77,7 @@ internal static class ServeSettingsReader
         if (settings.Server.InitialClusterToken is var token && token != TypedText.Clean(token))
         {
             warnings.Add(
-                $"--initial-cluster-token {(hidesToken ? EffectiveSettings.Hidden : TypedText.Quote(token))} includes "
+                $"--initial-cluster-token {(isReview ? EffectiveSettings.Hidden : TypedText.Quote(token))} includes "
                 + "quotes or white space; nodes that have the token without them belong to another cluster");
         }
 

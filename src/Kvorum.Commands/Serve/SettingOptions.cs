@@ -37,7 +37,7 @@ internal sealed class SettingOptions
 
     /// <exception cref="UsageException">One line per wrong setting.</exception>
     public (ServeSettings Settings, IReadOnlyDictionary<string, GivenSetting> Given) ReadWithSources(
-        ParseResult parsed, ICollection<string> warnings, bool readsEtcdVariables = true, bool hidesToken = false)
+        ParseResult parsed, ICollection<string> warnings, bool readsEtcdVariables = true, bool isReview = false)
     {
         var flags = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (var option in _options)
@@ -50,7 +50,7 @@ internal sealed class SettingOptions
         }
 
         return ServeSettingsReader.ReadWithSources(
-            flags, EnvironmentVariables(readsEtcdVariables), warnings, hidesToken);
+            flags, EnvironmentVariables(readsEtcdVariables), warnings, isReview);
     }
 
     private static Option<string?> Hidden(string name, ArgumentArity arity) =>

@@ -9,6 +9,9 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
 {
     private const string ExpectedValue = "a string, number, boolean or list of strings";
 
+    /// <summary>After <see cref="ReadInto"/>: what the file gives each of its nodes.</summary>
+    public IReadOnlyList<(string Name, Dictionary<string, GivenSetting> Settings)> Nodes { get; private set; } = [];
+
     /// <param name="above">The flags and variables, which may name one of the file's nodes.</param>
     public void ReadInto(Dictionary<string, GivenSetting> given, IReadOnlyDictionary<string, GivenSetting> above)
     {
@@ -115,6 +118,7 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
 
         if (errors.Count == errorsBefore)
         {
+            Nodes = [.. nodes.All(shared)];
             nodes.Select(shared, above);
         }
     }

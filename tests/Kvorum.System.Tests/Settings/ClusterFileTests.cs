@@ -81,6 +81,32 @@ public sealed class ClusterFileTests : IDisposable
         Assert.Contains(expected, error.Message.Replace(_directory.At("cluster"), "F"));
     }
 
+    [Theory]
+    [InlineData("quota-backend-bytes: plenty", "Node b: --quota-backend-bytes: expected")]
+    [InlineData("listen-client-urls: 'b:2379'", "Node b: --listen-client-urls: expected")]
+    [InlineData("heartbeat-interval: 1s", "Node b: --election-timeout: expected at least 5 times")]
+    [InlineData("auto-compaction-retention: long", "Node b: --auto-compaction-retention: expected")]
+    [InlineData("listen-client-urls: 'http://b:1'", "Node b: --listen-peer-urls: expected ports that differ")]
+    [InlineData("root-password-file: /only/on/b, data-dir: /also/there", null)]
+    [InlineData("join: 'a:2379'", null)]
+    [InlineData("lab-remote: true", null)]
+    public void Only_a_review_checks_the_values_of_another_node(string setting, string? expected)
+    {
+        var file = "nodes:\n  a: {listen-peer-urls: 'http://a:1'}\n"
+            + $"  b: {{listen-peer-urls: 'http://b:1', {setting}}}";
+        Assert.Equal("a", Read(file, ("name", "a")).Name);
+
+        Dictionary<string, string> flags = new()
+        {
+            ["config-file"] = _directory.At("cluster"),
+            ["name"] = "a",
+            ["lab"] = "true",
+        };
+        var error = Record.Exception(() => ServeSettingsReader.ReadWithSources(
+            flags, new Dictionary<string, string>(), _warnings, isReview: true));
+        Assert.True(expected is null ? error is null : error?.Message.Contains(expected) == true, error?.Message);
+    }
+
     [Fact]
     public void A_node_that_listens_elsewhere_keeps_its_URL_in_the_file()
     {

@@ -1,0 +1,43 @@
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Serve;
+
+/// <summary>Checks the nodes of a cluster's file that were not named, as far as another machine can.</summary>
+internal static class OtherNodes
+{
+    /// <param name="above">The flags and variables, which the other nodes may have too.</param>
+    /// <param name="inFile">The named node's settings, whose problems are reported anyway.</param>
+    public static IEnumerable<string> Problems(
+        SettingsFile file, IReadOnlyDictionary<string, GivenSetting> above,
+        IReadOnlyDictionary<string, GivenSetting> inFile)
+    {
+        var named = TypedText.Clean((above.GetValueOrDefault("name") ?? inFile.GetValueOrDefault("name"))?.Text ?? "");
+        var known = ProblemsOf(inFile.Concat(above));
+        return
+            from node in file.Nodes
+            where node.Name != named
+            from problem in ProblemsOf(node.Settings.Concat(above.Where(pair => !IsAddress(pair.Key)))).Except(known)
+            select $"Node {node.Name}: {problem}";
+    }
+
+    /// <summary>The first setting of each name counts.</summary>
+    private static List<string> ProblemsOf(IEnumerable<KeyValuePair<string, GivenSetting>> given)
+    {
+        var errors = new List<string>();
+        var settings = ServeSettingsReader.Apply(
+            given.DistinctBy(pair => pair.Key).Where(pair => !IsPath(pair.Key)).ToDictionary(), errors);
+        if (errors.Count == 0)
+        {
+            // Whether a node may differ from the initial cluster depends on its data directory.
+            (settings with { Server = settings.Server with { InitialCluster = [] } }).Complete(errors);
+        }
+
+        return errors;
+    }
+
+    /// <summary>A path means something only on its node's machine.</summary>
+    private static bool IsPath(string name) => ServeSettingsTable.Find(name)?.ValueName is "FILE" or "DIR" or "OUTPUTS";
+
+    private static bool IsAddress(string name) =>
+        name is "initial-cluster-state" || ServeSettingsTable.Find(name)?.ValueName is "URLS";
+}
