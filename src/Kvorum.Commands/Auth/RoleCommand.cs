@@ -35,9 +35,17 @@ internal static class RoleCommand
             AuthVerb.Role(), type,
         };
         var range = AddRange(command);
-        return command.Changes((parsed, auth, cancel) => auth.GrantPermissionAsync(
-            parsed.Role(), Enum.Parse<PermissionType>(parsed.GetRequiredValue(type), ignoreCase: true), range(parsed),
-            cancel));
+        return command.Changes(async (parsed, auth, cancel) =>
+        {
+            var access = Enum.Parse<PermissionType>(parsed.GetRequiredValue(type), ignoreCase: true);
+            await auth.GrantPermissionAsync(parsed.Role(), access, range(parsed), cancel).ConfigureAwait(false);
+            if (parsed.GetRequiredValue<string>("KEY").Contains('*', StringComparison.Ordinal))
+            {
+                await Console.Error.WriteLineAsync(
+                    "Warning: '*' is not a wildcard. To cover all keys below 'shop/', grant 'shop/' with --prefix.")
+                    .ConfigureAwait(false);
+            }
+        });
     }
 
     private static Command Revoke()

@@ -28,7 +28,7 @@ internal static class UserDeletion
 
     private static async Task<int> ReportAsync(ParseResult parsed, KvorumClient cluster, CancellationToken cancel)
     {
-        await cluster.Auth.DeleteUserAsync(parsed.User(), cancel).ConfigureAwait(false);
+        await DeleteAsync(cluster, parsed.User(), cancel).ConfigureAwait(false);
         var (result, note) = (new JsonObject { ["ok"] = true }, "");
         try
         {
@@ -70,7 +70,7 @@ internal static class UserDeletion
         if (exists || held == 0)
         {
             // A name that has neither a user nor leases gets the cluster's usual error.
-            await cluster.Auth.DeleteUserAsync(user, cancel).ConfigureAwait(false);
+            await DeleteAsync(cluster, user, cancel).ConfigureAwait(false);
         }
 
         try
@@ -85,6 +85,21 @@ internal static class UserDeletion
                 "The user was deleted, but may still hold leases. Repeat the command as a user with the role root.")
                 .ConfigureAwait(false);
             throw;
+        }
+    }
+
+    /// <summary>etcd's text for deleting root does not say what is wrong.</summary>
+    private static async Task DeleteAsync(KvorumClient cluster, string user, CancellationToken cancel)
+    {
+        try
+        {
+            await cluster.Auth.DeleteUserAsync(user, cancel).ConfigureAwait(false);
+        }
+        catch (KvorumRefusedException e)
+            when (user == AuthClient.Root && e.Reason is "InvalidArgument" && !e.IsAccessError)
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed, $"{ErrorText.Of(e)} The user root cannot be deleted while authentication is on.");
         }
     }
 

@@ -127,6 +127,10 @@ internal sealed class QuotaRoutes(RequestGate gate)
             var prefix = ((PrefixQuota)quota).Prefix;
             var uses = gate.Quotas.Prefixes.Where(use => use.Quota.Prefix.Span.SequenceEqual(prefix.Span)).ToList();
             used = limit => uses is [var use] ? TenantUse.Of(use, limit) : null;
+            if (prefix.Span.Contains((byte)'*') && uses is [{ Keys: 0 }])
+            {
+                return ["No key has this prefix, in which '*' is not a wildcard. 'shop/' covers all keys below it."];
+            }
         }
 
         return limits.Where(limit => used(limit.Name) > limit.Max).Select(limit => FormattableString.Invariant(

@@ -38,6 +38,16 @@ public sealed class QuotaCommandTests(CommandFixture kvorum)
         Task<string> ListAsync() => kvorum.RunAsync(["quota", "list", "--output=simple"]);
     }
 
+    [Fact]
+    public async Task A_star_draws_a_warning_unless_a_key_has_it()
+    {
+        string[] set = ["quota", "set", "prefix", "starred/*", "--keys=9"];
+        Assert.Contains("'*' is not a wildcard", (await kvorum.TryAsync(set)).Errors);
+        await kvorum.RunAsync(["put", "starred/*.example", "1"]);
+        Assert.Empty((await kvorum.TryAsync(set)).Errors);
+        await kvorum.RunAsync(["quota", "remove", "prefix", "starred/*"]);
+    }
+
     [Theory]
     [InlineData("prefix a --bytes=-1", "a size of 0 or more")]
     [InlineData("prefix a --bytes=1GB", "1GiB (powers of 1024)")]
