@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Ways around authentication, as the nodes report them while it is on.</summary>
+/// <summary>Ways around authentication, and nodes that admit certificates which others refuse.</summary>
 internal static class AuthFindings
 {
     private static readonly Finding[] Known =
@@ -26,7 +26,33 @@ internal static class AuthFindings
             "Run applications that need only some keys as clients."),
     ];
 
-    public static IEnumerable<Finding> Of(Checkup checkup) =>
+    public static IEnumerable<Finding> Of(Checkup checkup) => Bypasses(checkup).Concat(LaxerChecks(checkup));
+
+    /// <summary>One node that admits a certificate gives it all the data.</summary>
+    private static IEnumerable<Finding> LaxerChecks(Checkup checkup)
+    {
+        NodeReport[] nodes = [.. checkup.Answered.Select(node => node.Now).Where(node => node.TlsChecks is not null)];
+        foreach (var flag in nodes.SelectMany(node => node.TlsChecks?.Keys ?? []).Distinct())
+        {
+            var strictest = nodes.OrderByDescending(Count).First();
+            string[] laxer = [.. nodes.Where(node => Count(node) < Count(strictest)).Select(node => node.Title)];
+            if (laxer.Length > 0)
+            {
+                yield return new Finding(
+                    Severity.Weak, "tls-checks-differ",
+                    $"Callers that {strictest.Title} refuses because of --{flag} are admitted by "
+                        + $"{string.Join(", ", laxer)}.",
+                    $"Give every node the same --{flag}. If it names a file, copy that to every node.")
+                {
+                    Nodes = laxer,
+                };
+            }
+
+            long Count(NodeReport node) => node.TlsChecks?.GetValueOrDefault(flag) ?? 0;
+        }
+    }
+
+    private static IEnumerable<Finding> Bypasses(Checkup checkup) =>
         from finding in Known
         let names = checkup.Answered.Where(node => node.Now.AuthWarnings?.Contains(finding.Code) == true)
             .Select(node => node.Name).ToArray()

@@ -109,6 +109,12 @@ internal sealed record NodeReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<string>? AuthWarnings { get; set; }
 
+    /// <summary>
+    /// The settings that restrict certificates, by flag: 1, or a revocation list's entries. Null up to release 0.3.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyDictionary<string, long>? TlsChecks { get; set; }
+
     /// <summary>Null for releases 0.1 and 0.2.</summary>
     [JsonPropertyName("health")]
     public SelfReport? SelfCheck { get; set; }

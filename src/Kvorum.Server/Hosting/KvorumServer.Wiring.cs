@@ -169,6 +169,7 @@ public sealed partial class KvorumServer
         new(() => DataDisk.FreeBytes(options.DataPath))
         {
             SharesCaWithPeers = tls.SharesCa,
+            TlsChecks = tls.Checks,
             BytesSent = () => host.Transport.BytesSent,
             OutgoingFramesDropped = () => host.Transport.FramesDropped,
             PeerTraffic = () => host.Transport.Traffic,

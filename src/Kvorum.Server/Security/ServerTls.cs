@@ -52,6 +52,18 @@ internal sealed class ServerTls : IDisposable
     public bool SharesCa() => Clients.Now.Roots is { } clients && Peers.Now.Roots is { } peers
         && clients.Any(peers.Contains);
 
+    /// <summary>The settings that restrict certificates, by flag: 1, or the entries of a revocation list.</summary>
+    public Dictionary<string, long> Checks() => ((LiveCredentials[])[Clients, Peers])
+        .SelectMany(port => (IEnumerable<(string Flag, long Count)>)
+        [
+            (port.Flags.TrustedCa, port.DemandsCertificate ? 1 : 0),
+            (port.Flags.AllowedCommonName, port.Files.AllowedCommonName is null ? 0 : 1),
+            (port.Flags.AllowedHostname, port.Files.AllowedHostnames is [] ? 0 : 1),
+            (port.Flags.Revocations, port.Now.Revoked.Count),
+        ])
+        .Where(check => check.Count > 0)
+        .ToDictionary();
+
     public void Dispose()
     {
         Clients.Dispose();

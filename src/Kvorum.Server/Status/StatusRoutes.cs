@@ -110,6 +110,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             ElectionTimeoutMs = (long)context.Options.ElectionTimeout.TotalMilliseconds,
             PeerRoundTripsMs = RoundTripsOf(status),
             AuthWarnings = AuthWarnings.Of(context, sources),
+            TlsChecks = sources.TlsChecks(),
             SelfCheck = isForRoot ? health : health with { Shortages = null },
         };
     }

@@ -12,6 +12,8 @@ internal sealed class StatusSources(Func<long?> measureDisk)
     /// <summary>Whether a CA for client certificates also vouches for peers.</summary>
     public Func<bool> SharesCaWithPeers { get; init; } = () => false;
 
+    public Func<IReadOnlyDictionary<string, long>?> TlsChecks { get; init; } = () => null;
+
     /// <summary>Bytes sent to peers since the process started.</summary>
     public Func<long> BytesSent { get; init; } = () => 0;
 

@@ -38,6 +38,24 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
+    public void A_node_with_fewer_certificate_checks_is_reported_unless_its_release_reports_none()
+    {
+        var strict = Checking(1, ("trusted-ca-file", 1), ("client-crl-file", 2));
+        var behind = Checking(2, ("trusted-ca-file", 1), ("client-crl-file", 1));
+        Assert.Equal(
+            [
+                "Callers that n1 refuses because of --trusted-ca-file are admitted by n3.",
+                "Callers that n1 refuses because of --client-crl-file are admitted by n2, n3.",
+            ],
+            Diagnosis.Of(Ward.Checkup(strict, behind, Checking(3))).Select(finding => finding.What));
+        Assert.Empty(
+            Diagnosis.Of(Ward.Checkup(strict, Ward.Node(2) with { TlsChecks = strict.TlsChecks }, Ward.Node(3))));
+
+        static NodeReport Checking(int number, params (string, long)[] checks) =>
+            Ward.Node(number) with { TlsChecks = checks.ToDictionary() };
+    }
+
+    [Fact]
     public void The_summary_names_a_leader_that_any_node_knows_or_reports_an_election()
     {
         var unaware = Ward.Node(1) with { Leader = null };
