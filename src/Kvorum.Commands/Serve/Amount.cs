@@ -40,8 +40,11 @@ internal static class Amount
         text, Quantity.Hour, 0, RetentionMax, "hours, or a duration such as 7d, 30m or 1h30m, at most 10 years");
 
     /// <summary>Requires a unit: a bare number means milliseconds in some settings and hours in another.</summary>
-    public static TimeSpan Interval(string text) =>
-        Time(text, null, 0, RetentionMax, "a duration such as 30m, 24h or 7d, at most 10 years");
+    public static TimeSpan Interval(string text) => Quantity.Milliseconds(text, 1, RetentionMax) is > 0 and var number
+        && !char.IsLetter(text.TrimEnd()[^1]) && !text.Contains(':', StringComparison.Ordinal)
+        ? throw new FormatException(
+            FormattableString.Invariant($"a time with its unit, such as {number}d, {number}h or {number}m"))
+        : Time(text, null, 0, RetentionMax, "a duration such as 30m, 24h or 7d, at most 10 years");
 
     /// <summary>A duration or 0. A bare number counts nanoseconds, as in etcd's file.</summary>
     public static TimeSpan GoDuration(string text, TimeSpan min)

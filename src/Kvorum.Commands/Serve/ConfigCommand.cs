@@ -25,6 +25,12 @@ internal static class ConfigCommand
                 Print(parsed.Format(), EffectiveSettings.Of(settings, given), warnings);
                 return ExitCode.Done;
             }
+            catch (UsageException e) when (parsed.Format() == OutputFormat.Json)
+            {
+                // The verdict is this command's result, and a script that reads no document may see no problem.
+                Console.WriteLine(OutputFormat.Document(new JsonObject { ["error"] = e.Message }));
+                throw;
+            }
             finally
             {
                 foreach (var warning in warnings)

@@ -20,11 +20,16 @@ internal interface IArchiveStore : IDisposable
     void Put(string name, Stream content, CancellationToken cancel);
 
     /// <summary>A missing file is not an error.</summary>
+    /// <exception cref="DeleteRefusedException">The permission is missing.</exception>
     void Delete(string name, CancellationToken cancel);
 
     /// <summary>Removes what interrupted writes left in a folder before a time.</summary>
+    /// <exception cref="DeleteRefusedException">The permission is missing.</exception>
     void RemoveUnfinished(string folder, DateTimeOffset before, CancellationToken cancel);
 }
+
+/// <summary>The permission to delete is withheld, which protects an archive from its own cluster.</summary>
+internal sealed class DeleteRefusedException(string message) : IOException(message);
 
 /// <summary>The validated settings of the archive.</summary>
 /// <param name="Location">A full path, or an s3:// URL.</param>
@@ -50,6 +55,7 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
         {
             OptionCheck.Require(
                 options.OpenBucket is not null, "archive", "a directory (only 'kvorum serve' supports S3)", location);
+            BucketUrl.Parse(location).RefuseMistakes();
         }
         else
         {
@@ -68,7 +74,7 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
     public static bool IsBucket(string location) =>
         TypedText.Clean(location).StartsWith("s3://", StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>A plain path is not looked up, so that a hung mount does not block the node's start.</summary>
+    /// <summary>A full path, or the usual form of a bucket's URL.</summary>
     /// <exception cref="ArgumentException">The text is neither a path nor a bucket's URL.</exception>
     public static string Resolve(string text, string root = "")
     {
@@ -80,9 +86,7 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
         OptionCheck.Require(
             !text.Contains("://", StringComparison.Ordinal), "archive",
             "a directory or s3://BUCKET/PREFIX?endpoint=URL", "a URL of another kind");
-        return Path.GetFullPath(text.Length > 0 && TypedPath.MistakeIn(text) is null
-            ? Path.Combine(root, text)
-            : TypedPath.ResolveOption("--archive", text, root: root));
+        return BackupSettings.ResolveDirectory("archive", text, root);
     }
 
     private static TimeSpan InRange(string option, TimeSpan value)

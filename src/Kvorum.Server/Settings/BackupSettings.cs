@@ -1,7 +1,9 @@
+using System.Text.RegularExpressions;
+
 namespace Kvorum.Server;
 
 /// <summary>The validated settings of scheduled backups.</summary>
-internal sealed record BackupSettings(string Directory, TimeSpan Interval, int Kept)
+internal sealed partial record BackupSettings(string Directory, TimeSpan Interval, int Kept)
 {
     public const int KeptMax = 10_000;
 
@@ -30,9 +32,38 @@ internal sealed record BackupSettings(string Directory, TimeSpan Interval, int K
         return new BackupSettings(path, interval, kept);
     }
 
+    public static string ResolvePath(string text, string root = "") => ResolveDirectory("backup-dir", text, root);
+
     /// <summary>A plain path is not looked up, so that a hung mount does not block the node's start.</summary>
-    public static string ResolvePath(string text, string root = "") => Path.GetFullPath(
-        text.Length > 0 && TypedPath.MistakeIn(text) is null
+    /// <exception cref="ArgumentException">The text was probably not meant as a directory, and names none.</exception>
+    public static string ResolveDirectory(string option, string text, string root)
+    {
+        var path = Path.GetFullPath(text.Length > 0 && TypedPath.MistakeIn(text) is null
             ? Path.Combine(root, text)
-            : TypedPath.ResolveOption("--backup-dir", text, root: root));
+            : TypedPath.ResolveOption($"--{option}", text, root: root));
+        var clean = TypedText.Clean(text);
+        var found = Switch().IsMatch(clean) ? "a switch; omit the setting to turn it off"
+            : Remote().IsMatch(clean) ? "the address of a bucket or of another machine"
+            : NoSinglePath().IsMatch(clean) ? "a list, a placeholder or the parameters of a URL"
+            : null;
+        OptionCheck.Require(
+            found is null || System.IO.Directory.Exists(path), option,
+            option == "archive" ? "a directory or s3://BUCKET/PREFIX" : "a directory",
+            $"{found}. If it is a directory's name, create the directory first");
+        return path;
+    }
+
+    [GeneratedRegex(
+        @"\A(none|null|nil|no|off|false|disabled?|undefined|yes|on|true|enabled?|0|1|-)\z",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex Switch();
+
+    /// <summary>An ARN, HOST:PATH, a mistyped scheme, or a host of S3. One letter and a colon are a drive.</summary>
+    [GeneratedRegex(
+        @"\A([^/\\:]{2,}:|s3;?//|[^/\\]*\.amazonaws\.com(/|\z))",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex Remote();
+
+    [GeneratedRegex(@"[,;] ?/|<[^/]*>|[?&](endpoint|region)=")]
+    private static partial Regex NoSinglePath();
 }

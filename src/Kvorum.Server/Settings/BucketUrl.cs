@@ -26,7 +26,10 @@ internal sealed partial record BucketUrl(string Bucket, string Prefix, string? E
         {
             url = pair.Split('=', 2) switch
             {
-                ["endpoint", var value] => url with { Endpoint = EndpointOf(Uri.UnescapeDataString(value)) },
+                ["endpoint", var value] when (url.Endpoint ?? EndpointOf(value)) != EndpointOf(value) =>
+                    throw Repeated("endpoint"),
+                ["region", var value] when (url.Region ?? value) != value => throw Repeated("region"),
+                ["endpoint", var value] => url with { Endpoint = EndpointOf(value) },
                 ["region", var value] when Name().IsMatch(value) => url with { Region = value },
                 _ => throw new ArgumentException(
                     "--archive: expected only the parameters endpoint=URL and region=NAME, found another."),
@@ -36,6 +39,20 @@ internal sealed partial record BucketUrl(string Bucket, string Prefix, string? E
         return url;
     }
 
+    /// <summary>Only for a node, so that commands can still read what one has written under such a prefix.</summary>
+    /// <exception cref="ArgumentException">A part of the URL was probably meant as something else.</exception>
+    public void RefuseMistakes()
+    {
+        OptionCheck.Require(
+            !Bucket.EndsWith(".amazonaws.com", StringComparison.OrdinalIgnoreCase), "archive",
+            "a bucket's name after s3://", "a host name");
+        OptionCheck.Require(
+            !Parameter().IsMatch(Prefix) && Endpoint?.Contains("region=", StringComparison.Ordinal) != true, "archive",
+            "s3://BUCKET/PREFIX?endpoint=URL&region=NAME", "a parameter without its '?' or '&'");
+        var mistake = TypedPath.MistakeIn(Prefix) ?? (Remark().IsMatch(Prefix) ? "a comment or a placeholder" : null);
+        OptionCheck.Require(mistake is null, "archive", "a plain prefix", $"{mistake} in it");
+    }
+
     public override string ToString()
     {
         string?[] parameters =
@@ -43,8 +60,10 @@ internal sealed partial record BucketUrl(string Bucket, string Prefix, string? E
         return $"s3://{Bucket}/{Prefix}?{string.Join('&', parameters.OfType<string>())}".TrimEnd('?');
     }
 
+    private static ArgumentException Repeated(string name) => new($"--archive: expected one {name}, found two.");
+
     private static string EndpointOf(string text) =>
-        Uri.TryCreate(text, UriKind.Absolute, out var url)
+        Uri.TryCreate(Uri.UnescapeDataString(text), UriKind.Absolute, out var url)
         && url is { Scheme: "http" or "https", UserInfo: "", Query: "", Fragment: "" }
             ? url.AbsoluteUri.TrimEnd('/')
             : throw new ArgumentException(
@@ -52,4 +71,13 @@ internal sealed partial record BucketUrl(string Bucket, string Prefix, string? E
 
     [GeneratedRegex(@"\A[A-Za-z0-9][A-Za-z0-9._-]{0,254}\z")]
     private static partial Regex Name();
+
+    /// <summary>A folder called region=eu is a common layout, and no mistake.</summary>
+    [GeneratedRegex(
+        @"([&;,#:\s]|%3F)(endpoint|region)=|endpoint[-_a-z]*=http|\s--[a-z]",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex Parameter();
+
+    [GeneratedRegex(@"\s#|<[^/]*>|/\*/\z")]
+    private static partial Regex Remark();
 }

@@ -127,6 +127,7 @@ public sealed class ArchiveInputTests
     [InlineData("s3://id:hunter2@bucket/x", "AWS_ACCESS_KEY_ID")]
     [InlineData("s3://bucket?secret=hunter2", "only the parameters")]
     [InlineData("s3://bucket?endpoint=hunter2", "an endpoint such as")]
+    [InlineData("s3://bucket?region=hunter2&region=x", "one region")]
     [InlineData("s3:///?hunter2", "bucket name")]
     [InlineData("https://hunter2@host/bucket", "s3://BUCKET")]
     public void A_malformed_location_is_explained_and_not_repeated(string text, string expected)
@@ -135,6 +136,58 @@ public sealed class ArchiveInputTests
 
         Assert.Contains(expected, message);
         Assert.DoesNotContain("hunter2", message);
+    }
+
+    [Theory]
+    [InlineData("none", "a switch")]
+    [InlineData(" 'Off' ", "a switch")]
+    [InlineData("true", "a switch")]
+    [InlineData("arn:aws:s3:::backups/shop", "a bucket")]
+    [InlineData("s3:backups/shop", "a bucket")]
+    [InlineData("s3//backups/shop", "a bucket")]
+    [InlineData("s3:/backups/shop", "URL scheme")]
+    [InlineData("backups.s3.amazonaws.com/shop", "a bucket")]
+    [InlineData("minio:9000/backups", "another machine")]
+    [InlineData("root@nas:backups", "another machine")]
+    [InlineData("/mnt/a,/mnt/b", "a list")]
+    [InlineData("/mnt/<cluster>", "a placeholder")]
+    [InlineData("backups/shop?region=eu-west-1", "parameters")]
+    public void Text_that_was_not_meant_as_a_directory_is_refused(string text, string expected)
+    {
+        Assert.Contains(expected, Assert.Throws<ArgumentException>(() => ArchiveSettings.Resolve(text)).Message);
+        Assert.Contains(expected, Assert.Throws<ArgumentException>(() => BackupSettings.ResolvePath(text)).Message);
+    }
+
+    [Fact]
+    public void An_unusual_directory_is_accepted_if_it_exists_or_is_written_as_a_path()
+    {
+        using var folder = new TemporaryDirectory();
+        Directory.CreateDirectory(folder.At("none"));
+
+        Assert.All(["none", "./off", "nonesuch", "s3/shop", "a,b"], text => Assert.Equal(
+            Path.GetFullPath(folder.At(text)), ArchiveSettings.Resolve(text, folder.Path)));
+    }
+
+    [Theory]
+    [InlineData("s3://backups/shop&endpoint=http://127.0.0.1:9", "without its '?'")]
+    [InlineData("s3://backups/shop;region=eu-west-1", "without its '?'")]
+    [InlineData("s3://backups/shop/endpoint=http://127.0.0.1:9", "without its '?'")]
+    [InlineData("s3://backups/shop --endpoint-url x", "without its '?'")]
+    [InlineData("s3://backups/shop?endpoint=http://127.0.0.1:9/;region=x", "without its '?'")]
+    [InlineData("s3://backups/${ENV}", "variable")]
+    [InlineData("s3://backups/$ENV/shop", "variable")]
+    [InlineData("s3://backups/{{ .Release.Name }}", "variable")]
+    [InlineData("s3://backups/shop # prod", "comment")]
+    [InlineData("s3://backups/shop #prod", "comment")]
+    [InlineData("s3://backups/<prefix>", "placeholder")]
+    [InlineData("s3://backups/s3://backups/shop", "URL scheme")]
+    [InlineData("s3://backups.s3.amazonaws.com/shop", "a host name")]
+    [InlineData("s3://backups/region=eu/a b+ü/r&d#1", null)]
+    public void A_node_refuses_a_mistyped_prefix_that_commands_can_still_read(string text, string? expected)
+    {
+        var url = BucketUrl.Parse(ArchiveSettings.Resolve(text));
+
+        Assert.Contains(expected ?? "accepted", Record.Exception(url.RefuseMistakes)?.Message ?? "accepted");
     }
 
     private static Moment Parse(string text) => Moment.Parse("--at", text, new BerlinClock());

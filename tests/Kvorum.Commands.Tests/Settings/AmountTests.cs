@@ -32,7 +32,8 @@ public sealed class AmountTests
     [InlineData("election-timeout", "1,500", "1.5 or 1500")]
     [InlineData("auto-compaction-retention", "1M", "1m (minutes) or 30d (months")]
     [InlineData("backup-interval", "1:30", "1h30m or 1m30s")]
-    [InlineData("backup-interval", "30", "30s or 30ms")]
+    [InlineData("backup-interval", "30", "30d, 30h or 30m")]
+    [InlineData("archive-retention", "7", "7d, 7h or 7m")]
     public void An_ambiguous_form_is_refused_with_the_choices(string name, string text, string choices) =>
         Assert.Contains(choices, Assert.Throws<UsageException>(() => Read(name, text)).Message);
 

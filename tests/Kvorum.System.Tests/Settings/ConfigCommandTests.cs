@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Kvorum.Commands;
 using Kvorum.Commands.Serve;
 using Kvorum.SystemTests.Running;
@@ -52,6 +53,16 @@ public sealed class ConfigCommandTests : IDisposable
             Assert.DoesNotContain("s3cret", config.Output + config.Errors);
             return config.Output;
         }
+    }
+
+    [Fact]
+    public async Task A_refusal_is_a_document_too()
+    {
+        using var config = await KvorumProcess.RunAsync(["config", "--archive", "none", "-o", "json"]);
+
+        Assert.StartsWith("--archive: expected a directory", config.Errors);
+        using var document = JsonDocument.Parse(config.Output);
+        Assert.Equal(config.Errors.Trim(), document.RootElement.GetProperty("error").GetString());
     }
 
     [Theory]
