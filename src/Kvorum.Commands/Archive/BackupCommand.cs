@@ -26,11 +26,7 @@ internal static class BackupCommand
             Description = $"A directory or s3://BUCKET/PREFIX{(name == "full" ? "" : "; or a node's --backup-dir")}.",
         };
         var (command, options) = (new Command(name, description) { location }, new ArchiveOptions());
-        if (name != "full")
-        {
-            options.AddTo(command, replays: name == "verify");
-        }
-
+        options.AddTo(command, replays: name == "verify");
         command.Add(OutputFormat.Option());
         command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(stop =>
         {
@@ -84,20 +80,24 @@ internal static class BackupCommand
     private static int Full(ParseResult parsed, ArchiveOptions options, ArchiveSource archive, CancellationToken stop)
     {
         var timelines = Timeline.All(archive.Store, stop);
-        _ = timelines.Count > 0 ? null : archive.Survey(stop); // Says why this is not an archive.
-        using var empty = new MemoryStream();
-        archive.Store.Put(FullBackups.RequestName, empty, stop);
-        for (var waited = 0; archive.Store.Exists(FullBackups.RequestName, CancellationToken.None); waited++)
-        {
-            if (waited >= FullWaitMax.TotalSeconds || stop.WaitHandle.WaitOne(TimeSpan.FromSeconds(1)))
-            {
-                throw new CommandFailedException(
-                    ExitCode.Unavailable, "No full backup yet; the request stays in the archive. See 'kvorum doctor'.");
-            }
-        }
 
-        var full = Timeline.All(archive.Store, stop).SelectMany(timeline => timeline.Fulls(stop))
-            .MaxBy(file => file.Time) ?? throw new ArchiveException("The request was removed without a full backup.");
+        // A survey says why this is not an archive, or why --timeline names none of it.
+        timelines = timelines.Count > 0 && archive.TimelineName is null
+            ? timelines
+            : [.. archive.Survey(stop).Select(survey => survey.Timeline)];
+        var waited = 0;
+        var full = BackupRequest.Send(
+            timelines,
+            () =>
+            {
+                if (waited++ >= FullWaitMax.TotalSeconds || stop.WaitHandle.WaitOne(TimeSpan.FromSeconds(1)))
+                {
+                    throw new CommandFailedException(
+                        ExitCode.Unavailable,
+                        "No full backup yet; the request stays in the archive. See 'kvorum doctor'.");
+                }
+            },
+            stop);
         OutputFormat.PrintDone(
             parsed.Format(), $"Full backup of {Moment.Text(full.Revision, full.Time)}, {SizeText.Of(full.Bytes)}.",
             new() { ["file"] = full.Name, ["revision"] = full.Revision, ["bytes"] = full.Bytes });

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Authentication;
 using System.Security.Cryptography;
 using Amazon;
 using Amazon.Runtime;
@@ -84,13 +85,13 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
     }
 
     public void Delete(string name, CancellationToken cancel) =>
-        Call((client, limit) => client.DeleteObjectAsync(url.Bucket, url.Prefix + name, limit), cancel);
+        CallToDelete((client, limit) => client.DeleteObjectAsync(url.Bucket, url.Prefix + name, limit), cancel);
 
     /// <summary>One page of uploads each time; the next run takes the rest.</summary>
     public void RemoveUnfinished(string folder, DateTimeOffset before, CancellationToken cancel)
     {
         var request = new ListMultipartUploadsRequest { BucketName = url.Bucket, Prefix = KeyOfFolder(folder) };
-        var uploads = Call((client, limit) => client.ListMultipartUploadsAsync(request, limit), cancel);
+        var uploads = CallToDelete((client, limit) => client.ListMultipartUploadsAsync(request, limit), cancel);
         foreach (var upload in uploads.MultipartUploads ?? [])
         {
             // SeaweedFS does not say when an upload began, but the file's name does.
@@ -240,7 +241,22 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
     }
 
     private void Abort(string key, string id, CancellationToken cancel) =>
-        Call((client, limit) => client.AbortMultipartUploadAsync(url.Bucket, key, id, limit), cancel);
+        CallToDelete((client, limit) => client.AbortMultipartUploadAsync(url.Bucket, key, id, limit), cancel);
+
+    private T CallToDelete<T>(Func<AmazonS3Client, CancellationToken, Task<T>> call, CancellationToken cancel) => Call(
+        async (client, limit) =>
+        {
+            try
+            {
+                return await call(client, limit).ConfigureAwait(false);
+            }
+            catch (AmazonS3Exception e)
+                when (e.StatusCode is HttpStatusCode.Forbidden or HttpStatusCode.MethodNotAllowed)
+            {
+                throw new DeleteRefusedException($"{url}: {Describe(e)}.");
+            }
+        },
+        cancel);
 
     /// <summary>
     /// The credential lookup blocks and ignores cancellation, so a call is abandoned at its limit. No other starts
@@ -269,7 +285,8 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
             throw new IOException(
                 $"{url}: the server or the credential lookup did not respond within {timeout.TotalSeconds:0} s.");
         }
-        catch (Exception e) when (e is not (OperationCanceledException or FileNotFoundException))
+        catch (Exception e)
+            when (e is not (OperationCanceledException or FileNotFoundException or DeleteRefusedException))
         {
             throw new IOException($"{url}: {Describe(e)}.");
         }
@@ -283,6 +300,9 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
             $"the server refused the {ArchiveFindings.NoAccess} ({TypedText.Excerpt(e.ErrorCode ?? "403")})",
         AmazonServiceException { StatusCode: > 0 } e =>
             $"the server responded with status {(int)e.StatusCode} ({TypedText.Excerpt(e.ErrorCode ?? "no code")})",
+        HttpRequestException { InnerException: AuthenticationException e } =>
+            $"{ArchiveFindings.NoTls}, usually because the server's certificate is not trusted; AWS_CA_BUNDLE names a "
+            + $"private authority ({TypedText.Excerpt(e.Message.TrimEnd('.'), 200)})",
         HttpRequestException or IOException => TypedText.Excerpt(failure.GetBaseException().Message.TrimEnd('.')),
         AmazonClientException when failure.Message.Contains("RegionEndpoint", StringComparison.Ordinal) =>
             "no region is known; add ?region=NAME or set AWS_REGION",

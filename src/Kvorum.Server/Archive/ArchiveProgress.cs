@@ -1,10 +1,18 @@
+using Kvorum.Node;
+using Kvorum.Server.Doctor;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Archive;
 
-/// <summary>What the log shipper and the full backups share, and report. Thread-safe.</summary>
+/// <summary>What the log shipper, the full backups and the watch share, and report. Thread-safe.</summary>
 internal sealed class ArchiveProgress(string location, TimeProvider time, ILogger logger)
 {
+    /// <summary>How long a refused deletion is taken to hold for other files too.</summary>
+    private static readonly TimeSpan RefusalTime = TimeSpan.FromMinutes(10);
+
+    /// <summary>A look of a follower that takes longer is hung.</summary>
+    private static readonly TimeSpan LookTimeMax = TimeSpan.FromSeconds(40);
+
     private readonly Lock _lock = new();
 
     /// <summary>Of the log, the full backups, and pruning.</summary>
@@ -17,6 +25,15 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     private long _currentAt;
     private long _failures;
     private long _gaps;
+    private bool _isPostponed;
+    private string? _otherWriter;
+    private string? _lostTimeline;
+    private long? _deleteRefusedAt;
+
+    // What this node found as a follower.
+    private bool _isUnshared;
+    private string? _accessProblem;
+    private long? _lookingSince;
 
     /// <summary>The timeline being written, and a number that rises whenever its files must be checked again.</summary>
     public (Timeline? Timeline, long Epoch) Current
@@ -30,14 +47,38 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         }
     }
 
+    public bool MayDelete
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _deleteRefusedAt is not { } at || time.GetElapsedTime(at) >= RefusalTime;
+            }
+        }
+    }
+
     public ArchiveStatus Status()
     {
         lock (_lock)
         {
-            return new ArchiveStatus(
-                location, _isWriting, _timeline?.Name, _isRestorable ? _revision : null,
-                _isWriting ? (long)time.GetElapsedTime(_currentAt).TotalSeconds : 0,
-                _isWriting ? _problems[0] ?? _problems[1] ?? _problems[2] : null, _failures, _gaps);
+            var status = new ArchiveStatus(
+                location, _isWriting, _timeline?.Name, _isRestorable ? _revision : null, 0, null, _failures, _gaps);
+            var isHung = _lookingSince is { } since && time.GetElapsedTime(since) > LookTimeMax;
+            return _isWriting
+                ? status with
+                {
+                    LagSeconds = (long)time.GetElapsedTime(_currentAt).TotalSeconds,
+                    Problem = _problems[0] ?? _problems[1] ?? _problems[2],
+                    IsPostponed = _isPostponed,
+                    OtherWriter = _otherWriter,
+                    LostTimeline = _lostTimeline,
+                }
+                : status with
+                {
+                    IsUnshared = _isUnshared,
+                    AccessProblem = isHung ? $"It has not responded for {LookTimeMax.TotalSeconds} s." : _accessProblem,
+                };
         }
     }
 
@@ -48,6 +89,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
             if (isLeader != _isWriting)
             {
                 (_isWriting, _currentAt) = (isLeader, time.GetTimestamp());
+                (_isPostponed, _otherWriter, _lostTimeline) = (false, null, null);
                 Array.Clear(_problems);
                 Reset(null);
             }
@@ -79,7 +121,73 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         {
             _revision = revision;
             var at = time.GetTimestamp() - (long)(behind.TotalSeconds * time.TimestampFrequency);
-            _currentAt = _isRestorable ? Math.Max(_currentAt, at) : _currentAt;
+            _currentAt = _isRestorable || _isPostponed ? Math.Max(_currentAt, at) : _currentAt;
+        }
+    }
+
+    /// <summary>Whether a full backup is due, but must wait for the end of a migration.</summary>
+    public void OnPostponed(bool isPostponed)
+    {
+        bool isNew;
+        lock (_lock)
+        {
+            (isNew, _isPostponed) = (isPostponed && !_isPostponed, isPostponed);
+        }
+
+        if (isNew)
+        {
+            logger.BackupPostponed();
+        }
+    }
+
+    /// <param name="lost">The timeline that the leader expected and did not find; null if none.</param>
+    /// <returns>Whether this node, as a follower, could not read what the former leader wrote.</returns>
+    public bool OnOpened(string? lost)
+    {
+        lock (_lock)
+        {
+            var wasBlind = _isUnshared || _accessProblem is not null;
+            (_lostTimeline, _isUnshared, _accessProblem) = (lost, false, null);
+            return wasBlind;
+        }
+    }
+
+    /// <param name="timeline">Null if no other cluster writes.</param>
+    public void OnOtherWriter(string? timeline)
+    {
+        lock (_lock)
+        {
+            _otherWriter = timeline;
+        }
+    }
+
+    public void OnLooking(bool isLooking)
+    {
+        lock (_lock)
+        {
+            _lookingSince = isLooking ? time.GetTimestamp() : null;
+        }
+    }
+
+    public void OnFollowed(bool isShared, string? accessProblem)
+    {
+        lock (_lock)
+        {
+            (_isUnshared, _accessProblem) = (!isShared, accessProblem);
+        }
+    }
+
+    public void OnDeleteRefused()
+    {
+        bool isFirst;
+        lock (_lock)
+        {
+            (isFirst, _deleteRefusedAt) = (_deleteRefusedAt is null, time.GetTimestamp());
+        }
+
+        if (isFirst)
+        {
+            logger.ArchiveKeepsEverything(location);
         }
     }
 
@@ -101,7 +209,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
 
     private void Record(int work, Exception? failure)
     {
-        var problem = failure is null ? null : TypedText.Excerpt(failure.Message, 500);
+        var cause = failure is KvorumException ? $"{ArchiveFindings.NotServing}: " : "";
+        var problem = failure is null ? null : cause + TypedText.Excerpt(failure.Message, 500);
         bool isFirst;
         lock (_lock)
         {

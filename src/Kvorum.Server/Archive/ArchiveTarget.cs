@@ -13,6 +13,19 @@ internal sealed record ArchiveTarget(
 
     public RetentionClock RetentionClock { get; } = new(Time, Settings.Retention);
 
+    public LastTimeline LastTimeline { get; } = new(Options.DataPath, Settings.Location);
+
+    /// <summary>Knows the addresses of the other members.</summary>
+    public MemberDirectory? Members { get; init; }
+
+    /// <summary>From the settings, because a copied data directory holds the address of its source.</summary>
+    public string OwnMarker => Lineage.MarkerOf(MemberUrl.OwnPeerUrl(Options));
+
+    public string[] MemberMarkers => Node.Status is var status
+        ? [OwnMarker, .. status.Members.Where(member => member.Node != status.Node)
+            .Select(member => Members?.PeerUrlOf(member.Node)).OfType<Uri>().Select(Lineage.MarkerOf)]
+        : [];
+
     public KvorumNode Node => CurrentNode();
 
     public long Now => Time.GetUtcNow().ToUnixTimeMilliseconds();
@@ -45,6 +58,31 @@ internal sealed record ArchiveTarget(
             {
                 spool.Dispose();
             }
+        }
+    }
+
+    /// <summary>Reads the beginning of a file.</summary>
+    /// <returns>The state after it; null if another cluster wrote it, whose id may be the same.</returns>
+    /// <exception cref="ArchiveException">It is damaged, or has another key.</exception>
+    public LogMark? EndOfOwn(ArchiveFile file, CancellationToken cancel)
+    {
+        using var reader = new ArchiveReader(Store.Open(file.Name, cancel), file.Name, Settings.Key);
+        var (incarnations, end) = reader.Begin();
+        return incarnations.Intersect(Incarnations).Any() ? end : null;
+    }
+
+    /// <returns>False if this node may not delete, which is no failure.</returns>
+    public bool TryDelete(string name, CancellationToken cancel)
+    {
+        try
+        {
+            Store.Delete(name, cancel);
+            return true;
+        }
+        catch (DeleteRefusedException)
+        {
+            Progress.OnDeleteRefused();
+            return false;
         }
     }
 

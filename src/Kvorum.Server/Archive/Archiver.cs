@@ -4,8 +4,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Runs the log shipper and the full backups, each on a thread of its own, because a mount may block it for ever. No
-/// failure reaches the node.
+/// Runs the log shipper, the full backups and the watch, each on a thread of its own, because a mount may block it for
+/// ever. No failure reaches the node.
 /// </summary>
 internal sealed class Archiver(ArchiveTarget target)
 {
@@ -17,8 +17,9 @@ internal sealed class Archiver(ArchiveTarget target)
     /// <summary>How long a stopping node waits for its last entries to be archived.</summary>
     private static readonly TimeSpan FinishMax = TimeSpan.FromSeconds(2);
 
-    public static Archiver? Of(ServerOptions options, Func<KvorumNode> node, TimeProvider time, ILogger logger)
+    public static Archiver? Of(ServerContext context, Func<KvorumNode> node, ILogger logger)
     {
+        var options = context.Options;
         if (ArchiveSettings.Of(options) is not { } settings)
         {
             return null;
@@ -27,7 +28,8 @@ internal sealed class Archiver(ArchiveTarget target)
         var store = ArchiveSettings.IsBucket(settings.Location) && options.OpenBucket is { } open
             ? open(BucketUrl.Parse(settings.Location))
             : new DirectoryStore(settings.Location);
-        return new Archiver(new ArchiveTarget(options, settings, store, node, time, logger));
+        return new Archiver(
+            new ArchiveTarget(options, settings, store, node, context.Time, logger) { Members = context.Members });
     }
 
     public ArchiveStatus Status()
@@ -45,7 +47,14 @@ internal sealed class Archiver(ArchiveTarget target)
             StartAsync(() =>
             {
                 Repeat(() => shipper.Step(cancel) ? PollInterval : ShipInterval, isFullBackup: false, stop);
-                shipper.Finish(cancel);
+                shipper.Stop(cancel);
+            }),
+            StartAsync(() =>
+            {
+                for (var watch = new ArchiveWatch(target); !stop.WaitHandle.WaitOne(ShipInterval);)
+                {
+                    watch.Step(stop);
+                }
             }),
             StartAsync(() => Repeat(StepBackups, isFullBackup: true, stop)));
         await Task.Delay(Timeout.Infinite, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -49,9 +49,16 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
 
     public void Delete(string name, CancellationToken cancel) => Attempt(() =>
     {
-        if (Exists(name, cancel))
+        try
         {
-            File.Delete(At(name));
+            if (Exists(name, cancel))
+            {
+                File.Delete(At(name));
+            }
+        }
+        catch (UnauthorizedAccessException e)
+        {
+            throw new DeleteRefusedException(e.Message);
         }
 
         // As in a bucket, a folder exists only while it holds a file.

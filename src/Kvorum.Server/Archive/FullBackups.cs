@@ -5,30 +5,38 @@ namespace Kvorum.Server.Archive;
 /// <summary>Keeps the leader's timeline restorable: checks its files, adds full backups, and prunes.</summary>
 internal sealed class FullBackups(ArchiveTarget target)
 {
-    /// <summary>A file in the archive's root that asks for a full backup, and is deleted after it.</summary>
-    public const string RequestName = "full-backup.request";
-
     /// <summary>A full backup follows once the log since the last exceeds this and four times its size.</summary>
     private const long LogBytesMin = 256 << 20;
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan AuditIntervalMax = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan PruneIntervalMax = TimeSpan.FromMinutes(10);
+
+    /// <summary>An audit lists every group since the last full backup, and buckets charge for each listing.</summary>
+    private static readonly TimeSpan AuditIntervalPerGroup = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan AuditIntervalMin = TimeSpan.FromSeconds(45);
 
     /// <summary>For each step, so that a long deletion does not delay a full backup.</summary>
     private static readonly TimeSpan PruneTimeMax = TimeSpan.FromSeconds(5);
 
     private readonly IArchiveStore _store = target.Store;
+    private readonly HashSet<string> _kept = [];
     private long _epoch = -1;
     private long _auditedAt;
     private long _lookedAt;
+    private long _prunedAt;
+    private TimeSpan _auditInterval;
+
+    /// <summary>The last request that needs nothing more from this node.</summary>
+    private BackupRequest? _settled;
 
     /// <summary>The full backup from which the newest changes can be restored; null if a new one is needed.</summary>
     private ArchiveFile? _newest;
     private bool _isLogLong;
     private bool _isPruneDue;
+    private bool _isPostponed;
 
-    private TimeSpan AuditInterval =>
-        target.Settings.Retention < AuditIntervalMax ? target.Settings.Retention : AuditIntervalMax;
+    private TimeSpan PruneInterval =>
+        target.Settings.Retention < PruneIntervalMax ? target.Settings.Retention : PruneIntervalMax;
 
     public void Step(CancellationToken cancel)
     {
@@ -39,29 +47,23 @@ internal sealed class FullBackups(ArchiveTarget target)
 
         var looks = epoch != _epoch || target.Time.GetElapsedTime(_lookedAt) >= LookInterval;
         _lookedAt = looks ? target.Time.GetTimestamp() : _lookedAt;
-        var audits = epoch != _epoch || target.Time.GetElapsedTime(_auditedAt) >= AuditInterval
-            || (looks && _newest is not null && !_store.Exists(_newest.Name, cancel));
-        if (audits)
+        var prunes = epoch != _epoch || target.Time.GetElapsedTime(_prunedAt) >= PruneInterval;
+        if (prunes || target.Time.GetElapsedTime(_auditedAt) >= _auditInterval
+            || (looks && _newest is not null && !_store.Exists(_newest.Name, cancel)))
         {
             Audit(timeline, epoch, cancel);
         }
 
-        _isPruneDue |= audits;
+        (_isPruneDue, _prunedAt) = prunes ? (true, target.Time.GetTimestamp()) : (_isPruneDue, _prunedAt);
         var isRestorable = false;
         try
         {
-            var isRequested = looks && _store.Exists(RequestName, cancel);
-            if (_newest is null || isRequested || IsDue(_newest))
+            if (looks || !_isPostponed)
             {
-                (_newest, _isLogLong) = (Take(timeline, cancel), false);
-                target.Progress.OnRestorable(epoch, isRestorable: true);
-                if (isRequested)
-                {
-                    _store.Delete(RequestName, cancel);
-                }
+                TakeIfDue(timeline, epoch, looks ? OpenRequest(timeline, cancel) : null, cancel);
             }
 
-            isRestorable = true;
+            isRestorable = _newest is not null;
         }
         finally
         {
@@ -70,7 +72,56 @@ internal sealed class FullBackups(ArchiveTarget target)
         }
     }
 
-    /// <summary>A failure stays in the status, and is retried after the next audit.</summary>
+    private void TakeIfDue(Timeline timeline, long epoch, BackupRequest? request, CancellationToken cancel)
+    {
+        _isPostponed = false;
+        try
+        {
+            if (_newest is null || request is not null || IsDue(_newest))
+            {
+                (_newest, _isLogLong) = (Take(timeline, cancel), false);
+                target.Progress.OnRestorable(epoch, isRestorable: true);
+
+                // A request that arrived meanwhile gets a backup of its own.
+                if (request is not null && BackupRequest.Read(_store, cancel) == request
+                    && !target.TryDelete(BackupRequest.FileName, cancel))
+                {
+                    timeline.Mark(request.Receipt, cancel);
+                }
+            }
+        }
+        catch (MigratingException)
+        {
+            _isPostponed = true;
+        }
+        finally
+        {
+            target.Progress.OnPostponed(_isPostponed);
+        }
+    }
+
+    /// <returns>Null unless a request for this cluster waits for its backup.</returns>
+    private BackupRequest? OpenRequest(Timeline timeline, CancellationToken cancel)
+    {
+        var request = BackupRequest.Read(_store, cancel);
+        if (request is null || request == _settled)
+        {
+            _settled = request;
+            return null;
+        }
+
+        var name = request.TimelineName;
+        var isOurs = name == timeline.Name || Timeline.Parse(_store, name) is not { } asked
+            || (Lineage.ReplacedBy(timeline, cancel).TryGetValue(name, out var until)
+                && asked.LastTime(cancel) <= until);
+
+        // All requests of release 0.3 have the same receipt, so it goes once this node may delete.
+        var receipt = $"{timeline.Name}/{request.Receipt}";
+        _settled = isOurs && (!_store.Exists(receipt, cancel) || target.TryDelete(receipt, cancel)) ? null : request;
+        return _settled is null ? request : null;
+    }
+
+    /// <summary>A failure stays in the status, and is retried after the next interval.</summary>
     private void Prune(Timeline timeline, bool isRestorable, CancellationToken cancel)
     {
         var (now, began) = (target.RetentionClock.Read(), target.Time.GetTimestamp());
@@ -83,13 +134,27 @@ internal sealed class FullBackups(ArchiveTarget target)
         try
         {
             var retention = new Retention(
-                now, target.Settings.Retention, () => target.Time.GetElapsedTime(began) < PruneTimeMax, cancel);
-            _isPruneDue = !retention.Prune(timeline) || (isRestorable && !retention.PruneOthers(timeline));
+                now, target.Settings.Retention, () => target.Time.GetElapsedTime(began) < PruneTimeMax, target.Logger,
+                cancel);
+            _isPruneDue = !retention.Prune(timeline) || (isRestorable && !retention.PruneOthers(timeline, OnKept));
+            target.Progress.OnPruned(null);
+        }
+        catch (DeleteRefusedException)
+        {
+            target.Progress.OnDeleteRefused();
             target.Progress.OnPruned(null);
         }
         catch (Exception e) when (!cancel.IsCancellationRequested)
         {
             target.Progress.OnPruned(e);
+        }
+    }
+
+    private void OnKept(Timeline other)
+    {
+        if (_kept.Add(other.Name))
+        {
+            target.Logger.ArchiveKeepsTimeline(other.Name);
         }
     }
 
@@ -106,6 +171,8 @@ internal sealed class FullBackups(ArchiveTarget target)
 
         _newest = survey.IsComplete ? survey.Periods[^1].Fulls[^1] : null;
         _isLogLong = _newest is not null && survey.Periods[^1].Bytes > Math.Max(LogBytesMin, 5 * _newest.Bytes);
+        var spread = survey.Groups * AuditIntervalPerGroup;
+        _auditInterval = spread > AuditIntervalMin ? spread : AuditIntervalMin;
         (_epoch, _auditedAt) = (epoch, target.Time.GetTimestamp());
         target.Progress.OnRestorable(epoch, _newest is not null);
     }

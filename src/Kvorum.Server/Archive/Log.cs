@@ -16,4 +16,21 @@ internal static partial class Log
     [LoggerMessage(2613, LogLevel.Warning,
         "The archive has a gap after revision {Revision}: {Reason}. A new full backup follows.")]
     public static partial void ArchiveHasGap(this ILogger logger, long revision, string reason);
+
+    [LoggerMessage(2614, LogLevel.Warning,
+        "Cannot continue this cluster's history in the archive, and started the timeline {Timeline}: {Reason}.")]
+    public static partial void ArchiveStartedAgain(this ILogger logger, string timeline, string reason);
+
+    [LoggerMessage(2615, LogLevel.Information,
+        "Deleted {Fulls} full backups and {Logs} log files of the timeline {Timeline}, which expired, up to {Time}.")]
+    public static partial void ArchivePruned(this ILogger logger, int fulls, int logs, string timeline, string time);
+
+    [LoggerMessage(2616, LogLevel.Information,
+        "Keeping the expired timeline {Timeline}, because this cluster is not known to have replaced its writer. "
+        + "Remove its folder when nobody needs it.")]
+    public static partial void ArchiveKeepsTimeline(this ILogger logger, string timeline);
+
+    [LoggerMessage(2617, LogLevel.Information,
+        "This node may not delete in {Location}, so --archive-retention has no effect and the archive keeps growing.")]
+    public static partial void ArchiveKeepsEverything(this ILogger logger, string location);
 }

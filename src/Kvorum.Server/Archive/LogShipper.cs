@@ -15,6 +15,12 @@ internal sealed class LogShipper(ArchiveTarget target)
 
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(5);
 
+    /// <summary>A timeline that gets no file for this long has no writer.</summary>
+    private static readonly TimeSpan SilenceMax = HeartbeatInterval + TimeSpan.FromSeconds(2);
+
+    /// <summary>How long a stopping leader waits for a quorum to confirm its last time mark.</summary>
+    private static readonly TimeSpan LastBeatMax = TimeSpan.FromSeconds(1);
+
     private readonly IArchiveStore _store = target.Store;
     private readonly ArchiveProgress _progress = target.Progress;
 
@@ -38,17 +44,19 @@ internal sealed class LogShipper(ArchiveTarget target)
         }
 
         _progress.OnRole(isLeader: true);
+        var isBeatDue = target.Time.GetElapsedTime(_writtenAt) >= HeartbeatInterval;
+        var hasWork = isBeatDue || target.Node.Marks.Last.Index > _tip?.Last;
         if (status.Term != _term || _tip is null || _progress.Current.Timeline is null
-            || !_store.Exists(_tip.Name, cancel))
+            || (hasWork && !_store.Exists(_tip.Name, cancel)))
         {
             // A mount that has dropped looks like an empty archive, and its return like lost files.
             (_term, _tip) = (status.Term, null);
             _progress.Reset(null);
-            _tip = Resume(cancel);
+            (_tip, hasWork) = (Resume(cancel), true);
         }
 
-        var hasMore = Ship(_tip, cancel);
-        if (!hasMore && target.Time.GetElapsedTime(_writtenAt) >= HeartbeatInterval)
+        var hasMore = hasWork && Ship(_tip, cancel);
+        if (hasWork && !hasMore && target.Time.GetElapsedTime(_writtenAt) >= HeartbeatInterval)
         {
             Beat(_tip, cancel);
         }
@@ -58,15 +66,30 @@ internal sealed class LogShipper(ArchiveTarget target)
         return hasMore;
     }
 
+    /// <summary>Ends with a time mark, so that every moment until the node stopped can be restored.</summary>
+    public void Stop(CancellationToken cancel)
+    {
+        if (Finish(cancel) is { } tip && target.Node.Status is { Role: NodeRole.Leader } status && status.Term == _term)
+        {
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+            limit.CancelAfter(LastBeatMax);
+            Beat(tip, limit.Token);
+        }
+    }
+
     /// <summary>Ships what this node committed as the leader, in case no other follows it.</summary>
-    public void Finish(CancellationToken cancel)
+    /// <returns>The last file; null if this node was not writing.</returns>
+    private ArchiveFile? Finish(CancellationToken cancel)
     {
         try
         {
-            if (_tip is { } tip && _store.Exists(tip.Name, cancel))
+            if (_tip is not { } tip || !_store.Exists(tip.Name, cancel))
             {
-                Ship(tip, cancel);
+                return null;
             }
+
+            Ship(tip, cancel);
+            return _tip;
         }
         finally
         {
@@ -81,36 +104,63 @@ internal sealed class LogShipper(ArchiveTarget target)
         var all = Timeline.All(_store, cancel);
         var tips = all.Where(timeline => timeline.ClusterId == cluster)
             .Select(timeline => (Timeline: timeline, Tip: timeline.Tip(cancel)))
-            .OrderByDescending(one => one.Tip?.File.Last).ToList();
+            .Where(one => one.Tip is not null).OrderByDescending(one => one.Tip?.File.Last).ToList();
 
         // After the listing: whatever an earlier leader of this cluster archived is then applied here.
         target.CatchUp(cancel);
-        var own = tips.Find(one => one.Tip is { } tip && IsOwn(tip.File, cancel));
+        var own = tips.Find(one =>
+            one.Tip is { } tip && IsOwn(tip.File, cancel) && !IsWrittenElsewhere(one.Timeline, tip.File, cancel));
         target.RetentionClock.ContinueFrom(
             own.Tip?.File.Time ?? tips.Max(one => one.Tip?.File.Time)
             ?? (all is [.., var former] ? former.Tip(cancel)?.File.Time : null) ?? target.Now);
+
+        // A folder that is there but unusable keeps its files, and is not continued.
+        var timeline = _timeline = own.Tip is not null ? own.Timeline
+            : _timeline is { } known && !tips.Exists(one => one.Timeline == known) ? known
+            : Timeline.Create(_store, cluster, target.Now);
+        Lineage.RecordReplaced(target, timeline, all.Where(other => other != timeline), own.Tip is null, cancel);
         ArchiveFile file;
         if (own.Tip is { } found)
         {
-            (_timeline, (file, _filesInGroup), _writtenAt) = (own.Timeline, found, target.Time.GetTimestamp());
+            ((file, _filesInGroup), _writtenAt) = (found, target.Time.GetTimestamp());
+            _progress.OnOpened(lost: null);
         }
         else
         {
-            // A folder that is there but unusable keeps its files, and is not continued.
-            var last = LastOwnMark();
-            _timeline = _timeline is { } known && !tips.Exists(one => one.Timeline == known)
-                ? known
-                : Timeline.Create(_store, cluster, target.Now);
-            _filesInGroup = 0;
-            file = new(
-                _timeline.GroupFolder(last.Index), ArchiveFileKind.Log, last.Index, last.Index, last.Revision,
-                target.Now);
-            Write(file, last, _ => true, cancel);
+            file = Begin(timeline, [.. tips.Select(one => one.Timeline.Name)], cancel);
         }
 
-        target.Logger.ArchiveOpened(_timeline.Name, target.Settings.Location);
+        target.LastTimeline.Save(timeline);
+        target.Logger.ArchiveOpened(timeline.Name, target.Settings.Location);
         _progress.OnShipped(file.Revision, TimeSpan.Zero);
-        _progress.Reset(_timeline);
+        _progress.Reset(timeline);
+        return file;
+    }
+
+    /// <summary>Writes a timeline's first file, and warns if the cluster seems to have had another.</summary>
+    /// <param name="unusable">The timelines with this cluster's id.</param>
+    private ArchiveFile Begin(Timeline timeline, string[] unusable, CancellationToken cancel)
+    {
+        var last = LastOwnMark();
+        var file = new ArchiveFile(
+            timeline.GroupFolder(last.Index), ArchiveFileKind.Log, last.Index, last.Index, last.Revision, target.Now);
+        Lineage.RecordMembers(target, timeline, cancel);
+        _filesInGroup = 0;
+        Write(file, last, _ => true, cancel);
+        var lost = Timeline.Parse(_store, target.LastTimeline.Read() ?? "") is { } expected
+            && expected.ClusterId == timeline.ClusterId && !unusable.Contains(expected.Name)
+                ? expected.Name
+                : null;
+        var wasBlind = _progress.OnOpened(lost);
+        var reason = lost is not null ? $"{lost} has disappeared"
+            : unusable is [var other, ..] ? $"{other} has another key, is damaged, or holds another history"
+            : wasBlind ? "this node cannot read what the former leader wrote"
+            : null;
+        if (reason is not null)
+        {
+            target.Logger.ArchiveStartedAgain(timeline.Name, reason);
+        }
+
         return file;
     }
 
@@ -119,15 +169,25 @@ internal sealed class LogShipper(ArchiveTarget target)
     {
         try
         {
-            using var reader = new ArchiveReader(_store.Open(tip.Name, cancel), tip.Name, target.Settings.Key);
-            var (incarnations, end) = reader.Begin();
-            return incarnations.Intersect(target.Incarnations).Any() && end.Index <= target.Node.Marks.Last.Index
+            return target.EndOfOwn(tip, cancel) is { } end && end.Index <= target.Node.Marks.Last.Index
                 && (target.Node.TermAt(end.Index) ?? end.Term) == end.Term;
         }
         catch (ArchiveException)
         {
             return false; // Damaged, or written with another key.
         }
+    }
+
+    /// <summary>A node at a new address has moved, or runs on a copy of a disk whose owner still writes.</summary>
+    private bool IsWrittenElsewhere(Timeline timeline, ArchiveFile tip, CancellationToken cancel)
+    {
+        if (Lineage.MembersOf(timeline, cancel) is var members && (members is [] || members.Contains(target.OwnMarker)))
+        {
+            return false;
+        }
+
+        Task.Delay(SilenceMax, target.Time, cancel).GetAwaiter().GetResult();
+        return timeline.Tip(cancel)?.File != tip;
     }
 
     private bool Ship(ArchiveFile tip, CancellationToken cancel)
@@ -181,9 +241,9 @@ internal sealed class LogShipper(ArchiveTarget target)
         var now = target.Now;
         target.CatchUp(cancel);
         if (target.Node.Marks.Last is var last && last.Index == tip.Last
-            && Write(Next(tip, ArchiveFileKind.Log, last, now), last, _ => true, cancel) && tip.IsHeartbeat)
+            && Write(Next(tip, ArchiveFileKind.Log, last, now), last, _ => true, cancel) && tip.IsHeartbeat
+            && _progress.MayDelete && target.TryDelete(tip.Name, cancel))
         {
-            _store.Delete(tip.Name, cancel);
             _filesInGroup--;
         }
     }

@@ -1,9 +1,11 @@
+using Microsoft.Extensions.Logging;
+
 namespace Kvorum.Server.Archive;
 
 /// <summary>Deletes the files that no retained moment needs. An interrupted run leaves a valid archive.</summary>
 /// <param name="now">Unix milliseconds.</param>
 /// <param name="hasTime">Asked after each deletion; false ends the run, and the next one continues it.</param>
-internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, CancellationToken cancel)
+internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, ILogger logger, CancellationToken cancel)
 {
     /// <summary>No write takes this long.</summary>
     private static readonly TimeSpan UnfinishedAge = TimeSpan.FromDays(1);
@@ -26,22 +28,70 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, C
         if (fulls is [.., var newest])
         {
             var before = DateTimeOffset.FromUnixTimeMilliseconds(newest.Time) - UnfinishedAge;
-            current.Store.RemoveUnfinished(current.FullFolder, before, cancel);
+            RemoveUnfinished(current, current.FullFolder, before);
         }
 
         return true;
     }
 
-    /// <summary>Deletes the expired timelines.</summary>
+    /// <summary>Deletes the expired timelines that the current one replaces.</summary>
     /// <param name="current">The timeline being written, whose newest changes must be restorable.</param>
+    /// <param name="onKept">Called for each other expired timeline.</param>
     /// <returns>False if the time ran out.</returns>
-    public bool PruneOthers(Timeline current) => Timeline.All(current.Store, cancel)
-        .Where(other => other.Name != current.Name && other.Created < Cutoff
-            && !(other.Tip(cancel)?.File.Time >= Cutoff) && other.Fulls(cancel).All(full => full.Time < Cutoff))
-        .All(other => Delete(other, _ => true));
+    public bool PruneOthers(Timeline current, Action<Timeline> onKept)
+    {
+        Dictionary<string, long>? replaced = null;
+        foreach (var other in Timeline.All(current.Store, cancel).Where(other => other.Name != current.Name))
+        {
+            var last = other.Created >= Cutoff ? other.Created : other.LastTime(cancel);
+            if (last >= Cutoff)
+            {
+                continue;
+            }
+
+            replaced ??= Lineage.ReplacedBy(current, cancel);
+            if (!replaced.TryGetValue(other.Name, out var until) || last > until)
+            {
+                onKept(other);
+                continue;
+            }
+
+            if (!Delete(other, _ => true))
+            {
+                return false;
+            }
+
+            foreach (var marker in other.Markers(cancel))
+            {
+                other.Store.Delete($"{other.Name}/{marker}", cancel);
+            }
+        }
+
+        return true;
+    }
+
+    private bool Delete(Timeline timeline, Func<ArchiveFile, bool> isOld)
+    {
+        var (fulls, logs, time) = (0, 0, 0L);
+        try
+        {
+            return Delete(timeline, isOld, file =>
+            {
+                _ = file.Kind is ArchiveFileKind.Full ? fulls++ : logs++;
+                time = Math.Max(time, file.Time);
+            });
+        }
+        finally
+        {
+            if (fulls + logs > 0)
+            {
+                logger.ArchivePruned(fulls, logs, timeline.Name, ArchiveFile.TimeText(time));
+            }
+        }
+    }
 
     /// <summary>Full backups go first, so that what remains of their log is not mistaken for a broken period.</summary>
-    private bool Delete(Timeline timeline, Func<ArchiveFile, bool> isOld)
+    private bool Delete(Timeline timeline, Func<ArchiveFile, bool> isOld, Action<ArchiveFile> onDeleted)
     {
         foreach (var folder in timeline.Groups(cancel).Prepend(timeline.FullFolder))
         {
@@ -50,6 +100,7 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, C
             {
                 cancel.ThrowIfCancellationRequested();
                 timeline.Store.Delete(file.Name, cancel);
+                onDeleted(file);
                 if (!hasTime())
                 {
                     return false;
@@ -58,7 +109,7 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, C
 
             if (files.All(isOld))
             {
-                timeline.Store.RemoveUnfinished(folder, DateTimeOffset.FromUnixTimeMilliseconds(Cutoff), cancel);
+                RemoveUnfinished(timeline, folder, DateTimeOffset.FromUnixTimeMilliseconds(Cutoff));
             }
             else if (folder != timeline.FullFolder)
             {
@@ -67,5 +118,17 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, C
         }
 
         return true;
+    }
+
+    private void RemoveUnfinished(Timeline timeline, string folder, DateTimeOffset before)
+    {
+        try
+        {
+            timeline.Store.RemoveUnfinished(folder, before, cancel);
+        }
+        catch (DeleteRefusedException)
+        {
+            // A bucket has separate permissions for this, so files may still be deleted.
+        }
     }
 }

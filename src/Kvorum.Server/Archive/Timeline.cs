@@ -27,6 +27,9 @@ internal sealed record Break(ArchiveFile Before, ArchiveFile? NextLog)
 internal sealed record Survey(
     Timeline Timeline, IReadOnlyList<Period> Periods, IReadOnlyList<Break> Breaks, ArchiveFile? Last)
 {
+    /// <summary>How many folders of the log had files for the survey.</summary>
+    public int Groups { get; init; }
+
     /// <summary>Whether the newest changes can be restored.</summary>
     public bool IsComplete => Periods is [.., var period] && period.End.Last >= Last?.Last;
 }
@@ -42,14 +45,25 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
 
     /// <summary>Oldest first.</summary>
     public static IReadOnlyList<Timeline> All(IArchiveStore store, CancellationToken cancel) =>
-    [
-        .. store.ListFolders("", cancel).Select(name =>
-            name.Split('-') is [var time, { Length: 16 } cluster, { Length: 6 }]
-            && ArchiveFile.ParseTime(time) is { } created
-            && ulong.TryParse(cluster, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id)
-                ? new Timeline(store, name, id, created)
-                : null).OfType<Timeline>(),
-    ];
+        [.. store.ListFolders("", cancel).Select(name => Parse(store, name)).OfType<Timeline>()];
+
+    /// <returns>Null for a name that no timeline has.</returns>
+    public static Timeline? Parse(IArchiveStore store, string name) =>
+        name.Split('-') is [var time, { Length: 16 } cluster, { Length: 6 }]
+        && ArchiveFile.ParseTime(time) is { } created
+        && ulong.TryParse(cluster, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id)
+            ? new Timeline(store, name, id, created)
+            : null;
+
+    /// <summary>The names of the empty files in the timeline's own folder.</summary>
+    public IEnumerable<string> Markers(CancellationToken cancel) =>
+        Store.ListFiles(Name, cancel).Where(file => file.Bytes == 0).Select(file => file.Name);
+
+    public void Mark(string marker, CancellationToken cancel) => Store.Put($"{Name}/{marker}", Stream.Null, cancel);
+
+    /// <summary>The time of the newest file, or else of the timeline's creation.</summary>
+    public long LastTime(CancellationToken cancel) =>
+        Fulls(cancel).Select(full => full.Time).Append(Tip(cancel)?.File.Time ?? 0).Append(Created).Max();
 
     public string GroupFolder(ulong after) => string.Create(CultureInfo.InvariantCulture, $"{Name}/log/{after:d20}");
 
@@ -91,11 +105,11 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
     {
         var fulls = new Queue<ArchiveFile>(isRecentOnly ? Fulls(cancel).TakeLast(1) : Fulls(cancel));
         var (periods, breaks) = (new List<Period>(), new List<Break>());
-        var isOpen = false;
+        var (isOpen, groups) = (false, 0);
         ArchiveFile? last = null, nextLog = null;
         foreach (var file in LogFrom(fulls.TryPeek(out var first) ? first.Last : 0, cancel))
         {
-            nextLog = file;
+            (groups, nextLog) = (file.Folder == nextLog?.Folder ? groups : groups + 1, file);
 
             // A gap has no entries, so a full backup must be at its end to continue after it.
             var from = file.Kind is ArchiveFileKind.Gap ? file.Last : file.After;
@@ -117,7 +131,7 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
             Add(full, full.Last);
         }
 
-        return new Survey(this, periods, breaks, last);
+        return new Survey(this, periods, breaks, last) { Groups = groups };
 
         void Add(ArchiveFile file, ulong from)
         {

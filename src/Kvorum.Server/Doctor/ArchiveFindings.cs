@@ -1,17 +1,26 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>An archive that fails, lags, or depends on who leads.</summary>
+/// <summary>An archive that fails, lags, depends on who leads, or is used by another cluster.</summary>
 internal static class ArchiveFindings
 {
     public const string IsFile = "is a file, not a directory";
     public const string NoBucket = "does not exist on that server";
     public const string NoAccess = "AWS credentials";
+    public const string NoTls = "the TLS handshake failed";
+    public const string NotServing = "the cluster does not confirm its state";
+
+    /// <summary>Followers also report it while the leader writes nothing.</summary>
+    public const string NotShared = "archive-not-shared";
+
+    private const string KeyOption = "--archive-key-file";
 
     private const long LagSecondsMax = 60;
 
     public static IEnumerable<Finding> Of(Checkup checkup)
     {
-        var findings = checkup.Answered.Select(Of).OfType<Finding>();
+        var findings = checkup.Answered.SelectMany(node => node.Now.Archive is { } archive
+            ? Of(node.Name, archive).Select(finding => finding with { Nodes = [node.Name] })
+            : []);
         string[] without = [.. checkup.Answered.Where(node => node.Now.Archive is null).Select(node => node.Name)];
         return without.Length == 0 || checkup.Answered.All(node => node.Now.Archive is null)
             ? findings
@@ -22,24 +31,69 @@ internal static class ArchiveFindings
             { Nodes = without });
     }
 
-    private static Finding? Of(NodeCheckup node) => node.Now.Archive switch
+    private static IEnumerable<Finding> Of(string node, ArchiveStatus archive)
     {
-        { Problem: { } problem } archive => new Finding(
-            Severity.Weak, "archive-failed", $"{node.Name} cannot write the archive ({archive.Summary}): {problem}",
-            $"{AdviceFor(problem, archive.Location)} The node retries automatically.")
-        { Nodes = [node.Name] },
-        { LagSeconds: > LagSecondsMax } archive => new Finding(
-            Severity.Weak, "archive-lag", $"The archive of {node.Name} is behind ({archive.Summary}).",
-            $"Check whether {archive.Location} is slow or hung. A large first full backup also causes this.")
-        { Nodes = [node.Name] },
-        _ => null,
-    };
+        var location = archive.Location;
+        if (archive.Problem is { } problem)
+        {
+            yield return new Finding(
+                Severity.Weak, "archive-failed", $"{node} cannot write the archive ({archive.Summary}): {problem}",
+                $"{AdviceFor(problem, location)} The node retries automatically.");
+        }
+        else if (archive.LagSeconds > LagSecondsMax)
+        {
+            yield return new Finding(
+                Severity.Weak, "archive-lag", $"The archive of {node} is behind ({archive.Summary}).",
+                $"Check whether {location} is slow or hung. A large first full backup also causes this.");
+        }
+
+        if (archive.AccessProblem is { } access)
+        {
+            yield return new Finding(
+                Severity.Weak, "archive-unusable", $"{node} could not continue the archive as the leader: {access}",
+                AdviceFor(access, location));
+        }
+        else if (archive.IsUnshared)
+        {
+            yield return new Finding(
+                Severity.Weak, NotShared,
+                $"{node} finds nothing new from the leader in the archive {location}, so a failover would split the "
+                    + "cluster's history.",
+                "Give every node the same --archive, on storage that all of them share, and check that it is mounted. "
+                    + "If they have that, check why the leader does not write.");
+        }
+
+        if (archive.LostTimeline is { } lost)
+        {
+            yield return new Finding(
+                Severity.Weak, "archive-lost",
+                $"The timeline {lost} has disappeared from the archive {location}. {node} has started again there, "
+                    + "without the earlier history.",
+                "Check the mount: the node continues the timeline when it is back. If the archive was emptied on "
+                    + $"purpose, restart {node} to end this finding.");
+        }
+
+        if (archive.OtherWriter is { } other)
+        {
+            yield return new Finding(
+                Severity.Weak, "archive-other-writer",
+                $"Another cluster is writing the timeline {other} into the archive {location}, so a restore could "
+                    + "take the wrong cluster's data.",
+                "Give each cluster its own directory or prefix in --archive, also a restored copy. If that cluster "
+                    + "was replaced, stop its nodes.");
+        }
+    }
 
     private static string AdviceFor(string problem, string location) =>
         problem.Contains(IsFile, StringComparison.Ordinal) ? "Move that file away, or set --archive to a directory."
         : problem.Contains(NoBucket, StringComparison.Ordinal) ? "Create the bucket, or correct its name in --archive."
         : problem.Contains(NoAccess, StringComparison.Ordinal)
-            ? "Check the node's AWS credentials, and that they may list, get, put and delete objects."
+            ? "Check the node's AWS credentials, and that they may list, get and put objects."
+        : problem.Contains(NoTls, StringComparison.Ordinal)
+            ? "If a private authority signed the server's certificate, set AWS_CA_BUNDLE to that authority's PEM file "
+                + "and restart the node. Otherwise check the certificate's names and dates, and the endpoint's scheme."
+        : problem.Contains(KeyOption, StringComparison.Ordinal) ? $"Give every node the same key in {KeyOption}."
+        : problem.Contains(NotServing, StringComparison.Ordinal) ? "Restore the quorum, or resolve the alarm."
         : ArchiveSettings.IsBucket(location) ? $"Check the endpoint and region of {location}, and the network."
         : $"Check the mount, permissions and free space of {location}.";
 }

@@ -84,6 +84,8 @@ internal static class Diagnosis
 
     /// <summary>Without a quorum every node has symptoms; otherwise the cause must be on the same node.</summary>
     private static bool Explains(Finding cause, Finding symptom) => cause.Code is "no-quorum"
+        || (symptom.Code is ArchiveFindings.NotShared
+            && cause.Code is "archive-failed" or "archive-lag" or "archive-partial")
         || (cause.Code is "node-down" or "not-reached" or "node-stopped" or "no-link" or "no-leader-heard"
             or "disk-full" or "disk-hung" or "far-behind" or "apply-stalled" or "replica-stalled"
             && cause.Nodes.Intersect(symptom.Nodes).Any());

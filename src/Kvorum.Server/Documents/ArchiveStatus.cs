@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
@@ -13,7 +14,28 @@ internal sealed record ArchiveStatus(
     string Location, bool IsWriting, string? Timeline, long? Revision, long LagSeconds, string? Problem, long Failures,
     long Gaps)
 {
+    /// <summary>A full backup is due, and waits for the end of a migration.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsPostponed { get; init; }
+
+    /// <summary>A timeline that another cluster is writing in the same archive.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public string? OtherWriter { get; init; }
+
+    /// <summary>The cluster's timeline, if the leader did not find it and had to start again.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public string? LostTimeline { get; init; }
+
+    /// <summary>This follower finds no new file of its cluster.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsUnshared { get; init; }
+
+    /// <summary>Why this follower cannot read the leader's last file, or cannot write.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public string? AccessProblem { get; init; }
+
     public string Summary => Revision is { } revision
         ? $"restorable to revision {revision}, lag {TimeText.Of(LagSeconds)}"
+        : IsPostponed ? "the first full backup waits for the end of the migration"
         : $"current changes are not restorable, lag {TimeText.Of(LagSeconds)}";
 }

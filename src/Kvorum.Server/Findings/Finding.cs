@@ -41,5 +41,6 @@ internal sealed record Finding(Severity Severity, string Code, string What, stri
     /// <summary>An effect that says nothing about its cause.</summary>
     [JsonIgnore]
     public bool IsSymptom =>
-        Code is NoLeader or RequestsFailing or VoterUnavailable or "not-ready" or "behind" or "stuck";
+        Code is NoLeader or RequestsFailing or VoterUnavailable or "not-ready" or "behind" or "stuck"
+            or "archive-not-shared";
 }

@@ -108,7 +108,7 @@ public sealed partial class KvorumServer
         var context = NewContext(options, note, host, tls, recording, audit, loggers, time);
         lab?.Begin(context, new LabNode(lab, host, context, logger));
         var (mirror, backups) = (RedisMirror.Of(context, loggers), BackupSchedule.Of(context, logger));
-        var archiver = Archiver.Of(options, () => host.Node, time, logger);
+        var archiver = Archiver.Of(context, () => host.Node, logger);
         var sources = NewSources(options, host, tls, mirror, backups, archiver);
         var selfCheck = new SelfCheck(context, sources, [tls.Clients, tls.Peers], logger);
         var watch = new MembershipWatch(

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using Kvorum.Commands.Archive;
 using Kvorum.Server.Archive;
 using Kvorum.Server.Doctor;
+using Microsoft.Extensions.Logging.Abstractions;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 
 namespace Kvorum.Commands.Tests.Archive;
@@ -151,10 +152,13 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         var expected = _node.Restore(cutoff);
         var expired = Timeline.Create(store, 7, 1_000);
         store.Put(new ArchiveFile(expired.FullFolder, ArchiveFileKind.Full, 1, 1, 1, 2_000).Name, Stream.Null, Cancel);
+        before.Timeline.Mark($"replaces_{expired.Name}_own", Cancel);
         store.Put("notes/mine.txt", Stream.Null, Cancel);
 
-        var retention = new Retention((cutoff.Time ?? 0) + 60_000, TimeSpan.FromMinutes(1), () => true, Cancel);
-        Assert.True(retention.Prune(before.Timeline) && retention.PruneOthers(before.Timeline));
+        var retention = new Retention(
+            (cutoff.Time ?? 0) + 60_000, TimeSpan.FromMinutes(1), () => true, NullLogger.Instance, Cancel);
+        Assert.True(retention.Prune(before.Timeline));
+        Assert.True(retention.PruneOthers(before.Timeline, kept => Assert.Fail($"{kept.Name} is kept.")));
 
         var after = Assert.Single(Assert.Single(_node.Survey()).Periods);
         Assert.Equal(before.Fulls.Skip(1), after.Fulls);

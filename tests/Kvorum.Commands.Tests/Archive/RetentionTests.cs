@@ -26,7 +26,7 @@ public sealed class RetentionTests : IAsyncDisposable
         var (_, backups) = await StartAsync(80, 90);
         var other = Timeline.Create(_node, 8, Day);
         other.Store.Put(new ArchiveFile(other.FullFolder, ArchiveFileKind.Full, 1, 1, 1, 1).Name, Stream.Null, Cancel);
-        other.Store.Put(FullBackups.RequestName, Stream.Null, Cancel);
+        other.Store.Put(BackupRequest.FileName, Stream.Null, Cancel);
         _node.BeforePut = () => throw new IOException("No space left on device");
 
         Assert.Throws<IOException>(() => backups.Step(Cancel));

@@ -1,0 +1,178 @@
+using Kvorum.Node;
+
+namespace Kvorum.Server.Archive;
+
+/// <summary>
+/// Looks at what others write. A follower checks that it could continue the leader's timeline, and the leader that no
+/// other cluster uses the archive. A running cluster adds a file every five seconds, so two looks tell whether a
+/// timeline is being written, without comparing clocks.
+/// </summary>
+internal sealed class ArchiveWatch(ArchiveTarget target)
+{
+    public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(15);
+
+    /// <summary>One failed look is no finding.</summary>
+    private const int MissesMax = 2;
+
+    /// <summary>Buckets charge for each write.</summary>
+    private const int LooksPerProbe = 3;
+
+    private readonly IArchiveStore _store = target.Store;
+
+    /// <summary>The newest file of each timeline at the last look.</summary>
+    private readonly Dictionary<string, ArchiveFile> _tips = [];
+    private (bool Follows, Timeline? Written) _role;
+    private long? _lookedAt;
+    private bool _hasLooked;
+    private string[] _members = [];
+    private bool _areMembersRecorded;
+    private Timeline? _followed;
+    private int _misses;
+    private int _looksUntilProbe;
+
+    public void Step(CancellationToken cancel)
+    {
+        var status = target.Node.Status;
+        (bool, Timeline?) role = status.Role is NodeRole.Leader
+            ? (false, target.Progress.Current.Timeline)
+            : (status is { Role: NodeRole.Follower, Leader: not null }, null);
+        if (role != _role)
+        {
+            (_role, _lookedAt, _hasLooked, _members, _followed, _misses) = (role, null, false, [], null, 0);
+            _tips.Clear();
+        }
+
+        var isDue = _lookedAt is not { } lookedAt || target.Time.GetElapsedTime(lookedAt) >= LookInterval;
+        if (_role.Written is { } own && (isDue || !target.MemberMarkers.SequenceEqual(_members)))
+        {
+            Lead(own, isDue, cancel);
+        }
+        else if (_role.Follows && isDue)
+        {
+            Follow(status.ClusterId, cancel);
+        }
+
+        _lookedAt = isDue ? target.Time.GetTimestamp() : _lookedAt;
+    }
+
+    private void Lead(Timeline own, bool isDue, CancellationToken cancel)
+    {
+        var members = target.MemberMarkers;
+        (_areMembersRecorded, _members) = (_areMembersRecorded && members.SequenceEqual(_members), members);
+        try
+        {
+            if (!_areMembersRecorded)
+            {
+                Lineage.RecordMembers(target, own, cancel);
+                _areMembersRecorded = true;
+            }
+
+            if (isDue)
+            {
+                var grown = Grown(Timeline.All(_store, cancel).Where(other => other != own), cancel);
+                if (_hasLooked)
+                {
+                    // After a change of the key, the former leader may still finish the former timeline.
+                    var replaced = grown.Count == 0 ? [] : Lineage.ReplacedBy(own, cancel);
+                    target.Progress.OnOtherWriter(
+                        grown.Find(other => replaced.GetValueOrDefault(other.Name) != long.MaxValue)?.Name);
+                }
+
+                _hasLooked = true;
+            }
+        }
+        catch (IOException)
+        {
+            // The log shipper reports an archive that fails.
+        }
+    }
+
+    private void Follow(ulong cluster, CancellationToken cancel)
+    {
+        string? problem = null;
+        target.Progress.OnLooking(isLooking: true);
+        try
+        {
+            _followed = FindFollowed(cluster, cancel);
+            if (_followed is not null)
+            {
+                target.LastTimeline.Save(_followed);
+                Probe(_followed, cancel);
+            }
+        }
+        catch (FileNotFoundException)
+        {
+            return; // The leader has just replaced its idle file.
+        }
+        catch (Exception e) when (e is IOException or ArchiveException)
+        {
+            (problem, _followed) = (TypedText.Excerpt(e.Message, 500), null);
+        }
+        finally
+        {
+            target.Progress.OnLooking(isLooking: false);
+        }
+
+        // At the first look every file is new, also in a directory that nobody writes.
+        (_misses, _hasLooked) = (_followed is null || !_hasLooked ? _misses + 1 : 0, true);
+        if (_misses is 0 or >= MissesMax)
+        {
+            target.Progress.OnFollowed(isShared: _misses == 0 || problem is not null, problem);
+        }
+    }
+
+    /// <returns>The timeline to which this cluster has added a file since the last look; null if none.</returns>
+    /// <exception cref="ArchiveException">The new file cannot be read.</exception>
+    private Timeline? FindFollowed(ulong cluster, CancellationToken cancel)
+    {
+        // Usually one listing is enough.
+        var grown = _followed is { } known
+            && IsNew(known, known.Files(_tips[known.Name].Folder, cancel).MaxBy(file => (file.Last, file.Time)))
+                ? [known]
+                : Grown(Timeline.All(_store, cancel).Where(timeline => timeline.ClusterId == cluster), cancel);
+        ArchiveException? failure = null;
+        foreach (var timeline in grown.OrderByDescending(timeline => _tips[timeline.Name].Last))
+        {
+            try
+            {
+                if (target.EndOfOwn(_tips[timeline.Name], cancel) is not null)
+                {
+                    return timeline;
+                }
+            }
+            catch (ArchiveException e)
+            {
+                failure ??= e;
+            }
+        }
+
+        return failure is null ? null : throw failure;
+    }
+
+    private List<Timeline> Grown(IEnumerable<Timeline> timelines, CancellationToken cancel) =>
+        [.. timelines.Where(timeline => IsNew(timeline, timeline.Tip(cancel)?.File))];
+
+    private bool IsNew(Timeline timeline, ArchiveFile? tip)
+    {
+        if (tip is null || tip == _tips.GetValueOrDefault(timeline.Name))
+        {
+            return false;
+        }
+
+        _tips[timeline.Name] = tip;
+        return true;
+    }
+
+    /// <summary>Checks the permission to write. Where the file cannot be deleted, it is written only once.</summary>
+    private void Probe(Timeline timeline, CancellationToken cancel)
+    {
+        if (_looksUntilProbe == 0)
+        {
+            var name = $"probe_{Guid.NewGuid():N}";
+            timeline.Mark(name, cancel);
+            _looksUntilProbe = target.TryDelete($"{timeline.Name}/{name}", cancel) ? LooksPerProbe : int.MaxValue;
+        }
+
+        _looksUntilProbe--;
+    }
+}

@@ -1,0 +1,80 @@
+using System.Globalization;
+using System.Text;
+
+namespace Kvorum.Server.Archive;
+
+/// <summary>
+/// The file in an archive's root that asks a cluster for a full backup (docs/formats.md, "Archive"). Afterwards the
+/// leader deletes it or, without that permission, leaves a receipt in its timeline.
+/// </summary>
+/// <param name="Text">The timeline and a random word. Release 0.3 writes an empty file, which asks any cluster.</param>
+internal sealed record BackupRequest(string Text)
+{
+    public const string FileName = "full-backup.request";
+
+    private const int BytesMax = 256;
+
+    /// <summary>A running cluster adds a file every five seconds.</summary>
+    private const long SilenceMillisecondsMax = 30_000;
+
+    public string TimelineName => Text.Split(' ')[0].Trim();
+
+    public string Receipt => string.Create(CultureInfo.InvariantCulture, $"done_{ArchiveFormat.HashOf(Text):x16}");
+
+    /// <returns>Null if there is no request.</returns>
+    public static BackupRequest? Read(IArchiveStore store, CancellationToken cancel)
+    {
+        try
+        {
+            using var file = store.Exists(FileName, cancel) ? store.Open(FileName, cancel) : null;
+            var bytes = new byte[BytesMax];
+            var count = file?.ReadAtLeast(bytes, BytesMax, throwOnEndOfStream: false);
+            return count is null ? null : new BackupRequest(Encoding.UTF8.GetString(bytes, 0, count.Value));
+        }
+        catch (FileNotFoundException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Asks the cluster that wrote last for a full backup, and waits for it.</summary>
+    /// <param name="timelines">The timelines to choose from; at least one.</param>
+    /// <param name="wait">Pauses between two looks, or throws to give up.</param>
+    /// <exception cref="ArchiveException">Several clusters write, or the one asked took no backup.</exception>
+    public static ArchiveFile Send(IReadOnlyList<Timeline> timelines, Action wait, CancellationToken cancel)
+    {
+        var asked = Choose(timelines, cancel);
+        var (store, known) = (asked.Store, Timeline.All(asked.Store, cancel));
+        var before = asked.Fulls(cancel);
+        using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{asked.Name} {Guid.NewGuid():N}\n"));
+        store.Put(FileName, content, cancel);
+
+        // A later request may take this one's place.
+        while (Read(store, CancellationToken.None) is { } request
+            && !store.Exists($"{asked.Name}/{request.Receipt}", CancellationToken.None))
+        {
+            wait();
+        }
+
+        // A cluster that has replaced the one asked answers in its place.
+        return Timeline.All(store, cancel).Except(known).Append(asked)
+            .SelectMany(timeline => timeline.Fulls(cancel)).Except(before).MaxBy(file => file.Time)
+            ?? throw new ArchiveException($"The request was removed without a full backup in {asked.Name}.");
+    }
+
+    private static Timeline Choose(IReadOnlyList<Timeline> timelines, CancellationToken cancel)
+    {
+        var ends = timelines.Select(timeline => (Timeline: timeline, Time: timeline.LastTime(cancel))).ToList();
+        var newest = ends.MaxBy(end => end.Time);
+        string[] live =
+        [
+            .. ends.Where(end => end == newest
+                    || end.Time > Math.Max(newest.Timeline.Created, newest.Time - SilenceMillisecondsMax))
+                .Select(end => end.Timeline.Name),
+        ];
+        return live.Length == 1
+            ? newest.Timeline
+            : throw new ArchiveException(
+                $"Several clusters write this archive; choose one with --timeline: {string.Join(", ", live)}.");
+    }
+}

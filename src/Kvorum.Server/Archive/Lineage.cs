@@ -1,0 +1,92 @@
+using System.Globalization;
+
+namespace Kvorum.Server.Archive;
+
+/// <summary>
+/// The empty files in a timeline's own folder, which say where its cluster runs and which timelines it may delete
+/// (docs/formats.md, "Archive"). Only their names count, so they can be read without the timeline's key.
+/// </summary>
+internal static class Lineage
+{
+    private const string MemberPrefix = "member_";
+    private const string ReplacesPrefix = "replaces_";
+
+    /// <summary>Stands for a time: the other timeline is this cluster's own, whenever it was written.</summary>
+    private const string Own = "own";
+
+    /// <summary>A loopback URL is another address on every machine.</summary>
+    public static string MarkerOf(Uri peerUrl)
+    {
+        var machine = OptionCheck.IsLoopback(peerUrl) ? $" {Environment.MachineName}" : "";
+        var hash = ArchiveFormat.HashOf(peerUrl.AbsoluteUri.TrimEnd('/') + machine);
+        return string.Create(CultureInfo.InvariantCulture, $"{MemberPrefix}{hash:x16}");
+    }
+
+    /// <summary>The markers of the members' addresses; none if only release 0.3 wrote the timeline.</summary>
+    public static string[] MembersOf(Timeline timeline, CancellationToken cancel) =>
+        [.. timeline.Markers(cancel).Where(name => name.StartsWith(MemberPrefix, StringComparison.Ordinal))];
+
+    public static void RecordMembers(ArchiveTarget target, Timeline timeline, CancellationToken cancel)
+    {
+        var (recorded, members) = (MembersOf(timeline, cancel), target.MemberMarkers);
+        foreach (var added in members.Except(recorded))
+        {
+            timeline.Mark(added, cancel);
+        }
+
+        // Another cluster may get the address of a former member.
+        foreach (var removed in recorded.Except(members))
+        {
+            target.TryDelete($"{timeline.Name}/{removed}", cancel);
+        }
+    }
+
+    /// <summary>Records what a timeline replaces, when a leader opens it.</summary>
+    /// <param name="others">The other timelines of the archive.</param>
+    /// <param name="isNew">Nothing has been written to the timeline yet.</param>
+    public static void RecordReplaced(
+        ArchiveTarget target, Timeline timeline, IEnumerable<Timeline> others, bool isNew, CancellationToken cancel)
+    {
+        // A cluster that began empty replaces nothing: its disks may have been lost, and the archive is the only copy.
+        var hasSource = isNew && MemberNote.Load(target.Options.DataPath)?.Snapshot is not null;
+        var former = target.LastTimeline.Read();
+        foreach (var other in others.Where(other => hasSource || other.Name == former))
+        {
+            var isOwn = other.Name == former && other.ClusterId == timeline.ClusterId;
+            string[] addresses = isOwn ? [target.OwnMarker] : hasSource ? target.MemberMarkers : [];
+            if (MembersOf(other, cancel).Intersect(addresses).Any())
+            {
+                var until = isOwn ? Own : ArchiveFile.TimeText(other.LastTime(cancel));
+                var marker = $"{ReplacesPrefix}{other.Name}_{until}";
+                if (!timeline.Store.Exists($"{timeline.Name}/{marker}", cancel))
+                {
+                    timeline.Mark(marker, cancel);
+                }
+            }
+        }
+    }
+
+    /// <summary>The timelines that one replaces, directly or not.</summary>
+    /// <returns>
+    /// For each name, the time of its last file when it was replaced, or <see cref="long.MaxValue"/> if the same
+    /// cluster wrote it. A later file shows that its cluster lived on.
+    /// </returns>
+    public static Dictionary<string, long> ReplacedBy(Timeline timeline, CancellationToken cancel)
+    {
+        var (replaced, unread) = (new Dictionary<string, long>(), new Queue<Timeline>([timeline]));
+        while (unread.TryDequeue(out var next))
+        {
+            foreach (var marker in next.Markers(cancel))
+            {
+                if (marker.Split('_') is [var kind, var name, var text] && $"{kind}_" == ReplacesPrefix
+                    && (text == Own ? long.MaxValue : ArchiveFile.ParseTime(text)) is { } until
+                    && Timeline.Parse(timeline.Store, name) is { } other && replaced.TryAdd(name, until))
+                {
+                    unread.Enqueue(other);
+                }
+            }
+        }
+
+        return replaced;
+    }
+}

@@ -1,0 +1,117 @@
+using Kvorum.Server.Archive;
+using static Kvorum.Server.Tests.Archive.ArchivingNode;
+
+namespace Kvorum.Server.Tests.Archive;
+
+public sealed class LeaderArchiveTests : IAsyncDisposable
+{
+    private readonly ArchiveRig _rig = new();
+
+    public ValueTask DisposeAsync() => _rig.DisposeAsync();
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_missing_mount_is_reported_until_it_is_back(bool restarts)
+    {
+        var node = await _rig.StartAsync(_rig.Production);
+        var timeline = node.Timeline.Name;
+        Assert.Empty(node.Warnings);
+        node = restarts ? _rig.Attach(node.Server) : node;
+
+        node.Root = _rig.Folder.At("mount point");
+        _rig.Look(3, node);
+        Assert.Equal(["archive-lost"], node.Codes);
+        Assert.Contains($"{timeline} has disappeared", Assert.Single(node.Warnings));
+
+        node.Root = _rig.Root;
+        _rig.Look(1, node);
+        Assert.Empty(node.Codes);
+        Assert.Equal(timeline, node.Timeline.Name);
+    }
+
+    [Fact]
+    public async Task Without_the_permission_to_delete_nothing_fails_and_each_request_gets_one_backup()
+    {
+        var node = await _rig.StartAsync(_rig.Production);
+        node.MayDelete = false;
+        for (var fulls = 2; fulls <= 3; fulls++)
+        {
+            var full = _rig.Request(node, node);
+            _rig.Look(2, node);
+            Assert.Equal((fulls, full), (node.Timeline.Fulls(Cancel).Count, node.Timeline.Fulls(Cancel)[^1]));
+        }
+
+        node = _rig.Attach(node.Server);
+        node.MayDelete = false;
+        _rig.Look(2, node);
+        _rig.Expire(node);
+
+        Assert.Equal(3, node.Timeline.Fulls(Cancel).Count);
+        Assert.Empty(node.Codes.Concat(node.Warnings));
+        Assert.Single(node.Log.Messages, line => line.Contains("may not delete", StringComparison.Ordinal));
+
+        node.MayDelete = true;
+        _rig.Expire(node);
+        Assert.Single(node.Timeline.Fulls(Cancel));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_empty_request_of_release_0_3_gets_one_backup(bool mayDelete)
+    {
+        var node = await _rig.StartAsync(_rig.Production);
+        node.MayDelete = mayDelete;
+
+        node.Put(BackupRequest.FileName, Stream.Null, Cancel);
+        _rig.Look(3, node);
+
+        Assert.Equal((2, !mayDelete), (node.Timeline.Fulls(Cancel).Count, node.Exists(BackupRequest.FileName, Cancel)));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_migration_postpones_full_backups_without_a_finding(bool hasFullBackup)
+    {
+        var node = await _rig.StartAsync(_rig.Production, writes: false);
+        _rig.Look(hasFullBackup ? 1 : 0, node);
+        await BeginMigrationAsync(node.Server);
+
+        _rig.Look(1, node);
+        _rig.Expire(node);
+        _rig.Look(1, node);
+
+        var status = node.Status;
+        Assert.Equal((true, 0, hasFullBackup), (status.IsPostponed, status.LagSeconds, status.Revision > 0));
+        Assert.Empty(node.Codes.Concat(node.Warnings));
+    }
+
+    [Fact]
+    public async Task A_deleted_log_file_is_noticed_within_a_minute()
+    {
+        var node = await _rig.StartAsync(_rig.Production);
+        await node.PutAsync();
+        await node.PutAsync();
+
+        node.Delete(node.Timeline.LogFrom(0, Cancel).First(file => file.Revision == 3).Name, Cancel);
+        _rig.Look(3, node);
+
+        Assert.Contains("files are missing", Assert.Single(node.Warnings));
+        Assert.True(node.Timeline.Survey(Cancel).IsComplete);
+    }
+
+    [Fact]
+    public async Task An_orderly_stop_marks_its_time()
+    {
+        var node = await _rig.StartAsync(_rig.Production);
+        var timeline = node.Timeline;
+        _rig.Pass(TimeSpan.FromSeconds(3), node);
+        var stop = _rig.Clock.GetUtcNow().ToUnixTimeMilliseconds();
+
+        node.Shipper.Stop(Cancel);
+
+        Assert.InRange(timeline.Survey(Cancel).Periods[^1].EndTime, stop, long.MaxValue);
+    }
+}
