@@ -71,6 +71,10 @@ tests:
       - { series: 'etcd_server_quota_backend_bytes{job="bad"}', values: 100x40 }
       - { series: 'kvorum_backup_age_seconds{job="bad"}', values: Inf+0x40 }
       - { series: 'kvorum_backup_interval_seconds{job="bad"}', values: 3600x40 }
+      - { series: 'kvorum_backup_postponed{job="bad"}', values: 0x40 }
+      - { series: 'kvorum_backup_age_seconds{job="migration"}', values: Inf+0x40 }
+      - { series: 'kvorum_backup_interval_seconds{job="migration"}', values: 3600x40 }
+      - { series: 'kvorum_backup_postponed{job="migration"}', values: 1x40 }
       - { series: 'kvorum_node_info{job="bad", name="n1"}', values: 1x40 }
       - { series: 'process_open_fds{job="bad"}', values: 900x40 }
       - { series: 'process_max_fds{job="bad"}', values: 1024x40 }

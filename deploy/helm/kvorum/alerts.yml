@@ -104,7 +104,9 @@ groups:
         annotations:
           summary: "The archive of {{ $labels.job }} is more than a minute behind; run kvorum doctor."
       - alert: KvorumBackupOverdue
-        expr: min by (job) (kvorum_backup_age_seconds / kvorum_backup_interval_seconds) > 2
+        expr: |
+          min by (job) (kvorum_backup_age_seconds / kvorum_backup_interval_seconds) > 2
+          unless max by (job) (kvorum_backup_postponed) == 1
         for: 30m
         labels: { severity: warning }
         annotations:

@@ -1,5 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
+using System.Text;
+using Kvorum.Node;
 using Kvorum.Server.Etcd.Snapshots;
 using Kvorum.Storage;
 
@@ -19,11 +21,22 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
 
     private readonly string _prefix = $"{context.Options.Name}-{context.Status.ClusterId:x16}-";
 
+    /// <summary>
+    /// Has a file for each backup, with the data directories that its writer knew. Two clusters with the same settings
+    /// have the same id and node names, but never the same data directories.
+    /// </summary>
+    private string OwnersPath => Path.Combine(settings.Directory, $".{_prefix}owners");
+
+    private IEnumerable<string> Incarnations => context.Status is var status
+        ? (status.Incarnations ?? []).Select(member => member.Incarnation).Prepend(status.Incarnation)
+            .Where(incarnation => incarnation != 0).Distinct().Select(incarnation => $"{incarnation:x16}")
+        : [];
+
     /// <summary>Newest first: by revision, because the clock may have been wrong.</summary>
     public IEnumerable<BackupFile> List() => !Directory.Exists(settings.Directory)
         ? []
         : Directory.EnumerateFiles(settings.Directory, $"{_prefix}*.db").Select(Parse).OfType<BackupFile>()
-            .OrderByDescending(file => (file.Revision, file.Time));
+            .Where(file => IsOwn(file.Name)).OrderByDescending(file => (file.Revision, file.Time));
 
     /// <param name="onProgress">Called often; it throws to abandon the backup.</param>
     public BackupFile Save(SnapshotFile snapshot, DateTimeOffset time, Action onProgress)
@@ -33,7 +46,14 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
             disk.CreateDirectory(settings.Directory); // An existing one keeps its permissions.
         }
 
+        // Another cluster's backup may have the same name, and an earlier time is also true.
         var backup = FileOf(time, snapshot.Revision);
+        while (!IsOwn(backup.Name))
+        {
+            backup = FileOf(backup.Time.AddSeconds(-1), snapshot.Revision);
+        }
+
+        DirectoryNote.Save(OwnersPath, backup.Name, Encoding.ASCII.GetBytes($"{string.Join(' ', Incarnations)}\n"));
         using var file = new SavedFile(Path.Combine(settings.Directory, backup.Name), disk);
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var nextCheck = 0L;
@@ -56,15 +76,28 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
     }
 
     /// <summary>Spares higher revisions: they hold data that this node has lost, as after a wiped disk.</summary>
-    public void Prune(BackupFile newest, Action onProgress)
+    public void Prune(BackupFile newest, Action onProgress, Action<string> onDeleted)
     {
         var older = List().Where(file => file.Name != newest.Name && file.Revision <= newest.Revision);
         foreach (var file in older.Skip(settings.Kept - 1))
         {
             onProgress();
             disk.Delete(Path.Combine(settings.Directory, file.Name));
+            onDeleted(file.Name);
+        }
+
+        var unused = new DirectoryInfo(OwnersPath).EnumerateFiles($"{_prefix}*.db")
+            .Where(owner => !File.Exists(Path.Combine(settings.Directory, owner.Name)) && IsOwn(owner.Name));
+        foreach (var owner in unused)
+        {
+            onProgress();
+            owner.Delete();
         }
     }
+
+    /// <summary>Releases up to 0.3 recorded no owner.</summary>
+    private bool IsOwn(string name) => DirectoryNote.Read(OwnersPath, name) is not { } owners
+        || Encoding.ASCII.GetString(owners).TrimEnd().Split(' ').Intersect(Incarnations).Any();
 
     /// <summary>Leaves room for the log and the next Raft snapshot or engine compaction.</summary>
     private void ProtectDataDisk(long remainingBytes)

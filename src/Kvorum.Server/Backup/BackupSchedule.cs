@@ -21,6 +21,7 @@ internal sealed class BackupSchedule(
     private readonly BackupWorker _worker = new(time);
     private volatile BackupFile? _last;
     private volatile string? _problem;
+    private volatile bool _isPostponed;
     private long _failures;
     private TimeSpan _backoff = RetryMin;
 
@@ -36,7 +37,8 @@ internal sealed class BackupSchedule(
 
     public BackupStatus Status() => new(
         settings.Directory, (long)settings.Interval.TotalSeconds, _last?.Name, (long?)Age?.TotalSeconds, _problem,
-        Volatile.Read(ref _failures));
+        Volatile.Read(ref _failures))
+    { IsPostponed = _isPostponed };
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -68,13 +70,24 @@ internal sealed class BackupSchedule(
             if (UntilDue == TimeSpan.Zero)
             {
                 await BackUpAsync(stop).ConfigureAwait(false);
-                (_problem, _backoff) = (null, RetryMin);
+                (_problem, _backoff, _isPostponed) = (null, RetryMin, false);
             }
 
             return UntilDue;
         }
+        catch (MigratingException)
+        {
+            if (!_isPostponed)
+            {
+                logger.BackupPostponed();
+            }
+
+            (_problem, _isPostponed) = (null, true);
+            return Min(RetryMin, settings.Interval);
+        }
         catch (Exception e) when (!stop.IsCancellationRequested)
         {
+            _isPostponed = false;
             Interlocked.Increment(ref _failures);
             var problem = TypedText.Escape(e.Message);
             if (problem != _problem)
@@ -120,6 +133,6 @@ internal sealed class BackupSchedule(
     {
         var saved = _last = _directory.Save(snapshot, started, onProgress);
         logger.BackupSaved(saved.Name);
-        _directory.Prune(saved, onProgress);
+        _directory.Prune(saved, onProgress, logger.BackupDeleted);
     }
 }

@@ -16,11 +16,12 @@ internal static class BackupFindings
             $"Check the node's quorum, and the mount, permissions and free space of {backup.Directory}. The node "
                 + "retries automatically.")
         { Nodes = [node.Name] },
-        { } backup when backup.AgeSeconds > (2 * backup.IntervalSeconds) + GraceSeconds => new Finding(
-            Severity.Weak, "backup-overdue",
-            $"The scheduled backup of {node.Name} is overdue ({backup.Summary}).",
-            $"Check whether the disk of {backup.Directory} is slow or hung, or raise --backup-interval.")
-        { Nodes = [node.Name] },
+        { IsPostponed: false } backup when backup.AgeSeconds > (2 * backup.IntervalSeconds) + GraceSeconds =>
+            new Finding(
+                Severity.Weak, "backup-overdue",
+                $"The scheduled backup of {node.Name} is overdue ({backup.Summary}).",
+                $"Check whether the disk of {backup.Directory} is slow or hung, or raise --backup-interval.")
+            { Nodes = [node.Name] },
         _ => null,
     };
 }

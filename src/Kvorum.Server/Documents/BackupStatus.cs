@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
@@ -9,5 +10,10 @@ namespace Kvorum.Server;
 internal sealed record BackupStatus(
     string Directory, long IntervalSeconds, string? File, long? AgeSeconds, string? Problem, long Failures)
 {
-    public string Summary => AgeSeconds is { } age ? $"last backup {TimeText.Of(age)} ago" : "no backup yet";
+    /// <summary>A backup is due, and waits for the end of a migration.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsPostponed { get; init; }
+
+    public string Summary => (AgeSeconds is { } age ? $"last backup {TimeText.Of(age)} ago" : "no backup yet")
+        + (IsPostponed ? "; the next waits for the end of the migration" : "");
 }

@@ -1,6 +1,7 @@
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Server.Doctor;
+using Kvorum.Server.Tests.Archive;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Peers;
 using Kvorum.Storage;
@@ -93,6 +94,40 @@ public sealed class BackupScheduleTests : IAsyncDisposable
 
         Assert.Equal(["open", "sync", "rename", "sync directory", "delete"], steps);
         Assert.Equal(spared.Append(Name("20300102T033000Z-r2")).Order(StringComparer.Ordinal), Files);
+    }
+
+    [Fact]
+    public async Task Two_clusters_with_one_id_keep_their_own_backups_in_one_directory()
+    {
+        await StartAsync();
+        await Schedule().StepAsync(Cancel);
+        var first = Assert.Single(Files);
+        await Server.StopAsync();
+        var options = _cluster.Options(1);
+        var twin = await _cluster.StartAsync(options with { DataPath = $"{options.DataPath}-twin" });
+        await twin.Node.ProposeAsync(new Put("key"u8.ToArray(), new byte[1]), TestNode.Patience, Cancel);
+        var schedule = Schedule(server: twin);
+
+        await schedule.StepAsync(Cancel);
+        Assert.Equal([Name("20300102T025959Z-r2"), first], Files);
+
+        _clock.Now += Interval;
+        await schedule.StepAsync(Cancel);
+        Assert.Equal([first, Name("20300102T033000Z-r2")], Files);
+        Assert.Equal(Files, _disk.List(Assert.Single(Directory.GetDirectories(_path))));
+    }
+
+    [Fact]
+    public async Task A_migration_postpones_the_backup_without_a_failure()
+    {
+        await _cluster.StartAsync(_cluster.Options(1));
+        await ArchivingNode.BeginMigrationAsync(Server);
+        var schedule = Schedule();
+
+        await schedule.StepAsync(Cancel);
+
+        Assert.Equal(new BackupStatus(_path, 1800, null, null, null, 0) { IsPostponed = true }, schedule.Status());
+        Assert.Empty(Findings(schedule.Status() with { AgeSeconds = 100_000 }));
     }
 
     [Theory]
