@@ -71,7 +71,7 @@ public sealed partial class KvorumServer
             var note = await new Admission(options, tls, logger, time).DecideAsync(cancel).ConfigureAwait(false);
             walLock = WalDirectory.Claim(options);
             note = ForcedCluster.Apply(options, note, logger);
-            note = await Renaming.ApplyAsync(options, note, NodeOptionsOf, logger).ConfigureAwait(false);
+            note = await Renaming.ApplyAsync(options, note, NodeSettings.Of, logger).ConfigureAwait(false);
             var server = await StartAsync(options, note, audit, tls, loggers, time, cancel).ConfigureAwait(false);
             server._walLock = walLock;
             return server;
@@ -196,7 +196,7 @@ public sealed partial class KvorumServer
             },
             loggers.CreateLogger<PeerTransport>(),
             time);
-        var settings = NodeOptionsOf(options, note) with
+        var settings = NodeSettings.Of(options, note) with
         {
             PeerUrl = MemberUrl.Stored(MemberUrl.OwnPeerUrl(options)),
             Recording = recording,

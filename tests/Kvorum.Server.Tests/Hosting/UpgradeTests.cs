@@ -140,7 +140,7 @@ public sealed class UpgradeTests
             new() { ClusterId = note.ClusterId, Node = note.Node, Peers = [], AdvertiseClientUrls = [] },
             NullLogger<PeerTransport>.Instance, TimeProvider.System);
         await using var node = KvorumNode.Open(
-            KvorumServer.NodeOptionsOf(options, note) with { SupportedVersion = 1 }, transport, TimeProvider.System,
+            NodeSettings.Of(options, note) with { SupportedVersion = 1 }, transport, TimeProvider.System,
             NullLoggerFactory.Instance);
         await node.ProposeAsync(new Kv.Put("k"u8.ToArray(), default), TimeSpan.FromSeconds(30), Cancel);
     }

@@ -185,7 +185,7 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         var note = MemberNote.Load(_directory.At(name));
         Assert.NotNull(note);
         var transport = new InProcessTransport(note.Node);
-        var options = KvorumServer.NodeOptionsOf(Options(name, engine), note);
+        var options = NodeSettings.Of(Options(name, engine), note);
         var node = KvorumNode.Open(options, transport, TimeProvider.System, NullLoggerFactory.Instance);
         _running.Add((node, transport));
         return node;

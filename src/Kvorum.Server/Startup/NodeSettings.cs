@@ -3,10 +3,10 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-// The node's identity, and the options that are derived from the server's.
-public sealed partial class KvorumServer
+/// <summary>The node's identity, and the options that are derived from the server's.</summary>
+internal static class NodeSettings
 {
-    internal static NodeOptions NodeOptionsOf(ServerOptions options, MemberNote note)
+    public static NodeOptions Of(ServerOptions options, MemberNote note)
     {
         var tick = ServerLimits.TickInterval;
         return options.CopyTo(new NodeOptions

@@ -71,7 +71,7 @@ internal static class ForcedCluster
         var origin = Origin + RandomNumberGenerator.GetHexString(32, lowercase: true);
         var next = isInterrupted ? note : MemberNote.Initial(alone, origin) with { Format = note.Format };
         var conversion = new ClusterConversion(
-            KvorumServer.NodeOptionsOf(options, former), KvorumServer.NodeOptionsOf(options, next));
+            NodeSettings.Of(options, former), NodeSettings.Of(options, next));
         if (isInterrupted)
         {
             conversion.Resume(logger);

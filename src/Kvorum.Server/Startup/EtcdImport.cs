@@ -111,7 +111,7 @@ public static class EtcdImport
     internal static EtcdImportResult Fill(
         RestoreTarget target, ServerOptions options, SnapshotContent content, MemberNote note, EtcdImportOptions import)
     {
-        using var directory = InitialDirectory.Open(KvorumServer.NodeOptionsOf(options, note));
+        using var directory = InitialDirectory.Open(NodeSettings.Of(options, note));
         using var loaded = content.Load(import.RevisionIncrease, import.IsCompacted);
         var auth = loaded.State.Auth;
         var result = new EtcdImportResult(
