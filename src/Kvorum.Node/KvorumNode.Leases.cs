@@ -23,6 +23,10 @@ public sealed partial class KvorumNode
         {
             await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
         }
+        else if (IsOutdated)
+        {
+            await WaitUntilCurrentAsync(timeout, cancel).ConfigureAwait(false);
+        }
 
         using var view = OpenSoundView();
         return txn.Execute(view, _readable.ResponseBytesMax);
@@ -58,9 +62,9 @@ public sealed partial class KvorumNode
     public async Task<NodeCapture> CaptureAsync(CancellationToken cancel)
     {
         var running = _running ?? throw new NoLeaderException(); // Its log is being mended.
-        if (!IsAuthKnown)
+        if (!IsAuthKnown || IsOutdated)
         {
-            throw new NoLeaderException(); // A backup of this state could restore a protected store as an open one.
+            throw new NoLeaderException(); // A backup of this state could lack keys, or the rules that protect them.
         }
 
         var pending = new ApplierQuestion<NodeCapture>(

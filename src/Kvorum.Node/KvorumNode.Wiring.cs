@@ -153,9 +153,19 @@ public sealed partial class KvorumNode
     /// <summary>The log is complete: creates the parts that need it, and starts the replica.</summary>
     private void Run()
     {
-        var (state, machine, now) = (_recovery.State, _recovery.Machine, _mending?.Now ?? 0);
+        var appliedFile = new AppliedFile(_recovery.Disk, _recovery.Directory.Path);
+        var shown = appliedFile.Load(_recovery.State);
+        var state = _recovery.State with { Committed = shown?.Index ?? default };
+        var (machine, now) = (_recovery.Machine, _mending?.Now ?? 0);
+        var applied = machine.Kept?.Entry ?? state.Snapshot?.LastIncluded ?? EntryId.Start;
         var raft = new RaftNode(_raftOptions with { Incarnation = _recovery.Directory.Identity.Incarnation }, state);
         _auth.Inspect(state, IsIncomplete(raft));
+        _restart.OnApplied(applied.Index);
+        if ((raft.LastEntry.Term == NodeRecovery.InitialTerm ? applied : shown) is { } target)
+        {
+            _restart.OnTarget(target.Index);
+        }
+
         _checkpoints.Begin(now, raft.LastEntry.Index.Value);
         FollowLeases(); // Nobody could renew a lease here while the log was being repaired.
         var compactor = new LogCompactor(
@@ -172,19 +182,7 @@ public sealed partial class KvorumNode
             Logger = _logger,
             Observer = _options.Observer,
         };
-        var applier = new Applier(
-            machine, _watches, () => _watchWorker.Wake(Handoff.AfterTurn),
-            machine.Kept?.Entry ?? state.Snapshot?.LastIncluded ?? EntryId.Start,
-            EngineSnapshots.MembersOf(machine, state.Membership), _recovery.Snapshots, _proposals, _pendingReads,
-            NewCompletions(), _time, Metrics, Report)
-        {
-            Readable = _readable,
-            Auth = _auth,
-            Memory = _options.Memory,
-            Marks = Marks,
-            IsStateCaptured = () => _running?.Log.Snapshots.HoldsState == true,
-            Observer = _options.Observer,
-        };
+        var applier = NewApplier(applied, state.Membership, appliedFile);
         Marks.ExpectLate(raft.LastEntry.Index.Value);
         applier.Mark(bytes: 0);
         var snapshots = new SnapshotWorker(
@@ -215,6 +213,21 @@ public sealed partial class KvorumNode
         PrepareSegment();
         replica.Publish();
     }
+
+    private Applier NewApplier(EntryId applied, Membership members, AppliedFile appliedFile) => new(
+        _recovery.Machine, _watches, () => _watchWorker.Wake(Handoff.AfterTurn), applied,
+        EngineSnapshots.MembersOf(_recovery.Machine, members), _recovery.Snapshots, _proposals, _pendingReads,
+        NewCompletions(), _time, Metrics, Report)
+    {
+        Readable = _readable,
+        Auth = _auth,
+        Restart = _restart,
+        AppliedFile = appliedFile,
+        Memory = _options.Memory,
+        Marks = Marks,
+        IsStateCaptured = () => _running?.Log.Snapshots.HoldsState == true,
+        Observer = _options.Observer,
+    };
 
     private Replica NewReplica(RaftNode raft, ReplicaLog log, Applier applier, long now) => new(
         _options, raft, _time, _clock, now, _mending?.MetAs ?? _ledger.Identity.Incarnation, log,

@@ -82,12 +82,16 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     {
         if (consistency is Consistency.Local)
         {
-            _readable.ThrowIfLoading();
-            using var view = OpenSoundView();
-            return Task.FromResult(query.Execute(view, _readable.ResponseBytesMax));
+            return IsOutdated ? ReadOnceCurrentAsync() : Task.FromResult(ReadLocally(query));
         }
 
         return ReadAsync(new PendingRead(query, DeadlineTick(timeout), _time.GetTimestamp()), cancel);
+
+        async Task<RangeResult> ReadOnceCurrentAsync()
+        {
+            await WaitUntilCurrentAsync(timeout, cancel).ConfigureAwait(false);
+            return ReadLocally(query);
+        }
     }
 
     /// <summary>
@@ -329,9 +333,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
 
         // A follower that loses its connection to this node starts an election, which would disrupt the successor's.
-        bool IsElecting(NodeStatus status) => status.Leader is null && status.Term > term
-            && 2 * status.Members.Count(member => member is { IsVoter: true, IsConnected: true })
-            > status.Members.Count(member => member.IsVoter);
+        bool IsElecting(NodeStatus status) =>
+            status is { Leader: null, IsMajorityConnected: true } && status.Term > term;
     }
 
     private Action Guarded(Action turn) => () =>
@@ -398,7 +401,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _running?.Log.Snapshots.Close();
         try
         {
-            _recovery.Dispose();
+            using (_recovery)
+            {
+                if (_failure is null && _running is { } running)
+                {
+                    running.Applier.SaveApplied(running.Raft.LastEntry);
+                }
+            }
         }
         catch (IOException e)
         {

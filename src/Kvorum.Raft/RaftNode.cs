@@ -11,6 +11,7 @@ namespace Kvorum.Raft;
 public sealed partial class RaftNode
 {
     private readonly RaftOptions _options;
+    private readonly LogIndex _recoveredCommit;
     private readonly RaftLog _log;
     private readonly WriteLedger _writes;
     private Effects _effects = new();
@@ -53,6 +54,7 @@ public sealed partial class RaftNode
         _membership = _memberships.InForce;
         _writes = new WriteLedger(_log.Last.Index);
         _commit = recovered.Applied;
+        _recoveredCommit = recovered.Committed;
         _applied = recovered.Applied;
         _handedOut = recovered.Applied;
         Invariant.Holds(_log.Start.Index <= _applied, "What the log no longer has, the state machine has.");
@@ -205,6 +207,7 @@ public sealed partial class RaftNode
     private void BeginStep()
     {
         _effects = _effects.ForNextStep();
+        AdvanceCommit(_recoveredCommit);
         if (_unwrittenStart is { } start)
         {
             _unwrittenStart = null;

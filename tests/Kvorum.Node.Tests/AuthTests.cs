@@ -38,6 +38,7 @@ public sealed class AuthTests
         await (hasSnapshot ? cluster[1].TakeSnapshotAsync(Cancel) : Task.CompletedTask);
         await cluster.StopAsync(2);
         await cluster.StopAsync(1);
+        File.Delete(Path.Combine(cluster.PathOf(1), AppliedFile.Name)); // As after a crash.
         cluster.Start(1);
         Assert.Equal((hasSnapshot, hasSnapshot), (cluster[1].IsAuthKnown, cluster[1].Auth.IsEnabled));
         if (!hasSnapshot)

@@ -40,6 +40,13 @@ public interface IKvorum
     bool IsBlank => false;
 
     /// <summary>
+    /// The node has restarted, and may not have reached a state that it showed before. Local reads wait, and captures
+    /// are refused. It ends without a leader if the node was stopped in order or had lost its quorum. Views,
+    /// hashes and watchers do not wait: make a read first.
+    /// </summary>
+    bool IsOutdated => false;
+
+    /// <summary>
     /// <see cref="Auth"/> with the changes that were unapplied at the start, committed or not. Null if they cannot be
     /// determined. It may decide who sees the node's status, but not who reads keys.
     /// </summary>
@@ -335,6 +342,10 @@ public sealed record NodeStatus
     /// contact.
     /// </summary>
     public required bool HasQuorum { get; init; }
+
+    internal bool IsMajorityConnected =>
+        2 * Members.Count(member => member is { IsVoter: true, IsConnected: true })
+        > Members.Count(member => member.IsVoter);
 
     /// <summary>
     /// False while this node does not vote because its data directory is new, was replaced or lost data.

@@ -75,6 +75,10 @@ internal sealed class Applier
 
     public required AuthProgress Auth { get; init; }
 
+    public required RestartProgress Restart { get; init; }
+
+    public required AppliedFile AppliedFile { get; init; }
+
     public required MemoryShares Memory { get; init; }
 
     public required LogMarks Marks { get; init; }
@@ -107,6 +111,20 @@ internal sealed class Applier
     {
         var (now, index) = (_time.GetUtcNow().ToUnixTimeMilliseconds(), _machine.Applied.Value);
         Marks.Add(new LogMark(index, LastTerm, _machine.Revision, _machine.StateHash, now, now, bytes));
+    }
+
+    /// <summary>Lets a restart serve this state without a leader. On the applier's thread, or after it.</summary>
+    /// <param name="logEnd">The last entry of the log.</param>
+    /// <returns>False if there is nothing to save.</returns>
+    public bool SaveApplied(EntryId logEnd)
+    {
+        var isKnown = !Restart.IsOutdated && _lastApplied.Term != NodeRecovery.InitialTerm;
+        if (isKnown)
+        {
+            AppliedFile.Save(_lastApplied, logEnd);
+        }
+
+        return isKnown;
     }
 
     /// <summary>Lets the marks see a message before Raft does. Replica thread.</summary>
@@ -282,6 +300,7 @@ internal sealed class Applier
     /// <returns>How many.</returns>
     private int ApplyBatch(ReadOnlySpan<LogEntry> span)
     {
+        AppliedFile.BeforeApplying(span[^1].Index);
         var start = _time.GetTimestamp();
         var (resultBytes, entryBytes) = (0L, 0L);
         List<(int Place, CommandStatus Status)>? replaced = null;
@@ -340,6 +359,7 @@ internal sealed class Applier
     {
         if (snapshot.LastIncluded.Index > _machine.Applied)
         {
+            AppliedFile.BeforeApplying(snapshot.LastIncluded.Index);
             using var body = _snapshots.OpenBody(snapshot);
             var members = MembershipCodec.Encode(snapshot.Membership);
             Readable.Load(
@@ -364,6 +384,7 @@ internal sealed class Applier
     private void Report()
     {
         Auth.OnApplied(_lastApplied);
+        Restart.OnApplied(_lastApplied.Index);
         lock (_lock)
         {
             _stateHash = (_machine.Applied, _machine.StateHash, _machine.SessionCount);

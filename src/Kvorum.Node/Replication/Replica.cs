@@ -221,7 +221,9 @@ internal sealed class Replica
 
         TimeLeases();
         _upkeep.OnTick(_now, _raft);
-        if (_roundTrips is not null && _raft.Role is Role.Leader && _roundTrips.IsProbeDue(_now))
+        if ((_roundTrips is not null && _raft.Role is Role.Leader && _roundTrips.IsProbeDue(_now))
+            || (_state.Applier.Restart.NeedsReadIndex && _raft.Leader is not null
+                && _now % _options.HeartbeatTicks == 0))
         {
             Step(_requests.Reads.Probe());
         }
@@ -367,7 +369,7 @@ internal sealed class Replica
 
         for (var i = 0; i < effects.Reads.Count; i++)
         {
-            _requests.Reads.OnOutcome(effects.Reads[i]);
+            OnReadOutcome(effects.Reads[i]);
         }
 
         for (var i = 0; i < effects.Admin.Count; i++)
@@ -383,6 +385,16 @@ internal sealed class Replica
 
         Compact(input, effects);
         return proposed;
+    }
+
+    private void OnReadOutcome(ReadOutcome outcome)
+    {
+        if (outcome.Accepted)
+        {
+            _state.Applier.Restart.OnTarget(outcome.Index);
+        }
+
+        _requests.Reads.OnOutcome(outcome);
     }
 
     /// <summary>

@@ -17,6 +17,8 @@ internal sealed class StateUpkeep(
     private readonly IEngine _engine = state.Machine.Engine;
     private readonly HistoryTrimmer _trimmer = new(options, log, state, requests, diagnostics);
     private readonly SpaceAlarm _alarm = new(options, log, state, requests, diagnostics);
+    private long _leaderSeenAt;
+    private (LogIndex Applied, EntryId Last) _saved;
 
     /// <summary>The sender of a node's own commands.</summary>
     public static AuthIdentity? SenderOf(KvMachine machine) => machine.Auth.IsEnabled ? AuthIdentity.Trusted : null;
@@ -40,6 +42,25 @@ internal sealed class StateUpkeep(
 
         _trimmer.OnTick(now, raft);
         _alarm.OnTick(now, raft);
+        SaveAppliedWithoutQuorum(now, raft);
+    }
+
+    /// <summary>The survivor of a lost quorum keeps its state through a crash. An election writes nothing.</summary>
+    private void SaveAppliedWithoutQuorum(long now, RaftNode raft)
+    {
+        _leaderSeenAt = raft.Leader is null ? _leaderSeenAt : now;
+        var (applier, last) = (state.Applier, raft.LastEntry);
+        var isFollowing = raft.Leader is not null && raft.Role is not Role.Leader;
+        if (isFollowing || raft.AppliedIndex < raft.CommitIndex || applier.Restart.IsOutdated
+            || _saved == (raft.AppliedIndex, last)
+            || (now - _leaderSeenAt < 2 * options.ElectionTicks && diagnostics.Board.Current.IsMajorityConnected))
+        {
+            return;
+        }
+
+        _saved = (raft.AppliedIndex, last);
+        applier.Ask(new ApplierQuestion<bool>(_ => applier.SaveApplied(last)));
+        state.Worker.Wake();
     }
 
     private static CompactionClock HistoryOf(NodeOptions options) => new(

@@ -120,4 +120,7 @@ public sealed record RecoveredState(
 {
     /// <summary>What the host remembers of peers' directories, as if they came back with the ones it knows.</summary>
     public IReadOnlyList<Standing> Standings { get; init; } = [];
+
+    /// <summary>An entry of the log that the host knows to be committed. The first step hands it out.</summary>
+    public LogIndex Committed { get; init; }
 }

@@ -3,8 +3,8 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 internal sealed class AuthUnknownException() : KvorumException(
-    "The node has not caught up with a leader since it started, so it cannot check credentials. Start a majority of "
-    + "the members; if they are lost, use --force-new-cluster. Nothing was proposed.")
+    "The node has not caught up with a leader since it started, so it cannot check credentials or serve keys. Start a "
+    + "majority of the members; if they are lost, use --force-new-cluster. Nothing was proposed.")
 {
     public override bool IsSafeToRetry => true;
 }

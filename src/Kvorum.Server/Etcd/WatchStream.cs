@@ -314,7 +314,7 @@ internal sealed class WatchStream : IDisposable
     /// <returns>Null, or why the caller may not create this watcher now.</returns>
     private async ValueTask<string?> CheckCallerAsync(Need need)
     {
-        await _call.Caller.MeetLeaderIfBlankAsync().ConfigureAwait(false);
+        await _call.Caller.CatchUpAfterStartAsync().ConfigureAwait(false);
         var refusal = await _call.Caller.CheckAsync(need).ConfigureAwait(false);
         _call.FollowCaller();
         var excess = _call.CountWatchRequest(out var wait);

@@ -149,10 +149,13 @@ internal sealed class Caller : IDisposable
         (_hasCaughtUp, _loggedAuth) = (true, null);
     }
 
-    /// <summary>A node that may have lost its data must not pass its empty store off as the cluster's.</summary>
+    /// <summary>A node that has lost its data or restarted must not pass an old state off as the cluster's.</summary>
     /// <param name="consistency">Only a local read does not wait for a leader anyway.</param>
-    public Task MeetLeaderIfBlankAsync(Consistency consistency = Consistency.Local) =>
-        consistency is Consistency.Local && _gate.IsBlank ? LearnRulesAsync() : Task.CompletedTask;
+    public Task CatchUpAfterStartAsync(Consistency consistency = Consistency.Local) =>
+        consistency is not Consistency.Local ? Task.CompletedTask
+        : _gate.IsBlank ? LearnRulesAsync()
+        : _gate.IsOutdated ? WaitUntilCurrentAsync()
+        : Task.CompletedTask;
 
     /// <summary>Decides on the state that this node has. Any thread.</summary>
     public Refusal Check(in Need need)
@@ -300,6 +303,25 @@ internal sealed class Caller : IDisposable
 
         _loggedAuth = _gate.IsAuthKnown ? null : _gate.LoggedAuth;
         return _loggedAuth is not null || _gate.IsAuthKnown;
+    }
+
+    private async Task WaitUntilCurrentAsync()
+    {
+        try
+        {
+            // Leaves time to send the reason before the caller's own deadline.
+            await _gate.RunningNode.ReadAsync(
+                RequestGate.AnyKey, Consistency.Local, _deadline.Remaining * 3 / 4, _deadline.Cancel)
+                .ConfigureAwait(false);
+        }
+        catch (NoLeaderException)
+        {
+            throw new AuthUnknownException();
+        }
+        catch (ClusterCorruptException)
+        {
+            // Hashes and backups are served under that alarm.
+        }
     }
 
     private async Task CatchUpOrAsync(Func<KvorumException> failure)

@@ -151,7 +151,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
 
     public async Task<CommandResult> ReadAsync(Txn txn, Consistency consistency, int copies = 1)
     {
-        await Caller.MeetLeaderIfBlankAsync(consistency).ConfigureAwait(false);
+        await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
         await Caller.RequireAsync(new Need(Access.User, txn)).ConfigureAwait(false);
         await ReserveResponseAsync(txn, copies).ConfigureAwait(false);
         var result = await Node.ReadAsync(txn, consistency, _timing.EnterNode(KeyOf(txn)), Cancel)
@@ -203,7 +203,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     public async ValueTask<IEngineView> OpenViewAsync(RangeQuery query, Consistency consistency)
     {
         var need = Need.Read(query.Key, query.RangeEnd);
-        await Caller.MeetLeaderIfBlankAsync(consistency).ConfigureAwait(false);
+        await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
         await Caller.RequireAsync(need).ConfigureAwait(false);
         var probe = new RangeQuery(query.Key, default) { CountOnly = true };
         await Node.ReadAsync(probe, consistency, _timing.EnterNode(query.Key), Cancel).ConfigureAwait(false);
@@ -298,7 +298,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
 
     public async Task<HashResult> HashAsync(long revision)
     {
-        await Caller.MeetLeaderIfBlankAsync().ConfigureAwait(false);
+        await Caller.CatchUpAfterStartAsync().ConfigureAwait(false);
         var hash = await Node.HashAsync(new HashQuery(revision), Cancel).ConfigureAwait(false);
         await Caller.RecheckRuleAsync().ConfigureAwait(false);
         return hash;
@@ -306,7 +306,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
 
     public async Task<NodeCapture> CaptureAsync()
     {
-        await Caller.MeetLeaderIfBlankAsync().ConfigureAwait(false);
+        await Caller.CatchUpAfterStartAsync().ConfigureAwait(false);
         var capture = await Node.CaptureAsync(Cancel).ConfigureAwait(false);
         try
         {
@@ -353,7 +353,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
     {
         var need = Need.Read(query.Key, query.RangeEnd);
-        await Caller.MeetLeaderIfBlankAsync(consistency).ConfigureAwait(false);
+        await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
         if (IsListing && !query.RangeEnd.IsEmpty && Caller.Check(need) is Refusal.PermissionDenied)
         {
             return await ListReadableAsync(query, consistency).ConfigureAwait(false);

@@ -25,6 +25,8 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) 
 
     public bool IsBlank => gate().IsBlank;
 
+    public bool IsOutdated => gate().IsOutdated;
+
     public AuthState? LoggedAuth => gate().LoggedAuth;
 
     public Migration? Migration => Running.Migration;

@@ -65,6 +65,9 @@ internal sealed class RequestGate
     /// <inheritdoc cref="IKvorum.IsBlank"/>
     public bool IsBlank => _node.IsBlank;
 
+    /// <inheritdoc cref="IKvorum.IsOutdated"/>
+    public bool IsOutdated => _node.IsOutdated;
+
     /// <inheritdoc cref="IKvorum.LoggedAuth"/>
     public AuthState? LoggedAuth => IsAuthKnown ? Auth : _node.LoggedAuth;
 

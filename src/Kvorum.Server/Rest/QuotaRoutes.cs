@@ -33,7 +33,7 @@ internal sealed class QuotaRoutes(RequestGate gate)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.Cursor | QueryFields.Consistency);
         var (request, from) = (ClientRequest.Of(http), TenantJson.PositionOf(options.Cursor));
-        await request.Caller.MeetLeaderIfBlankAsync(options.Consistency).ConfigureAwait(false);
+        await request.Caller.CatchUpAfterStartAsync(options.Consistency).ConfigureAwait(false);
         await request.CatchUpAsync(options.Consistency).ConfigureAwait(false);
         var (quotas, sight) = (gate.Quotas, new TenantSight(request.Caller));
         var page = quotas.Prefixes.Where(use => sight.HasPrefix(use.Quota.Prefix))

@@ -17,6 +17,7 @@ internal sealed class RevisionRoute(Func<LogMarks> currentMarks)
             throw new ProblemException(Problem.BadQuery, "Query parameters: expected 'at' or 'time', found both.");
         }
 
+        await ClientRequest.Of(http).Caller.CatchUpAfterStartAsync(options.Consistency).ConfigureAwait(false);
         await ClientRequest.Of(http).CatchUpAsync(options.Consistency).ConfigureAwait(false);
         var marks = currentMarks();
         RevisionTime answer;

@@ -41,9 +41,10 @@ internal sealed partial class SimRun
         var asksMore = Asks(plan, kind => kind > StepKind.CompareValue);
         var upgrades = new UpgradeRules(_settings, _roster, _marks);
         var auth = _settings.AuthChangesPerMinute > 0 ? new AuthRules(_roster, _marks) : null;
+        var restarts = new RestartRules(_roster, _marks);
         _observers =
         [
-            _marks, new Rules(_settings), _roster, atlas, _ledger, new LearnerPromotion(_settings), upgrades,
+            _marks, new Rules(_settings), _roster, atlas, _ledger, new LearnerPromotion(_settings), upgrades, restarts,
             .. auth is null ? observers : [auth, .. observers],
         ];
         if (_settings.Watchers > 0 || asksMore)
@@ -62,7 +63,7 @@ internal sealed partial class SimRun
 
         var around = new SimSurroundings(_world, _settings, _observers, Violate, PlacesOf(plan));
         (_network, _nodes) = (around.Network, around.Nodes);
-        upgrades.Nodes = _nodes;
+        upgrades.Nodes = restarts.Nodes = _nodes;
         auth?.Nodes = _nodes;
         _history = new SimHistory(_observers, _ledger, Violate)
         {

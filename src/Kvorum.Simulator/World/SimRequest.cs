@@ -25,9 +25,10 @@ internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
     public void Begin(Command? command, RangeQuery? query, long lease, bool isLocal, TimeSpan limit)
     {
         _leaseWanted = lease;
-        if (Put.HasTtl(command) && process.Kvorum.Status.ClusterVersion < ClusterVersion.Unattended)
+        if ((Put.HasTtl(command) && process.Kvorum.Status.ClusterVersion < ClusterVersion.Unattended)
+            || (isLocal && command is null && process.Kvorum.IsOutdated))
         {
-            // The node would wait for the version on other threads.
+            // The node would wait on other threads: for the version, or for the state that it had before a restart.
             answer(new SimAnswer(AttemptOutcome.NoEffect, null, null));
             return;
         }

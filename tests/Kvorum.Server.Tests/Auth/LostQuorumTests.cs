@@ -40,11 +40,27 @@ public sealed class LostQuorumTests
     }
 
     [Fact]
-    public async Task A_restarted_survivor_shows_users_its_status_and_becomes_a_new_cluster()
+    public async Task A_survivor_that_was_restarted_in_order_gives_root_a_backup()
+    {
+        await using var cluster = await SurvivorAsync();
+        await cluster.Nodes.Servers[0].StopAsync();
+        var restarted = await cluster.Nodes.StartAsync(cluster.Nodes.Options(1));
+        await LabCluster.WaitAsync("the replay", () => !restarted.Node.IsOutdated);
+
+        var token = await cluster.LogInAsync("root");
+        var (_, backup) = await cluster.AskAsync(token, "POST /v3/maintenance/snapshot", new { });
+
+        Assert.Contains("\"blob\"", backup, StringComparison.Ordinal);
+        Assert.Equal(401, await cluster.StatusAsync(null, "GET /v1/kv/color?consistency=local"));
+    }
+
+    [Fact]
+    public async Task A_crashed_survivor_shows_users_its_status_and_becomes_a_new_cluster()
     {
         await using var cluster = await SurvivorAsync();
         await cluster.Nodes.Servers[0].StopAsync();
         var options = cluster.Nodes.Options(1) with { RequestTimeout = TimeSpan.FromMilliseconds(200) };
+        File.Delete(Path.Combine(options.DataPath, "applied")); // As after a crash of all members at once.
         var restarted = await cluster.Nodes.StartAsync(options);
         Assert.False(restarted.Node.IsAuthKnown);
 

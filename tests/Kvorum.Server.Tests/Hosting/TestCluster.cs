@@ -1,3 +1,4 @@
+using Kvorum.Node;
 using Kvorum.Server.Tests.Peers;
 using Kvorum.Server.Tests.Security;
 
@@ -67,6 +68,19 @@ internal sealed class TestCluster : IAsyncDisposable
         var server = await KvorumServer.StartAsync(options, Logs, TestContext.Current.CancellationToken);
         Servers.Add(server);
         return server;
+    }
+
+    public static async Task LeadAsync(KvorumNode node)
+    {
+        try
+        {
+            var cancel = TestContext.Current.CancellationToken;
+            await node.TransferLeadershipAsync(node.Status.Node, TestNode.Patience, cancel);
+        }
+        catch (MemberChangeRefusedException e) when (e.Message.Contains("leads already", StringComparison.Ordinal))
+        {
+            // It has won the election.
+        }
     }
 
     public async Task StartAllAsync()

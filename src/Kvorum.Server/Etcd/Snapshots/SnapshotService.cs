@@ -51,7 +51,7 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
             // A backup is never refused for memory: there are few at a time, and they size their buffers to the budget.
             call.Memory.Overdraw(MemoryBytesOf(node.Context));
             call.Memory.MustRespond = true;
-            using var file = await TakeAsync(node.Context, call.CaptureAsync, logger, call.Cancel)
+            using var file = await TakeAsync(node.Context, () => CaptureAsync(call), logger, call.Cancel)
                 .ConfigureAwait(false);
             if (file.OmitsHistory)
             {
@@ -96,6 +96,19 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
         {
             scratch.Dispose();
             throw;
+        }
+    }
+
+    /// <summary>etcd's "no leader" alone would not tell the operator of a survivor what to do.</summary>
+    private static async Task<NodeCapture> CaptureAsync(GrpcCall call)
+    {
+        try
+        {
+            return await call.CaptureAsync().ConfigureAwait(false);
+        }
+        catch (AuthUnknownException e)
+        {
+            throw new GrpcException(GrpcStatusCode.Unavailable, $"{EtcdErrors.NoLeaderText}. {e.Message}");
         }
     }
 

@@ -1,0 +1,129 @@
+using System.Buffers.Binary;
+using System.Numerics;
+using Kvorum.Raft;
+using Kvorum.Storage;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// The file "applied" (docs/formats.md). While it exists, the node has applied nothing beyond the entry that it names.
+/// So a restarted node that applies its log up to that entry has every state that it showed, and needs no leader.
+/// </summary>
+/// <remarks>
+/// It is written when the node stops or has lost its quorum, so ordinary writes never wait for it. Only the applier's
+/// thread uses it.
+/// </remarks>
+internal sealed class AppliedFile(IDisk disk, string directory)
+{
+    public const string Name = "applied";
+
+    private const int ChecksumAt = 40;
+    private const int Length = ChecksumAt + sizeof(uint);
+
+    private readonly string _path = Path.Combine(directory, Name);
+
+    /// <summary>Null if there is no file. An invalid file has the default, which covers no entry.</summary>
+    private (EntryId Applied, EntryId Last)? _saved;
+
+    private static ReadOnlySpan<byte> Magic => "KVAPPLD1"u8;
+
+    /// <returns>The last entry that the node applied before this start; null if that is unknown.</returns>
+    public EntryId? Load(RecoveredState log)
+    {
+        if (!disk.Exists(_path))
+        {
+            return null;
+        }
+
+        _saved = (default, default);
+        if (Read() is not var (applied, last))
+        {
+            return null;
+        }
+
+        // Releases up to 0.3 ignore the file. If one has run since, the log has grown.
+        var end = log.Entries.Count > 0 ? log.Entries[^1].Id : log.LogStart;
+        var isValid = end.Index <= last.Index && end.Term <= last.Term && log.Applied <= applied.Index
+            && (log.LogStart == applied || (applied.Index > log.LogStart.Index && applied.Index <= end.Index
+                && log.Entries[(int)applied.Index.CountSince(log.LogStart.Index) - 1].Id == applied));
+        _saved = isValid ? (applied, last) : _saved;
+        return isValid ? applied : null;
+    }
+
+    /// <summary>A full disk is no error: the next start then waits for a leader.</summary>
+    /// <param name="last">The end of the log.</param>
+    public void Save(EntryId applied, EntryId last)
+    {
+        if (_saved == (applied, last))
+        {
+            return;
+        }
+
+        _saved = (applied, last);
+        Span<byte> bytes = stackalloc byte[Length];
+        Magic.CopyTo(bytes);
+        WriteId(bytes[8..], applied);
+        WriteId(bytes[24..], last);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes[ChecksumAt..], ChecksumOf(bytes));
+        try
+        {
+            using var file = disk.Open(_path, create: true);
+            file.Write(bytes, 0);
+            file.Sync();
+            disk.SyncDirectory(directory);
+        }
+        catch (IOException e) when (DiskErrors.IsFull(e))
+        {
+            // What was written is either true or fails its checksum.
+        }
+    }
+
+    /// <summary>Durably deletes the file, unless it covers this entry.</summary>
+    public void BeforeApplying(LogIndex index)
+    {
+        if (index > _saved?.Applied.Index)
+        {
+            disk.Delete(_path);
+            disk.SyncDirectory(directory);
+            _saved = null;
+        }
+    }
+
+    private static uint ChecksumOf(ReadOnlySpan<byte> bytes)
+    {
+        var checksum = uint.MaxValue;
+        foreach (var value in bytes[..ChecksumAt])
+        {
+            checksum = BitOperations.Crc32C(checksum, value);
+        }
+
+        return ~checksum;
+    }
+
+    private static void WriteId(Span<byte> bytes, EntryId id)
+    {
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, id.Term.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes[8..], id.Index.Value);
+    }
+
+    private static EntryId ReadId(ReadOnlySpan<byte> bytes) => new(
+        new Term(BinaryPrimitives.ReadUInt64LittleEndian(bytes)),
+        new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..])));
+
+    private (EntryId Applied, EntryId Last)? Read()
+    {
+        Span<byte> bytes = stackalloc byte[Length];
+        try
+        {
+            using var file = disk.Open(_path, create: false);
+            return file.Read(bytes, 0) == Length && bytes.StartsWith(Magic)
+                && BinaryPrimitives.ReadUInt32LittleEndian(bytes[ChecksumAt..]) == ChecksumOf(bytes)
+                    ? (ReadId(bytes[8..]), ReadId(bytes[24..]))
+                    : null;
+        }
+        catch (IOException e) when (DiskErrors.IsUnreadable(e))
+        {
+            return null;
+        }
+    }
+}

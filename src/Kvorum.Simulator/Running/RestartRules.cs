@@ -1,0 +1,46 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+
+namespace Kvorum.Simulator;
+
+/// <summary>K6: a restarted node serves no state that is older than one it had, and serves again in the end.</summary>
+internal sealed class RestartRules(SimRoster roster, Marks marks) : WorldObserver
+{
+    private readonly LogIndex[] _applied = new LogIndex[SimSettings.PlacesMax + 1];
+    private readonly LogIndex[] _mustReach = new LogIndex[SimSettings.PlacesMax + 1];
+
+    public SimNode[] Nodes { get; set; } = [];
+
+    /// <summary>A node without entries is blank, which the server treats like an outdated one.</summary>
+    public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
+    {
+        _applied[node] = raft.LastEntry.Term == Term.Zero ? LogIndex.Zero : _applied[node];
+        _mustReach[node] = _applied[node];
+        marks.ReachIf(recovered.Committed > recovered.Applied, "restart.commit.known");
+    }
+
+    /// <summary>An older copy of the directory cannot know what the node showed later.</summary>
+    public override void Lost(int node, Fault fault) => _applied[node] = _mustReach[node] = LogIndex.Zero;
+
+    public override void Applied(
+        int node, ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash) =>
+        _applied[node] = LogIndex.Max(_applied[node], entries[^1].Index);
+
+    public override void Stepped(int node, RaftNode raft, Input input, Effects effects)
+    {
+        if (Nodes[node - 1].Process is { IsOpen: true, Kvorum.IsOutdated: false } process
+            && process.State.Index < _mustReach[node])
+        {
+            Report("K6", $"Node {node} serves entry {process.State.Index}, but had applied {_mustReach[node]}.");
+        }
+    }
+
+    public override void PhaseBegan(SimPhase phase)
+    {
+        if (phase is SimPhase.Ended && Array.Find(Nodes, node =>
+            roster.IsMember(node) && node.Process is { IsOpen: true, Kvorum.IsOutdated: true }) is { } stuck)
+        {
+            Report("K6", $"Node {stuck.Place} has caught up, but serves no local reads.");
+        }
+    }
+}
