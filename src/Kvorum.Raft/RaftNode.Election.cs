@@ -214,6 +214,12 @@ public sealed partial class RaftNode
         {
             // Thesis §4.2.3: without this a replica that cannot hear the leader would depose it again and again.
             Refuse(request);
+            if (_lead is null && request.LastEntry.Index < _memberships.CommittedIndex)
+            {
+                // If both the candidate and the leader have moved, only this node can bring them together.
+                SendNotice(request.From, _memberships.CommittedIndex, _memberships.Committed);
+            }
+
             return;
         }
 

@@ -24,6 +24,9 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
     private readonly FileDisk _disk = new();
     private readonly string _staging = Path.Combine(former.DataPath, StagingName);
 
+    /// <summary>The former cluster's members, from the moment that <see cref="Begin"/> commits.</summary>
+    internal IReadOnlyList<MemberAddress> Members { get; private set; } = [];
+
     /// <summary>Whose the directory's log is: the former member's until a conversion is finished.</summary>
     /// <exception cref="IOException">It is no node's.</exception>
     public static (ulong ClusterId, ulong Node) OwnerOf(string dataPath)
@@ -31,6 +34,13 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         var identity = DataDirectory.ReadIdentity(new FileDisk(), dataPath);
         return (identity.ClusterId, identity.Node.Value);
     }
+
+    /// <summary>The incarnation of a directory whose node has met other members; null for any other.</summary>
+    /// <exception cref="IOException">It is no node's.</exception>
+    internal static ulong? SharedIncarnationOf(string dataPath) =>
+        DataDirectory.ReadIdentity(new FileDisk(), dataPath) is { Peers.Count: > 0 } identity
+            ? identity.Incarnation
+            : null;
 
     /// <summary>Stages the state, unless the node is its cluster's only member.</summary>
     /// <param name="commit">Durably keeps the node from starting as the former member; comes first.</param>
@@ -66,6 +76,7 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         }
 
         Clear(_staging);
+        Members = [.. members.Members.Select(MemberAddress.Of)];
         commit();
         Stage(recovery);
         return true;
@@ -91,6 +102,7 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         if (_disk.List(snapshots) is [var snapshot])
         {
             emptyEngine();
+            _disk.Delete(Path.Combine(former.DataPath, AppliedFile.Name));
             Clear(directory.WalPath);
             Clear(directory.SnapshotPath);
             _disk.Rename(Path.Combine(snapshots, snapshot), Path.Combine(directory.SnapshotPath, snapshot));

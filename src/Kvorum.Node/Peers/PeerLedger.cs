@@ -12,6 +12,9 @@ namespace Kvorum.Node;
 internal sealed class PeerLedger(
     DataDirectory directory, ulong newIncarnation, NodeNames names, ILogger logger, Action<Input> post)
 {
+    /// <summary>Part of a refusal only if the caller's removal is committed.</summary>
+    public const string RemovedText = "was removed from this cluster";
+
     /// <summary>The most peers whose present directory is remembered: members, and strangers now and then.</summary>
     public const int PresentMax = 4 * Membership.NodesMax;
 
@@ -255,8 +258,8 @@ internal sealed class PeerLedger(
 
         if (_membership.WasRemoved(new NodeId(hello.Node)))
         {
-            return $"node {hello.Node:x} was removed from this cluster: add it as a new member with an empty data "
-                + "directory (kvorum member add).";
+            return $"node {hello.Node:x} {RemovedText}: add it as a new member with an empty data directory (kvorum "
+                + "member add).";
         }
 
         // Who hears no leader may have been away while the cluster grew: the stranger may be the leader.

@@ -94,7 +94,10 @@ internal sealed class JoinQuestion(ServerOptions options, ILogger logger, TimePr
                 members.Add(new ServerMember(name, node, own));
             }
 
-            return new MemberNote(name, node, IdOf(report.ClusterId), Token: null, members);
+            return new MemberNote(name, node, IdOf(report.ClusterId), Token: null, members)
+            {
+                Created = DateTimeOffset.UtcNow,
+            };
         }
         catch (Exception error) when (error is JsonException or FormatException or OverflowException)
         {

@@ -37,6 +37,9 @@ internal sealed class MembershipWatch(
     private volatile bool _isPeerUrlPublished;
     private TimeSpan _tellAgainAfter = TimeSpan.Zero;
 
+    /// <summary>For calls to a peer port.</summary>
+    public LiveCredentials Tls { get; init; } = LiveCredentials.None;
+
     /// <summary>Ends when this node is no member any more, with a message for people.</summary>
     public Task<string> Removed => _removed.Task;
 
@@ -67,6 +70,15 @@ internal sealed class MembershipWatch(
         }
     }
 
+    /// <summary>An old machine stops serving as soon as it is told, before it can elect a leader with others.</summary>
+    public async Task FollowAsync(Replacement replacement, RequestGate gate)
+    {
+        var first = await Task.WhenAny(replacement.Heard, replacement.Removal.Task).ConfigureAwait(false);
+        var text = await first.ConfigureAwait(false);
+        gate.Close(first == replacement.Heard ? "its cluster was replaced" : "it was removed from its cluster");
+        End(first == replacement.Heard ? text : RemovalText($"reported by {text}"));
+    }
+
     private void UpdateNoteFormat()
     {
         var required = node.Status.RequiredVersion;
@@ -93,20 +105,22 @@ internal sealed class MembershipWatch(
         _disownedSince = disowning.Count > 0 ? _disownedSince ?? now : null;
         if (_removedSince is { } removed && time.GetElapsedTime(removed, now) >= RemovedFor)
         {
-            Tell("recorded in its log");
+            End(RemovalText("recorded in its log"));
         }
         else if (_disownedSince is { } disowned && time.GetElapsedTime(disowned, now) >= DisownedFor)
         {
-            Tell($"reported by {string.Join(", ", disowning)}");
+            End(RemovalText($"reported by {string.Join(", ", disowning)}"));
         }
     }
 
-    private void Tell(string source)
+    private string RemovalText(string source) =>
+        $"node {options.Name} {RemovedText} {node.Status.ClusterId:x16} ({source}). "
+        + (options.JoinsAutomatically
+            ? "With --auto-join, its next start deletes its data and joins as a new member."
+            : $"To add it again as a new member, delete {options.DataPath} and start it with --join URL.");
+
+    private void End(string message)
     {
-        var message = $"node {options.Name} {RemovedText} {node.Status.ClusterId:x16} ({source}). "
-            + (options.JoinsAutomatically
-                ? "With --auto-join, its next start deletes its data and joins as a new member."
-                : $"To add it again as a new member, delete {options.DataPath} and start it with --join URL.");
         logger.WasRemoved(message);
         _removed.TrySetResult(message);
     }
@@ -124,6 +138,7 @@ internal sealed class MembershipWatch(
         var own = OwnAddress();
         try
         {
+            await ReleaseOwnUrlAsync(status, own, stop).ConfigureAwait(false);
             var change = new MemberChange(MemberChangeKind.Update, own.Node, own);
             await node.ChangeMembersAsync(change, isDryRun: false, options.RequestTimeout, stop).ConfigureAwait(false);
             logger.ToldAddress(own.PeerUrl);
@@ -136,6 +151,20 @@ internal sealed class MembershipWatch(
             _tellAgainAfter = TimeSpan.FromTicks(
                 Math.Clamp(_tellAgainAfter.Ticks * 2, TimeSpan.TicksPerSecond, TellAgainMax.Ticks));
             logger.AddressNotTold(error.Message);
+        }
+    }
+
+    /// <summary>Members that have swapped addresses would each wait for the other to give its address up.</summary>
+    private async Task ReleaseOwnUrlAsync(NodeStatus status, MemberAddress own, CancellationToken stop)
+    {
+        var holder = status.Members.Select(member => member.Address)
+            .FirstOrDefault(other => other?.PeerUrl == own.PeerUrl && other.Node != own.Node);
+        if (holder is not null
+            && await PeerHttp.WhoIsThereAsync(MemberUrl.OwnPeerUrl(options), Tls, stop).ConfigureAwait(false) is { } at
+            && at.Node == own.Node)
+        {
+            var change = new MemberChange(MemberChangeKind.Update, holder.Node, holder with { PeerUrl = "" });
+            await node.ChangeMembersAsync(change, isDryRun: false, options.RequestTimeout, stop).ConfigureAwait(false);
         }
     }
 

@@ -20,6 +20,8 @@ internal sealed record MemberNote(
 {
     public const string FileName = DataPathCheck.MemberFileName;
 
+    private const int FormerMembersMax = 64;
+
     /// <summary>
     /// SHA-256 of the etcd snapshot that the cluster began with, in hexadecimal; behind it a plus sign and by how much
     /// revisions were raised, where its history was left out. Null when the cluster began empty.
@@ -33,6 +35,20 @@ internal sealed record MemberNote(
     /// </summary>
     [JsonPropertyOrder(-1)]
     public int Format { get; init; } = ClusterVersion.Initial;
+
+    /// <summary>When the directory got this identity; null if a release up to 0.3 wrote the note.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public DateTimeOffset? Created { get; init; }
+
+    /// <summary>The node's peer URL at its last start; null while it is that in <see cref="Members"/>.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    [JsonConverter(typeof(UrlConverter))]
+    public Uri? MovedTo { get; init; }
+
+    /// <summary>The members of the cluster whose data this one began with, as far as they are known.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    [JsonPropertyOrder(2)]
+    public IReadOnlyList<ServerMember>? FormerMembers { get; init; }
 
     /// <summary>A node that was not among the voters of a new cluster, but asked to join an old one.</summary>
     public bool IsJoined => Token is null;
@@ -54,6 +70,7 @@ internal sealed record MemberNote(
             ])
         {
             Snapshot = snapshot,
+            Created = DateTimeOffset.UtcNow,
         };
     }
 
@@ -71,7 +88,8 @@ internal sealed record MemberNote(
             using var document = SavedText.ParseJson(bytes);
             DirectoryNote.CheckVersion(dataPath, document.RootElement.GetProperty("format").GetInt32());
             var note = document.Deserialize(ServerJson.Default.MemberNote);
-            return note is { Format: >= ClusterVersion.Initial } && note.Members.All(member => member is not null)
+            return note is { Format: >= ClusterVersion.Initial }
+                && note.Members.Concat(note.FormerMembers ?? []).All(member => member is not null)
                 ? note
                 : throw new FormatException(
                     note?.Format >= ClusterVersion.Initial ? "a member is null" : $"invalid format {note?.Format}");
@@ -86,6 +104,10 @@ internal sealed record MemberNote(
                 error);
         }
     }
+
+    /// <param name="members">Those of the latest cluster first.</param>
+    public MemberNote WithFormerMembers(IEnumerable<ServerMember> members) =>
+        this with { FormerMembers = [.. members.Distinct().Take(FormerMembersMax)] };
 
     public void Save(string dataPath) =>
         DirectoryNote.Save(dataPath, FileName, ServerJson.ToBytes(this, isIndented: true));

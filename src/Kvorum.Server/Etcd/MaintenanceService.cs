@@ -3,6 +3,7 @@ using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Doctor;
 using Kvorum.Server.Grpc;
+using Kvorum.Server.Rest;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
@@ -96,7 +97,7 @@ internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
 
     /// <summary>As etcd writes it, the space at its end too: clients look for parts of it.</summary>
     private static string TextOf(Alarm alarm) =>
-        (alarm.Node == 0 ? "" : $"memberID:{alarm.Node} ") + $"alarm:{HealthRoutes.NameOf(alarm.Kind)} ";
+        (alarm.Node == 0 ? "" : $"memberID:{alarm.Node} ") + $"alarm:{StatusRoutes.NameOf(alarm.Kind)} ";
 
     /// <summary>The engine gives memory back by itself.</summary>
     private static ValueTask<V3.DefragmentResponse> Defragment(V3.DefragmentRequest request, GrpcCall call) =>

@@ -1,5 +1,4 @@
 using System.Text;
-using Kvorum.Kv;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
@@ -48,9 +47,6 @@ internal static class HealthRoutes
             });
         }
     }
-
-    /// <summary>An alarm's name in etcd's interface.</summary>
-    public static string NameOf(AlarmKind alarm) => alarm is AlarmKind.Corrupt ? "CORRUPT" : "NOSPACE";
 
     /// <summary>etcd's /health: a JSON object with "health" as a string, and the reason when it is not well.</summary>
     private static async Task HealthAsync(HttpContext request, Readiness readiness)

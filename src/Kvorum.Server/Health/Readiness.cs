@@ -49,7 +49,7 @@ internal sealed class Readiness(ServerContext context)
     /// The first alarm that stands, as etcd's /health tells it; null when there is none but those that do not matter.
     /// </summary>
     public string? Alarm(IReadOnlyCollection<string?> ignored) => context.Status.Alarms
-        .Select(alarm => HealthRoutes.NameOf(alarm.Kind))
+        .Select(alarm => StatusRoutes.NameOf(alarm.Kind))
         .Where(name => !ignored.Contains(name))
         .Select(name => $"ALARM {name}")
         .FirstOrDefault();
@@ -108,6 +108,11 @@ internal sealed class Readiness(ServerContext context)
 
     private async Task<string?> ReadAsync(Consistency consistency, CancellationToken cancel)
     {
+        if (consistency is Consistency.Local && context.Gate.IsOutdated)
+        {
+            return null; // It waits for a leader, and another restart would not help.
+        }
+
         try
         {
             await context.Gate.ForServer().ReadAsync(Probe, consistency, ReadTimeout, cancel).ConfigureAwait(false);

@@ -70,7 +70,7 @@ internal sealed partial class SelfCheck(
         var lasting = window.Length < _windowSamples
             ? []
             : new LastingProblems([.. window, now], context.Members.NameOf, own.ElectionTimeoutMs).Find();
-        var problems = Diagnosis.OfOneNode(own).Concat(lasting)
+        var problems = Diagnosis.OfOneNode(own).Concat(lasting).Concat(sources.Splits())
             .Concat(ports.SelectMany(port => CertificateExpiry.Of(port, own.Name, context.Time.GetUtcNow())));
         return _forecasts with
         {

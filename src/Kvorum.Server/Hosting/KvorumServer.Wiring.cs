@@ -9,7 +9,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-// How a server is assembled, standalone or embedded, in start order: options, TLS, cluster admission, the node, the
+// How a server is assembled, standalone or embedded, in start order: options, TLS, the data directory, the node, the
 // request gate, listeners, background work.
 public sealed partial class KvorumServer
 {
@@ -32,27 +32,19 @@ public sealed partial class KvorumServer
     internal static async Task<KvorumServer> StartAsync(
         ServerOptions options, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
-        options = OptionCheck.Resolve(options);
-        if (new FormerFiles(options) is { IsBeingDeleted: true } obsolete)
-        {
-            obsolete.Delete();
-        }
-
-        var restore = new EtcdRestore(options, loggers.CreateLogger<KvorumServer>());
-        options = await Task.Run(() => restore.Apply(cancel), cancel).ConfigureAwait(false);
-        RestoreTarget.RefuseIncomplete(options.DataPath);
-        DataPathCheck.BeforeStart(options, loggers.CreateLogger<KvorumServer>());
-        WalDirectory.Check(options);
+        var logger = loggers.CreateLogger<KvorumServer>();
+        options = await Task.Run(() => NodeStart.Prepare(OptionCheck.Resolve(options), logger, cancel), cancel)
+            .ConfigureAwait(false);
         if (RequestLimits.Of(options) is var (bytes, operations)
             && (bytes < options.RequestBytesMax || operations < options.TxnOperationsMax))
         {
-            loggers.CreateLogger<KvorumServer>().RequestLimitsReduced(bytes, operations);
+            logger.RequestLimitsReduced(bytes, operations);
         }
 
         var quota = NodeOptions.LargestQuotaIn(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
         if (options is { Engine: null, EngineBytesMax: < long.MaxValue } && quota < options.EngineBytesMax)
         {
-            loggers.CreateLogger<KvorumServer>().QuotaReduced(quota);
+            logger.QuotaReduced(quota);
         }
 
         _ = JwtTokens.Parse(options.Auth.Token, time);
@@ -61,24 +53,19 @@ public sealed partial class KvorumServer
         Listeners.RequireFree("listen-metrics-urls", options.ClientPort.MetricsUrls);
         Listeners.RequireFree("listen-peer-urls", options.ListenPeerUrls);
 
-        var logger = loggers.CreateLogger<KvorumServer>();
         var tls = new ServerTls(options, logger, time);
-        IDisposable? walLock = null;
+        var start = new NodeStart(options, tls, logger, time);
         try
         {
             var audit = AuditLog.Open(options.Auth, logger, time);
-            ForcedCluster.RequireNode(options);
-            var note = await new Admission(options, tls, logger, time).DecideAsync(cancel).ConfigureAwait(false);
-            walLock = WalDirectory.Claim(options);
-            note = ForcedCluster.Apply(options, note, logger);
-            note = await Renaming.ApplyAsync(options, note, NodeSettings.Of, logger).ConfigureAwait(false);
+            var note = await start.RunAsync(cancel).ConfigureAwait(false);
             var server = await StartAsync(options, note, audit, tls, loggers, time, cancel).ConfigureAwait(false);
-            server._walLock = walLock;
+            server._walLock = start.WalLock;
             return server;
         }
         catch
         {
-            walLock?.Dispose();
+            start.WalLock?.Dispose();
             tls.Dispose();
             throw;
         }
@@ -91,29 +78,27 @@ public sealed partial class KvorumServer
         var logger = loggers.CreateLogger<KvorumServer>();
         var recording = new Recording(options.Name, time);
         var lab = options.Lab is null ? null : new FaultLab(options, recording, logger, time);
-        var host = new NodeHost(options, () => OpenNode(options, note, tls, recording, lab, loggers, time))
+        var replacement = new Replacement(options, note);
+        var host = new NodeHost(options, () => OpenNode(options, note, tls, replacement, recording, lab, loggers, time))
         {
             Lab = lab,
         };
-        try
-        {
-            await host.OpenAsync(cancel).ConfigureAwait(false);
-        }
-        catch
-        {
-            lab?.Dispose();
-            throw;
-        }
-
+        await host.OpenFirstAsync(cancel).ConfigureAwait(false);
+        replacement.HasHadLeader = () => host.Node.Status.LastLogTerm > 0;
         var context = NewContext(options, note, host, tls, recording, audit, loggers, time);
         lab?.Begin(context, new LabNode(lab, host, context, logger));
         var (mirror, backups) = (RedisMirror.Of(context, loggers), BackupSchedule.Of(context, logger));
         var archiver = Archiver.Of(context, () => host.Node, logger);
-        var sources = NewSources(options, host, tls, mirror, backups, archiver);
+        var splits = new SplitCheck(context, note, replacement, tls.Peers);
+        var sources = NewSources(options, host, tls, mirror, backups, archiver, splits);
         var selfCheck = new SelfCheck(context, sources, [tls.Clients, tls.Peers], logger);
         var watch = new MembershipWatch(
-            context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time);
+            context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time)
+        {
+            Tls = tls.Peers,
+        };
         watch.Follow(host.Node);
+        _ = watch.FollowAsync(replacement, context.Gate);
         var clients = options.ListenClientUrls.Count == 0
             ? null
             : Listeners.BuildClients(
@@ -137,7 +122,7 @@ public sealed partial class KvorumServer
                 audit?.RunAsync(stop) ?? Task.CompletedTask, RestoreRecord.MoveBesideAsync(context, logger, stop),
                 backups?.RunAsync(stop) ?? Task.CompletedTask, mirror?.RunAsync(stop) ?? Task.CompletedTask,
                 archiver?.RunAsync(stop) ?? Task.CompletedTask, selfCheck.RunAsync(stop), watch.RunAsync(stop),
-                context.RunBudgetAsync(stop));
+                context.RunBudgetAsync(stop), splits.RunAsync(stop));
             server.LogUrls(options);
             return server;
         }
@@ -165,7 +150,7 @@ public sealed partial class KvorumServer
 
     private static StatusSources NewSources(
         ServerOptions options, NodeHost host, ServerTls tls, RedisMirror? mirror, BackupSchedule? backups,
-        Archiver? archiver) =>
+        Archiver? archiver, SplitCheck splits) =>
         new(() => DataDisk.FreeBytes(options.DataPath))
         {
             SharesCaWithPeers = tls.SharesCa,
@@ -176,13 +161,14 @@ public sealed partial class KvorumServer
             Mirror = mirror?.Board,
             Backup = () => backups?.Status(),
             Archive = () => archiver?.Status(),
+            Splits = () => splits.Findings,
             Marks = () => host.Node.Marks,
         };
 
     /// <summary>Blocks while the directory is recovered. A lab calls it again to restart the node.</summary>
     private static NodeHost.Parts OpenNode(
-        ServerOptions options, MemberNote note, ServerTls tls, Recording recording, FaultLab? lab,
-        ILoggerFactory loggers, TimeProvider time)
+        ServerOptions options, MemberNote note, ServerTls tls, Replacement replacement, Recording recording,
+        FaultLab? lab, ILoggerFactory loggers, TimeProvider time)
     {
         var transport = new PeerTransport(
             new PeerTransportOptions
@@ -193,6 +179,7 @@ public sealed partial class KvorumServer
                 Configured = options.InitialCluster,
                 AdvertiseClientUrls = options.AdvertiseClientUrls,
                 Tls = tls.Peers,
+                Replacement = replacement,
             },
             loggers.CreateLogger<PeerTransport>(),
             time);

@@ -34,6 +34,20 @@ internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open)
     public async Task OpenAsync(CancellationToken cancel) =>
         _parts = await Task.Run(open, cancel).ConfigureAwait(false);
 
+    /// <summary>The same at the server's start, where a failure also ends the lab.</summary>
+    public async Task OpenFirstAsync(CancellationToken cancel)
+    {
+        try
+        {
+            await OpenAsync(cancel).ConfigureAwait(false);
+        }
+        catch
+        {
+            Lab?.Dispose();
+            throw;
+        }
+    }
+
     /// <summary>Opens the port for peers.</summary>
     /// <exception cref="IOException">It is busy.</exception>
     public async Task ListenAsync(CancellationToken cancel)

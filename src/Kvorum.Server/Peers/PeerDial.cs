@@ -10,6 +10,9 @@ namespace Kvorum.Server;
 internal sealed class PeerRefusedException(string message, PeerVerdict? verdict = null) : Exception(message)
 {
     public PeerVerdict? Verdict { get; } = verdict;
+
+    /// <summary>The peer knows that this node's removal is committed.</summary>
+    public bool IsRemoval { get; init; }
 }
 
 /// <summary>A dialled connection after its handshake.</summary>
@@ -66,9 +69,20 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
 
         if (verdict is not PeerVerdict.Welcome)
         {
-            var reason = await PeerHandshake.ReadTextAsync(input, cancel).ConfigureAwait(false);
-            throw new PeerRefusedException(
-                $"{reason ?? "the reason was damaged"} (code {(byte)verdict}, {verdict})", verdict);
+            var reason = await PeerHandshake.ReadTextAsync(input, cancel).ConfigureAwait(false)
+                ?? "the reason was damaged";
+
+            // A member that this directory has never met may have been added with a wrong URL.
+            if (verdict is PeerVerdict.Replaced && url == peer.PeerUrl
+                && gate.HelloTo(peer.Node).RememberedIncarnation != 0)
+            {
+                own.Replacement?.Hear(peer, reason);
+            }
+
+            throw new PeerRefusedException($"{Replacement.TextOf(reason)} (code {(byte)verdict}, {verdict})", verdict)
+            {
+                IsRemoval = reason.EndsWith(Replacement.RemovedLine, StringComparison.Ordinal),
+            };
         }
 
         var heard = await PeerHandshake.ReadSpeakerAsync(input, cancel).ConfigureAwait(false);

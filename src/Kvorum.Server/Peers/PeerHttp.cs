@@ -54,6 +54,22 @@ internal static class PeerHttp
         }
     }
 
+    /// <summary>The hello of the node at a peer URL; null if none responds.</summary>
+    public static async Task<PeerHello?> WhoIsThereAsync(Uri url, LiveCredentials credentials, CancellationToken cancel)
+    {
+        PeerHello? heard = null;
+        try
+        {
+            await ConnectAsync(url, credentials, hello => (heard = hello) is null, cancel).ConfigureAwait(false);
+        }
+        catch (PeerHttpException)
+        {
+            // No node is expected, so the connection ends after the hello.
+        }
+
+        return heard;
+    }
+
     private static async Task ShakeHandsAsync(Stream stream, Func<PeerHello, bool> isExpected, CancellationToken cancel)
     {
         await stream.WriteAsync(PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, Request), cancel)

@@ -33,6 +33,7 @@ internal sealed partial class PeerLink
     private Task _dialling = Task.CompletedTask;
     private volatile bool _isHeard;
     private bool _isRetired;
+    private bool _hasConnected;
     private volatile bool _isUp;
     private volatile bool _isRefusedAsStranger;
     private volatile string? _clientUrl;
@@ -290,7 +291,7 @@ internal sealed partial class PeerLink
         {
             var speaker = PeerWire.EncodeSpeaker(gate.HelloTo(peer.Node), _transport.ClientUrls);
             var (socket, stream, _, heard) = await dial.ConnectAsync(speaker, deadline.Token).ConfigureAwait(false);
-            _isRefusedAsStranger = false;
+            (_isRefusedAsStranger, _hasConnected) = (false, true);
             _failedDials = 0;
             if (url == peer.PeerUrl)
             {
@@ -308,6 +309,12 @@ internal sealed partial class PeerLink
         catch (PeerRefusedException refusal)
         {
             _isRefusedAsStranger = refusal.Verdict is PeerVerdict.NotAMember;
+            if (_isRefusedAsStranger && refusal.IsRemoval && !_hasConnected && url == peer.PeerUrl)
+            {
+                // Removed members that return together are a majority of the membership that they remember.
+                _transport.Options.Replacement?.Removal.TrySetResult(peer.Name);
+            }
+
             if (failures?.IsWorthLogging(refusal.Message) is true)
             {
                 _logger.RefusedByPeer(peer.Name, url, refusal.Message.TrimEnd('.'));

@@ -225,7 +225,7 @@ internal sealed class PeerTransport : ITransport
             var (verdict, reason) = await JudgeAsync(heard).ConfigureAwait(false);
             if (verdict is not PeerVerdict.Welcome)
             {
-                LogRefusal(from, heard.Error is null ? heard.Hello.Node : null, reason);
+                LogRefusal(from, heard.Error is null ? heard.Hello.Node : null, Replacement.TextOf(reason));
                 if (heard.IsPeer)
                 {
                     var refusal = PeerWire.EncodeAnswer(verdict, PeerWire.EncodeText(reason));
@@ -320,6 +320,11 @@ internal sealed class PeerTransport : ITransport
         }
 
         var (verdict, reason) = PeerHandshake.Examine(heard.Hello, _options);
+        if (verdict is PeerVerdict.OtherCluster && _options.Replacement?.Tell(heard.Hello) is { } replaced)
+        {
+            return (PeerVerdict.Replaced, replaced);
+        }
+
         if (verdict is not PeerVerdict.Welcome)
         {
             return (verdict, reason);
@@ -332,9 +337,11 @@ internal sealed class PeerTransport : ITransport
             return (PeerVerdict.Welcome, "");
         }
 
+        // Only the node knows whether a removal is committed: a link also ends for other reasons.
+        var removed = refusal.Contains(PeerLedger.RemovedText, StringComparison.Ordinal) ? Replacement.RemovedLine : "";
         return _links.ContainsKey(heard.Hello.Node)
             ? (PeerVerdict.RefusedByNode, refusal)
-            : (PeerVerdict.NotAMember, _former.WhyRemoved(heard.Hello.Node) ?? refusal);
+            : (PeerVerdict.NotAMember, (_former.WhyRemoved(heard.Hello.Node) ?? refusal) + removed);
     }
 
     private void LogRefusal(string from, ulong? peer, string reason)

@@ -22,6 +22,9 @@ internal sealed record PeerTransportOptions
     /// <summary>What is shown to peers at https:// URLs, and whom this node trusts there.</summary>
     public LiveCredentials Tls { get; init; } = LiveCredentials.None;
 
+    /// <summary>Tells former members that their cluster was replaced, and hears it of this one.</summary>
+    public Replacement? Replacement { get; init; }
+
     /// <summary>From the first byte to the last of connecting and both hellos.</summary>
     public TimeSpan HandshakeTimeout { get; init; } = PeerLimits.HandshakeTimeout;
 }

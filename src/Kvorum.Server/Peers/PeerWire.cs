@@ -21,6 +21,7 @@ internal enum PeerVerdict : byte
     NotReady = 8,
     Introduction = 9,
     Http = 10,
+    Replaced = 11,
 }
 
 /// <summary>

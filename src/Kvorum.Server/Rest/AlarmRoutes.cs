@@ -38,7 +38,7 @@ internal sealed class AlarmRoutes(MemberDirectory directory)
     {
         var items = alarms.Select(alarm => new JsonObject
         {
-            ["alarm"] = HealthRoutes.NameOf(alarm.Kind),
+            ["alarm"] = StatusRoutes.NameOf(alarm.Kind),
             ["name"] = directory.Find(alarm.Node)?.Name,
             ["id"] = MembersJson.IdText(alarm.Node),
         });

@@ -17,4 +17,8 @@ internal sealed record ServerMember(
     public string? InitialName { get; init; }
 
     internal ServerMember RenamedTo(string name) => this with { Name = name, InitialName = InitialName ?? Name };
+
+    /// <summary>A member whose URL is unknown unless the text is one.</summary>
+    public static ServerMember Of(string name, ulong node, string? peerUrl) =>
+        new(name, node, Uri.TryCreate(peerUrl, UriKind.Absolute, out var url) ? url : null);
 }

@@ -129,7 +129,9 @@ public static class EtcdImport
         }
 
         import.Cancel.ThrowIfCancellationRequested();
-        target.Complete(note with { Format = loaded.State.ClusterVersion });
+        var former = content.Members.Select(
+            member => ServerMember.Of(member.Name, member.Id, member.PeerUrls is [var url, ..] ? url : null));
+        target.Complete(note.WithFormerMembers(note.FormerMembers ?? former) with { Format = loaded.State.ClusterVersion });
         return result;
     }
 }

@@ -142,6 +142,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
         return new(options.Name, log.Node, ServerIdentity.ClusterId(token, contacts, origin), token, members)
         {
             Snapshot = origin,
+            Created = DateTimeOffset.UtcNow,
+            FormerMembers = [], // etcd's restore has overwritten them.
         };
     }
 }

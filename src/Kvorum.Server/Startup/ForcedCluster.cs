@@ -16,51 +16,32 @@ namespace Kvorum.Server;
 internal static class ForcedCluster
 {
     /// <summary>Exists from a conversion until the first start without the flag.</summary>
-    private const string DoneName = "force-new-cluster.done";
+    public const string DoneName = "force-new-cluster.done";
 
     private const string LockName = "force-new-cluster.lock";
     private const string Origin = "forced-";
 
-    /// <exception cref="IOException">The flag is set for a directory that holds no node.</exception>
-    public static void RequireNode(ServerOptions options)
+    /// <summary>Whether member.json already names the new cluster, but the log is still the former member's.</summary>
+    public static bool IsInterrupted(string path, MemberNote? note) =>
+        note?.Snapshot?.StartsWith(Origin, StringComparison.Ordinal) == true
+        && ClusterConversion.OwnerOf(path).ClusterId != note.ClusterId;
+
+    /// <summary>Records whether this start had the flag, so that a supervisor's restart forces nothing.</summary>
+    public static void NoteFlag(ServerOptions options)
     {
-        if (options.ForcesNewCluster && !File.Exists(Path.Combine(options.DataPath, "identity")))
+        if (options.ForcesNewCluster)
         {
-            throw new IOException(
-                $"--force-new-cluster: expected a node's data in {TypedText.Quote(options.DataPath)}, found none. Is "
-                + "the volume mounted?");
+            DirectoryNote.Save(options.DataPath, DoneName, []);
+        }
+        else
+        {
+            File.Delete(Path.Combine(options.DataPath, DoneName));
         }
     }
 
     /// <returns>Who the node is afterwards.</returns>
     /// <exception cref="IOException">The directory is in use, or has lost data.</exception>
-    public static MemberNote Apply(ServerOptions options, MemberNote note, ILogger logger)
-    {
-        var (disk, done) = (new FileDisk(), Path.Combine(options.DataPath, DoneName));
-        var isInterrupted = note.Snapshot?.StartsWith(Origin, StringComparison.Ordinal) == true
-            && ClusterConversion.OwnerOf(options.DataPath).ClusterId != note.ClusterId;
-        if (isInterrupted || (options.ForcesNewCluster && !disk.Exists(done)))
-        {
-            note = Convert(options, note, isInterrupted, logger);
-        }
-        else if (options.ForcesNewCluster)
-        {
-            logger.NewClusterNotForcedAgain();
-        }
-
-        if (options.ForcesNewCluster)
-        {
-            DirectoryNote.Save(options.DataPath, DoneName, []);
-        }
-        else if (disk.Exists(done))
-        {
-            disk.Delete(done);
-        }
-
-        return note;
-    }
-
-    private static MemberNote Convert(ServerOptions options, MemberNote note, bool isInterrupted, ILogger logger)
+    public static MemberNote Convert(ServerOptions options, MemberNote note, bool isInterrupted, ILogger logger)
     {
         var (disk, path) = (new FileDisk(), options.DataPath);
         using var held = disk.TryLock(Path.Combine(path, LockName))
@@ -76,14 +57,23 @@ internal static class ForcedCluster
         {
             conversion.Resume(logger);
         }
-        else if (!conversion.Begin(() => next.Save(path), logger))
+        else if (!conversion.Begin(Commit, logger))
         {
             return note;
         }
+
+        disk.Delete(Path.Combine(path, Replacement.FileName));
 
         // The directory stays: it selects the engine, which then loads the snapshot.
         conversion.Finish(() => FormerFiles.Empty(Path.Combine(path, "engine")));
         logger.NewClusterForced(next.ClusterId.ToString("x16", null), former.ClusterId.ToString("x16", null));
         return next;
+
+        void Commit()
+        {
+            var members = conversion.Members.Select(one => ServerMember.Of(one.Name, one.Node, one.PeerUrl));
+            next = next.WithFormerMembers(members.Concat(note.FormerMembers ?? []));
+            next.Save(path);
+        }
     }
 }

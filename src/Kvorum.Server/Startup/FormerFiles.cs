@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kvorum.Node;
 using Kvorum.Storage;
 
 namespace Kvorum.Server;
@@ -13,7 +14,8 @@ internal sealed class FormerFiles(ServerOptions options)
     private static readonly string[] Data =
     [
         MemberNote.FileName, "identity", "loss.txt", "flight.txt", "wal", "wal.mended", "wal.damaged", "snap", "engine",
-        "new-cluster", "force-new-cluster.done", WalDirectory.NoteName, Mirror.MirrorClaim.FileName,
+        "new-cluster", ForcedCluster.DoneName, WalDirectory.NoteName, Mirror.MirrorClaim.FileName, Replacement.FileName,
+        AppliedFile.Name,
     ];
 
     private readonly FileDisk _disk = new();

@@ -27,8 +27,8 @@ internal static partial class Log
     public static partial void DataDirectoryHoldsEtcd(this ILogger logger, string path);
 
     [LoggerMessage(2153, LogLevel.Warning,
-        "Forced new cluster {ClusterId} with this node's data. Members of cluster {FormerClusterId} cannot connect to "
-        + "it: stop them, and add them again with empty data directories. Remove --force-new-cluster.")]
+        "Forced new cluster {ClusterId} with this node's data. Members of cluster {FormerClusterId} stop when they "
+        + "reach it; add them again with empty data directories. Remove --force-new-cluster.")]
     public static partial void NewClusterForced(this ILogger logger, string clusterId, string formerClusterId);
 
     [LoggerMessage(2154, LogLevel.Warning,

@@ -10,17 +10,16 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class Renaming
 {
-    /// <param name="settingsOf">The settings with which a node opens its directory.</param>
     /// <exception cref="IOException">Another member has the name, or the directory cannot be opened.</exception>
-    public static async Task<MemberNote> ApplyAsync(
-        ServerOptions options, MemberNote note, Func<ServerOptions, MemberNote, NodeOptions> settingsOf, ILogger logger)
+    public static async Task<MemberNote> ApplyAsync(ServerOptions options, MemberNote note, ILogger logger)
     {
         if (note.Name == options.Name)
         {
             return note;
         }
 
-        var names = await NamesAsync(settingsOf(options with { Name = note.Name }, note), note).ConfigureAwait(false);
+        var names = await NamesAsync(NodeSettings.Of(options with { Name = note.Name }, note), note)
+            .ConfigureAwait(false);
         if (names.Contains(options.Name))
         {
             throw new IOException(

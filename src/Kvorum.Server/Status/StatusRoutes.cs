@@ -1,4 +1,5 @@
 using System.Text;
+using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Server.Doctor;
 using Kvorum.Server.Mirror;
@@ -18,6 +19,9 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
         },
         new(Verbs.Read, "/admin/status", Access.Status, GetTextAsync),
     ];
+
+    /// <summary>An alarm's name in etcd's interface.</summary>
+    public static string NameOf(AlarmKind alarm) => alarm is AlarmKind.Corrupt ? "CORRUPT" : "NOSPACE";
 
     /// <summary>The status as any user would get it, without the network: an embedded node may have no port.</summary>
     public static NodeReport OwnReport(ServerContext context, StatusSources sources, SelfReport health)
@@ -93,7 +97,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             HasQuorum = status.HasQuorum,
             MayVote = status.MayVote,
             NoVoteReason = status.MayVote ? null : NoVoteReason(status),
-            Alarms = [.. status.Alarms.Select(alarm => HealthRoutes.NameOf(alarm.Kind)).Distinct()],
+            Alarms = [.. status.Alarms.Select(alarm => NameOf(alarm.Kind)).Distinct()],
             Mirror = mirror is null ? null : MirrorJson.ReportOf(mirror, status.Revision, isForRoot),
             Backup = sources.Backup(),
             Archive = sources.Archive(),

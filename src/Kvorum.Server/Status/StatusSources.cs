@@ -30,6 +30,9 @@ internal sealed class StatusSources(Func<long?> measureDisk)
     /// <summary>Returns null on a node without an archive.</summary>
     public Func<ArchiveStatus?> Archive { get; init; } = () => null;
 
+    /// <summary>Findings about nodes that run in another cluster.</summary>
+    public Func<IReadOnlyList<Doctor.Finding>> Splits { get; init; } = () => [];
+
     public Func<Node.LogMarks> Marks { get; init; } = () => new();
 
     /// <summary>As last measured, because measuring can block on a network file system.</summary>

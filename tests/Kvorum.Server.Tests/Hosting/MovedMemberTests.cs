@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Hosting;
 
@@ -21,6 +22,43 @@ public sealed class MovedMemberTests
         }
 
         await AssertMovedAsync(elsewhere, leaderFirst);
+    }
+
+    [Fact]
+    public async Task A_moved_member_finds_a_leader_that_has_moved_too()
+    {
+        await using var cluster = new TestCluster(3);
+        await using var elsewhere = new TestCluster(3);
+        var nodes = await StartAndStopAsync(cluster, 2);
+        var first = (await cluster.StartAsync(Moved(cluster, elsewhere, nodes[0]))).Node;
+        await AssertMovedAsync(elsewhere, [nodes[0]]);
+        await TestCluster.LeadAsync(first);
+
+        await cluster.StartAsync(Moved(cluster, elsewhere, nodes[1]));
+
+        await AssertMovedAsync(elsewhere, nodes);
+    }
+
+    [Fact]
+    public async Task Members_swap_their_addresses()
+    {
+        await using var cluster = new TestCluster(3);
+        var nodes = await StartAndStopAsync(cluster, 2);
+        foreach (var (node, place) in nodes.Zip(Enumerable.Reverse(nodes)))
+        {
+            var there = cluster.Options(place);
+            await cluster.StartAsync(there with
+            {
+                Name = $"n{node}",
+                DataPath = cluster.Options(node).DataPath,
+                InitialCluster = [new($"n{node}", there.ListenPeerUrls[0])],
+            });
+        }
+
+        await Wait.UntilAsync("both new URLs", TestNode.Patience, () => nodes.Zip(Enumerable.Reverse(nodes)).All(
+            move => cluster.Servers[^1].Node.Status.Members.Any(member => member.Address is { } address
+                && address.Name == $"n{move.First}"
+                && address.PeerUrl == $"http://127.0.0.1:{cluster.PeerPort(move.Second)}")));
     }
 
     [Fact]

@@ -83,12 +83,10 @@ public sealed class StorageSettingsTests
         var id = server.Node.Status.ClusterId;
         Assert.NotEqual(former, id);
 
-        // The former majority goes on with a history of its own.
         KvorumServer[] others =
             [await cluster.StartAsync(Small(cluster, 2)), await cluster.StartAsync(Small(cluster, 3))];
-        await PutAsync(cluster, 2, "diverged");
+        await Task.WhenAll(others.Select(other => other.Removed)).WaitAsync(TestNode.Patience, Cancel);
         await PutAsync(cluster, 1, "new");
-        Assert.Equal(404, (await cluster.GetAsync(1, "/v1/kv/diverged")).Status);
         Assert.Single(server.Node.Status.Members);
         await Task.WhenAll(others.Select(other => other.StopAsync()));
 

@@ -1,0 +1,84 @@
+using System.Text;
+using Kvorum.Node;
+
+namespace Kvorum.Server;
+
+/// <summary>What a start does with a data directory.</summary>
+internal enum StartCase
+{
+    /// <summary>No node is there: it becomes an initial member of the cluster in its settings.</summary>
+    Bootstrap,
+
+    /// <summary>No node is there: it asks the members in --join to add it.</summary>
+    Join,
+
+    /// <summary>No node is there: an operator has added it, and it asks the members for its id.</summary>
+    JoinAsAdded,
+
+    /// <summary>No node is there: it joins its cluster if that runs, and bootstraps otherwise.</summary>
+    AutoJoin,
+
+    /// <summary>The node continues, under a new name if it has one. The directory wins over the settings.</summary>
+    Restart,
+
+    /// <summary>The node's data becomes a new cluster of one.</summary>
+    Force,
+
+    /// <summary>That conversion was interrupted, and continues with or without the flag.</summary>
+    ResumeForce,
+
+    RefuseForceWithoutData,
+    RefuseOtherNode,
+    RefuseOtherToken,
+    RefuseReplaced,
+}
+
+/// <summary>The facts about a data directory that decide its <see cref="StartCase"/>.</summary>
+/// <param name="Note">Null without member.json.</param>
+/// <param name="HasIdentity">A node has opened the directory. A new volume has other files, such as lost+found.</param>
+internal sealed record DirectoryState(MemberNote? Note, bool HasIdentity)
+{
+    public bool IsForceInterrupted { get; init; }
+
+    /// <summary>--force-new-cluster was applied, and has been set at every start since.</summary>
+    public bool WasForced { get; init; }
+
+    /// <summary>Why the node stopped, if another cluster has replaced its own.</summary>
+    public string? Replaced { get; init; }
+
+    /// <summary>Changes nothing.</summary>
+    /// <exception cref="IOException">A file cannot be read.</exception>
+    public static DirectoryState Read(string path)
+    {
+        var (note, hasIdentity) = (MemberNote.Load(path), File.Exists(Path.Combine(path, "identity")));
+        return new(note, hasIdentity)
+        {
+            IsForceInterrupted = hasIdentity && ForcedCluster.IsInterrupted(path, note),
+            WasForced = File.Exists(Path.Combine(path, ForcedCluster.DoneName)),
+            Replaced = hasIdentity && DirectoryNote.Read(path, Replacement.FileName) is { } text
+                ? Encoding.UTF8.GetString(text).TrimEnd()
+                : null,
+        };
+    }
+
+    /// <summary>The first row that matches wins.</summary>
+    public StartCase CaseFor(ServerOptions options) => Note switch
+    {
+        _ when options.ForcesNewCluster && !HasIdentity => StartCase.RefuseForceWithoutData,
+        not null when !HasIdentity && Note.Name != options.Name => StartCase.RefuseOtherNode,
+        { Token: { } token } when options.JoinUrls.Count == 0 && token != options.InitialClusterToken =>
+            StartCase.RefuseOtherToken,
+        _ when IsForceInterrupted => StartCase.ResumeForce,
+        _ when options.ForcesNewCluster && !WasForced => StartCase.Force,
+        _ when Replaced is not null => StartCase.RefuseReplaced,
+        not null when !IsLeftover(Note, options) => StartCase.Restart,
+        _ when options.JoinUrls.Count > 0 => StartCase.Join,
+        _ when options.IsExistingCluster && !HasIdentity => StartCase.JoinAsAdded,
+        _ when options.JoinsAutomatically && !HasIdentity => StartCase.AutoJoin,
+        _ => StartCase.Bootstrap,
+    };
+
+    /// <summary>A copied member.json has no data behind it, so it must not override the configured members.</summary>
+    private bool IsLeftover(MemberNote note, ServerOptions options) => !HasIdentity && !note.IsJoined
+        && (options.JoinUrls.Count > 0 || note.ClusterId != MemberNote.Initial(options, note.Snapshot).ClusterId);
+}

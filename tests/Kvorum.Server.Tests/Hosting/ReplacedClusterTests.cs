@@ -1,0 +1,256 @@
+using System.Security.Cryptography;
+using Kvorum.Node;
+using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Tests.Peers;
+using Kvorum.Server.Tests.Security;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Kvorum.Server.Tests.Hosting;
+
+/// <summary>Old machines, copied disks and copied settings never add up to a second cluster unnoticed.</summary>
+public sealed class ReplacedClusterTests
+{
+    private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData("force", false)]
+    [InlineData("force", true)]
+    [InlineData("restore", false)]
+    [InlineData("restore with another token", false)]
+    [InlineData("restore without members, as from an archive", false)]
+    public async Task Former_members_stop_keep_their_data_and_stay_stopped(string way, bool hasTls)
+    {
+        using var certificates = hasTls ? new TestCertificates() : null;
+        await using var cluster = new TestCluster(3, certificates);
+        var backup = await WriteAndStopAsync(cluster);
+        var options = way == "force" ? cluster.Options(1) with { ForcesNewCluster = true } : Alone(cluster, 1, way);
+        if (way != "force")
+        {
+            EtcdImport.Run(options, backup);
+        }
+
+        if (way.EndsWith("archive", StringComparison.Ordinal))
+        {
+            MemberNote.Load(options.DataPath)!.WithFormerMembers([]).Save(options.DataPath);
+        }
+
+        var survivor = await StartReadyAsync(cluster, options);
+        foreach (var node in (int[])[2, 3])
+        {
+            var former = await cluster.StartAsync(cluster.Options(node));
+            var message = await former.Removed.WaitAsync(TestNode.Patience, Cancel);
+            Assert.Contains("was replaced", message, StringComparison.Ordinal);
+            Assert.Equal(503, (await cluster.GetAsync(node, "/v1/kv/key?consistency=local")).Status);
+            await former.StopAsync();
+        }
+
+        // A supervisor starts them while the new cluster is down. Then the operator takes the replacement back.
+        await survivor.StopAsync();
+        foreach (var former in ((int[])[2, 3]).Select(cluster.Options))
+        {
+            var refusal = await Assert.ThrowsAsync<IOException>(() => cluster.StartAsync(former));
+            Assert.Contains("was replaced", refusal.Message, StringComparison.Ordinal);
+            File.Delete(Path.Combine(former.DataPath, "replaced.txt"));
+            await cluster.StartAsync(former);
+        }
+
+        Assert.Equal("value", await cluster.GetUntilAsync(2, "/v1/kv/key", 200));
+    }
+
+    [Fact]
+    public async Task Removed_members_that_return_together_stop()
+    {
+        await using var cluster = new TestCluster(3);
+        await WriteAndStopAsync(cluster);
+        ServerOptions[] images =
+        [
+            .. ((int[])[2, 3]).Select(cluster.Options).Select(one => one with { DataPath = $"{one.DataPath}.image" }),
+        ];
+        Array.ForEach(images, image => RestartedNodeTests.Copy(image.DataPath[..^".image".Length], image.DataPath));
+        await cluster.StartAllAsync();
+        var servers = cluster.Servers[^3..];
+        await Task.WhenAll(((int[])[1, 2, 3]).Select(node => cluster.GetUntilAsync(node, "/readyz", 200)));
+        await TestCluster.LeadAsync(servers[0].Node);
+        foreach (var server in servers[1..])
+        {
+            var change = new MemberChange(MemberChangeKind.Remove, server.Node.Status.Node, null);
+            await servers[0].Node.ChangeMembersAsync(change, isDryRun: false, TestNode.Patience, Cancel);
+            await server.Removed.WaitAsync(TestNode.Patience, Cancel);
+            await server.StopAsync();
+        }
+
+        var returned = await Task.WhenAll(images.Select(image => KvorumServer.StartAsync(image, cluster.Logs, Cancel)));
+        cluster.Servers.AddRange(returned);
+
+        var messages = await Task.WhenAll(returned.Select(one => one.Removed)).WaitAsync(TestNode.Patience, Cancel);
+        Assert.All(messages, message => Assert.Contains("was removed", message, StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("a restore that never formed")]
+    [InlineData("a new empty cluster")]
+    [InlineData("another cluster's backup")]
+    [InlineData("another authority")]
+    public async Task What_has_replaced_nothing_stops_nobody(string stranger)
+    {
+        using TestCertificates ours = new(), theirs = new();
+        await using var cluster = new TestCluster(3, stranger == "another authority" ? ours : null);
+        var backup = await WriteAndStopAsync(cluster);
+        await using var unrelated = new TestCluster(3);
+        backup = stranger == "another cluster's backup" ? await WriteAndStopAsync(unrelated) : backup;
+        var options = stranger == "a restore that never formed"
+            ? cluster.Options(1) with { DataPath = $"{cluster.Options(1).DataPath}.new" }
+            : Alone(cluster, 1, "");
+        options = stranger == "another authority" ? options with { PeerTls = theirs.Issue("n1") } : options;
+        if (stranger != "a new empty cluster")
+        {
+            EtcdImport.Run(options, backup);
+        }
+
+        await cluster.StartAsync(options);
+        await cluster.GetUntilAsync(1, stranger == "a restore that never formed" ? "/livez" : "/readyz", 200);
+        await AssertUndisturbedAsync(cluster, stranger == "another authority" ? "certificate" : "(code 3,");
+    }
+
+    [Fact]
+    public async Task A_copy_stops_nobody_when_its_address_is_entered_by_mistake()
+    {
+        await using TestCluster cluster = new(3), staging = new(1);
+        EtcdImport.Run(staging.Options(1), await WriteAndStopAsync(cluster));
+        await StartReadyAsync(staging, staging.Options(1));
+        var second = await cluster.StartAsync(cluster.Options(2));
+        var third = await StartReadyAsync(cluster, cluster.Options(3));
+        var first = ServerIdentity.NodeId(cluster.Options(1).InitialClusterToken, "n1");
+        var address = new MemberAddress(first, "n1", $"http://127.0.0.1:{staging.PeerPort(1)}", []);
+
+        await third.Node.ChangeMembersAsync(
+            new MemberChange(MemberChangeKind.Update, first, address), isDryRun: false, TestNode.Patience, Cancel);
+
+        await cluster.Logs.WaitForAsync("(code 3,");
+        await third.Node.PutTextAsync("after", "value", Cancel);
+        Assert.False(second.Removed.IsCompleted || third.Removed.IsCompleted);
+    }
+
+    [Fact]
+    public async Task An_old_machine_of_a_restored_cluster_does_not_stop_a_younger_one()
+    {
+        await using var cluster = new TestCluster(3);
+        var old = Alone(cluster, 1, "");
+        EtcdImport.Run(old, await WriteAndStopAsync(cluster));
+        await (await StartReadyAsync(cluster, old)).StopAsync();
+        foreach (var node in (int[])[1, 2, 3])
+        {
+            Directory.Delete(cluster.Options(node).DataPath, recursive: true);
+        }
+
+        await WriteAndStopAsync(cluster);
+        await StartReadyAsync(cluster, old);
+        await AssertUndisturbedAsync(cluster, "(code 11,");
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task Clusters_that_were_forced_separately_report_each_other()
+    {
+        await using var cluster = new TestCluster(3);
+        await WriteAndStopAsync(cluster);
+        await cluster.StartAsync(cluster.Options(1) with { ForcesNewCluster = true });
+        await cluster.StartAsync(cluster.Options(2) with { ForcesNewCluster = true });
+
+        await cluster.Logs.WaitForAsync("Problem split-cluster: n1 at");
+        await cluster.Logs.WaitForAsync("Problem split-cluster: n2 at");
+    }
+
+    [Theory]
+    [InlineData("disk under another name")]
+    [InlineData("disk and settings")]
+    [InlineData("settings")]
+    public async Task A_copy_of_a_running_member_is_refused(string copied)
+    {
+        await using TestCluster cluster = new(3), other = new(1);
+        await WriteAndStopAsync(cluster);
+        var copy = cluster.Options(2) with
+        {
+            DataPath = other.Options(1).DataPath,
+            ListenClientUrls = other.Options(1).ListenClientUrls,
+            ListenPeerUrls = other.Options(1).ListenPeerUrls,
+        };
+        if (copied != "settings")
+        {
+            RestartedNodeTests.Copy(cluster.Options(2).DataPath, copy.DataPath);
+        }
+
+        await cluster.StartAsync(cluster.Options(2));
+        copy = copied == "disk under another name" ? other.Options(1) with
+        {
+            Name = "n4",
+            InitialCluster = [new("n4", copy.ListenPeerUrls[0])],
+        } : copy;
+
+        var refusal = await Assert.ThrowsAsync<IOException>(() => other.StartAsync(copy));
+
+        Assert.Contains("n2 of cluster", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("is already running", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_copy_of_a_lone_node_runs_beside_it()
+    {
+        await using TestCluster cluster = new(1), other = new(1);
+        await (await StartReadyAsync(cluster, cluster.Options(1))).StopAsync();
+        RestartedNodeTests.Copy(cluster.Options(1).DataPath, other.Options(1).DataPath);
+        var source = await cluster.StartAsync(cluster.Options(1));
+
+        var copy = await StartReadyAsync(other, other.Options(1));
+
+        Assert.Equal(source.Node.Status.Node, copy.Node.Status.Node);
+    }
+
+    private static ServerOptions Alone(TestCluster cluster, int node, string way) => cluster.Options(node) with
+    {
+        DataPath = $"{cluster.Options(node).DataPath}.new",
+        InitialCluster = [cluster.Options(node).InitialCluster[node - 1]],
+        InitialClusterToken = way.EndsWith("token", StringComparison.Ordinal)
+            ? "other"
+            : cluster.Options(node).InitialClusterToken,
+    };
+
+    private static async Task<KvorumServer> StartReadyAsync(TestCluster cluster, ServerOptions options)
+    {
+        var server = await cluster.StartAsync(options);
+        await cluster.GetUntilAsync(options.Name[^1] - '0', "/readyz", 200);
+        return server;
+    }
+
+    /// <summary>The second and third member serve, although the first one's address has refused them.</summary>
+    private static async Task AssertUndisturbedAsync(TestCluster cluster, string refusal)
+    {
+        using var logs = new RecordingLoggers();
+        await using var second = await KvorumServer.StartAsync(cluster.Options(2), logs, Cancel);
+        var third = await StartReadyAsync(cluster, cluster.Options(3));
+        await logs.WaitForAsync(refusal);
+        await second.Node.PutTextAsync("after", "value", Cancel);
+        Assert.False(second.Removed.IsCompleted || third.Removed.IsCompleted);
+    }
+
+    /// <returns>The path of a backup.</returns>
+    private static async Task<string> WriteAndStopAsync(TestCluster cluster)
+    {
+        await cluster.StartAllAsync();
+        var servers = cluster.Servers[^3..];
+        await cluster.GetUntilAsync(1, "/readyz", 200);
+        await servers[0].Node.PutTextAsync("key", "value", Cancel);
+        await cluster.GetUntilAsync(2, "/v1/kv/key", 200);
+        await cluster.GetUntilAsync(3, "/v1/kv/key", 200);
+        var path = $"{cluster.Options(1).DataPath}.db";
+        using (var snapshot = await SnapshotService.TakeAsync(
+            servers[0].Context, () => servers[0].Node.CaptureAsync(Cancel), NullLogger.Instance, Cancel))
+        {
+            var bytes = snapshot.Read().SelectMany(part => part.ToArray()).ToArray();
+            await File.WriteAllBytesAsync(path, [.. bytes, .. SHA256.HashData(bytes)], Cancel);
+        }
+
+        await Task.WhenAll(servers.Select(server => server.StopAsync()));
+        return path;
+    }
+}
