@@ -23,6 +23,19 @@ internal sealed partial class ItemOrder
     public static ListPosition PlaceOf(KeyValue item) =>
         IsOfEtcd(item.Key) ? new(item.ModRevision, 0) : ItemKeys.PositionOf(item);
 
+    /// <summary>The place among the items of one revision; 0 for other keys.</summary>
+    public static int IndexOf(Bytes key) =>
+        NameOf(key) is var name && KvorumItem().IsMatch(name) ? Convert.ToInt32(name[^4..], 16) : 0;
+
+    /// <summary>The key that exists while a consumer works on this item of a queue; null for other keys.</summary>
+    public static Bytes? TakenKeyOf(Bytes key)
+    {
+        var folder = key.Span[..(key.Span.LastIndexOf((byte)'/') + 1)];
+        return folder.EndsWith("/items/"u8)
+            ? (byte[])[.. folder[..^"items/".Length], .. "taken/"u8, .. key.Span[folder.Length..]]
+            : default(Bytes?);
+    }
+
     public void Add(KeyValue? then, KeyValue? now)
     {
         if (then is null || CollectionOf(then, now) is not { } collection)
@@ -35,8 +48,8 @@ internal sealed partial class ItemOrder
             _items[collection.ToArray()] = items = [];
         }
 
-        var stays = now is not null && (now.Value == then.Value || !IsOfEtcd(then.Key));
-        items.Add((PlaceOf(then), stays ? PlaceOf(now!) : null)); // It exists if it stays.
+        // Ordinary ids look like the keys of etcd's queue, so there only a missing item displaces others.
+        items.Add((PlaceOf(then), now is null ? null : PlaceOf(IsOfEtcd(then.Key) ? then : now)));
     }
 
     /// <summary>Call it after the last <see cref="Add"/>.</summary>

@@ -57,9 +57,18 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Seen
         .Then(Value is { } value ? Step.Put(Key, value, Lease) : Step.Delete(Key)));
 
     /// <summary>The first half of a move. A revert may have come before it, so it compares the value.</summary>
+    /// <remarks>An item that a consumer has taken stays, or it would come back after its completion.</remarks>
     public Step ToRemoval() => Step.Run(new Transaction()
-        .If(Condition.CreateRevision(Key, Seen), Condition.Value(Key, Value.GetValueOrDefault()))
+        .If([
+            Condition.CreateRevision(Key, Seen), Condition.Value(Key, Value.GetValueOrDefault()),
+            .. ItemOrder.TakenKeyOf(Key) is { } taken ? [Condition.Missing(taken)] : Array.Empty<Condition>(),
+        ])
         .Then(Step.Delete(Key)));
+
+    /// <summary>Never writes. An alarm that would refuse the second half of a move refuses this too.</summary>
+    public Step ToProbe() => Step.Run(new Transaction()
+        .If(Condition.ModRevision(Key, long.MaxValue))
+        .Then(Step.Put(Key, default)));
 
     public bool IsMetBy(KeyValue? current) => (current?.Value, current?.LeaseId ?? 0) == (Value, Lease);
 }

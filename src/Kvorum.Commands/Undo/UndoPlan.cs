@@ -26,7 +26,7 @@ internal sealed class UndoPlan : IDisposable
     private const int RecordBytesMax = 64 << 20;
 
     /// <summary>Where the changes are, in the order in which they are made.</summary>
-    private readonly List<(long Rank, long Offset)> _order = [];
+    private readonly List<(long Rank, int Index, long Offset)> _order = [];
 
     /// <summary>The sorted hash codes of the keys to recreate.</summary>
     private readonly List<int> _recreated = [];
@@ -54,8 +54,8 @@ internal sealed class UndoPlan : IDisposable
     /// <summary>Null for a plan in memory.</summary>
     public string? FilePath { get; }
 
-    /// <summary>An earlier run may have made the next changes, or half of a move.</summary>
-    public bool IsResumed { get; private init; }
+    /// <summary>The next changes may have been removed for a move, and not yet put back.</summary>
+    public bool IsMoving { get; private set; }
 
     private static ReadOnlySpan<byte> Magic => "KVUNDO2\n"u8;
 
@@ -102,7 +102,7 @@ internal sealed class UndoPlan : IDisposable
     /// <exception cref="IOException">It is damaged, or another run uses it.</exception>
     public static UndoPlan Open(string path)
     {
-        var plan = new UndoPlan(path, OpenFile(path)) { IsResumed = true };
+        var plan = new UndoPlan(path, OpenFile(path));
         try
         {
             for (var left = plan.ReadHeader(); left > 0; left--)
@@ -185,7 +185,14 @@ internal sealed class UndoPlan : IDisposable
     /// <summary>Records the finished changes. Losing the record only repeats checks.</summary>
     public void Advance(UndoTally tally)
     {
-        Tally = tally;
+        (Tally, IsMoving) = (tally, false);
+        WriteHeader();
+    }
+
+    /// <summary>Call it before the first half of a move.</summary>
+    public void BeginMove()
+    {
+        IsMoving = true;
         WriteHeader();
     }
 
@@ -220,7 +227,7 @@ internal sealed class UndoPlan : IDisposable
 
     private void Index(long offset, UndoChange change)
     {
-        _order.Add((change.Rank, offset));
+        _order.Add((change.Rank, change.Rank > 0 ? ItemOrder.IndexOf(change.Key) : 0, offset));
         if (change.Recreates)
         {
             _recreated.Add(change.Key.GetHashCode());
@@ -250,7 +257,7 @@ internal sealed class UndoPlan : IDisposable
         _file.Write(Magic);
         WriteRecord(output =>
         {
-            Array.ForEach([Previewed, Target, Count, 0, 0], output.Write);
+            Array.ForEach([Previewed, Target, Count, IsMoving ? 1 : 0, 0], output.Write);
             Array.ForEach([Tally.Written, Tally.Changed, Tally.LeaseEnded, Tally.TooLarge], output.Write);
             Array.ForEach([Request.Cluster, Request.Prefix, Request.To, Request.Options, Goal], output.Write);
         });
@@ -264,7 +271,7 @@ internal sealed class UndoPlan : IDisposable
         Require(magic.SequenceEqual(Magic) || magic.SequenceEqual(FirstMagic));
         using var input = ReadRecord();
         (Previewed, Target) = (input.ReadInt64(), input.ReadInt64());
-        var (count, _, _) = (input.ReadInt64(), input.ReadInt64(), input.ReadInt64());
+        (var count, IsMoving, _) = (input.ReadInt64(), input.ReadInt64() == 1, input.ReadInt64());
         Tally = new(input.ReadInt64(), input.ReadInt64(), input.ReadInt64(), input.ReadInt64());
         Request = new(input.ReadString(), input.ReadString(), input.ReadString(), input.ReadString());
         Goal = input.ReadString();

@@ -16,7 +16,7 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
     private readonly List<(UndoChange Change, long Revision)> _unchecked = [];
 
     private UndoTally _tally = plan.Tally;
-    private bool _mayRepeat = plan.IsResumed;
+    private bool _mayRepeat = plan.IsMoving;
     private int _noted;
 
     /// <summary>Called before each transaction.</summary>
@@ -33,7 +33,18 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
         {
             await BeforeWrite().ConfigureAwait(false);
             cancel.ThrowIfCancellationRequested();
-            await ApplyAsync(batch, deletes).ConfigureAwait(false);
+            try
+            {
+                await ApplyAsync(batch, deletes).ConfigureAwait(false);
+            }
+            catch (KvorumClientException) when (plan.IsMoving)
+            {
+                await notes.WriteLineAsync(
+                    $"Up to {batch.Count} items from {ByteText.Short(batch[0].Key)} on were being moved, and may be "
+                    + "missing until this undo is repeated.").ConfigureAwait(false);
+                throw;
+            }
+
             if (_unchecked.Count >= BatchMax || _tally.Total == plan.Count || cancel.IsCancellationRequested)
             {
                 await KeepLaterDeletesAsync(deletes).ConfigureAwait(false);
@@ -54,8 +65,14 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
     /// <summary>It cannot be cancelled, so that no item is left between the halves of its move.</summary>
     private async Task ApplyAsync(List<UndoChange> batch, LaterDeletes deletes)
     {
-        var removals = await CommitAsync([.. batch.Where(change => change.IsMove)], change => change.ToRemoval())
-            .ConfigureAwait(false);
+        List<UndoChange> moves = [.. batch.Where(change => change.IsMove)];
+        if (moves.Count > 0)
+        {
+            await cluster.CommitAsync(new Transaction().Then(moves[0].ToProbe())).ConfigureAwait(false);
+            plan.BeginMove();
+        }
+
+        var removals = await CommitAsync(moves, change => change.ToRemoval()).ConfigureAwait(false);
         List<UndoChange> changes = [];
         foreach (var change in batch.Where(change => !change.IsMove || removals.ContainsKey(change)))
         {
@@ -148,7 +165,7 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
     private void Changed(UndoChange change)
     {
         _tally.Changed++;
-        Note(change, "it was written after the preview");
+        Note(change, change.IsMove ? "it was taken or written after the preview" : "it was written after the preview");
     }
 
     private void Note(UndoChange change, string reason)

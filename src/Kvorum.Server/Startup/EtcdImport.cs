@@ -100,8 +100,10 @@ public static class EtcdImport
             snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
         if (import.PassesLastRestore && RestoreRecord.ReadBeside(options) is > 0 and var last)
         {
+            // If the archive knows that restore, a new machine without the record must get the same revision.
             var gap = Math.Max(0, last - content.FindRevision());
-            import = import with { RevisionIncrease = import.RevisionIncrease + gap };
+            var isKnown = import.RevisionIncreaseMin >= gap + (import.RevisionIncrease / 2);
+            import = import with { RevisionIncrease = import.RevisionIncrease + (isKnown ? 0 : gap) };
         }
 
         import = import with { RevisionIncrease = Math.Max(import.RevisionIncrease, import.RevisionIncreaseMin) };

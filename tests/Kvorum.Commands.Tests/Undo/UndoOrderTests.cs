@@ -88,10 +88,63 @@ public sealed class UndoOrderTests : IAsyncLifetime
         Assert.Equal(Numbers, (await List.ReadAsync(Cancel)).Select(item => item.Value));
     }
 
+    [Fact]
+    public async Task Recreated_and_moved_items_of_one_large_append_keep_their_order()
+    {
+        var before = await FillAsync();
+        var items = await List.ReadAsync(Cancel);
+        await List.RemoveAsync(items[5], Cancel);
+        await List.RemoveAsync(items[72], Cancel);
+
+        await UndoAsync(before);
+
+        Assert.Equal(Numbers, (await List.ReadAsync(Cancel)).Select(item => item.Value));
+    }
+
+    [Fact]
+    public async Task Under_nospace_no_item_is_removed_for_a_move()
+    {
+        var before = (await List.AppendAsync(Numbers[..5], Cancel)).Revision;
+        await List.RemoveAsync((await List.ReadAsync(Cancel))[0], Cancel);
+        using var http = new HttpClient();
+        using var alarm = new StringContent("""{"action":"ACTIVATE","alarm":"NOSPACE"}""");
+        var url = new Uri(_node.Server.ClientUrls[0], "/v3/maintenance/alarm");
+        using var raised = await http.PostAsync(url, alarm, Cancel);
+        raised.EnsureSuccessStatusCode();
+
+        await Assert.ThrowsAnyAsync<KvorumClientException>(() => UndoAsync(before));
+
+        Assert.Equal(Numbers[1..5], (await List.ReadAsync(Cancel)).Select(item => item.Value));
+    }
+
+    [Fact]
+    public async Task An_item_that_a_consumer_holds_does_not_move()
+    {
+        var queue = new DistributedQueue<int>(Client, "p/queue");
+        await queue.EnqueueAsync(0, Cancel);
+        await queue.EnqueueAsync(1, Cancel);
+        var before = await UndoPreview.RevisionAsync(Client, Range, Cancel);
+        await queue.DequeueAsync(Cancel);
+        await using var taken = await queue.TakeAsync(Cancel);
+
+        Assert.Equal(new UndoTally { Written = 1, Changed = 1 }, await UndoAsync(before));
+    }
+
+    [Fact]
+    public async Task Ids_that_look_like_queue_items_are_reverted_in_place()
+    {
+        await Client.PutAsync("p/users/1234567890123456789", "old", cancel: Cancel);
+        var before = await Client.PutAsync("p/users/1234567890123456790", "other", cancel: Cancel);
+        await Client.PutAsync("p/users/1234567890123456789", "new", cancel: Cancel);
+
+        Assert.Equal(new UndoTally { Written = 1 }, await UndoAsync(before));
+    }
+
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task An_undo_that_was_killed_within_a_move_finishes_with_or_without_its_plan(bool hasPlan)
+    [InlineData(true, true)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    public async Task A_resumed_undo_recreates_only_items_that_it_was_moving(bool hasPlan, bool isMoving)
     {
         var before = await FillAsync();
         var items = await List.ReadAsync(Cancel);
@@ -103,13 +156,18 @@ public sealed class UndoOrderTests : IAsyncLifetime
                 BeforeWrite = () => plan.Tally.Total == 3 ? throw new TimeoutException() : Task.CompletedTask,
             };
             await Assert.ThrowsAsync<TimeoutException>(run.RunAsync);
+            if (isMoving)
+            {
+                plan.BeginMove();
+            }
         }
 
         await List.RemoveAsync(items[3], Cancel);
 
         using var next = hasPlan ? UndoPlan.Open(Plan) : await PlanAsync(before, path: null);
         await new UndoRun(Client, next, TextWriter.Null, Cancel).RunAsync();
-        Assert.Equal(Numbers, (await List.ReadAsync(Cancel)).Select(item => item.Value));
+        var expected = Numbers.Where(number => isMoving || number != 3);
+        Assert.Equal(expected, (await List.ReadAsync(Cancel)).Select(item => item.Value));
     }
 
     [Fact]
