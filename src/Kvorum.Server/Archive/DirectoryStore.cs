@@ -18,9 +18,11 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
 
     public bool Exists(string name, CancellationToken cancel) => File.Exists(At(name));
 
-    public Stream Open(string name, CancellationToken cancel) => Attempt(() => Exists(name, cancel)
-        ? new FileStream(At(name), FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete)
-        : throw new FileNotFoundException($"{name} is missing."));
+    /// <summary>An empty file needs no permission: release 0.3 leaves such a request, perhaps as root.</summary>
+    public Stream Open(string name, CancellationToken cancel) => Attempt<Stream>(() =>
+        !Exists(name, cancel) ? throw new FileNotFoundException($"{name} is missing.")
+        : new FileInfo(At(name)).Length == 0 ? new MemoryStream()
+        : new FileStream(At(name), FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete));
 
     public void Put(string name, Stream content, CancellationToken cancel) => Attempt(() =>
     {
@@ -35,6 +37,13 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
         try
         {
             Copy(content, unfinished, cancel);
+            if (name == BackupRequest.FileName && !OperatingSystem.IsWindows())
+            {
+                // The node may run as another user than the command.
+                var mode = File.GetUnixFileMode(unfinished);
+                File.SetUnixFileMode(unfinished, mode | UnixFileMode.GroupRead | UnixFileMode.OtherRead);
+            }
+
             _disk.Rename(unfinished, path);
         }
         catch

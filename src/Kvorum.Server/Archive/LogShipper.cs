@@ -186,8 +186,14 @@ internal sealed class LogShipper(ArchiveTarget target)
             return false;
         }
 
-        Task.Delay(SilenceMax, target.Time, cancel).GetAwaiter().GetResult();
-        return timeline.Tip(cancel)?.File != tip;
+        // This cluster's former leader may still add its last file, but only a running cluster adds another.
+        return NextTip() is var next && next != tip && NextTip() != next;
+
+        ArchiveFile? NextTip()
+        {
+            Task.Delay(SilenceMax, target.Time, cancel).GetAwaiter().GetResult();
+            return timeline.Tip(cancel)?.File;
+        }
     }
 
     private bool Ship(ArchiveFile tip, CancellationToken cancel)

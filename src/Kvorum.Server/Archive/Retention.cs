@@ -7,6 +7,9 @@ namespace Kvorum.Server.Archive;
 /// <param name="hasTime">Asked after each deletion; false ends the run, and the next one continues it.</param>
 internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, ILogger logger, CancellationToken cancel)
 {
+    /// <summary>A source that still runs has added a file by then.</summary>
+    private const long SourceSilenceMillisecondsMax = 60_000;
+
     /// <summary>No write takes this long.</summary>
     private static readonly TimeSpan UnfinishedAge = TimeSpan.FromDays(1);
 
@@ -49,7 +52,7 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
                 continue;
             }
 
-            replaced ??= Lineage.ReplacedBy(current, cancel);
+            replaced ??= ReplacedBy(current);
             if (!replaced.TryGetValue(other.Name, out var until) || last > until)
             {
                 onKept(other);
@@ -68,6 +71,19 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
         }
 
         return true;
+    }
+
+    /// <summary>
+    /// Separate installations can have equal addresses. If a replaced timeline has lived on, this cluster is a copy,
+    /// and that one's older timelines are not its own either.
+    /// </summary>
+    private Dictionary<string, long> ReplacedBy(Timeline current)
+    {
+        var replaced = Lineage.ReplacedBy(current, cancel);
+        var isSettled = now - current.Created > SourceSilenceMillisecondsMax;
+        var isCopy = replaced.Any(other => other.Value != long.MaxValue
+            && (!isSettled || Timeline.Parse(current.Store, other.Key)?.LastTime(cancel) > other.Value));
+        return isCopy ? [] : replaced;
     }
 
     private bool Delete(Timeline timeline, Func<ArchiveFile, bool> isOld)

@@ -138,7 +138,7 @@ internal sealed class MembershipWatch(
         var own = OwnAddress();
         try
         {
-            await ReleaseOwnUrlAsync(status, own, stop).ConfigureAwait(false);
+            await ReleaseOwnUrlAsync(own, stop).ConfigureAwait(false);
             var change = new MemberChange(MemberChangeKind.Update, own.Node, own);
             await node.ChangeMembersAsync(change, isDryRun: false, options.RequestTimeout, stop).ConfigureAwait(false);
             logger.ToldAddress(own.PeerUrl);
@@ -155,17 +155,24 @@ internal sealed class MembershipWatch(
     }
 
     /// <summary>Members that have swapped addresses would each wait for the other to give its address up.</summary>
-    private async Task ReleaseOwnUrlAsync(NodeStatus status, MemberAddress own, CancellationToken stop)
+    private async Task ReleaseOwnUrlAsync(MemberAddress own, CancellationToken stop)
     {
-        var holder = status.Members.Select(member => member.Address)
-            .FirstOrDefault(other => other?.PeerUrl == own.PeerUrl && other.Node != own.Node);
-        if (holder is not null
-            && await PeerHttp.WhoIsThereAsync(MemberUrl.OwnPeerUrl(options), Tls, stop).ConfigureAwait(false) is { } at
-            && at.Node == own.Node)
+        if (Holder() is null)
+        {
+            return;
+        }
+
+        // The holder may have published its new address while this node was away.
+        var at = await PeerHttp.WhoIsThereAsync(MemberUrl.OwnPeerUrl(options), Tls, stop).ConfigureAwait(false);
+        await node.AlarmsAsync(options.RequestTimeout, stop).ConfigureAwait(false);
+        if (at?.Node == own.Node && Holder() is { } holder)
         {
             var change = new MemberChange(MemberChangeKind.Update, holder.Node, holder with { PeerUrl = "" });
             await node.ChangeMembersAsync(change, isDryRun: false, options.RequestTimeout, stop).ConfigureAwait(false);
         }
+
+        MemberAddress? Holder() => node.Status.Members.Select(member => member.Address)
+            .FirstOrDefault(other => other?.PeerUrl == own.PeerUrl && other.Node != own.Node);
     }
 
     private bool IsToldWrong(NodeStatus status)
@@ -199,6 +206,6 @@ internal sealed class MembershipWatch(
     private MemberAddress OwnAddress() => new(
         node.Status.Node,
         options.Name,
-        (_isPeerUrlPublished ? ListedPeerUrl(node.Status) : null) ?? _ownPeerUrl,
+        _isPeerUrlPublished && ListedPeerUrl(node.Status) is { Length: > 0 } listed ? listed : _ownPeerUrl,
         [.. options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))]);
 }

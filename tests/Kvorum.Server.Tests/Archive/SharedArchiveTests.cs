@@ -57,9 +57,13 @@ public sealed class SharedArchiveTests : IAsyncDisposable
         var moved = await _rig.StartAsync(_rig.Staging, writes: false);
 
         var opening = Task.Run(moved.Step, Cancel);
-        var elapse = await _rig.Clock.NextTimerAsync(TimeSpan.FromSeconds(7));
-        await (isSourceRunning ? source.PutAsync() : Task.CompletedTask);
-        elapse();
+        for (var wait = 0; wait < (isSourceRunning ? 2 : 1); wait++)
+        {
+            var elapse = await _rig.Clock.NextTimerAsync(TimeSpan.FromSeconds(7));
+            await (isSourceRunning ? source.PutAsync() : Task.CompletedTask);
+            elapse();
+        }
+
         await opening;
 
         Assert.Equal(isSourceRunning, moved.Timeline.Name != timeline.Name);
@@ -101,6 +105,25 @@ public sealed class SharedArchiveTests : IAsyncDisposable
         Assert.Equal(deletes, next.Log.Messages.Any(line =>
             line.Contains("Deleted 1 full", StringComparison.Ordinal)
             && line.Contains(former.Name, StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public async Task A_copy_with_equal_addresses_keeps_the_older_timelines_of_a_source_that_lives_on()
+    {
+        var source = await _rig.StartAsync(_rig.Production);
+        var (older, backup) = (source.Timeline, await _rig.BackUpAsync(source));
+        source = _rig.Attach(source.Server, key: ArchiveRig.Key(1));
+        _rig.Look(1, source);
+        await source.Server.StopAsync();
+        Directory.Delete(_rig.Production.Options(1).DataPath, recursive: true);
+        EtcdImport.Run(ArchiveRig.OptionsOf(_rig.Production), backup);
+        var copy = await _rig.StartAsync(_rig.Production);
+        var tip = source.Timeline.Tip(Cancel)!.Value.File;
+        source.Put((tip with { Time = tip.Time + 60_000 }).Name, Stream.Null, Cancel);
+
+        _rig.Expire(copy);
+
+        Assert.Contains(older.Name, _rig.Timelines);
     }
 
     [Fact]
