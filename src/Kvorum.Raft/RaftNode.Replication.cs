@@ -216,6 +216,7 @@ public sealed partial class RaftNode
     {
         HeardLeader(append.From);
         var previous = append.Previous;
+        RequireCommittedKept(previous, append.Entries.Span);
 
         // What is committed here is in every later leader's log (paper §5.4.3), so it needs no comparing.
         if (previous.Index > _commit && !_log.Contains(previous))
@@ -240,6 +241,23 @@ public sealed partial class RaftNode
             var durable = LogIndex.Min(match, _writes.Durable);
             _effects.AddSend(Accept(append.From, durable));
         }
+    }
+
+    /// <summary>Only a leader whose majority lost what it had stored can contradict a committed entry.</summary>
+    private void RequireCommittedKept(EntryId previous, ReadOnlySpan<LogEntry> entries)
+    {
+        if (previous.Index > _commit)
+        {
+            return;
+        }
+
+        var committed = (int)Math.Min(_commit.CountSince(previous.Index), (ulong)entries.Length);
+        var last = committed > 0 ? entries[committed - 1].Id : previous;
+        Invariant.Holds(
+            last.Index < _log.Start.Index ? last.Term <= _log.Start.Term : _log.Contains(last),
+            "The leader lacks writes that this node knows to be committed, so most members were rolled back to older "
+            + "copies of their disks. To keep those writes, stop the others and start this node with "
+            + "--force-new-cluster. To give them up, move this node's data directory away.");
     }
 
     private AppendReply Accept(NodeId leader, LogIndex match) =>

@@ -153,9 +153,8 @@ public sealed class FollowerReplicationTests
         var node = Follower(term: 3, log: [1, 1]);
         node.Step(new Receive(Messages.Heartbeat(2, 3, commit: 2, commitTerm: 1)));
 
-        // A leader that contradicts what is committed is a bug somewhere: what is committed here is not compared, let
-        // alone cut.
-        node.Step(new Receive(Messages.Append(2, 3, Id(1, 1), 0, Entries(1, 3))));
+        var contradiction = new Receive(Messages.Append(2, 3, Id(1, 1), 0, Entries(1, 3)));
+        Assert.Throws<InvariantException>(() => node.Step(contradiction));
         Assert.Equal(Id(1, 2), node.LastEntry);
     }
 
