@@ -65,6 +65,42 @@ public sealed class SequenceTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task Members_differ_by_their_fields_and_those_stored_without_fields_are_still_found()
+    {
+        var set = new DistributedSet<ValueTests.Line>(_client, "set/lines");
+        await _client.PutAsync("""set/lines/{"id":1}""", ""); // As 0.3 stored it.
+        var former = new ValueTests.Line { Id = 1, Note = "x" };
+        Assert.True(await set.ContainsAsync(former));
+        Assert.False(await set.AddAsync(former));
+        Assert.True(await set.RemoveAsync(former));
+
+        ValueTests.Line[] lines = [new() { Id = 1 }, former, new() { Id = 1, Note = "y" }];
+        foreach (var line in lines)
+        {
+            Assert.False(await set.ContainsAsync(line));
+            Assert.True(await set.AddAsync(line));
+            Assert.False(await set.AddAsync(line));
+            Assert.True(await set.ContainsAsync(line));
+        }
+
+        Assert.True(await set.RemoveAsync(former));
+        Assert.False(await set.RemoveAsync(former));
+        Assert.Equal([lines[0], lines[2]], (await set.ReadAsync().ToListAsync()).OrderBy(line => line.Note));
+    }
+
+    [Fact]
+    public async Task A_member_that_can_no_longer_be_added_is_still_found_and_removed()
+    {
+        var set = new DistributedSet<ValueTests.Animal>(_client, "set/animals");
+        await _client.PutAsync("""set/animals/{"name":"Rex"}""", "");
+        var dog = new ValueTests.Dog("Rex", "pug");
+
+        await Assert.ThrowsAsync<ArgumentException>(() => set.AddAsync(dog));
+        Assert.True(await set.ContainsAsync(dog));
+        Assert.True(await set.RemoveAsync(dog));
+    }
+
+    [Fact]
     public async Task Of_all_who_add_a_member_to_a_set_one_hears_that_it_was_new()
     {
         var set = new DistributedSet<Seat>(_client, "set/seats");

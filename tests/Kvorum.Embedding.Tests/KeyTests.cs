@@ -65,6 +65,15 @@ public sealed class KeyTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_tuple_comes_back_and_a_value_that_would_change_is_refused()
+    {
+        await Kvorum.PutJsonAsync("pair", ("tea", 3), Cancel);
+        await Assert.ThrowsAsync<ArgumentException>(() => Kvorum.PutJsonAsync("pair", new Stack<int>([1, 2]), Cancel));
+
+        Assert.Equal(("tea", 3), await Kvorum.GetJsonAsync<(string, int)>("pair", cancel: Cancel));
+    }
+
+    [Fact]
     public async Task What_is_no_text_or_no_object_is_refused()
     {
         await Kvorum.ProposeAsync(new Put("bytes"u8.ToArray(), new byte[] { 0xFF }), TimeSpan.FromSeconds(5), Cancel);

@@ -16,6 +16,9 @@ namespace Kvorum.Client;
 public sealed class DistributedSet<T>
     where T : notnull
 {
+    /// <summary>The value of a key that stands for one member only, although it has no fields in it.</summary>
+    private const string Exact = "exact";
+
     private readonly KvorumClient _client;
     private readonly ValueCodec<T> _codec;
     private readonly Bytes _prefix;
@@ -52,19 +55,37 @@ public sealed class DistributedSet<T>
     /// <returns>True if the member was added; false if it was already present.</returns>
     public async Task<bool> AddAsync(T member, CancellationToken cancel = default)
     {
-        var key = KeyOf(member);
-        var add = new Transaction().If(Condition.Missing(key)).Then(Step.Put(key, default));
-        return (await _client.CommitAsync(add, options: null, cancel).ConfigureAwait(false)).Succeeded;
+        var (key, former, omitsFields) = KeysOf(member, isStored: true);
+        var add = new Transaction().If(Condition.Missing(key)).Then(Step.Put(key, omitsFields ? Exact : ""));
+        if (former is null)
+        {
+            return (await CommitAsync(add, cancel).ConfigureAwait(false)).Succeeded;
+        }
+
+        var result = await CommitAsync(IfStored(former).Else(Step.Run(add)), cancel).ConfigureAwait(false);
+        return result.Steps is [{ Inner.Succeeded: true }];
     }
 
     /// <summary>Removes a member.</summary>
     /// <returns>Whether the member was present.</returns>
-    public Task<bool> RemoveAsync(T member, CancellationToken cancel = default) =>
-        _client.DeleteAsync(KeyOf(member), options: null, cancel);
+    public Task<bool> RemoveAsync(T member, CancellationToken cancel = default)
+    {
+        var (key, former, _) = KeysOf(member, isStored: false);
+        return former is null ? _client.DeleteAsync(key, options: null, cancel) : RemoveAsync(key, former, cancel);
+    }
 
     /// <summary>Whether the set contains a member.</summary>
-    public async Task<bool> ContainsAsync(T member, CancellationToken cancel = default) =>
-        await _client.CountAsync(KeyRange.Of(KeyOf(member)), options: null, cancel).ConfigureAwait(false) > 0;
+    public async Task<bool> ContainsAsync(T member, CancellationToken cancel = default)
+    {
+        var (key, former, _) = KeysOf(member, isStored: false);
+        if (former is null)
+        {
+            return await _client.CountAsync(KeyRange.Of(key), options: null, cancel).ConfigureAwait(false) > 0;
+        }
+
+        var result = await CommitAsync(IfStored(former).Else(Step.Get(key)), cancel).ConfigureAwait(false);
+        return result.Succeeded || result.Steps[0].Item is not null;
+    }
 
     /// <summary>Counts the members.</summary>
     public Task<long> CountAsync(CancellationToken cancel = default) =>
@@ -87,5 +108,23 @@ public sealed class DistributedSet<T>
     public Task<long> ClearAsync(CancellationToken cancel = default) =>
         _client.DeleteAsync(_range, options: null, cancel);
 
-    private Bytes KeyOf(T member) => (byte[])[.. _prefix.Span, .. _codec.Encode(member).Span];
+    /// <summary>Whether a release up to 0.3 stored a member under this key. A missing key has no value.</summary>
+    private static Transaction IfStored(Bytes former) => new Transaction().If(Condition.Value(former, ""));
+
+    private async Task<bool> RemoveAsync(Bytes key, Bytes former, CancellationToken cancel)
+    {
+        var remove = IfStored(former).Then(Step.Delete(former), Step.Delete(key)).Else(Step.Delete(key));
+        return (await CommitAsync(remove, cancel).ConfigureAwait(false)).Steps.Any(step => step.DeletedCount > 0);
+    }
+
+    private Task<TransactionResult> CommitAsync(Transaction transaction, CancellationToken cancel) =>
+        _client.CommitAsync(transaction, options: null, cancel);
+
+    private MemberBytes KeysOf(T member, bool isStored)
+    {
+        var (bytes, former, omitsFields) = _codec.EncodeMember(member, isStored);
+        return new MemberBytes(KeyOf(bytes), former is null ? null : KeyOf(former), omitsFields);
+    }
+
+    private byte[] KeyOf(Bytes member) => [.. _prefix.Span, .. member.Span];
 }

@@ -5,17 +5,15 @@ using System.Text.Json.Serialization.Metadata;
 namespace Kvorum.Client;
 
 /// <summary>Serializes values as JSON with System.Text.Json.</summary>
+/// <remarks>
+/// A value consists of its public properties and fields, except those marked <c>[JsonIgnore]</c>. Each is read back
+/// before it is stored, and refused if it would change.
+/// </remarks>
 public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
     where TValue : notnull
 {
-    private readonly JsonTypeInfo<TValue> _type;
-
     /// <param name="type">From a source-generated context, such as <c>ShopJson.Default.Price</c>.</param>
-    public JsonValueSerializer(JsonTypeInfo<TValue> type)
-    {
-        ArgumentNullException.ThrowIfNull(type);
-        _type = type;
-    }
+    public JsonValueSerializer(JsonTypeInfo<TValue> type) => Json = ExactJson<TValue>.Of(type);
 
     /// <summary>Creates a serializer that uses reflection.</summary>
     /// <param name="options">
@@ -23,13 +21,20 @@ public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
     /// </param>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
-    public JsonValueSerializer(JsonSerializerOptions? options = null) =>
-        _type = (JsonTypeInfo<TValue>)(options ?? JsonReflection.Web()).GetTypeInfo(typeof(TValue));
+    public JsonValueSerializer(JsonSerializerOptions? options = null)
+    {
+        options ??= JsonReflection.Web();
+        options.MakeReadOnly(populateMissingResolver: true);
+        Json = ExactJson<TValue>.Of((JsonTypeInfo<TValue>)options.GetTypeInfo(typeof(TValue)));
+    }
 
-    public Bytes Serialize(TValue value) => JsonSerializer.SerializeToUtf8Bytes(value, _type);
+    internal ExactJson<TValue> Json { get; }
+
+    /// <exception cref="ArgumentException">The value would come back changed; the message says where.</exception>
+    public Bytes Serialize(TValue value) => Json.Write(value);
 
     public TValue Deserialize(Bytes bytes) =>
-        JsonSerializer.Deserialize(bytes.Span, _type) ?? throw new JsonException("Expected a value, found null.");
+        Json.Read(bytes.Span) ?? throw new JsonException("Expected a value, found null.");
 }
 
 internal static class JsonReflection

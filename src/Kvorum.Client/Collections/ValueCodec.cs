@@ -15,6 +15,12 @@ internal sealed class ValueCodec<T>
     public Bytes Encode(T value) =>
         value is null ? throw new ArgumentNullException(nameof(value)) : _serializer.Serialize(value);
 
+    /// <param name="isStored">False for a lookup.</param>
+    public MemberBytes EncodeMember(T member, bool isStored) =>
+        member is not null && _serializer is JsonValueSerializer<T> serializer
+            ? serializer.Json.WriteMember(member, isStored)
+            : new MemberBytes(Encode(member!)); // Encode refuses null.
+
     /// <param name="value">The value, in the key or below it.</param>
     /// <param name="key">Where it stands.</param>
     /// <param name="revision">What wrote it.</param>

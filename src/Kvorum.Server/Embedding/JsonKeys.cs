@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Kvorum.Client;
 using Kvorum.Kv;
 using Kvorum.Node;
 
@@ -11,7 +12,8 @@ namespace Kvorum.Server;
 /// </summary>
 /// <remarks>
 /// Each method has two overloads. One takes source-generated metadata, which trimmed applications need. The other uses
-/// reflection with <see cref="JsonSerializerOptions.Web"/>.
+/// reflection with <see cref="JsonSerializerOptions.Web"/>. A value that would not be read back as it is, is refused
+/// with an <see cref="ArgumentException"/>.
 /// </remarks>
 public static class JsonKeys
 {
@@ -24,7 +26,7 @@ public static class JsonKeys
         this IKvorum kvorum, string key, JsonTypeInfo<T> type, Consistency consistency = Consistency.Linearizable,
         CancellationToken cancel = default) =>
         await KeyCalls.FindAsync(kvorum, key, consistency, cancel).ConfigureAwait(false) is { } found
-            ? JsonSerializer.Deserialize(found.Value, type)
+            ? ExactJson<T>.Of(type).Read(found.Value)
             : default;
 
     /// <inheritdoc cref="GetJsonAsync{T}(IKvorum, string, JsonTypeInfo{T}, Consistency, CancellationToken)"/>
@@ -43,7 +45,7 @@ public static class JsonKeys
         this IKvorum kvorum, string key, JsonTypeInfo<T> type, Consistency consistency = Consistency.Linearizable,
         CancellationToken cancel = default) =>
         await KeyCalls.FindAsync(kvorum, key, consistency, cancel).ConfigureAwait(false) is { } found
-            ? new Versioned<T?>(JsonSerializer.Deserialize(found.Value, type), found.ModRevision)
+            ? new Versioned<T?>(ExactJson<T>.Of(type).Read(found.Value), found.ModRevision)
             : null;
 
     /// <inheritdoc cref="FindJsonAsync{T}(IKvorum, string, JsonTypeInfo{T}, Consistency, CancellationToken)"/>
@@ -61,7 +63,7 @@ public static class JsonKeys
         value is null
             ? throw new ArgumentNullException(nameof(value),
                 "Expected an object, found null, which is indistinguishable from a missing key.")
-            : KeyCalls.PutAsync(kvorum, key, JsonSerializer.SerializeToUtf8Bytes(value, type), cancel);
+            : KeyCalls.PutAsync(kvorum, key, ExactJson<T>.Of(type).Write(value), cancel);
 
     /// <inheritdoc cref="PutJsonAsync{T}(IKvorum, string, T, JsonTypeInfo{T}, CancellationToken)"/>
     [RequiresUnreferencedCode(Trimming)]
@@ -80,7 +82,7 @@ public static class JsonKeys
             kvorum, key, expectedRevision,
             new TxnOperation
             {
-                Put = new Put(KeyCalls.BytesOf(key), JsonSerializer.SerializeToUtf8Bytes(value, type)),
+                Put = new Put(KeyCalls.BytesOf(key), ExactJson<T>.Of(type).Write(value)),
             },
             cancel);
 

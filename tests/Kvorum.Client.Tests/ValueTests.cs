@@ -1,0 +1,204 @@
+using System.Collections.Concurrent;
+using System.Collections.Immutable;
+using System.Numerics;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace Kvorum.Client.Tests;
+
+/// <summary>A value comes back equal or is refused, by reflection and with source-generated metadata.</summary>
+public sealed partial class ValueTests
+{
+    [Fact]
+    public void Tuples_and_fields_come_back_wherever_they_are()
+    {
+        ComesBackNested(("tea", 3));
+        ComesBackNested((0, '\0'));
+        ComesBackNested((1, 2, 3, 4, 5, 6, 7, 8, "nine"));
+        ComesBackNested(new Vector3(1, 2, 3));
+        ComesBackNested(new Line { Id = 1, Note = "x" });
+        ComesBackNested(new Needed { Count = 2 });
+        ComesBack<Box<(int, int)?>>(new((1, 2)));
+    }
+
+    [Fact]
+    public void Records_private_setters_and_declared_derived_types_come_back()
+    {
+        ComesBackNested(new Seat("A", 3));
+        ComesBackNested(Account.With(7));
+        ComesBackNested(Level.At(7));
+        ComesBackNested(KeyValuePair.Create("a", 1.5m));
+        ComesBackNested<Shape>(new Circle(2));
+        ComesBackNested("tea \U0001F375");
+        ComesBackNested(DateTimeOffset.UnixEpoch);
+    }
+
+    [Fact]
+    public void Source_generated_metadata_restores_the_same_values()
+    {
+        ComesBack(("tea", 3), Generated.Default.Pair);
+        ComesBack(new Line { Id = 1, Note = "x" }, Generated.Default.Line);
+        ComesBack(Account.With(7), Generated.Default.Account);
+        ComesBack(new Circle(2), Generated.Default.Shape);
+        IsRefused(new Dog("Rex", "pug"), "Dog comes back as Animal", Generated.Default.Animal);
+        IsRefused(new Basket { Items = { 1 } }, "$.Items", Generated.Default.Basket);
+    }
+
+    [Fact]
+    public void What_would_change_is_refused_with_the_reason()
+    {
+        IsRefused<Animal>(new Dog("Rex", "pug"), "JsonDerivedType(typeof(Dog)");
+        IsRefused<Box<Animal[]>>(new([new Animal("Tom"), new Dog("Rex", "pug")]), "Dog");
+        IsRefused(new Basket { Items = { 1 } }, "$.items");
+        IsRefused(new List<Basket> { new(), new() { Items = { 1 } } }, "$[1].items");
+        IsRefused(new Stack<int>([1, 2]), "$[0]");
+        IsRefused(new BigInteger(12), "comes back changed");
+        IsRefused(new Secret(3), "only non-public members");
+        IsRefused<IComparable>(3, "interface");
+        IsRefused(new Box<string>("tea \uD83C"), "surrogate");
+        IsRefused("\uD83C", "surrogate");
+    }
+
+    [Fact]
+    public void What_lost_nothing_keeps_its_bytes()
+    {
+        KeepsBytes(new Seat("A", 3));
+        KeepsBytes(new Line { Id = 1 });
+        KeepsBytes(Account.With(7));
+        KeepsBytes(new Basket());
+        KeepsBytes(new Wrapped { Count = 3 });
+        KeepsBytes(new Cached { Id = 1, Scratch = "x" });
+        KeepsBytes(new { Name = "tea", Tags = new List<string> { "green" } });
+        KeepsBytes(new Dictionary<string, object> { ["a"] = 1.50m, ["b"] = new Seat("é", 1), ["c"] = "<é>" });
+        KeepsBytes(new ConcurrentDictionary<string, int>(Enumerable.Range(0, 50).ToDictionary(i => $"{i}")));
+        KeepsBytes(Enumerable.Range(0, 50).Select(i => $"a{i}").ToImmutableHashSet(StringComparer.OrdinalIgnoreCase));
+        Assert.NotEqual(0, new JsonValueSerializer<Computed[]>().Serialize([new Computed()]).Length);
+    }
+
+    [Fact]
+    public void Values_stored_without_their_fields_are_still_read()
+    {
+        Assert.Equal(new Line { Id = 1 }, new JsonValueSerializer<Line>().Deserialize("""{"id":1}"""));
+        Assert.Equal(0, new JsonValueSerializer<Needed>().Deserialize("{}").Count);
+    }
+
+    [Fact]
+    public void The_callers_own_options_apply()
+    {
+        var options = new JsonSerializerOptions { DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault };
+
+        Assert.Equal("""{"Item1":1}""", new JsonValueSerializer<(int, int)>(options).Serialize((1, 0)).ToString());
+        Assert.Throws<ArgumentException>(() => new JsonValueSerializer<Cached>(options).Serialize(new() { Id = 0 }));
+    }
+
+    private static JsonValueSerializer<T> For<T>(JsonTypeInfo<T>? type)
+        where T : notnull => type is null ? new JsonValueSerializer<T>() : new JsonValueSerializer<T>(type);
+
+    private static void ComesBack<T>(T value, JsonTypeInfo<T>? type = null)
+        where T : notnull => Assert.Equal(value, For(type).Deserialize(For(type).Serialize(value)));
+
+    private static void ComesBackNested<T>(T value)
+        where T : notnull
+    {
+        ComesBack(value);
+        ComesBack(new Box<T>(value));
+        ComesBack((value, 1));
+        ComesBack<T[]>([value, value]);
+        ComesBack(new Dictionary<string, T> { ["a"] = value });
+    }
+
+    private static void IsRefused<T>(T value, string reason, JsonTypeInfo<T>? type = null)
+        where T : notnull => Assert.Contains(
+            reason, Assert.Throws<ArgumentException>(() => For(type).Serialize(value)).Message,
+            StringComparison.Ordinal);
+
+    private static void KeepsBytes<T>(T value)
+        where T : notnull => Assert.Equal(
+            JsonSerializer.Serialize(value, JsonSerializerOptions.Web), For<T>(null).Serialize(value).ToString());
+
+    internal sealed record Box<T>(T Content);
+
+    internal sealed record Line
+    {
+        public string? Note;
+
+        public int Id { get; set; }
+    }
+
+    internal sealed record Needed
+    {
+        public required int Count;
+    }
+
+    internal sealed record Account
+    {
+        public int Balance { get; private set; }
+
+        public static Account With(int balance) => new() { Balance = balance };
+    }
+
+    internal record struct Level
+    {
+        public int Height { get; private set; }
+
+        public static Level At(int height) => new() { Height = height };
+    }
+
+    [JsonDerivedType(typeof(Circle), "circle")]
+    internal abstract record Shape;
+
+    internal sealed record Circle(int Radius) : Shape;
+
+    internal record Animal(string Name);
+
+    internal sealed record Dog(string Name, string Breed) : Animal(Name);
+
+    internal sealed class Basket
+    {
+        public List<int> Items { get; } = [];
+    }
+
+    internal sealed class Secret(int number)
+    {
+        public Secret()
+            : this(0)
+        {
+        }
+
+        public int Reveal() => number;
+    }
+
+    /// <summary>In camelCase, the field and the property have one name.</summary>
+    internal sealed class Wrapped
+    {
+        public int COUNT;
+
+        public int Count { get => COUNT; set => COUNT = value; }
+    }
+
+    internal sealed class Cached
+    {
+        public int Id { get; set; } = 5;
+
+        [JsonIgnore]
+        public string? Scratch { get; set; }
+
+        public Animal Mascot => new Dog($"{Id}", "pug");
+    }
+
+    internal sealed class Computed
+    {
+        public int Id { get; set; }
+
+        public string Nonce => $"{Id}{Guid.NewGuid()}";
+    }
+
+    [JsonSerializable(typeof((string, int)), TypeInfoPropertyName = "Pair")]
+    [JsonSerializable(typeof(Line))]
+    [JsonSerializable(typeof(Account))]
+    [JsonSerializable(typeof(Shape))]
+    [JsonSerializable(typeof(Animal))]
+    [JsonSerializable(typeof(Basket))]
+    internal sealed partial class Generated : JsonSerializerContext;
+}
