@@ -1,5 +1,6 @@
 using System.IO.Compression;
 using System.Reflection.PortableExecutable;
+using System.Text.Json;
 using System.Xml.Linq;
 
 namespace Kvorum.Package.Tests;
@@ -63,6 +64,19 @@ public sealed class ContentTests(PackageFeed feed)
     public void The_hosting_package_depends_only_on_aspire() => Assert.Equal(
         "Aspire.Hosting", (string?)Assert.Single(Manifest("Kvorum.Aspire.Hosting", "dependency")).Attribute("id"));
 
+    [Theory]
+    [Trait("Campaign", "sample")]
+    [InlineData("Kvorum.Tool")]
+    [InlineData("Kvorum.Aspire.Hosting")]
+    public void The_program_in_a_package_starts_on_a_later_runtime(string id)
+    {
+        using var package = ZipFile.OpenRead(feed.FileOf(id));
+        using var settings = JsonDocument.Parse(
+            Read(package.Entries.First(entry => entry.Name == "kvorum.runtimeconfig.json")));
+
+        Assert.Equal("Major", settings.RootElement.GetProperty("runtimeOptions").GetProperty("rollForward").ToString());
+    }
+
     [Fact]
     [Trait("Campaign", "sample")]
     public async Task An_embedded_node_runs_on_RocksDB_from_the_packages()
@@ -84,8 +98,15 @@ public sealed class ContentTests(PackageFeed feed)
             await client.PutAsync("tea", "7");
             Console.Write((await client.GetAsync("tea"))?.Text);
             """);
+        foreach (var file in (string[])["kvorum-data/old/member.json", "data/member.json", "data/identity"])
+        {
+            new FileInfo($"{folder}/{file}").Directory?.Create();
+            await File.WriteAllTextAsync($"{folder}/{file}", "{}");
+        }
+
         await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:UseSharedCompilation=false");
 
+        Assert.Empty(Directory.GetFiles($"{folder}/out", "member.json", SearchOption.AllDirectories));
         Assert.Equal("7", await Tool.DotnetAsync(folder, "out/rocks.dll"));
         Assert.True(File.Exists($"{folder}/kvorum-data/node/engine/CURRENT"));
     }
