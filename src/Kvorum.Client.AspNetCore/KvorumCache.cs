@@ -34,6 +34,7 @@ internal sealed class KvorumCache(
     private static readonly TimeSpan SlidingMax = TimeSpan.FromSeconds(int.MaxValue);
 
     private readonly ConcurrentDictionary<long, long> _renewedAt = new();
+    private readonly CacheBreaker _breaker = new(client, $"{name}/");
     private readonly ILogger _logger = loggers.CreateLogger("Kvorum.Client");
 
     public byte[]? Get(string key) => Task.Run(() => GetAsync(key)).GetAwaiter().GetResult();
@@ -63,7 +64,8 @@ internal sealed class KvorumCache(
 
         // The lease stands still during an outage, so readers go by the stored end.
         var stored = new CacheValue(sliding, end, value).Encode();
-        await client.PutAsync(at, stored, new PutOptions { Ttl = ttl }, token).ConfigureAwait(false);
+        await _breaker.RunAsync(() => client.PutAsync(at, stored, new PutOptions { Ttl = ttl }, token), token)
+            .ConfigureAwait(false);
     }
 
     public void Refresh(string key) => Task.Run(() => RefreshAsync(key)).GetAwaiter().GetResult();
@@ -78,7 +80,8 @@ internal sealed class KvorumCache(
         var at = KeyOf(key);
         var before = Step.List(KeyRange.Of(at), new ListOptions { IsKeysOnly = true });
         var remove = new Transaction().Then(before, Step.Delete(at));
-        var done = await client.CommitAsync(remove, options: null, token).ConfigureAwait(false);
+        var done = await _breaker.RunAsync(() => client.CommitAsync(remove, options: null, token), token)
+            .ConfigureAwait(false);
         if (done.Steps is not [{ Item: { } removed }, ..] || !KeyLease.NeedsRevoke(at, removed.LeaseId))
         {
             return;
@@ -114,7 +117,9 @@ internal sealed class KvorumCache(
     private async Task<CacheValue?> FindAsync(string key, bool mustRenew, CancellationToken cancel)
     {
         var at = KeyOf(key);
-        if (await client.GetAsync(at, options: null, cancel).ConfigureAwait(false) is not { } found)
+        var found = await _breaker.RunAsync(() => client.GetAsync(at, options: null, cancel), cancel)
+            .ConfigureAwait(false);
+        if (found is null)
         {
             return null;
         }

@@ -57,12 +57,11 @@ internal sealed class LeaderService(
         {
             await RunTermAsync(leadership, term.Token).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (term.IsCancellationRequested)
+        catch (OperationCanceledException) when (HasEnded())
         {
             // The service noticed the end of its term.
         }
-        catch (Exception e) when (
-            term.IsCancellationRequested || e is KvorumUnavailableException or KvorumOutcomeUnknownException)
+        catch (Exception e) when (HasEnded() || e is KvorumUnavailableException or KvorumOutcomeUnknownException)
         {
             // In an outage, the service's own calls time out before its lease does.
             _logger.TermFailed(e, name);
@@ -71,6 +70,9 @@ internal sealed class LeaderService(
 
         _logger.TermEnded(name);
         return true;
+
+        // The linked token follows Lost only after the service's own callbacks.
+        bool HasEnded() => term.IsCancellationRequested || leadership.Lost.IsCancellationRequested;
     }
 
     /// <summary>
@@ -96,7 +98,7 @@ internal sealed class LeaderService(
 
     private async Task<Leadership> CampaignAsync(CancellationToken stop)
     {
-        while (true)
+        for (var level = LogLevel.Warning; ;)
         {
             try
             {
@@ -111,7 +113,10 @@ internal sealed class LeaderService(
             }
             catch (KvorumClientException e)
             {
-                _logger.CampaignFailed(name, e.Message);
+                // An outage is one warning. A refusal needs an operator, so it is repeated.
+                level = e is KvorumRefusedException ? LogLevel.Warning : level;
+                _logger.CampaignFailed(level, name, e.Message);
+                level = LogLevel.Debug;
                 await Task.Delay(RetryPause, stop).ConfigureAwait(false);
             }
         }

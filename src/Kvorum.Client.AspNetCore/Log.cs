@@ -33,8 +33,8 @@ internal static partial class Log
     [LoggerMessage(4186, LogLevel.Information, "This instance no longer runs the service {Name}.")]
     public static partial void TermEnded(this ILogger logger, string name);
 
-    [LoggerMessage(4187, LogLevel.Warning, "Cannot campaign for the service {Name}; will retry: {Problem}")]
-    public static partial void CampaignFailed(this ILogger logger, string name, string problem);
+    [LoggerMessage(EventId = 4187, Message = "Cannot campaign for the service {Name}; will retry: {Problem}")]
+    public static partial void CampaignFailed(this ILogger logger, LogLevel level, string name, string problem);
 
     [LoggerMessage(4188, LogLevel.Warning, "The service {Name} failed, and this instance no longer runs it.")]
     public static partial void TermFailed(this ILogger logger, Exception failure, string name);

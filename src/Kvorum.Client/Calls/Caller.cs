@@ -66,10 +66,11 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         while (true)
         {
             var step = await NextAsync(call).ConfigureAwait(false);
-            var attempt = await call.Endpoints[step.Endpoint].SendAsync(request, Login.Basic, step.Limit, cancel)
-                .ConfigureAwait(false);
+            var endpoint = call.Endpoints[step.Endpoint];
+            var attempt = await endpoint.SendAsync(request, Login.Basic, step.Limit, cancel).ConfigureAwait(false);
             if (attempt is { Outcome: AttemptOutcome.Answered, Answer: { } response })
             {
+                endpoint.Outage.Served(Logger, endpoint.Name, call.NeedsQuorum);
                 if (response.AccessError is { } refusal)
                 {
                     throw call.Failover.MayBeApplied ? call.Unknown(refusal) : refusal;
@@ -162,6 +163,10 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             throw error = new ObjectDisposedException(
                 nameof(KvorumClient),
                 "The client was disposed; a pending write may have been applied.");
+        }
+        catch (OperationCanceledException e) when (e.Hides(cancel))
+        {
+            throw error = e.With(cancel);
         }
         catch (Exception e)
         {
@@ -320,6 +325,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             History.Observe(sent, header.ClusterId, header.Revision, attempt.Hints, call.IsLinearizable);
         }
 
+        call.Endpoints[endpoint].Outage.Served(Logger, call.Endpoints[endpoint].Name, call.NeedsQuorum);
         if (leader is null || !Pool.PreferLeader(leader))
         {
             Pool.Prefer(endpoint);
@@ -328,7 +334,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
     private void Failed(Call call, int endpoint, AttemptOutcome outcome, string problem, FailureCauses causes)
     {
-        Logger.AttemptFailed(call.Endpoints[endpoint].Name, call.Name, problem.TrimEnd('.'));
+        var (level, reason) = (call.Endpoints[endpoint].Outage.Failed(call.NeedsQuorum), problem.TrimEnd('.'));
+        Logger.AttemptFailed(level, call.Endpoints[endpoint].Name, call.Name, reason);
         Pool.Failed(call.Endpoints[endpoint]);
         call.Failed(endpoint, outcome, problem, causes);
         call.Span?.CountFailedAttempt();
@@ -350,6 +357,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
         /// <summary>Its response has a revision at least as high as any that was seen before it began.</summary>
         public bool IsLinearizable { get; init; }
+
+        public bool NeedsQuorum => isWrite || IsLinearizable || Stamp is not null;
 
         public Activity? Span { get; init; }
 

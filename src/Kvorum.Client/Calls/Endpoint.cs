@@ -74,6 +74,8 @@ internal sealed class Endpoint : IDisposable
     /// <summary>When it last could not serve a call; null while it always could.</summary>
     public long? FailedAt { get; set; }
 
+    public OutageLog Outage { get; } = new();
+
     /// <summary>What makes it this one: its URL, and the address where one of several is meant.</summary>
     public string Id => _address is null ? Url.AbsoluteUri : $"{Url.AbsoluteUri} {_address}";
 
@@ -273,6 +275,10 @@ internal sealed class Endpoint : IDisposable
         catch (Exception e) when (e is IOException or GrpcException)
         {
             return Attempt<TResponse>.Failed(hadNoEffect: false, e.Message, CausesOf(e));
+        }
+        catch (OperationCanceledException e) when (e.Hides(cancel))
+        {
+            throw e.With(cancel);
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {

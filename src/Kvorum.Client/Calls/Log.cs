@@ -5,12 +5,14 @@ namespace Kvorum.Client;
 /// <summary>Everything the client logs. Ids 4000–4179, never reused.</summary>
 internal static partial class Log
 {
-    [LoggerMessage(4000, LogLevel.Warning, "{Endpoint} failed to serve {Method}: {Problem}. Retrying.")]
-    public static partial void AttemptFailed(this ILogger logger, string endpoint, string method, string problem);
+    [LoggerMessage(EventId = 4000, Message = "{Endpoint} failed to serve {Method}: {Problem}. Retrying.")]
+    public static partial void AttemptFailed(
+        this ILogger logger, LogLevel level, string endpoint, string method, string problem);
 
-    [LoggerMessage(4001, LogLevel.Warning,
-        "The watch of {Range} disconnected: {Problem}. Resuming from revision {Revision}.")]
-    public static partial void WatchBroke(this ILogger logger, string range, string problem, long revision);
+    [LoggerMessage(EventId = 4001,
+        Message = "The watch of {Range} disconnected: {Problem}. Resuming from revision {Revision}.")]
+    public static partial void WatchBroke(
+        this ILogger logger, LogLevel level, string range, string problem, long revision);
 
     [LoggerMessage(4002, LogLevel.Warning, "Lease {Lease} was not renewed: {Problem}. It expires in {Left}.")]
     public static partial void RenewalFailed(this ILogger logger, string lease, string problem, TimeSpan left);
@@ -25,6 +27,13 @@ internal static partial class Log
 
     [LoggerMessage(4005, LogLevel.Error, "{Endpoint} refused the login of user {User}: {Problem}.")]
     public static partial void LoginRefused(this ILogger logger, string endpoint, string? user, string problem);
+
+    [LoggerMessage(4006, LogLevel.Information,
+        "{Endpoint} serves requests again, after {Seconds} s and {Failures} failed attempts.")]
+    public static partial void OutageEnded(this ILogger logger, string endpoint, double seconds, int failures);
+
+    [LoggerMessage(4007, LogLevel.Error, "A callback for the end of lease {Lease} failed.")]
+    public static partial void CallbackFailed(this ILogger logger, Exception failure, string lease);
 
     [LoggerMessage(4050, LogLevel.Warning,
         "The cluster was restored or replaced: {Evidence}. Watches, leases and locks end; dictionaries reload.")]
@@ -46,9 +55,10 @@ internal static partial class Log
         "Changes after revision {Revision} are compacted or undone; reloading dictionary {Name}.")]
     public static partial void CopyReadAnew(this ILogger logger, string name, long revision);
 
-    [LoggerMessage(4153, LogLevel.Warning,
-        "Dictionary {Name} cannot update past revision {Revision}; will retry: {Problem}")]
-    public static partial void CopyBroke(this ILogger logger, string name, string problem, long revision);
+    [LoggerMessage(EventId = 4153,
+        Message = "Dictionary {Name} cannot update past revision {Revision}; will retry: {Problem}")]
+    public static partial void CopyBroke(
+        this ILogger logger, LogLevel level, string name, string problem, long revision);
 
     [LoggerMessage(4154, LogLevel.Error, "Dictionary {Name} stopped updating at revision {Revision}.")]
     public static partial void CopyEnded(this ILogger logger, Exception reason, string name, long revision);

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Client;
 
@@ -83,6 +84,7 @@ internal sealed class DictionaryCopy<TValue>
     {
         Activity.Current = null; // This outlives the trace that opened the dictionary.
         var isLost = false;
+        (long Revision, Type Error)? warned = null;
         while (!stop.IsCancellationRequested)
         {
             try
@@ -102,7 +104,9 @@ internal sealed class DictionaryCopy<TValue>
             }
             catch (KvorumClientException e)
             {
-                _client.Logger.CopyBroke(_codec.Name, e.Message, _picture.Revision);
+                var level = warned == (_picture.Revision, e.GetType()) ? LogLevel.Debug : LogLevel.Warning;
+                warned = (_picture.Revision, e.GetType());
+                _client.Logger.CopyBroke(level, _codec.Name, e.Message, _picture.Revision);
                 await Task.Delay(RetryPause, Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
             catch (OperationCanceledException)

@@ -19,6 +19,9 @@ public sealed class Lease : IAsyncDisposable
     /// <summary>Between two tries to renew when one has failed.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>How long a call waits for the holder's callbacks, which may themselves wait for that call.</summary>
+    private static readonly TimeSpan CallbackWaitMax = TimeSpan.FromSeconds(1);
+
     private readonly Caller _caller;
     private readonly CancellationTokenSource _stop;
     private readonly CancellationTokenSource _lost = new();
@@ -72,6 +75,8 @@ public sealed class Lease : IAsyncDisposable
     /// <summary>The cluster that granted it was restored or replaced.</summary>
     internal bool IsReplaced => _replaced.IsCancellationRequested;
 
+    private bool IsOver => Volatile.Read(ref _isDisposed) != 0 || Lost.IsCancellationRequested;
+
     /// <summary>
     /// Revokes the lease and deletes its keys. If the cluster is unreachable, they expire after <see cref="Ttl"/>.
     /// </summary>
@@ -101,18 +106,23 @@ public sealed class Lease : IAsyncDisposable
             }
         }
 
-        await _lost.CancelAsync().ConfigureAwait(false); // Whatever still works under it must hear that it is over.
-
+        // Whatever still works under it must hear that it is over. The source stays usable for running callbacks.
+        await WaitForCallbacksAsync(ReleaseAsync()).ConfigureAwait(false);
         _stop.Dispose();
-        _lost.Dispose();
     }
 
     public override string ToString() => Id.ToString("x", CultureInfo.InvariantCulture);
 
-    /// <summary>Tells the holder that what the lease is for is gone, before it is lost by itself.</summary>
-    internal void Lose(string reason)
+    /// <summary>Fires <see cref="Lost"/> now. Its callbacks run on a thread that nothing waits for.</summary>
+    internal void Lose(string reason) => _ = StartLosingAsync(reason);
+
+    /// <summary>Fires <see cref="Lost"/>, and gives its callbacks and linked tokens a moment to run.</summary>
+    internal Task LoseAsync(string reason) => WaitForCallbacksAsync(StartLosingAsync(reason));
+
+    /// <summary>Fires <see cref="Lost"/>, and runs its callbacks on this thread.</summary>
+    internal void LoseOnThisThread(string reason)
     {
-        if (Volatile.Read(ref _isDisposed) != 0 || Lost.IsCancellationRequested)
+        if (IsOver)
         {
             return;
         }
@@ -123,13 +133,9 @@ public sealed class Lease : IAsyncDisposable
         {
             _lost.Cancel();
         }
-        catch (ObjectDisposedException)
-        {
-            // It was given back in this moment.
-        }
         catch (AggregateException e)
         {
-            Trace.TraceError($"A callback of Lease.Lost failed: {e}"); // The caller's own code, on our timer's thread.
+            _caller.Logger.CallbackFailed(e, ToString());
         }
     }
 
@@ -143,6 +149,36 @@ public sealed class Lease : IAsyncDisposable
     }
 
     private static TimeSpan Shorter(TimeSpan wait) => wait < WaitMax ? wait : WaitMax;
+
+    private static async Task WaitForCallbacksAsync(Task callbacks) =>
+        await callbacks.WaitAsync(CallbackWaitMax).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    /// <returns>Completes when the callbacks have run.</returns>
+    private Task StartLosingAsync(string reason)
+    {
+        if (IsOver)
+        {
+            return Task.CompletedTask;
+        }
+
+        var losing = Task.Factory.StartNew(
+            () => LoseOnThisThread(reason), CancellationToken.None, TaskCreationOptions.LongRunning,
+            TaskScheduler.Default);
+        SpinWait.SpinUntil(() => IsOver || losing.IsCompleted); // The token changes before any callback runs.
+        return losing;
+    }
+
+    private async Task ReleaseAsync()
+    {
+        try
+        {
+            await _lost.CancelAsync().ConfigureAwait(false);
+        }
+        catch (AggregateException e)
+        {
+            _caller.Logger.CallbackFailed(e, ToString());
+        }
+    }
 
     private void OnDeadline()
     {

@@ -93,7 +93,7 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
     {
         if (_leases.TryRemove(lease, out _))
         {
-            Start("Kvorum lease loss", () => lease.Lose(reason));
+            Start("Kvorum lease loss", () => lease.LoseOnThisThread(reason));
         }
     }
 

@@ -40,7 +40,8 @@ public class HeldLock : IAsyncDisposable
     /// <summary>
     /// Fires when the lock is lost or may be: its lease was not renewed in time by this machine's clock, or its key was
     /// deleted. For a missed renewal, it fires before the cluster admits another holder, unless this process is paused.
-    /// It also fires on release, and when the cluster is restored or replaced.
+    /// It also fires on release, and when the cluster is restored or replaced. A callback may block, throw, or
+    /// release the lock.
     /// </summary>
     public CancellationToken Lost => _lease.Lost;
 
@@ -48,6 +49,9 @@ public class HeldLock : IAsyncDisposable
     public Condition IsHeld => Condition.CreateRevision(Key, Token);
 
     internal long LeaseId => _lease.Id;
+
+    /// <summary>The key outlives this holder, so that its existence no longer shows that the lock is held.</summary>
+    private protected virtual bool HasLeftKey => false;
 
     /// <summary>
     /// Runs a transaction if the lock is still held at that revision. It may have 127 conditions, and 127 steps in each
@@ -58,7 +62,7 @@ public class HeldLock : IAsyncDisposable
         Transaction transaction, CallOptions? options = null, CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
-        if (_lease.IsReplaced)
+        if (_lease.IsReplaced || HasLeftKey)
         {
             throw LostException(); // A restore may have brought back the key of a lock that had moved on.
         }
@@ -76,7 +80,7 @@ public class HeldLock : IAsyncDisposable
             return otherwise with { Succeeded = false };
         }
 
-        _lease.Lose($"the key {Key} is gone");
+        await _lease.LoseAsync($"the key {Key} is gone").ConfigureAwait(false);
         throw LostException();
     }
 
@@ -110,11 +114,14 @@ public class HeldLock : IAsyncDisposable
         GC.SuppressFinalize(this);
         await _stop.CancelAsync().ConfigureAwait(false);
         await _watching.ConfigureAwait(false);
+        await BeforeReleaseAsync().ConfigureAwait(false);
         await _lease.DisposeAsync().ConfigureAwait(false);
         _stop.Dispose();
     }
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Key} (token {Token})");
+
+    private protected virtual Task BeforeReleaseAsync() => Task.CompletedTask;
 
     private KvorumLockLostException LostException() => new(
         string.Create(CultureInfo.InvariantCulture, $"Lock {Key} with token {Token} was lost; nothing was changed."));

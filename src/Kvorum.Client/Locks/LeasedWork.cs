@@ -29,6 +29,10 @@ internal static class LeasedWork
             {
                 // This program was paused, or the cluster away, for longer than the lease lasts.
             }
+            catch (OperationCanceledException e) when (e.Hides(cancel))
+            {
+                throw e.With(cancel);
+            }
             catch (KvorumOutcomeUnknownException e)
             {
                 throw Unavailable(e);

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
+using Microsoft.Extensions.Logging;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Client;
@@ -67,16 +68,11 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         for (var failures = 0; ; failures++, place++)
         {
             ObjectDisposedException.ThrowIf(_caller.Closing.IsCancellationRequested, typeof(KvorumClient));
-            var endpoints = await EndpointsAsync(end.Token).ConfigureAwait(false);
-            if (failures > 0 && failures % endpoints.Length == 0)
-            {
-                await Task.Delay(RoundPause, _caller.Time, end.Token).ConfigureAwait(false);
-            }
-
+            var endpoints = await NextRoundAsync(failures, end.Token, cancellationToken).ConfigureAwait(false);
             var endpoint = endpoints[place % endpoints.Length];
             using var stream = new WatchStream(endpoint, _caller.Time, end.Token);
             _parts.Clear(); // The next node begins the revision anew.
-            while (await NextAsync(stream, endpoint, end.Token).ConfigureAwait(false) is { } told)
+            while (await NextAsync(stream, endpoint, end.Token, cancellationToken).ConfigureAwait(false) is { } told)
             {
                 failures = told.Changes.Count > 0 ? 0 : failures; // A node that only says yes has not proven anything.
                 if (told.Changes.Count > 0 || _options.TellsProgress)
@@ -93,9 +89,28 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// </summary>
     internal Task AskProgressAsync() => _stream?.AskProgressAsync() ?? Task.CompletedTask;
 
+    /// <summary>The endpoints, after a pause if all of them have just failed.</summary>
+    private async Task<Endpoint[]> NextRoundAsync(int failures, CancellationToken cancel, CancellationToken caller)
+    {
+        try
+        {
+            var endpoints = await EndpointsAsync(cancel).ConfigureAwait(false);
+            if (failures > 0 && failures % endpoints.Length == 0)
+            {
+                await Task.Delay(RoundPause, _caller.Time, cancel).ConfigureAwait(false);
+            }
+
+            return endpoints;
+        }
+        catch (OperationCanceledException e) when (e.Hides(caller))
+        {
+            throw e.With(caller);
+        }
+    }
+
     private async Task<Endpoint[]> EndpointsAsync(CancellationToken cancel)
     {
-        while (true)
+        for (var level = LogLevel.Warning; ; level = LogLevel.Debug)
         {
             try
             {
@@ -103,14 +118,15 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             }
             catch (KvorumUnavailableException e)
             {
-                _caller.Logger.WatchBroke(_range.From.ToString(), e.Message, Revision + 1);
+                LogBreak(level, e.Message);
                 await Task.Delay(_standsWithin, _caller.Time, cancel).ConfigureAwait(false);
             }
         }
     }
 
     /// <summary>The next news of a stream; null when it has ended and another one must go on.</summary>
-    private async Task<KeyChanges?> NextAsync(WatchStream stream, Endpoint endpoint, CancellationToken cancel)
+    private async Task<KeyChanges?> NextAsync(
+        WatchStream stream, Endpoint endpoint, CancellationToken cancel, CancellationToken caller)
     {
         try
         {
@@ -138,6 +154,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
                 if (Take(answer, endpoint) is { } told)
                 {
                     (_isConnected, _rejectedTokens) = (true, 0);
+                    endpoint.Outage.Served(_caller.Logger, endpoint.Name, hasQuorum: false);
                     return told;
                 }
             }
@@ -156,14 +173,25 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             }
 
             _caller.Pool.Failed(endpoint);
-            _caller.Logger.WatchBroke(_range.From.ToString(), $"{endpoint.Name}: {e.Message}", Revision + 1);
+            LogBreak(endpoint.Outage.Failed(needsQuorum: false), $"{endpoint.Name}: {e.Message}");
             return null;
+        }
+        catch (OperationCanceledException e) when (e.Hides(caller))
+        {
+            _isConnected = false;
+            throw e.With(caller);
         }
         catch (OperationCanceledException)
         {
             _isConnected = false;
             throw;
         }
+    }
+
+    private void LogBreak(LogLevel level, string problem)
+    {
+        var (range, next) = (_range.From.ToString(), Revision + 1);
+        _caller.Logger.WatchBroke(level, range, problem, next);
     }
 
     /// <summary>Ends the watch if its position belongs to a cluster that was restored or replaced.</summary>

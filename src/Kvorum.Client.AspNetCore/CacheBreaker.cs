@@ -1,0 +1,85 @@
+using System.Diagnostics;
+
+namespace Kvorum.Client;
+
+/// <summary>
+/// Fails a cache's calls quickly once one of them has found the cluster unavailable. A read in the background finds
+/// the end of the outage. Thread-safe.
+/// </summary>
+/// <param name="probeKey">A key that the cache's user may read.</param>
+internal sealed class CacheBreaker(KvorumClient client, Bytes probeKey)
+{
+    /// <summary>How long a call waits for the probe, so that one made just after the outage succeeds.</summary>
+    private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
+
+    private static readonly TimeSpan ProbePause = TimeSpan.FromMilliseconds(100);
+
+    private Outage? _outage;
+
+    /// <exception cref="KvorumUnavailableException">The cluster is known to be down; nothing was sent.</exception>
+    public async Task<T> RunAsync<T>(Func<Task<T>> call, CancellationToken cancel)
+    {
+        if (Volatile.Read(ref _outage) is { } known)
+        {
+            var ended = known.Ended.Task;
+            await ended.WaitAsync(Grace, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancel.ThrowIfCancellationRequested();
+            if (!ended.IsCompleted)
+            {
+                throw new KvorumUnavailableException(
+                    $"The cluster is still unavailable, so the cache sent no request. {known.Cause.Message}",
+                    known.Cause);
+            }
+        }
+
+        try
+        {
+            return await call().ConfigureAwait(false);
+        }
+        catch (KvorumUnavailableException e) when (!e.IsQuotaExceeded)
+        {
+            var outage = new Outage(e);
+            if (Interlocked.CompareExchange(ref _outage, outage, null) is null)
+            {
+                _ = ProbeAsync(outage);
+            }
+
+            throw;
+        }
+    }
+
+    private async Task ProbeAsync(Outage outage)
+    {
+        Activity.Current = null; // This outlives the trace of the call that failed.
+        try
+        {
+            while (!await RespondsAsync().ConfigureAwait(false))
+            {
+                await Task.Delay(ProbePause).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            Volatile.Write(ref _outage, null);
+            outage.Ended.SetResult();
+        }
+    }
+
+    private async Task<bool> RespondsAsync()
+    {
+        try
+        {
+            await client.GetAsync(probeKey).ConfigureAwait(false);
+            return true;
+        }
+        catch (Exception e) when (e is KvorumClientException or ObjectDisposedException)
+        {
+            return e is not KvorumUnavailableException; // The calls report any other error themselves.
+        }
+    }
+
+    private sealed record Outage(KvorumUnavailableException Cause)
+    {
+        public TaskCompletionSource Ended { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
+}

@@ -1,0 +1,15 @@
+namespace Kvorum.Client;
+
+/// <summary>Calls run on linked tokens, but a caller expects its own token in the exception.</summary>
+internal static class Cancellation
+{
+    /// <summary>Whether the caller cancelled, and the exception carries another token.</summary>
+    public static bool Hides(this OperationCanceledException error, CancellationToken caller) =>
+        caller.IsCancellationRequested && error.CancellationToken != caller;
+
+    /// <summary>An exception of the same type with the caller's token.</summary>
+    public static OperationCanceledException With(this OperationCanceledException error, CancellationToken caller) =>
+        error is TaskCanceledException
+            ? new TaskCanceledException(error.Message, error, caller)
+            : new OperationCanceledException(error.Message, error, caller);
+}
