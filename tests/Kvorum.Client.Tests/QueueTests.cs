@@ -87,6 +87,54 @@ public sealed class QueueTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task A_failing_item_lets_others_pass_and_becomes_a_dead_letter_that_can_be_requeued()
+    {
+        var queue = new DistributedQueue<string>(_client, "queue/failing") { AttemptsMax = 3 };
+        await queue.EnqueueAsync(["bad", "good"]);
+        await FailAsync(queue, attempt: 1);
+        var second = await queue.TakeAsync();
+        Assert.Equal(("bad", 2), (second.Value, second.Attempt));
+        var others = new DistributedQueue<string>(_client, "queue/failing");
+        var next = new WatchOptions { FromRevision = second.Token + 1 };
+        await second.DisposeAsync();
+
+        // Consumers of every release skip an item while this key exists, which is until the delay's lease ends.
+        var delay = await WatchTests.TakeAsync(_client.Watch(KeyRange.Of(second.Key), next), 2);
+        Assert.Equal([false, true], delay.Select(change => change.IsDelete));
+        await Assert.ThrowsAsync<KvorumLockLostException>(() => second.CompleteAsync());
+        await FailAsync(queue, attempt: 3);
+
+        Assert.Equal("good", await others.DequeueAsync());
+        Assert.Equal(0, await queue.CountAsync());
+        var dead = Assert.Single(await others.ReadDeadLettersAsync().ToListAsync());
+        Assert.Equal("bad", dead.Value);
+        Assert.True(await others.RequeueAsync(dead));
+        Assert.False(await others.RequeueAsync(dead));
+        Assert.Empty(await others.ReadDeadLettersAsync().ToListAsync());
+        await FailAsync(queue, attempt: 1);
+    }
+
+    [Fact]
+    public async Task The_delay_grows_to_five_minutes_and_holds_back_only_the_failing_item()
+    {
+        var queue = new DistributedQueue<string>(_client, "queue/delayed");
+        for (var attempt = 0; attempt < 10; attempt++)
+        {
+            await _client.PutAsync("queue/delayed/items/x", "\"bad\"");
+        }
+
+        await queue.EnqueueAsync("good");
+        var failed = await FailAsync(queue, attempt: 10);
+
+        var lease = await _client.FindLeaseAsync((await _client.GetAsync(failed.Key))?.LeaseId ?? 0);
+        Assert.Equal(TimeSpan.FromMinutes(5), lease?.Ttl);
+        await Assert.ThrowsAsync<KvorumLockLostException>(() => failed.CompleteAsync());
+        Assert.Equal("good", await queue.DequeueAsync());
+        Assert.Equal((false, null), await queue.TryDequeueAsync());
+        Assert.Equal(1, await queue.CountAsync());
+    }
+
+    [Fact]
     public async Task An_item_that_nobody_can_read_stays_and_is_named()
     {
         var queue = new DistributedQueue<int>(_client, "queue/broken");
@@ -130,6 +178,13 @@ public sealed class QueueTests(ClusterFixture nodes)
 
         await producer;
         Assert.Equal(Enumerable.Range(0, 60), got.Order());
+    }
+
+    private static async Task<TakenItem<string>> FailAsync(DistributedQueue<string> queue, long attempt)
+    {
+        await using var taken = await queue.TakeAsync().WaitAsync(Wait.Usual);
+        Assert.Equal(("bad", attempt), (taken.Value, taken.Attempt));
+        return taken;
     }
 
     private static void Dequeue(DistributedQueue<int> queue, int count)

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
@@ -14,7 +15,8 @@ namespace Kvorum.Client;
 /// <item><see cref="DequeueAsync"/> delivers <b>at most once</b>. It removes the item first, so a consumer crash or a
 /// <see cref="KvorumOutcomeUnknownException"/> loses the item. Cancellation does not.</item>
 /// <item><see cref="TakeAsync"/> delivers <b>at least once</b>. If the consumer fails before completing the item, it
-/// returns to its place in the queue. This costs three more writes.</item>
+/// returns to its place in the queue. This costs three more writes. An item that keeps failing is delayed, and
+/// after <see cref="AttemptsMax"/> attempts moves to <c>NAME/dead/</c>.</item>
 /// </list>
 /// <para>Items are keys under <c>NAME/items/</c>, and taken items have a second key under <c>NAME/taken/</c>. A
 /// consumer reads up to 16 items ahead, and each such read scans the queue, so keep the backlog to tens of thousands. A
@@ -31,6 +33,7 @@ public sealed class DistributedQueue<T>
     private readonly TimeSpan _ttl;
     private readonly string _items;
     private readonly string _taken;
+    private readonly string _dead;
     private readonly KeyRange _all;
 
     /// <summary>
@@ -78,7 +81,21 @@ public sealed class DistributedQueue<T>
         _codec = new ValueCodec<T>(serializer);
         _items = $"{name}/items/";
         _taken = $"{name}/taken/";
+        _dead = $"{name}/dead/";
         _all = KeyRange.Prefix($"{name}/");
+    }
+
+    /// <summary>
+    /// After this many failed attempts, this consumer makes an item a dead letter. At least 1; null for no limit.
+    /// </summary>
+    public int? AttemptsMax
+    {
+        get;
+        init
+        {
+            ArgumentOutOfRangeException.ThrowIfLessThan(value ?? 1, 1, nameof(AttemptsMax));
+            field = value;
+        }
     }
 
     /// <summary>Adds an item at the end. Completes when a majority of the nodes has it on disk.</summary>
@@ -136,9 +153,30 @@ public sealed class DistributedQueue<T>
     public async Task<TakenItem<T>> TakeAsync(CancellationToken cancel = default) =>
         (await LeasedWork.RunAsync(_client, _ttl, TakeOnAsync, cancel).ConfigureAwait(false))!; // It never gives up.
 
-    /// <summary>Counts the items, including those that are taken but not completed.</summary>
+    /// <summary>Counts the items, including those that are taken or delayed, but no dead letters.</summary>
     public Task<long> CountAsync(CancellationToken cancel = default) =>
         _client.CountAsync(KeyRange.Prefix(_items), options: null, cancel);
+
+    /// <summary>Yields the dead letters at a single revision, in no particular order.</summary>
+    /// <exception cref="KvorumUnreadableValueException">One cannot be deserialized; the message names it.</exception>
+    public async IAsyncEnumerable<DeadLetter<T>> ReadDeadLettersAsync(
+        [EnumeratorCancellation] CancellationToken cancel = default)
+    {
+        await foreach (var item in _client.ScanAsync(KeyRange.Prefix(_dead), null, cancel).ConfigureAwait(false))
+        {
+            yield return new DeadLetter<T>(item, _codec.Decode(item.Value, item.Key, item.ModRevision));
+        }
+    }
+
+    /// <summary>Atomically moves a dead letter to the end of this queue, where its attempts start again.</summary>
+    /// <returns>False if it was already requeued or deleted.</returns>
+    public async Task<bool> RequeueAsync(DeadLetter<T> letter, CancellationToken cancel = default)
+    {
+        ArgumentNullException.ThrowIfNull(letter);
+        var requeue = ItemKeys.Append(_items, [letter.Stored.Value])
+            .If(Condition.ModRevision(letter.Key, letter.Stored.ModRevision)).Then(Step.Delete(letter.Key));
+        return (await _client.CommitAsync(requeue, options: null, cancel).ConfigureAwait(false)).Succeeded;
+    }
 
     private static Step Remove(QueuedItem item) => Step.Delete(item.Key);
 
@@ -152,7 +190,9 @@ public sealed class DistributedQueue<T>
             if (item is not null)
             {
                 var place = new LockPlace(lease, item.TakenKey, revision, revision);
-                return new TakenItem<T>(_client, place, item.Key, _codec.Decode(item.Value, item.Key, item.Revision));
+                var value = _codec.Decode(item.Value, item.Key, item.Revision);
+                var deadKey = item.Attempt >= AttemptsMax ? KeyUnder(_dead, item.Key) : default(Bytes?);
+                return new TakenItem<T>(_client, place, item, value, deadKey);
             }
 
             await WaitForItemAsync(lookedAt + 1, cancel).ConfigureAwait(false);
@@ -231,7 +271,7 @@ public sealed class DistributedQueue<T>
         var takenKeys = taken.Items.Select(item => item.Key).ToHashSet();
         var oldest = keysOnly with { Order = KeyOrder.CreateRevision, Limit = AheadMax + takenKeys.Count };
         var found = await _client.ListAsync(KeyRange.Prefix(_items), oldest, cancel).ConfigureAwait(false);
-        var free = found.Items.Where(item => !takenKeys.Contains(TakenKeyOf(item.Key))).Take(AheadMax)
+        var free = found.Items.Where(item => !takenKeys.Contains(KeyUnder(_taken, item.Key))).Take(AheadMax)
             .Select(item => Step.Get(item.Key)).ToArray();
         var read = free.Length > 0
             ? await _client.CommitAsync(new Transaction().Then(free), options: null, cancel).ConfigureAwait(false)
@@ -242,7 +282,9 @@ public sealed class DistributedQueue<T>
             try
             {
                 _codec.Decode(item.Value, item.Key, item.CreateRevision); // Who cannot read an item must not take it.
-                items.Add(new QueuedItem(item.Key, TakenKeyOf(item.Key), item.CreateRevision, item.Value));
+                items.Add(new QueuedItem(
+                    item.Key, KeyUnder(_taken, item.Key), item.CreateRevision, item.Value, item.ModRevision,
+                    item.Version, item.LeaseId));
             }
             catch (KvorumUnreadableValueException) when (items.Count > 0)
             {
@@ -254,7 +296,7 @@ public sealed class DistributedQueue<T>
         return items.Count == 0 && free.Length > 0 ? null : ([.. items], taken.Revision);
     }
 
-    private Bytes TakenKeyOf(Bytes item) => $"{_taken}{item.ToString()[_items.Length..]}";
+    private Bytes KeyUnder(string prefix, Bytes item) => $"{prefix}{item.ToString()[_items.Length..]}";
 
     /// <summary>Completes when an item came, or one that was taken came back.</summary>
     private async Task WaitForItemAsync(long fromRevision, CancellationToken cancel) => await _client.ForChangeAsync(
@@ -279,4 +321,6 @@ public sealed class DistributedQueue<T>
 /// <summary>An item in the queue, as it was read.</summary>
 /// <param name="TakenKey">Is there while somebody works on it.</param>
 /// <param name="Revision">That created it.</param>
-internal sealed record QueuedItem(Bytes Key, Bytes TakenKey, long Revision, Bytes Value);
+/// <param name="Attempt">The key's version: each failed attempt writes it again.</param>
+internal sealed record QueuedItem(
+    Bytes Key, Bytes TakenKey, long Revision, Bytes Value, long ModRevision, long Attempt, long LeaseId);
