@@ -133,7 +133,8 @@ public static class EtcdImport
         import.Cancel.ThrowIfCancellationRequested();
         var former = content.Members.Select(
             member => ServerMember.Of(member.Name, member.Id, member.PeerUrls is [var url, ..] ? url : null));
-        target.Complete(note.WithFormerMembers(note.FormerMembers ?? former) with { Format = loaded.State.ClusterVersion });
+        note = note.WithFormerMembers(note.FormerMembers ?? former);
+        target.Complete(note with { Format = loaded.State.ClusterVersion });
         return result;
     }
 }
