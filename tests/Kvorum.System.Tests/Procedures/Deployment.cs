@@ -39,7 +39,8 @@ internal sealed class Deployment : IAsyncDisposable
 
     public Workload Workload => _workload ?? throw new InvalidOperationException("No cluster was started.");
 
-    public IReadOnlyList<Member> Running => _members.FindAll(member => member.IsRunning);
+    public IReadOnlyList<Member> Running =>
+        _members.FindAll(member => member is { IsRunning: true, IsOutsider: false });
 
     public string Endpoints => string.Join(',', Running.Select(member => member.ClientUrl));
 
@@ -53,9 +54,9 @@ internal sealed class Deployment : IAsyncDisposable
     /// <summary>A port that the workload does not know.</summary>
     public int HiddenPort(int index) => _firstPort + (2 * (AddressCount + index));
 
-    public Member NewMember(int? port = null)
+    public Member NewMember(int? port = null, bool isOutsider = false)
     {
-        _members.Add(new Member(this, $"n{_members.Count + 1}", port ?? NextPort()));
+        _members.Add(new Member(this, $"n{_members.Count + 1}", port ?? NextPort()) { IsOutsider = isOutsider });
         return _members[^1];
     }
 
@@ -67,8 +68,15 @@ internal sealed class Deployment : IAsyncDisposable
     }
 
     /// <summary>Bootstraps three nodes, enables authentication, and starts the workload and the probe.</summary>
+    /// <remarks>The second of two procedures in a row gets the cluster that the first has left.</remarks>
     public async Task<Member[]> StartAsync(Action<Member>? configure = null)
     {
+        if (_workload is not null && configure is null)
+        {
+            await SettledAsync();
+            return [.. Running];
+        }
+
         Member[] members = [NewMember(), NewMember(), NewMember()];
         Array.ForEach(members, configure ?? (_ => { }));
         Introduce(members);
@@ -135,6 +143,22 @@ internal sealed class Deployment : IAsyncDisposable
         await Workload.ProgressAsync();
     }
 
+    /// <summary>What must hold after every procedure, and after every mistake has been corrected.</summary>
+    public async Task CheckAsync()
+    {
+        await SettledAsync();
+        await Task.WhenAll(DoctorCheck.ExpectSilenceAsync(this), Workload.CheckAsync());
+        await Quotas.CheckAsync();
+        await KvorumAsync("check", "consistency");
+        using var root = Credentials.Connect(Credentials.Root, Endpoints.Split(','));
+        Assert.Null(await root.GetAsync(AnonymousProbe.Intruder));
+        await Probe.CheckAsync(Running[0].ClientUrl);
+        var (password, logs) = (Credentials.RootPassword, Logs(lines: int.MaxValue));
+        Assert.DoesNotContain(password, logs);
+        Assert.DoesNotContain(Login.BasicOf(Credentials.Root, password), logs);
+        await ArchiveCheck.VerifyAsync(this);
+    }
+
     public async Task<Member> LeaderAsync()
     {
         var name = $"{(await JsonAsync("leader", "show"))["leader"]}";
@@ -161,9 +185,12 @@ internal sealed class Deployment : IAsyncDisposable
     /// <summary>Runs a command of <c>kvorum</c> as root against the running nodes; it must succeed.</summary>
     public Task<KvorumProcess> KvorumAsync(params string[] arguments) => KvorumAsync(exitCode: 0, arguments);
 
-    public Task<KvorumProcess> KvorumAsync(int exitCode, params string[] arguments) => RunAsync(
-        KvorumProcess.Binary,
-        arguments.Concat(Connection("--timeout=25s").ExceptBy(arguments.Select(NameOf), NameOf)), exitCode);
+    public Task<KvorumProcess> KvorumAsync(int exitCode, params string[] arguments) =>
+        RunAsync(KvorumProcess.Binary, AsRoot(arguments), exitCode);
+
+    /// <summary>Adds the running nodes and root's credentials, unless the arguments name others.</summary>
+    public string[] AsRoot(params string[] arguments) =>
+        [.. arguments, .. Connection("--timeout=25s").ExceptBy(arguments.Select(NameOf), NameOf)];
 
     public Task<KvorumProcess> EtcdctlAsync(params string[] arguments) => RunAsync(
         Tool.OfEtcd35("etcdctl"), [.. arguments, .. Connection("--command-timeout=25s"), "--dial-timeout=25s"]);

@@ -12,6 +12,12 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
     /// <summary>The client port; the peer port follows it.</summary>
     public int Port { get; set; } = port;
 
+    /// <summary>Replaces <see cref="Port"/> for clients only.</summary>
+    public int? ClientPort { get; set; }
+
+    /// <summary>A machine that is not meant to be a member. Commands and checks leave it out.</summary>
+    public bool IsOutsider { get; init; }
+
     public bool HasPeerTls { get; set; } = deployment.Setup.Tls != TlsKind.None;
 
     /// <summary>Null leaves the choice to the node.</summary>
@@ -23,7 +29,12 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
     /// <summary>How it finds its cluster, and other settings. They replace the defaults of the same name.</summary>
     public string[] Flags { get; set; } = [];
 
-    public string ClientUrl => deployment.ClientUrlAt(Port);
+    /// <summary>The names of settings that it starts without, such as <c>--archive</c>.</summary>
+    public string[] Omitted { get; set; } = [];
+
+    public Dictionary<string, string> Environment { get; } = deployment.Credentials.Environment;
+
+    public string ClientUrl => deployment.ClientUrlAt(ClientPort ?? Port);
 
     public string PeerUrl => $"{(HasPeerTls ? "https" : "http")}://127.0.0.1:{Port + 1}";
 
@@ -44,11 +55,11 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
         $"--initial-advertise-peer-urls={PeerUrl}", .. deployment.Credentials.NodeFlags(HasPeerTls),
     ]).DistinctBy(flag => flag.Split('=')[0]);
 
-    public IEnumerable<string> Settings =>
+    public IEnumerable<string> Settings => EtcdSettings.Concat(
     [
-        .. EtcdSettings, .. Engine is null ? [] : (string[])[$"--engine={Engine}"], "--wal-segment-bytes=4MiB",
+        .. Engine is null ? [] : (string[])[$"--engine={Engine}"], "--wal-segment-bytes=4MiB",
         .. deployment.Setup.HasArchive && !LacksQuotasAndArchive(Release?.Name) ? ArchiveCheck.Flags(deployment) : [],
-    ];
+    ]).ExceptBy(Omitted, flag => flag.Split('=')[0]);
 
     /// <summary>Whether it was last started with an archive, which etcd and early releases lack.</summary>
     public bool HasArchive { get; private set; }
@@ -82,7 +93,11 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
 
     private void Launch(IEnumerable<string> arguments)
     {
-        deployment.Probe.Cover(ClientUrl);
+        if (!IsOutsider)
+        {
+            deployment.Probe.Cover(ClientUrl);
+        }
+
         Spawn(Release?.Program ?? KvorumProcess.Binary, arguments, !LacksQuotasAndArchive(Release?.Name));
     }
 
@@ -92,6 +107,6 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
         HasArchive = arguments.Any(flag => flag.StartsWith("--archive=", StringComparison.Ordinal));
         _process?.Dispose();
         SupportsQuotas = supportsQuotas;
-        _process = KvorumProcess.Start(program, arguments, deployment.Credentials.Environment);
+        _process = KvorumProcess.Start(program, arguments, Environment);
     }
 }

@@ -35,6 +35,7 @@ internal static class ProcedureTable
         new("restore from the archive", Recovery.RestoreArchivedAsync, setup => setup.HasArchive),
         new("loss of quorum", Recovery.RestoreFromSurvivorAsync, Prefers: setup => setup.HasPasswords),
         new("forced new cluster", Recovery.ForceAsync),
+        new("undo", Undoing.RunAsync),
         new("lost root password", Recovery.ResetRootAsync, setup => setup.HasPasswords),
         new("quota exceeded", Recovery.FreeSpaceAsync, setup => setup.ValueBytesMax < 1024),
         new("quota exceeded with a retention", Recovery.CompactAndDisarmAsync, KeepsAllHistory),
@@ -51,7 +52,17 @@ internal static class ProcedureTable
         new("etcdutl snapshot restore", FromEtcd.RestoreWithEtcdutlAsync),
         new("migrate from etcd", FromEtcd.MigrateAsync),
         new("back to etcd", FromEtcd.GoBackAsync),
+        new("replace a node, then restore", InARow(Membership.ReplaceDeadAsync, Recovery.RestoreAsync)),
+        new("restore, then force a new cluster", InARow(Recovery.RestoreAsync, Recovery.ForceAsync)),
+        new("restore, then wiped disk", InARow(Recovery.RestoreAsync, Recovery.WipeRestoredAsync)),
     ];
+
+    private static Func<Deployment, Task> InARow(Func<Deployment, Task> first, Func<Deployment, Task> second) =>
+        async deployment =>
+        {
+            await first(deployment);
+            await second(deployment);
+        };
 
     private static Procedure[] UpgradesOf(string release) =>
     [

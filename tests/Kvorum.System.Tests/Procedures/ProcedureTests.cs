@@ -12,6 +12,9 @@ public sealed class ProcedureTests
 
     private static readonly Lazy<Combination[]> Chosen = new(Choose);
 
+    internal static int Seed =>
+        int.Parse(Environment.GetEnvironmentVariable("KVORUM_PROCEDURE_SEED") ?? "0", CultureInfo.InvariantCulture);
+
     [Fact]
     public void The_sample_has_every_procedure_and_every_value_of_each_dimension() => Assert.All(
         Enumerable.Range(0, 5).Select(Combinations.Sample),
@@ -28,13 +31,11 @@ public sealed class ProcedureTests
 
     private static Combination[] Choose()
     {
-        var seed = int.Parse(
-            Environment.GetEnvironmentVariable("KVORUM_PROCEDURE_SEED") ?? "0", CultureInfo.InvariantCulture);
         var chosen = Environment.GetEnvironmentVariable("KVORUM_PROCEDURE") is { } part
             ? Combinations.All.Where(one => $"{one}".Contains(part, StringComparison.Ordinal))
             : !Campaign.IsLong
-                ? Combinations.Sample(seed)
-                : Combinations.AllPairs(seed);
+                ? Combinations.Sample(Seed)
+                : Combinations.AllPairs(Seed);
         Assert.NotEmpty(chosen);
         return [.. chosen];
     }
@@ -52,17 +53,7 @@ public sealed class ProcedureTests
         try
         {
             await combination.Procedure.Run(deployment);
-            await deployment.SettledAsync();
-            await deployment.Workload.CheckAsync();
-            await deployment.Quotas.CheckAsync();
-            await deployment.KvorumAsync("check", "consistency");
-            using var root = deployment.Credentials.Connect(Credentials.Root, deployment.Endpoints.Split(','));
-            Assert.Null(await root.GetAsync(AnonymousProbe.Intruder));
-            await deployment.Probe.CheckAsync(deployment.Running[0].ClientUrl);
-            var (password, logs) = (deployment.Credentials.RootPassword, deployment.Logs(lines: int.MaxValue));
-            Assert.DoesNotContain(password, logs);
-            Assert.DoesNotContain(Client.Login.BasicOf(Credentials.Root, password), logs);
-            await ArchiveCheck.VerifyAsync(deployment);
+            await deployment.CheckAsync();
         }
         catch (Exception e) when (e is not Xunit.Sdk.SkipException)
         {

@@ -31,6 +31,18 @@ internal static class Recovery
         others[1].Start();
     }
 
+    /// <summary>A restored cluster's id does not follow from the settings, so the node must ask for it.</summary>
+    public static Task WipeRestoredAsync(Deployment deployment)
+    {
+        foreach (var member in deployment.Running)
+        {
+            member.Flags = ["--initial-cluster-state=existing", .. member.Flags];
+            member.Omitted = [];
+        }
+
+        return WipeAsync(deployment);
+    }
+
     public static async Task RepairLogAsync(Deployment deployment)
     {
         await deployment.StartAsync();
@@ -241,8 +253,10 @@ internal static class Recovery
     {
         await deployment.StopAllAsync();
         deployment.Workload.AllowLossSince(position);
+        Deployment.Introduce(members);
         foreach (var member in members)
         {
+            member.Omitted = ["--initial-cluster-state", "--join"];
             if (Directory.Exists(member.DataDir))
             {
                 Directory.Delete(member.DataDir, recursive: true);

@@ -3,9 +3,11 @@ using Kvorum.Client;
 
 namespace Kvorum.SystemTests.Procedures;
 
-/// <summary>An application that runs throughout a procedure: a writer, a watch, a lease and locks.</summary>
+/// <summary>The application during a procedure: a writer, collections, a watch, a lease and locks.</summary>
 internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncDisposable
 {
+    private const int WritesPerItem = 8;
+
     private static readonly KeyRange Written = KeyRange.Prefix("app/written/");
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
 
@@ -22,6 +24,7 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
     private readonly ConcurrentQueue<long> _tokens = [];
     private readonly SemaphoreSlim _writing = new(2);
     private readonly List<Task> _loops = [];
+    private readonly List<Range> _expendable = [];
     private Lease _lease = null!; // StartAsync sets it.
     private HeldLock _held = null!; // StartAsync sets it.
     private int _stepBytes;
@@ -30,10 +33,11 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
     private volatile string _lastError = "none";
     private volatile bool _mayReload;
     private volatile bool _isReplaced;
-    private Range _expendable = ..0;
 
     /// <summary>Writes below this number are finished. A backup that begins now has the acknowledged ones.</summary>
     public int Position => _sent;
+
+    public OrderedItems Items { get; } = new(client);
 
     public async Task StartAsync()
     {
@@ -44,6 +48,10 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
         _loops.AddRange(RepeatAsync(RenewAsync), Task.Run(WatchAsync));
         await ProgressAsync();
     }
+
+    /// <summary>Waits until the collections have so many items that a shuffle cannot keep their order.</summary>
+    public Task FillCollectionsAsync() =>
+        Wait.UntilAsync("items in the collections", 2 * Wait.Usual, () => Items.Count >= 6);
 
     /// <summary>Waits for further writes, a renewal and a lock acquisition.</summary>
     public Task ProgressAsync()
@@ -63,11 +71,18 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
     /// <summary>Stops the writer and the locks meanwhile, as a cut-over requires.</summary>
     public async Task PauseAsync(Func<Task> meanwhile)
     {
-        await _writing.WaitAsync();
-        await _writing.WaitAsync();
+        await PauseAsync();
         await meanwhile();
-        _writing.Release(2);
+        Resume();
     }
+
+    public async Task PauseAsync()
+    {
+        await _writing.WaitAsync();
+        await _writing.WaitAsync();
+    }
+
+    public void Resume() => _writing.Release(2);
 
     /// <summary>The watch may be told to list the keys again.</summary>
     public void AllowReload() => _mayReload = true;
@@ -76,8 +91,12 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
     /// The cluster is down, and a new one will start from its state at <paramref name="position"/> or later. The
     /// writes since then may be lost, and the application must be told that its lease and held lock have ended.
     /// </summary>
-    public void AllowLossSince(int position) =>
-        (_expendable, _mayReload, _isReplaced) = (position..(_sent + 1), true, true);
+    public void AllowLossSince(int position)
+    {
+        _expendable.Add(position..(_sent + 1));
+        _mayReload = true;
+        _isReplaced = true;
+    }
 
     public async Task CheckAsync()
     {
@@ -87,13 +106,13 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
             var stored = await client.ScanAsync(Written).ToDictionaryAsync(item => $"{item.Key}");
             foreach (var number in _acknowledged.Keys)
             {
-                var isExpendable = number >= _expendable.Start.Value && number < _expendable.End.Value;
                 var isKept = stored.TryGetValue(KeyOf(number), out var item);
-                Assert.True(isKept || isExpendable, $"The acknowledged write {number} of {_sent} is lost.");
+                Assert.True(isKept || IsExpendable(number), $"The acknowledged write {number} of {_sent} is lost.");
                 Assert.True(item?.Value.Span.SequenceEqual(ValueOf(number)) ?? true, $"Write {number} has changed.");
                 Assert.True(item is null || item.LeaseId != 0 == HasTtl(number), $"Write {number} has a wrong expiry.");
             }
 
+            await Items.CheckAsync(IsExpendable);
             var expected = stored.Select(item => KeyValuePair.Create(item.Key, item.Value.ModRevision)).ToHashSet();
             await Deployment.EventuallyAsync(
                 () => $"the watch to show the store; it lacks {expected.Except(_watched).Count()} keys and has "
@@ -125,6 +144,9 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
 
     private static bool HasTtl(int number) => number % 4 == 3;
 
+    private bool IsExpendable(int number) =>
+        _expendable.Exists(range => number >= range.Start.Value && number < range.End.Value);
+
     /// <summary>Sizes are uniform on a logarithmic scale, and the second write has the largest.</summary>
     private int ChooseSize(int number)
     {
@@ -147,6 +169,10 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
         var options = new PutOptions { Ttl = HasTtl(number) ? TimeSpan.FromDays(1) : null };
         await client.PutAsync(KeyOf(number), ValueOf(number), options, _stop.Token);
         _acknowledged[number] = true;
+        if (number % WritesPerItem == 1)
+        {
+            await Items.AddAsync(number, _stop.Token);
+        }
     }
 
     private async Task RenewAsync()
