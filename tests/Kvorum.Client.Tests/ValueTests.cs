@@ -194,6 +194,26 @@ public sealed partial class ValueTests
         public string Nonce => $"{Id}{Guid.NewGuid()}";
     }
 
+    [Fact]
+    public void Contexts_that_only_write_or_hold_objects_still_write()
+    {
+        var writer = new JsonValueSerializer<Order>(WriteOnly.Default.Order);
+        var objects = new JsonValueSerializer<Dictionary<string, object>>(Objects.Default.DictionaryStringObject);
+
+        Assert.Equal("""{"Id":7}""", writer.Serialize(new Order(7)).ToString());
+        Assert.Equal("""{"a":1,"b":"c"}""", objects.Serialize(new() { ["a"] = 1, ["b"] = "c" }).ToString());
+    }
+
+    internal sealed record Order(int Id);
+
+    [JsonSourceGenerationOptions(GenerationMode = JsonSourceGenerationMode.Serialization)]
+    [JsonSerializable(typeof(Order))]
+    internal sealed partial class WriteOnly : JsonSerializerContext;
+
+    [JsonSerializable(typeof(Dictionary<string, object>))]
+    [JsonSerializable(typeof(int))]
+    internal sealed partial class Objects : JsonSerializerContext;
+
     [JsonSerializable(typeof((string, int)), TypeInfoPropertyName = "Pair")]
     [JsonSerializable(typeof(Line))]
     [JsonSerializable(typeof(Account))]

@@ -140,6 +140,10 @@ internal sealed class ExactJson<T>
         {
             return Read(json) is { } copy ? _inspection.FindLoss(value, copy, _inspected) : "it is written as null.";
         }
+        catch (InvalidOperationException) when (_whole == _given || TryWriteWhole(value) is null)
+        {
+            return null; // A context that was generated only for writing cannot be checked.
+        }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
             return e.Message; // Also from the type's own constructor and accessors.

@@ -28,7 +28,8 @@ internal sealed class JsonInspection
     public void AddTo(JsonSerializerOptions options)
     {
         options.Converters.Add(new UnicodeConverter());
-        options.TypeInfoResolver = options.TypeInfoResolver?.WithAddedModifier(Observe);
+        options.TypeInfoResolver =
+            JsonTypeInfoResolver.Combine(options.TypeInfoResolver?.WithAddedModifier(Observe), new ElementResolver());
     }
 
     /// <returns>The first difference, with a remedy; null if there is none.</returns>
@@ -74,8 +75,10 @@ internal sealed class JsonInspection
     private static bool HasPrivateFields(Type type) =>
         type.GetFields(BindingFlags.Instance | BindingFlags.NonPublic).Length > 0;
 
-    private static JsonElement Child(JsonElement parent, string name) =>
-        parent.ValueKind is JsonValueKind.Object && parent.TryGetProperty(name, out var child) ? child : default;
+    private static Dictionary<string, JsonElement> MembersOf(JsonElement parent) =>
+        parent.ValueKind is JsonValueKind.Object
+            ? parent.EnumerateObject().DistinctBy(member => member.Name).ToDictionary(one => one.Name, one => one.Value)
+            : [];
 
     private static string TextOf(JsonElement element) =>
         element.ValueKind is JsonValueKind.Undefined ? "" : element.GetRawText();
@@ -127,9 +130,11 @@ internal sealed class JsonInspection
 
         if (value.ValueKind is JsonValueKind.Object && copy.ValueKind is JsonValueKind.Object)
         {
-            return value.EnumerateObject().Concat(copy.EnumerateObject()).Select(member => member.Name).Distinct()
-                .Select(name =>
-                    FindDifference(Child(value, name), Child(copy, name), Child(again, name), $"{path}.{name}"))
+            var (first, copied, second) = (MembersOf(value), MembersOf(copy), MembersOf(again));
+            return first.Keys.Union(copied.Keys)
+                .Select(name => FindDifference(
+                    first.GetValueOrDefault(name), copied.GetValueOrDefault(name), second.GetValueOrDefault(name),
+                    $"{path}.{name}"))
                 .FirstOrDefault(found => found is not null);
         }
 
@@ -145,6 +150,14 @@ internal sealed class JsonInspection
         }
 
         return TextOf(value) == TextOf(again) ? path : null;
+    }
+
+    /// <summary>A member of type object comes back as an element, which a generated context need not know.</summary>
+    private sealed class ElementResolver : IJsonTypeInfoResolver
+    {
+        public JsonTypeInfo? GetTypeInfo(Type type, JsonSerializerOptions options) => type == typeof(JsonElement)
+            ? JsonMetadataServices.CreateValueInfo<JsonElement>(options, JsonMetadataServices.JsonElementConverter)
+            : null;
     }
 
     /// <summary>The JSON writer replaces half a surrogate pair without an error.</summary>

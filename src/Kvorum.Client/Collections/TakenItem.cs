@@ -35,6 +35,9 @@ public sealed class TakenItem<T> : HeldLock
     /// </summary>
     public long Attempt => _item.Attempt;
 
+    /// <summary>After a failure the key is written again, and stays for the delay.</summary>
+    private protected override Condition HeldCondition => Condition.ModRevision(Key, Token);
+
     private protected override bool HasLeftKey => _isDelayed;
 
     /// <summary>

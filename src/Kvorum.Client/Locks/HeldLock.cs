@@ -46,7 +46,9 @@ public class HeldLock : IAsyncDisposable
     public CancellationToken Lost => _lease.Lost;
 
     /// <summary>A condition for your own transactions that is true while this lock is held.</summary>
-    public Condition IsHeld => Condition.CreateRevision(Key, Token);
+    public Condition IsHeld => HeldCondition;
+
+    private protected virtual Condition HeldCondition => Condition.CreateRevision(Key, Token);
 
     internal long LeaseId => _lease.Id;
 

@@ -109,7 +109,8 @@ internal static class BackupCommand
         List<string> success)
     {
         var periods = surveys.SelectMany(survey => survey.Periods);
-        var gaps = surveys.SelectMany(one => one.Breaks).Where(gap => gap.IsGap).Select(ArchiveSource.Describe);
+        var gaps = surveys.SelectMany(one => one.Breaks).Where(gap => gap.IsGap).Select(ArchiveSource.Describe)
+            .Concat(ScheduledBackup.Restarts(backups));
         if (format != OutputFormat.Table)
         {
             OutputFormat.Print(format, OutputFormat.Document(new JsonObject

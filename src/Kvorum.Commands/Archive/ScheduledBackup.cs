@@ -10,6 +10,16 @@ namespace Kvorum.Commands.Archive;
 /// <param name="Time">Unix milliseconds.</param>
 internal sealed partial record ScheduledBackup(FileInfo File, long Time, long Revision)
 {
+    public string Node => File.Name[..NameForm().Match(File.Name).Index];
+
+    /// <summary>After a restart on empty disks, the newest backup is not the one to restore.</summary>
+    /// <param name="backups">Oldest first.</param>
+    public static IEnumerable<string> Restarts(IReadOnlyList<ScheduledBackup> backups) => backups
+        .GroupBy(backup => backup.Node).SelectMany(node => node.Zip(node.Skip(1)))
+        .Where(pair => pair.Second.Revision < pair.First.Revision)
+        .Select(pair => $"The revision falls from {pair.First.Revision} in {pair.First.File.Name} to "
+            + $"{pair.Second.Revision} in {pair.Second.File.Name}: the later cluster began without that data.");
+
     /// <summary>Those of all nodes and clusters, oldest first. None if the location is not a directory.</summary>
     public static IReadOnlyList<ScheduledBackup> In(string location) => !Directory.Exists(location)
         ? []

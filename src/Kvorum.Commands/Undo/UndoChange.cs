@@ -58,10 +58,13 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Seen
 
     /// <summary>The first half of a move. A revert may have come before it, so it compares the value.</summary>
     /// <remarks>An item that a consumer has taken stays, or it would come back after its completion.</remarks>
-    public Step ToRemoval() => Step.Run(new Transaction()
+    /// <param name="prefix">The caller may lack the permission for other keys.</param>
+    public Step ToRemoval(Bytes prefix) => Step.Run(new Transaction()
         .If([
             Condition.CreateRevision(Key, Seen), Condition.Value(Key, Value.GetValueOrDefault()),
-            .. ItemOrder.TakenKeyOf(Key) is { } taken ? [Condition.Missing(taken)] : Array.Empty<Condition>(),
+            .. ItemOrder.TakenKeyOf(Key) is { } taken && taken.Span.StartsWith(prefix.Span)
+                ? [Condition.Missing(taken)]
+                : Array.Empty<Condition>(),
         ])
         .Then(Step.Delete(Key)));
 

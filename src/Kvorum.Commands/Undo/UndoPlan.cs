@@ -194,6 +194,7 @@ internal sealed class UndoPlan : IDisposable
     {
         IsMoving = true;
         WriteHeader();
+        (_file as FileStream)?.Flush(flushToDisk: true);
     }
 
     public void Delete()

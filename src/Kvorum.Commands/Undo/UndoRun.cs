@@ -72,7 +72,8 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
             plan.BeginMove();
         }
 
-        var removals = await CommitAsync(moves, change => change.ToRemoval()).ConfigureAwait(false);
+        var removals = await CommitAsync(moves, change => change.ToRemoval(plan.Request.Prefix))
+            .ConfigureAwait(false);
         List<UndoChange> changes = [];
         foreach (var change in batch.Where(change => !change.IsMove || removals.ContainsKey(change)))
         {

@@ -84,7 +84,8 @@ internal static class QuorumFindings
                     ? "A node regains its vote once it has contacted the others: keep it running. "
                     : "")
                 + "Only if nodes are permanently lost: back up a surviving node ('kvorum snapshot save FILE "
-                + "--endpoints URL') and restore a new cluster from it ('kvorum snapshot restore FILE').")
+                + "--endpoints URL') and restore a new cluster from it ('kvorum snapshot restore FILE'), or start "
+                + "that node alone with --force-new-cluster.")
         {
             Nodes = [.. missing.Select(node => node.Name)],
         };

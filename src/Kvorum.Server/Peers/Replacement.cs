@@ -89,9 +89,10 @@ internal sealed class Replacement(ServerOptions options, MemberNote note)
             Record(
                 $"node {options.Name} belongs to cluster {note.ClusterId:x16}, which was replaced by cluster "
                 + $"{cluster}: a restore or --force-new-cluster at the address of {peer.Name} ({peer.PeerUrl}). The "
-                + "node serves nothing and keeps its data. To add it to the new cluster, move "
-                + $"{TypedText.Quote(options.DataPath)} away and start it with --join URL. If the replacement was a "
-                + $"mistake, stop the new cluster, delete {FileName} in each member's directory and start them again.");
+                + "node serves nothing and keeps its data, which may hold writes that the new cluster lacks. To add it "
+                + $"to the new cluster, move {TypedText.Quote(options.DataPath)} away and start it with --join URL in "
+                + "place of --initial-cluster. If the replacement was a mistake, stop the new cluster, delete "
+                + $"{FileName} in each member's directory and start them again.");
         }
     }
 

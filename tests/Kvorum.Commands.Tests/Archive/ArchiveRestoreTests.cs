@@ -43,6 +43,17 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
 
     /// <summary>Entries that are applied together share a mark, which does not say which raised the revision.</summary>
     [Fact]
+    public void A_list_of_scheduled_backups_names_a_restart_without_the_data()
+    {
+        static ScheduledBackup At(string node, int second, int revision) =>
+            new(new FileInfo($"{node}-0123456789abcdef-20300101T00000{second}Z-r{revision}.db"), second, revision);
+
+        var notes = ScheduledBackup.Restarts([At("kv-0", 1, 11), At("kv-1", 2, 10), At("kv-0", 3, 2)]);
+
+        Assert.StartsWith("The revision falls from 11 in kv-0-", Assert.Single(notes), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Every_revision_of_concurrent_writes_has_the_leases_granted_before_the_next()
     {
         await _node.StartAsync();
