@@ -19,6 +19,32 @@ internal static class DiskMistakes
             s.N3.Start();
         })
         { Setup = Mistake.OnRocksDb },
+
+        new("disk: two members are rolled back while the third is down", async s =>
+        {
+            foreach (var member in s.All[1..])
+            {
+                await member.ImageAsync();
+                await s.Deployment.SettledAsync();
+            }
+
+            await s.HoldWritesAsync();
+            await s.N1.StopAsync();
+            await Task.WhenAll(s.All[1..].Select(member => member.RollBackAsync()));
+            s.Workload.AllowLossSince(s.Workload.Position + 1);
+            Array.ForEach(s.All[1..], s.Hide);
+            s.All[1..].Start();
+            await s.WriteOnAsync(s.N2);
+            s.TryStart(s.N1);
+        })
+        {
+            Refusal = "(?i)rolled back|older cop", Finding = "^node-down: n1",
+            Correct = async s =>
+            {
+                await s.All.StopAsync();
+                s.N1.Start("--force-new-cluster");
+            },
+        },
     ];
 
     private static Mistake[] Copies =>
