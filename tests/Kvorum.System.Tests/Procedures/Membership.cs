@@ -56,6 +56,12 @@ internal static class Membership
                 line => $"--{line.Groups[1].Value.ToLowerInvariant().Replace('_', '-')}={line.Groups[2]}"),
         ];
         member.StartAsEtcd();
+        await deployment.SettledAsync();
+
+        // Started as etcd, it keeps all history, unlike the other members.
+        await DoctorCheck.ExpectFindingAsync(deployment, "^retention-differs");
+        await member.StopAsync();
+        member.Start();
     }
 
     public static async Task ReplaceDeadAsync(Deployment deployment)
