@@ -149,7 +149,7 @@ public sealed class OpenPathTests
             var node = new LoneNode(image, incarnation: 51, observer: null, sent.Add);
             Assert.Equal(state.Term.Value, node.Node.Status.Term);
             AssertVotesOnce(node, state, sent);
-            AssertGetsThere(node, common);
+            AssertGetsThere(node, common, sent);
             node.Stop();
         }
 
@@ -223,12 +223,24 @@ public sealed class OpenPathTests
         }
 
         /// <summary>The next leader sends what is missing; then state and members are the cluster's.</summary>
-        private void AssertGetsThere(LoneNode node, EntryId common)
+        private void AssertGetsThere(LoneNode node, EntryId common, List<Message> sent)
         {
             LogEntry[] missing = [.. _log.Skip((int)common.Index.Value)];
             node.Deliver(new AppendEntries(
                 NodeRecovery.Group, new NodeId(1), new NodeId(LoneNode.Id), _term, common, _log[^1].Index, missing));
-            node.Tick();
+            for (var i = 0; i < LoneNode.Options.HeartbeatTicks; i++)
+            {
+                node.Tick();
+            }
+
+            // A node that cannot know what it showed before the crash asks how far it must apply.
+            foreach (var request in sent.OfType<ReadIndexRequest>().ToArray())
+            {
+                node.Deliver(new ReadIndexReply(
+                    NodeRecovery.Group, new NodeId(1), new NodeId(LoneNode.Id), _term, request.RequestId, true,
+                    _log[^1].Index));
+            }
+
             var status = node.Node.Status;
             Assert.Equal(((ulong)_log.Length, _hash), (status.StateHashIndex, status.StateHash));
             Assert.Equal(
