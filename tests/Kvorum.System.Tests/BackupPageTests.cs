@@ -28,7 +28,10 @@ public sealed class BackupPageTests
         {
             Assert.True(await shell.WaitForExitAsync(7 * Wait.Usual) == 0, shell.Errors);
             Assert.Equal(
-                ["Backups of n1", "blue", "Every period was restored", "yellow", "green", "red"],
+                [
+                    "Backups of n1", "Every backup was read", "blue", "Every period was restored", "yellow", "green",
+                    "red",
+                ],
                 File.ReadLines(directory.At("checked")));
         }
         finally
