@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
@@ -136,11 +137,15 @@ internal sealed class ExactJson<T>
     /// <returns>Why the JSON does not restore the value; null if it does.</returns>
     private string? FindLoss(T value, byte[] json)
     {
+        var isRead = false;
         try
         {
-            return Read(json) is { } copy ? _inspection.FindLoss(value, copy, _inspected) : "it is written as null.";
+            var copy = Read(json);
+            isRead = true;
+            return copy is null ? "it is written as null." : _inspection.FindLoss(value, copy, _inspected);
         }
-        catch (InvalidOperationException) when (_whole == _given || TryWriteWhole(value) is null)
+        catch (InvalidOperationException) when (!isRead && _given.OriginatingResolver is JsonSerializerContext
+            && (_whole == _given || TryWriteWhole(value) is null))
         {
             return null; // A context that was generated only for writing cannot be checked.
         }

@@ -326,7 +326,7 @@ internal sealed class Replica
         _hasNews |= input is not Tick;
         _diagnostics.Recorder.Record(_now, input);
         FollowDirectories(input);
-        var effects = _raft.Step(input);
+        var effects = StepCore(input);
         _options.Observer?.Stepped(_raft, input, effects);
         _diagnostics.Events?.Stepped(_raft, input, effects);
         _requests.Proposals.Stepped(_raft, input, effects);
@@ -385,6 +385,19 @@ internal sealed class Replica
 
         Compact(input, effects);
         return proposed;
+    }
+
+    /// <summary>A leader's first commit covers all that was committed before its election (paper §8).</summary>
+    private Effects StepCore(Input input)
+    {
+        var commit = _raft.CommitIndex;
+        var effects = _raft.Step(input);
+        if (_raft.Role is Role.Leader && _raft.CommitIndex > commit)
+        {
+            _state.Applier.Restart.OnTarget(_raft.CommitIndex);
+        }
+
+        return effects;
     }
 
     private void OnReadOutcome(ReadOutcome outcome)
