@@ -62,6 +62,11 @@ public sealed partial class KvorumNode
     public async Task<NodeCapture> CaptureAsync(CancellationToken cancel)
     {
         var running = _running ?? throw new NoLeaderException(); // Its log is being mended.
+        if (IsOutdated && !_restart.NeedsReadIndex)
+        {
+            await WaitUntilCurrentAsync(ReplayWaitMax, cancel).ConfigureAwait(false); // It needs no leader for that.
+        }
+
         if (!IsAuthKnown || IsOutdated)
         {
             throw new NoLeaderException(); // A backup of this state could lack keys, or the rules that protect them.

@@ -5,6 +5,9 @@ namespace Kvorum.Node;
 // Keeps a restarted node from answering with a state that is older than one it has shown.
 public sealed partial class KvorumNode
 {
+    /// <summary>How long a capture, which has no timeout, waits for the log to be replayed.</summary>
+    private static readonly TimeSpan ReplayWaitMax = TimeSpan.FromSeconds(30);
+
     private readonly RestartProgress _restart = new();
 
     public bool IsOutdated => _restart.IsOutdated;

@@ -19,7 +19,7 @@ internal sealed class RestartProgress
     /// <summary>Completes when the node is no longer outdated.</summary>
     public Task Reached => _reached.Task;
 
-    /// <summary>Replica's thread.</summary>
+    /// <summary>Any thread. Once false, it stays false.</summary>
     public bool NeedsReadIndex => _target is null;
 
     /// <summary>Replica's thread. Nothing that the node showed before its start lies beyond this index.</summary>

@@ -26,6 +26,8 @@ internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
 
     private ValueTask<V3.StatusResponse> Status(V3.StatusRequest request, GrpcCall call)
     {
+        // Before the status, so that an alarm which is raised in between is told in etcd's words.
+        var report = health();
         var status = node.Status;
         var response = new V3.StatusResponse
         {
@@ -49,7 +51,7 @@ internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
         response.Errors.Add(status.Alarms.Select(TextOf));
         if (response.Errors.Count == 0)
         {
-            response.Errors.Add(health().Failures);
+            response.Errors.Add(report.Failures);
         }
 
         return new ValueTask<V3.StatusResponse>(response);
