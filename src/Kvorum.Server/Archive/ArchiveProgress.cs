@@ -7,6 +7,8 @@ namespace Kvorum.Server.Archive;
 /// <summary>What the log shipper, the full backups and the watch share, and report. Thread-safe.</summary>
 internal sealed class ArchiveProgress(string location, TimeProvider time, ILogger logger)
 {
+    private const int GapsKeptMax = 10;
+
     /// <summary>How long a refused deletion is taken to hold for other files too.</summary>
     private static readonly TimeSpan RefusalTime = TimeSpan.FromMinutes(10);
 
@@ -25,6 +27,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     private long _currentAt;
     private long _failures;
     private long _gaps;
+    private ArchiveGap[]? _missing;
+    private ArchiveFile? _newest;
     private bool _isPostponed;
     private string? _otherWriter;
     private string? _lostTimeline;
@@ -63,7 +67,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         lock (_lock)
         {
             var status = new ArchiveStatus(
-                location, _isWriting, _timeline?.Name, _isRestorable ? _revision : null, 0, null, _failures, _gaps);
+                location, _isWriting, _timeline?.Name, _isRestorable ? _revision : null, 0, null, _failures, _gaps)
+            { Newest = _newest is null ? null : MomentOf(_newest), Missing = _missing };
             var isHung = _lookingSince is { } since && time.GetElapsedTime(since) > LookTimeMax;
             return _isWriting
                 ? status with
@@ -115,11 +120,11 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     }
 
     /// <param name="behind">The age of the oldest change that is not archived.</param>
-    public void OnShipped(long revision, TimeSpan behind)
+    public void OnShipped(ArchiveFile tip, TimeSpan behind)
     {
         lock (_lock)
         {
-            _revision = revision;
+            (_revision, _newest) = (tip.Revision, _isRestorable ? tip : _newest);
             var at = time.GetTimestamp() - (long)(behind.TotalSeconds * time.TimestampFrequency);
             _currentAt = _isRestorable || _isPostponed ? Math.Max(_currentAt, at) : _currentAt;
         }
@@ -148,6 +153,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         {
             var wasBlind = _isUnshared || _accessProblem is not null;
             (_lostTimeline, _isUnshared, _accessProblem) = (lost, false, null);
+            _newest = lost is null ? _newest : null;
             return wasBlind;
         }
     }
@@ -191,14 +197,17 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         }
     }
 
-    public void OnGap(long revision, string reason)
+    /// <param name="before">The last file that can be restored.</param>
+    public void OnGap(ArchiveFile before, string reason)
     {
         lock (_lock)
         {
             _gaps++;
+            var gap = new ArchiveGap(MomentOf(_newest = before), reason);
+            _missing = [.. (_missing ?? []).Append(gap).Distinct().TakeLast(GapsKeptMax)];
         }
 
-        logger.ArchiveHasGap(revision, reason);
+        logger.ArchiveHasGap(before.Revision, reason);
     }
 
     /// <param name="failure">Null after a success.</param>
@@ -206,6 +215,9 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
 
     /// <param name="failure">Null after a success.</param>
     public void OnPruned(Exception? failure) => Record(2, failure);
+
+    private static ArchiveMoment MomentOf(ArchiveFile file) =>
+        new(file.Folder.Split('/')[0], file.Revision, DateTimeOffset.FromUnixTimeMilliseconds(file.Time));
 
     private void Record(int work, Exception? failure)
     {

@@ -62,7 +62,7 @@ internal sealed class LogShipper(ArchiveTarget target)
         }
 
         var waiting = hasMore ? Math.Max(0, target.Now - _tip.Time) : 0;
-        _progress.OnShipped(_tip.Revision, TimeSpan.FromMilliseconds(waiting));
+        _progress.OnShipped(_tip, TimeSpan.FromMilliseconds(waiting));
         return hasMore;
     }
 
@@ -132,7 +132,7 @@ internal sealed class LogShipper(ArchiveTarget target)
 
         target.LastTimeline.Save(timeline);
         target.Logger.ArchiveOpened(timeline.Name, target.Settings.Location);
-        _progress.OnShipped(file.Revision, TimeSpan.Zero);
+        _progress.OnShipped(file, TimeSpan.Zero);
         _progress.Reset(timeline);
         return file;
     }
@@ -217,7 +217,7 @@ internal sealed class LogShipper(ArchiveTarget target)
         {
             end = LastOwnMark();
             Write(Next(tip, ArchiveFileKind.Gap, end, target.Now), end, _ => true, cancel);
-            _progress.OnGap(tip.Revision, "the log was compacted before it could be archived");
+            _progress.OnGap(tip, "the log was compacted before it could be archived");
             _progress.Reset(_timeline);
         }
 

@@ -34,8 +34,21 @@ internal sealed record ArchiveStatus(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? AccessProblem { get; init; }
 
+    /// <summary>The last restorable moment that this node knew as the leader.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ArchiveMoment? Newest { get; init; }
+
+    /// <summary>The latest of the <see cref="Gaps"/>, oldest first.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public IReadOnlyList<ArchiveGap>? Missing { get; init; }
+
     public string Summary => Revision is { } revision
         ? $"restorable to revision {revision}, lag {TimeText.Of(LagSeconds)}"
         : IsPostponed ? "the first full backup waits for the end of the migration"
         : $"current changes are not restorable, lag {TimeText.Of(LagSeconds)}";
 }
+
+internal sealed record ArchiveMoment(string Timeline, long Revision, DateTimeOffset Time);
+
+/// <summary>The changes from a moment until the next full backup cannot be restored.</summary>
+internal sealed record ArchiveGap(ArchiveMoment After, string Reason);
