@@ -75,23 +75,6 @@ public sealed class LockFailoverTests
             Assert.False(next.Lost.IsCancellationRequested);
         });
 
-    [Fact]
-    public Task A_waiter_that_the_cluster_leaves_alone_ends_with_a_message() => Cluster.RunAsync(1, async cluster =>
-    {
-        await cluster.LeaderAsync();
-        using var client = ClusterFixture.Connect(cluster, TimeSpan.FromSeconds(2));
-        var shared = new DistributedLock(client, "shared", TimeSpan.FromSeconds(2));
-        var held = await shared.AcquireAsync();
-        var waiting = shared.AcquireAsync();
-        await Wait.UntilAsync("two in the queue", Wait.Usual, async () =>
-            await client.CountAsync(KeyRange.Prefix("shared/")) == 2);
-
-        cluster.Nodes[0].Kill();
-
-        await Assert.ThrowsAsync<KvorumUnavailableException>(() => waiting.WaitAsync(Wait.Usual));
-        await held.DisposeAsync().AsTask().WaitAsync(Wait.Usual);
-    });
-
     /// <summary>Several who want the same, each several times.</summary>
     private sealed class Contest(KvorumClient client, int holdersMax, Func<Task<HeldLock>> acquire)
     {

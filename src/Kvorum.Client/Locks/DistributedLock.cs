@@ -49,9 +49,8 @@ public sealed class DistributedLock
 
     /// <summary>
     /// Waits without a time limit and acquires the lock. Cancelling leaves the queue. A waiter that is paused or
-    /// disconnected for longer than the time to live queues again.
+    /// disconnected for longer than the time to live queues again. An outage does not end the wait.
     /// </summary>
-    /// <exception cref="KvorumUnavailableException">The cluster could not be reached; the lock is not held.</exception>
     public async Task<HeldLock> AcquireAsync(CancellationToken cancel = default) =>
         (await TryAcquireAsync(Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false))!; // Null needs an end.
 
@@ -59,7 +58,7 @@ public sealed class DistributedLock
     /// Tries to acquire the lock within <paramref name="wait"/>. Zero acquires it only if it is free.
     /// </summary>
     /// <returns>The held lock, or null on timeout.</returns>
-    /// <exception cref="KvorumUnavailableException">The cluster could not be reached; the lock is not held.</exception>
+    /// <exception cref="KvorumUnavailableException">The time ran out in an outage; nothing is held.</exception>
     public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancel = default) =>
         await _queue.AcquireAsync(default, wait, cancel).ConfigureAwait(false) is { } place
             ? new HeldLock(_client, place)

@@ -36,15 +36,14 @@ public sealed class DistributedSemaphore
 
     /// <summary>
     /// Waits without a time limit and acquires a slot. Cancelling leaves the queue. A waiter that is paused or
-    /// disconnected for longer than the time to live queues again.
+    /// disconnected for longer than the time to live queues again. An outage does not end the wait.
     /// </summary>
-    /// <exception cref="KvorumUnavailableException">The cluster could not be reached; no slot is held.</exception>
     public async Task<HeldLock> AcquireAsync(CancellationToken cancel = default) =>
         (await TryAcquireAsync(Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false))!; // Null needs an end.
 
     /// <summary>Tries to acquire a slot within <paramref name="wait"/>. Zero acquires one only if it is free.</summary>
     /// <returns>The held slot, or null on timeout.</returns>
-    /// <exception cref="KvorumUnavailableException">The cluster could not be reached; no slot is held.</exception>
+    /// <exception cref="KvorumUnavailableException">The time ran out in an outage; nothing is held.</exception>
     public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancel = default) =>
         await _queue.AcquireAsync(default, wait, cancel).ConfigureAwait(false) is { } place
             ? new HeldLock(_client, place)

@@ -49,9 +49,7 @@ public sealed class LeaderElection
     /// Joins the election and waits without a time limit until elected. Cancelling withdraws the candidate.
     /// </summary>
     /// <param name="value">The value to publish as leader, such as an address.</param>
-    /// <exception cref="KvorumUnavailableException">
-    /// The cluster could not be reached; the caller is not the leader.
-    /// </exception>
+    /// <remarks>An outage does not end the wait.</remarks>
     public async Task<Leadership> CampaignAsync(Bytes value, CancellationToken cancel = default)
     {
         var place = await _queue.AcquireAsync(value, Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false);
@@ -70,10 +68,10 @@ public sealed class LeaderElection
     /// Yields the current leader, and then every change of the leader or its value. Null means that there is no leader.
     /// Short-lived states may be skipped, but the latest is always reported.
     /// </summary>
-    /// <exception cref="KvorumUnavailableException">The cluster could not be reached.</exception>
+    /// <remarks>An outage does not end the enumeration.</remarks>
     public async IAsyncEnumerable<KeyValue?> ObserveAsync([EnumeratorCancellation] CancellationToken cancel = default)
     {
-        var (told, revision) = await FindAsync(options: null, cancel).ConfigureAwait(false);
+        var (told, revision) = await FindWhenUpAsync(cancel).ConfigureAwait(false);
         var replaced = _client.ClusterReplaced;
         yield return told;
         while (true)
@@ -82,7 +80,7 @@ public sealed class LeaderElection
             await _client.ForChangeAsync(
                 _queue.Range, new WatchOptions { FromRevision = revision + 1, Replaced = replaced },
                 told => key is null || told.Changes.Any(change => change.Key == key), cancel).ConfigureAwait(false);
-            (var leader, revision) = await FindAsync(options: null, cancel).ConfigureAwait(false);
+            (var leader, revision) = await FindWhenUpAsync(cancel).ConfigureAwait(false);
             replaced = _client.ClusterReplaced;
             if (leader != told)
             {
@@ -91,6 +89,9 @@ public sealed class LeaderElection
             }
         }
     }
+
+    private Task<(KeyValue? Leader, long Revision)> FindWhenUpAsync(CancellationToken cancel) =>
+        _client.ThroughOutagesAsync(() => FindAsync(options: null, cancel), cancel);
 
     private async Task<(KeyValue? Leader, long Revision)> FindAsync(CallOptions? options, CancellationToken cancel)
     {

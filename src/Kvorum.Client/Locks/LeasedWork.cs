@@ -6,16 +6,28 @@ internal static class LeasedWork
     /// <param name="work">
     /// Its token fires when the caller gives up or the lease ends. What it gives owns the lease; null gives it back.
     /// </param>
+    /// <param name="patience">Until it fires, the work also begins anew after an outage.</param>
     /// <exception cref="KvorumUnavailableException">
     /// The cluster could not be reached in time. What the work did on its lease is undone, or will be when that ends.
     /// </exception>
-    public static async Task<T?> RunAsync<T>(
-        KvorumClient client, TimeSpan ttl, Func<Lease, CancellationToken, Task<T?>> work, CancellationToken cancel)
+    public static Task<T?> RunAsync<T>(
+        KvorumClient client, TimeSpan ttl, Func<Lease, CancellationToken, Task<T?>> work, CancellationToken cancel,
+        CancellationToken patience = default)
+        where T : class
+    {
+        Lease? last = null;
+        return client.ThroughOutagesAsync(() => RunAsync(NextLeaseAsync, work, cancel), cancel, patience);
+
+        async Task<Lease> NextLeaseAsync() => last = await GrantAsync(client, ttl, last, cancel).ConfigureAwait(false);
+    }
+
+    private static async Task<T?> RunAsync<T>(
+        Func<Task<Lease>> grant, Func<Lease, CancellationToken, Task<T?>> work, CancellationToken cancel)
         where T : class
     {
         while (true)
         {
-            var lease = await GrantAsync(client, ttl, cancel).ConfigureAwait(false);
+            var lease = await grant().ConfigureAwait(false);
             T? done = null;
             try
             {
@@ -47,10 +59,17 @@ internal static class LeasedWork
         }
     }
 
-    private static async Task<Lease> GrantAsync(KvorumClient client, TimeSpan ttl, CancellationToken cancel)
+    /// <param name="former">It may have outlived an outage, and the caller would wait behind its own key.</param>
+    private static async Task<Lease> GrantAsync(
+        KvorumClient client, TimeSpan ttl, Lease? former, CancellationToken cancel)
     {
         try
         {
+            if (former is { IsReplaced: false })
+            {
+                await client.RevokeLeaseAsync(former.Id, options: null, cancel).ConfigureAwait(false);
+            }
+
             return await client.GrantLeaseAsync(ttl, options: null, cancel).ConfigureAwait(false);
         }
         catch (KvorumOutcomeUnknownException e)
@@ -61,7 +80,10 @@ internal static class LeasedWork
 
     /// <summary>Whatever may have arrived is on a lease that nobody renews.</summary>
     private static KvorumUnavailableException Unavailable(KvorumOutcomeUnknownException e) =>
-        new("No endpoint confirmed the request in time; nothing is held, and it is safe to retry.", e);
+        new("No endpoint confirmed the request in time; nothing is held, and it is safe to retry.", e)
+        {
+            Causes = e.Causes,
+        };
 
     private static bool HasEnded(Lease lease) => lease.Lost.IsCancellationRequested || lease.Left == TimeSpan.Zero;
 }

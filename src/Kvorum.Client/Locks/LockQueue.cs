@@ -30,7 +30,8 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         try
         {
             var place = await LeasedWork.RunAsync(
-                client, ttl, (lease, either) => AcquireAsync(lease, value, patience.Token, either), cancel)
+                client, ttl, (lease, either) => AcquireAsync(lease, value, patience.Token, either), cancel,
+                patience.Token)
                 .ConfigureAwait(false);
             span?.SetOutcome(isAcquired: place is not null);
             return place;

@@ -63,6 +63,9 @@ public sealed record KvorumClientOptions
     /// <summary>Whether a call this old ends if <see cref="Diagnose"/> has named a cause for every endpoint.</summary>
     internal Func<TimeSpan, bool>? GivesUpAfter { get; init; }
 
+    /// <summary>False for commands, which report an outage by their exit code.</summary>
+    internal bool WaitsThroughOutages { get; init; } = true;
+
     /// <summary>Where the user sets a client certificate, for error messages.</summary>
     internal string CertificateSetting { get; init; } = $"{nameof(KvorumClientOptions)}.{nameof(Tls)}";
 

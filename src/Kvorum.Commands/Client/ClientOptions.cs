@@ -112,6 +112,7 @@ internal sealed class ClientOptions(bool logsIn = true)
     /// <summary>The nodes of a running 'up' may still be starting, so commands wait for them.</summary>
     private KvorumClientOptions WithDiagnosis(ParseResult parsed, KvorumClientOptions options) => options with
     {
+        WaitsThroughOutages = false,
         Diagnose = new ConnectionDiagnosis(options.Tls ?? new()).ExplainAsync,
         GivesUpAfter = elapsed =>
             parsed.GetValue(_timeout) is null && Nearby(parsed) is null

@@ -39,7 +39,9 @@ internal sealed class LeaseWorkload(KvorumClient client, RunStatistics statistic
 
         _longLock = await Eventually.GetAsync(
             "an uncontended lock",
-            () => new DistributedLock(client, $"held/{Guid.NewGuid():N}", LongTtl).AcquireAsync(cancel), cancel);
+            () => new DistributedLock(client, $"held/{Guid.NewGuid():N}", LongTtl)
+                .TryAcquireAsync(TimeSpan.Zero, cancel),
+            cancel);
         return false;
     }
 
