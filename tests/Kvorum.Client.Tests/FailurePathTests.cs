@@ -112,6 +112,22 @@ public sealed class FailurePathTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task A_callback_that_blocks_on_a_replaced_cluster_does_not_delay_the_loss_of_leases()
+    {
+        using var log = new RecordedLog();
+        var history = new ClusterHistory(log);
+        var (lost, gate) = (new TaskCompletionSource(), new TaskCompletionSource());
+        history.Observe(history.Now, cluster: 1, revision: 5, hints: default, isLinearizable: true);
+        history.LeasesEnded.Register(lost.SetResult);
+        history.Now.Replaced.Register(() => gate.Task.Wait(2 * Wait.Usual));
+
+        history.Observe(history.Now, cluster: 2, revision: 5, hints: default, isLinearizable: true);
+
+        await lost.Task.WaitAsync(Wait.Usual);
+        gate.SetResult();
+    }
+
+    [Fact]
     public void A_local_read_does_not_end_a_loss_of_quorum()
     {
         using var log = new RecordedLog();

@@ -15,9 +15,13 @@ internal sealed class ClusterHistory(ILogger logger)
 {
     private readonly object _lock = new();
     private CancellationTokenSource _ended = new();
+    private volatile CancellationTokenSource _leasesEnded = new();
     private ulong _cluster;
     private long _revision;
     private string? _incarnations;
+
+    /// <summary>Fires when the history ends. Users never get it, so their callbacks cannot delay leases.</summary>
+    public CancellationToken LeasesEnded => _leasesEnded.Token;
 
     /// <summary>The current history and the highest revision seen in it. Take it before sending a request.</summary>
     public HistoryMark Now
@@ -65,6 +69,8 @@ internal sealed class ClusterHistory(ILogger logger)
                 : null;
             if (evidence is not null)
             {
+                _ = _leasesEnded.CancelAsync();
+                _leasesEnded = new CancellationTokenSource();
                 _ = _ended.CancelAsync(); // The token changes now; its callbacks run outside the lock.
                 (_ended, _revision, _incarnations) = (new CancellationTokenSource(), 0, null);
             }

@@ -38,7 +38,7 @@ public sealed class Lease : IAsyncDisposable
         Id = id;
         Ttl = ttl;
         _renewedAt = grantedAt;
-        _replaced = caller.History.Now.Replaced;
+        _replaced = caller.History.LeasesEnded;
         Lost = _lost.Token;
         _onReplaced = _replaced.UnsafeRegister(_ => Lose("the cluster was restored or replaced"), null);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(caller.Closing);

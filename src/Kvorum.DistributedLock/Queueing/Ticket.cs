@@ -93,7 +93,14 @@ internal sealed class Ticket
         {
             while (left.TryDequeue(out var source))
             {
-                source.Cancel();
+                try
+                {
+                    source.Cancel();
+                }
+                catch (AggregateException)
+                {
+                    // One holder's callback must not keep the others from being told.
+                }
             }
         }
     }
