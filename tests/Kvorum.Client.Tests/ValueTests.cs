@@ -77,6 +77,18 @@ public sealed partial class ValueTests
     }
 
     [Fact]
+    public void A_property_that_is_computed_from_an_ignored_one_is_stored_unless_the_type_hides_state()
+    {
+        var login = new Login { Name = "ada", Password = "secret", Hint = "s" };
+
+        KeepsBytes(login);
+        KeepsBytes(new Visit([login]));
+        Assert.Contains("\"Length\":6", For(Generated.Default.Login).Serialize(login).ToString());
+        IsRefused(new Login { Password = "", Roles = { "admin" } }, "$.roles");
+        IsRefused(new Tally().Add(), "$.total");
+    }
+
+    [Fact]
     public void Values_stored_without_their_fields_are_still_read()
     {
         Assert.Equal(new Line { Id = 1 }, new JsonValueSerializer<Line>().Deserialize("""{"id":1}"""));
@@ -187,6 +199,46 @@ public sealed partial class ValueTests
         public Animal Mascot => new Dog($"{Id}", "pug");
     }
 
+    internal sealed class Login
+    {
+        private string? _hint;
+
+        public string Name { get; set; } = "";
+
+        [JsonIgnore]
+        public string? Password { get; set; }
+
+        [JsonIgnore]
+        public string? Hint { get => _hint; set => _hint = value?.Trim(); }
+
+        public List<string> Roles { get; } = [];
+
+        public int Length => Password!.Length; // It throws for a copy.
+
+        public bool HasHint => _hint is not null;
+    }
+
+    internal sealed record Visit(Login[] Logins)
+    {
+        public bool IsSecure => Logins.All(login => login.Password is not null);
+    }
+
+    internal sealed class Tally
+    {
+        private int _sum;
+
+        [JsonIgnore]
+        public string? Scratch { get; set; }
+
+        public int Total => _sum;
+
+        public Tally Add()
+        {
+            _sum++;
+            return this;
+        }
+    }
+
     internal sealed class Computed
     {
         public int Id { get; set; }
@@ -220,5 +272,6 @@ public sealed partial class ValueTests
     [JsonSerializable(typeof(Shape))]
     [JsonSerializable(typeof(Animal))]
     [JsonSerializable(typeof(Basket))]
+    [JsonSerializable(typeof(Login))]
     internal sealed partial class Generated : JsonSerializerContext;
 }

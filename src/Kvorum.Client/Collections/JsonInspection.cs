@@ -99,6 +99,11 @@ internal sealed class JsonInspection
         }
 
         var isOpaque = type.Properties.Count == 0 && HasPrivateFields(type.Type);
+        foreach (var computed in type.Type.IsInterface || type.Type.IsAbstract ? [] : ComputedProperties.Of(type))
+        {
+            computed.Get = null;
+        }
+
         var own = type.OnSerializing;
         type.OnSerializing = value =>
         {
