@@ -21,6 +21,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     private DistributedDictionary<string>? _settings;
     private Task? _following;
     private bool _isMissing;
+    private (string Key, string Problem)[] _mistakes = [];
 
     public ClusterSettings(KvorumClientOptions options, string prefix, bool isOptional)
     {
@@ -62,7 +63,10 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
                 _settings = await OpenAsync().ConfigureAwait(false);
             }
 
-            Take(_settings);
+            if (Take(_settings))
+            {
+                Announce();
+            }
         }
         catch (KvorumClientException e) when (_isOptional || _settings is not null)
         {
@@ -83,13 +87,11 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         _following ??= FollowAsync();
     }
 
-    private static string PathOf(string key) =>
-        key.Replace("/", ConfigurationPath.KeyDelimiter, StringComparison.Ordinal);
-
     /// <summary>By value: after a restore, a change can have an older revision than the one it undoes.</summary>
-    private bool IsTaken(DictionaryChange<string> change) => Data.TryGetValue(PathOf(change.Key), out var value)
-        ? !change.IsRemoved && value == change.Value
-        : change.IsRemoved;
+    private bool IsTaken(DictionaryChange<string> change) =>
+        Data.TryGetValue(SettingMistakes.PathOf(change.Key), out var value)
+            ? !change.IsRemoved && value == change.Value
+            : change.IsRemoved;
 
     private Task<DistributedDictionary<string>> OpenAsync() => DistributedDictionary<string>.OpenAsync(
         _client, _prefix, new TextValueSerializer(), RefreshPolicy.Live, _stop.Token);
@@ -102,12 +104,12 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
             var settings = _settings ??= await OpenWhenThereAsync().ConfigureAwait(false);
             await using var changes = settings.Changes(cancel: _stop.Token).GetAsyncEnumerator();
             var next = changes.MoveNextAsync(); // From here on no change is missed.
-            Take(settings);
+            TakeAndGoOn(settings);
             while (await next.ConfigureAwait(false))
             {
                 if (!IsTaken(changes.Current))
                 {
-                    Take(settings);
+                    TakeAndGoOn(settings);
                 }
 
                 next = changes.MoveNextAsync();
@@ -143,17 +145,35 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         }
     }
 
+    /// <summary>A change callback that blocks must not hold back later values.</summary>
+    private void TakeAndGoOn(DistributedDictionary<string> settings)
+    {
+        if (Take(settings))
+        {
+            _ = Task.Run(Announce);
+        }
+    }
+
     /// <summary>
     /// Takes all settings of one revision at once: who reads two that were changed together sees both or none.
     /// </summary>
-    private void Take(DistributedDictionary<string> settings)
+    /// <returns>Whether any has changed.</returns>
+    private bool Take(DistributedDictionary<string> settings)
     {
         lock (_taking)
         {
             var data = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
-            foreach (var (key, value) in settings.OrderBy(setting => setting.Key, StringComparer.Ordinal))
+            var ordered = settings.OrderBy(setting => setting.Key, StringComparer.Ordinal).ToArray();
+            foreach (var (key, value) in ordered)
             {
-                data[PathOf(key)] = value;
+                data[SettingMistakes.PathOf(key)] = value;
+            }
+
+            var reported = _mistakes;
+            _mistakes = [.. SettingMistakes.In(ordered)];
+            foreach (var (key, problem) in _mistakes.Except(reported))
+            {
+                _logger.SettingDoubtful(key, _prefix, problem);
             }
 
             if (data.Count == 0 && !_isOptional && !_isMissing)
@@ -165,12 +185,16 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
             if (data.Count == Data.Count && data.All(setting =>
                 Data.TryGetValue(setting.Key, out var before) && before == setting.Value))
             {
-                return;
+                return false;
             }
 
             Data = data;
+            return true;
         }
+    }
 
+    private void Announce()
+    {
         try
         {
             OnReload();

@@ -27,6 +27,9 @@ internal static partial class Log
         "The required settings {Prefix}/ have no keys at {Endpoints}. Check the prefix, or pass optional: true.")]
     public static partial void SettingsMissing(this ILogger logger, string prefix, string endpoints);
 
+    [LoggerMessage(4190, LogLevel.Warning, "The setting '{Key}' under {Prefix}/ may have no effect: {Problem}")]
+    public static partial void SettingDoubtful(this ILogger logger, string key, string prefix, string problem);
+
     [LoggerMessage(4185, LogLevel.Information, "This instance now runs the service {Name}, with token {Token}.")]
     public static partial void TermStarted(this ILogger logger, string name, long token);
 

@@ -50,6 +50,10 @@ public sealed partial class KvorumClient : IDisposable
         _caller = new Caller(options);
         Auth = new AuthClient(_caller);
         Quotas = new QuotaClient(_caller, options);
+        foreach (var note in options.Endpoints.Select(EndpointUrl.GuessedPortNote).OfType<string>())
+        {
+            Logger.PortGuessed(note);
+        }
     }
 
     /// <summary>Users, roles and permissions.</summary>

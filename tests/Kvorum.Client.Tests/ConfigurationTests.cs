@@ -82,4 +82,68 @@ public sealed class ConfigurationTests(ClusterFixture nodes)
         node.Start();
         await Wait.UntilAsync("the settings", Wait.Usual, () => settings["A"] == "1");
     });
+
+    [Fact]
+    public async Task A_callback_that_blocks_or_reloads_does_not_keep_later_values_away()
+    {
+        await _client.PutAsync("slow/A", "1");
+        using var settings = (ConfigurationRoot)new ConfigurationBuilder().AddKvorum(_client.Options, "slow").Build();
+        var (entered, gate) = (new TaskCompletionSource(), new TaskCompletionSource());
+        using var registration = settings.GetReloadToken().RegisterChangeCallback(
+            _ =>
+            {
+                settings.Reload();
+                entered.SetResult();
+                gate.Task.Wait(3 * Wait.Usual);
+            },
+            null);
+
+        await _client.PutAsync("slow/A", "2");
+        await Wait.UntilAsync("the callback", Wait.Usual, () => entered.Task.IsCompleted);
+        await _client.PutAsync("slow/A", "3");
+
+        await Wait.UntilAsync("the second change", Wait.Usual, () => settings["A"] == "3");
+        gate.SetResult();
+    }
+
+    [Fact]
+    public async Task A_setting_that_binding_ignores_is_reported_once_and_without_its_value()
+    {
+        using var log = new RecordedLog();
+        await _client.PutAsync("typos/Hosts", """["secret"]""");
+        using var settings = new ConfigurationManager();
+        settings.AddKvorum(_client.Options with { Loggers = log }, "typos");
+
+        await _client.PutAsync("typos/Shop__Limit", "5");
+        await Wait.UntilAsync("the change", Wait.Usual, () => settings["Shop__Limit"] == "5");
+
+        Assert.Equal(
+            ["Hosts", "Shop__Limit"],
+            log.Lines.Where(line => line.Contains("may have no effect")).Select(line => line.Split('\'')[1]));
+        Assert.DoesNotContain(log.Lines, line => line.Contains("secret"));
+    }
+
+    [Theory]
+    [InlineData("Shop/Limit", "6", "names the same setting")]
+    [InlineData("shop:limit", "6", "names the same setting")]
+    [InlineData("/Title", "tea", "empty")]
+    [InlineData("Title ", "tea", "space")]
+    [InlineData("Mail", " {\"Host\": \"a\",}\n", "JSON")]
+    [InlineData("Format", "{0} of {1}", null)]
+    [InlineData("Address", "[::1]", null)]
+    [InlineData("Logging/LogLevel/Microsoft.AspNetCore", "Debug", null)]
+    public async Task Only_a_doubtful_setting_is_reported(string key, string value, string? problem)
+    {
+        using var log = new RecordedLog();
+        var prefix = $"doubts/{Guid.NewGuid()}";
+        await _client.CommitAsync(
+            new Transaction().Then(Step.Put($"{prefix}/Shop:Limit", "5"), Step.Put($"{prefix}/{key}", value)));
+        using var settings = new ConfigurationManager();
+
+        settings.AddKvorum(_client.Options with { Loggers = log }, prefix);
+
+        var reports = log.Lines.Where(line => line.Contains("may have no effect")).ToArray();
+        Assert.Equal(problem is null ? 0 : 1, reports.Length);
+        Assert.All(reports, report => Assert.Contains(problem ?? "", report));
+    }
 }

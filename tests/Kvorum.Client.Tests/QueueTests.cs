@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.Loader;
 using System.Diagnostics;
 
 namespace Kvorum.Client.Tests;
@@ -178,6 +179,52 @@ public sealed class QueueTests(ClusterFixture nodes)
 
         await producer;
         Assert.Equal(Enumerable.Range(0, 60), got.Order());
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task A_consumer_of_release_0_3_shares_the_queue_and_respects_delays_and_dead_letters()
+    {
+        Assert.SkipUnless(ReleasedBuild.Live.Contains("0.3"), "KVORUM_TEST_RELEASES leaves out 0.3.");
+        var folder = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync("0.3"));
+        var context = new AssemblyLoadContext("0.3");
+        Array.ForEach(["Protocol", "Retries"], part => context.LoadFromAssemblyPath($"{folder}/Kvorum.{part}.dll"));
+        var library = context.LoadFromAssemblyPath($"{folder}/Kvorum.Client.dll");
+        Assert.Equal(new Version(0, 3, 0, 0), library.GetName().Version);
+        using var oldClient = (IDisposable)Create(
+            library.GetType("Kvorum.Client.KvorumClient"),
+            $"Endpoints={string.Join(',', _client.Options.Endpoints)};Timeout=30s");
+        dynamic old = Create(
+            library.GetType("Kvorum.Client.DistributedQueue`1")?.MakeGenericType(typeof(string)),
+            oldClient, "queue/mixed", null);
+        var queue = new DistributedQueue<string>(_client, "queue/mixed");
+        for (var attempt = 0; attempt < 9; attempt++)
+        {
+            await _client.PutAsync("queue/mixed/items/x", "\"bad\"");
+        }
+
+        await queue.EnqueueAsync("new");
+        await old.EnqueueAsync("old");
+        await (await old.TakeAsync()).DisposeAsync(); // It does not count.
+        var delayed = await FailAsync(queue, attempt: 9);
+
+        var taken = await old.TakeAsync();
+        Assert.Equal("new", (string)taken.Value);
+        Assert.Equal("old", await queue.DequeueAsync());
+        await taken.CompleteAsync();
+        await taken.DisposeAsync();
+        Task<string> waiting = old.DequeueAsync();
+        await _client.DeleteAsync(delayed.Key); // As at the end of the delay.
+        Assert.Equal("bad", await waiting.WaitAsync(Wait.Usual));
+
+        await old.EnqueueAsync("bad");
+        await FailAsync(new DistributedQueue<string>(_client, "queue/mixed") { AttemptsMax = 1 }, attempt: 1);
+        Assert.Equal(0, (long)await old.CountAsync());
+        await queue.RequeueAsync(Assert.Single(await queue.ReadDeadLettersAsync().ToListAsync()));
+        Assert.Equal("bad", (string)await old.DequeueAsync());
+
+        static object Create(Type? type, params object?[] arguments) =>
+            Activator.CreateInstance(type ?? throw new TypeLoadException(), arguments) ?? throw new TypeLoadException();
     }
 
     private static async Task<TakenItem<string>> FailAsync(DistributedQueue<string> queue, long attempt)

@@ -32,6 +32,25 @@ public sealed class RegistrationTests
                 await host.StopAsync();
             });
 
+    [Theory]
+    [InlineData("localhost", 80)]
+    [InlineData("http://n1.example/", 80)]
+    [InlineData("dns+https://nodes.example", 443)]
+    [InlineData("[::1]", 80)]
+    [InlineData("localhost:80", null)]
+    [InlineData("dns+http://nodes.example:2379", null)]
+    public void An_endpoint_without_a_port_is_reported_before_any_call(string endpoint, int? guessed)
+    {
+        using var log = new RecordedLog();
+
+        using var client = new KvorumClient(
+            new KvorumClientOptions { Endpoints = KvorumClientOptions.ParseEndpoints(endpoint), Loggers = log });
+
+        Assert.Equal(
+            guessed is null ? [] : [$"it means port {guessed}. A node's default is 2379."],
+            log.Lines.Select(line => line.Split(", so ")[^1]));
+    }
+
     private static IHost Build(Action<IServiceCollection> register)
     {
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);

@@ -337,7 +337,9 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         var (level, reason) = (call.Endpoints[endpoint].Outage.Failed(call.NeedsQuorum), problem.TrimEnd('.'));
         Logger.AttemptFailed(level, call.Endpoints[endpoint].Name, call.Name, reason);
         Pool.Failed(call.Endpoints[endpoint]);
-        call.Failed(endpoint, outcome, problem, causes);
+        var note = options.Endpoints.Where(url => EndpointUrl.Plain(url) == call.Endpoints[endpoint].Url)
+            .Select(EndpointUrl.GuessedPortNote).FirstOrDefault();
+        call.Failed(endpoint, outcome, note is null ? problem : $"{reason}. {note}", causes);
         call.Span?.CountFailedAttempt();
     }
 

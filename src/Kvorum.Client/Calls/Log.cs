@@ -35,6 +35,9 @@ internal static partial class Log
     [LoggerMessage(4007, LogLevel.Error, "A callback for the end of lease {Lease} failed.")]
     public static partial void CallbackFailed(this ILogger logger, Exception failure, string lease);
 
+    [LoggerMessage(4008, LogLevel.Warning, "{Note}")]
+    public static partial void PortGuessed(this ILogger logger, string note);
+
     [LoggerMessage(4050, LogLevel.Warning,
         "The cluster was restored or replaced: {Evidence}. Watches, leases and locks end; dictionaries reload.")]
     public static partial void ClusterReplaced(this ILogger logger, string evidence);

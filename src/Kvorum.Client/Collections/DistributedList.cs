@@ -80,7 +80,7 @@ public sealed class DistributedList<T>
     /// <param name="after">The position of the last item already seen; null to start with the first item.</param>
     /// <remarks>
     /// An item that is removed before it is yielded may be skipped. A slow reader is safe, because unread items stay in
-    /// the cluster.
+    /// the cluster. An outage does not end the enumeration.
     /// </remarks>
     /// <exception cref="KvorumUnreadableValueException">
     /// An item cannot be deserialized; the message names its key.
@@ -94,7 +94,8 @@ public sealed class DistributedList<T>
         var (last, replaced) = (after, CancellationToken.None);
         while (true)
         {
-            var (items, revision) = await ReadAsync(last, cancel).ConfigureAwait(false);
+            var (items, revision) = await _client.ThroughOutagesAsync(() => ReadAsync(last, cancel), cancel)
+                .ConfigureAwait(false);
             replaced = !replaced.IsCancellationRequested
                 ? _client.ClusterReplaced
                 : throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };

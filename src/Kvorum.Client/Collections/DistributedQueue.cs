@@ -98,6 +98,12 @@ public sealed class DistributedQueue<T>
         }
     }
 
+    /// <summary>
+    /// The application's shutdown, such as <c>IHostApplicationLifetime.ApplicationStopping</c>. An item that is
+    /// disposed after it has fired returns at once, and the attempt is not counted.
+    /// </summary>
+    public CancellationToken Stopping { get; init; }
+
     /// <summary>Adds an item at the end. Completes when a majority of the nodes has it on disk.</summary>
     public Task EnqueueAsync(T item, CancellationToken cancel = default) => EnqueueAsync([item], cancel);
 
@@ -109,7 +115,10 @@ public sealed class DistributedQueue<T>
         return _client.CommitAsync(enqueue, options: null, cancel);
     }
 
-    /// <summary>Removes and returns the first item, waiting if the queue is empty. Delivers at most once.</summary>
+    /// <summary>
+    /// Removes and returns the first item, waiting while the queue is empty or unavailable. Delivers at most once.
+    /// </summary>
+    /// <exception cref="KvorumOutcomeUnknownException">A removal got no response; an item may be lost.</exception>
     /// <exception cref="KvorumUnreadableValueException">
     /// The first item cannot be deserialized. It blocks the queue until its key, which the message names, is deleted.
     /// </exception>
@@ -117,7 +126,8 @@ public sealed class DistributedQueue<T>
     {
         while (true)
         {
-            var (item, _, lookedAt) = await FirstAsync(Remove, cancel).ConfigureAwait(false);
+            var (item, _, lookedAt) = await _client.ThroughOutagesAsync(() => FirstAsync(Remove, cancel), cancel)
+                .ConfigureAwait(false);
             if (item is not null)
             {
                 return _codec.Decode(item.Value, item.Key, item.Revision);
@@ -138,7 +148,8 @@ public sealed class DistributedQueue<T>
     }
 
     /// <summary>
-    /// Reserves the first item until it is completed, waiting if the queue is empty. Delivers at least once.
+    /// Reserves the first item until it is completed, waiting while the queue is empty or unavailable. Delivers at
+    /// least once.
     /// </summary>
     /// <example>
     /// <code>
@@ -160,9 +171,10 @@ public sealed class DistributedQueue<T>
     /// <summary>Yields the dead letters at a single revision, in no particular order.</summary>
     /// <exception cref="KvorumUnreadableValueException">One cannot be deserialized; the message names it.</exception>
     public async IAsyncEnumerable<DeadLetter<T>> ReadDeadLettersAsync(
-        [EnumeratorCancellation] CancellationToken cancel = default)
+        [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        await foreach (var item in _client.ScanAsync(KeyRange.Prefix(_dead), null, cancel).ConfigureAwait(false))
+        var letters = _client.ScanAsync(KeyRange.Prefix(_dead), options: null, cancellationToken);
+        await foreach (var item in letters.ConfigureAwait(false))
         {
             yield return new DeadLetter<T>(item, _codec.Decode(item.Value, item.Key, item.ModRevision));
         }
@@ -170,12 +182,12 @@ public sealed class DistributedQueue<T>
 
     /// <summary>Atomically moves a dead letter to the end of this queue, where its attempts start again.</summary>
     /// <returns>False if it was already requeued or deleted.</returns>
-    public async Task<bool> RequeueAsync(DeadLetter<T> letter, CancellationToken cancel = default)
+    public async Task<bool> RequeueAsync(DeadLetter<T> letter, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(letter);
         var requeue = ItemKeys.Append(_items, [letter.Stored.Value])
             .If(Condition.ModRevision(letter.Key, letter.Stored.ModRevision)).Then(Step.Delete(letter.Key));
-        return (await _client.CommitAsync(requeue, options: null, cancel).ConfigureAwait(false)).Succeeded;
+        return (await _client.CommitAsync(requeue, options: null, cancellationToken).ConfigureAwait(false)).Succeeded;
     }
 
     private static Step Remove(QueuedItem item) => Step.Delete(item.Key);
@@ -192,7 +204,7 @@ public sealed class DistributedQueue<T>
                 var place = new LockPlace(lease, item.TakenKey, revision, revision);
                 var value = _codec.Decode(item.Value, item.Key, item.Revision);
                 var deadKey = item.Attempt >= AttemptsMax ? KeyUnder(_dead, item.Key) : default(Bytes?);
-                return new TakenItem<T>(_client, place, item, value, deadKey);
+                return new TakenItem<T>(_client, place, item, value, deadKey, Stopping);
             }
 
             await WaitForItemAsync(lookedAt + 1, cancel).ConfigureAwait(false);

@@ -15,23 +15,26 @@ public sealed class TakenItem<T> : HeldLock
     private readonly KvorumClient _client;
     private readonly QueuedItem _item;
     private readonly Bytes? _deadKey;
+    private readonly CancellationToken _stopping;
     private volatile bool _isCompleted;
     private volatile bool _isDelayed;
 
     /// <param name="deadKey">Where the item goes if this attempt fails; null unless it is the last.</param>
-    internal TakenItem(KvorumClient client, LockPlace place, QueuedItem item, T value, Bytes? deadKey)
+    internal TakenItem(
+        KvorumClient client, LockPlace place, QueuedItem item, T value, Bytes? deadKey, CancellationToken stopping)
         : base(client, place, isWatched: false)
     {
         _client = client;
         _item = item;
         _deadKey = deadKey;
+        _stopping = stopping;
         Value = value;
     }
 
     public T Value { get; }
 
     /// <summary>
-    /// The number of this attempt, from 1. An attempt whose consumer crashed or lost its lease is not counted.
+    /// The number of this attempt, from 1. It is not counted if its consumer crashes, loses its lease or is stopping.
     /// </summary>
     public long Attempt => _item.Attempt;
 
@@ -56,7 +59,7 @@ public sealed class TakenItem<T> : HeldLock
 
     private protected override async Task BeforeReleaseAsync()
     {
-        if (_isCompleted || Lost.IsCancellationRequested)
+        if (_isCompleted || Lost.IsCancellationRequested || _stopping.IsCancellationRequested)
         {
             return;
         }

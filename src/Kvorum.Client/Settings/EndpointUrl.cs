@@ -20,6 +20,13 @@ internal static class EndpointUrl
     /// <summary>A loopback or wildcard address, which means this machine.</summary>
     public static bool IsLocal(Uri url) => url.IsLoopback || url.Host is "0.0.0.0" or "[::]";
 
+    /// <summary>Says which port is used, if the URL names none; otherwise null.</summary>
+    public static string? GuessedPortNote(Uri url) =>
+        url.IsDefaultPort && !url.OriginalString.Contains($":{url.Port}", StringComparison.Ordinal)
+        && url != KvorumClientOptions.InProcessUrl
+            ? $"The endpoint {url.Host} names no port, so it means port {Plain(url).Port}. A node's default is 2379."
+            : null;
+
     /// <summary>Scheme, host and port, as HTTP knows them.</summary>
     public static Uri Plain(Uri url)
     {

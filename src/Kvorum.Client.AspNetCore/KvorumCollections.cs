@@ -1,0 +1,100 @@
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
+
+namespace Kvorum.Client;
+
+/// <summary>Registers collections as singletons that use the application's <see cref="KvorumClient"/>.</summary>
+/// <remarks>
+/// Each is a keyed service under its name. The only one of its type can also be injected without the key. Trimmed and
+/// AOT applications pass a <see cref="JsonValueSerializer{TValue}"/> with source-generated metadata.
+/// </remarks>
+[SuppressMessage("ApiDesign", "RS0026", Justification = "The type of the third argument tells overloads apart.")]
+public static class KvorumCollections
+{
+    private const string Trimming = "Reflection over T; trimmed applications pass a serializer.";
+
+    /// <summary>
+    /// Registers a live dictionary. Its first injection blocks while it loads, and throws
+    /// <see cref="KvorumUnavailableException"/> in an outage; the next one tries again.
+    /// </summary>
+    public static IServiceCollection AddKvorumDictionary<T>(
+        this IServiceCollection services, string name, IValueSerializer<T> serializer)
+        where T : notnull =>
+        Add(services, name, (client, _) =>
+            Task.Run(() => DistributedDictionary<T>.OpenAsync(client, name, serializer)).GetAwaiter().GetResult());
+
+    /// <inheritdoc cref="AddKvorumDictionary{T}(IServiceCollection, string, IValueSerializer{T})"/>
+    [RequiresUnreferencedCode(Trimming)]
+    [RequiresDynamicCode(Trimming)]
+    public static IServiceCollection AddKvorumDictionary<T>(this IServiceCollection services, string name)
+        where T : notnull => services.AddKvorumDictionary(name, new JsonValueSerializer<T>());
+
+    /// <summary>Registers a queue. Work that the host's shutdown interrupts is not a failed attempt.</summary>
+    /// <param name="attemptsMax">See <see cref="DistributedQueue{T}.AttemptsMax"/>.</param>
+    /// <param name="ttl">How long a failed consumer keeps a taken item. Default 10 s.</param>
+    public static IServiceCollection AddKvorumQueue<T>(
+        this IServiceCollection services, string name, IValueSerializer<T> serializer, int? attemptsMax = null,
+        TimeSpan? ttl = null)
+        where T : notnull =>
+        Add(services, name, (client, provider) => new DistributedQueue<T>(client, name, serializer, ttl)
+        {
+            AttemptsMax = attemptsMax,
+            Stopping = provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default,
+        });
+
+    /// <inheritdoc cref="AddKvorumQueue{T}(IServiceCollection, string, IValueSerializer{T}, int?, TimeSpan?)"/>
+    [RequiresUnreferencedCode(Trimming)]
+    [RequiresDynamicCode(Trimming)]
+    public static IServiceCollection AddKvorumQueue<T>(
+        this IServiceCollection services, string name, int? attemptsMax = null, TimeSpan? ttl = null)
+        where T : notnull => services.AddKvorumQueue(name, new JsonValueSerializer<T>(), attemptsMax, ttl);
+
+    /// <summary>Registers a list.</summary>
+    public static IServiceCollection AddKvorumList<T>(
+        this IServiceCollection services, string name, IValueSerializer<T> serializer)
+        where T : notnull => Add(services, name, (client, _) => new DistributedList<T>(client, name, serializer));
+
+    /// <summary>Registers a list.</summary>
+    [RequiresUnreferencedCode(Trimming)]
+    [RequiresDynamicCode(Trimming)]
+    public static IServiceCollection AddKvorumList<T>(this IServiceCollection services, string name)
+        where T : notnull => services.AddKvorumList(name, new JsonValueSerializer<T>());
+
+    /// <summary>Registers a set.</summary>
+    public static IServiceCollection AddKvorumSet<T>(
+        this IServiceCollection services, string name, IValueSerializer<T> serializer)
+        where T : notnull => Add(services, name, (client, _) => new DistributedSet<T>(client, name, serializer));
+
+    /// <summary>Registers a set.</summary>
+    [RequiresUnreferencedCode(Trimming)]
+    [RequiresDynamicCode(Trimming)]
+    public static IServiceCollection AddKvorumSet<T>(this IServiceCollection services, string name)
+        where T : notnull => services.AddKvorumSet(name, new JsonValueSerializer<T>());
+
+    /// <summary>Registers a counter.</summary>
+    public static IServiceCollection AddKvorumCounter(this IServiceCollection services, string name) =>
+        Add(services, name, (client, _) => new DistributedCounter(client, name));
+
+    private static IServiceCollection Add<TCollection>(
+        IServiceCollection services, string name, Func<KvorumClient, IServiceProvider, TCollection> create)
+        where TCollection : class
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        services.AddKeyedSingleton(
+            name, (provider, _) => create(provider.GetRequiredService<KvorumClient>(), provider));
+        services.TryAddSingleton(provider =>
+        {
+            var names = services.Where(service => service.IsKeyedService && service.ServiceType == typeof(TCollection))
+                .Select(service => service.ServiceKey).Distinct().ToArray();
+            return names.Length == 1
+                ? provider.GetRequiredKeyedService<TCollection>(names[0])
+                : throw new InvalidOperationException(
+                    $"Expected one {typeof(TCollection)}, found {string.Join(" and ", names)}. Choose with "
+                    + $"[FromKeyedServices(\"{name}\")].");
+        });
+        return services;
+    }
+}
