@@ -133,6 +133,14 @@ internal static partial class Log
     [LoggerMessage(2052, LogLevel.Information, "Waiting for a majority of the cluster's members: {Reason}")]
     public static partial void WaitingForQuorum(this ILogger logger, string reason);
 
+    [LoggerMessage(2053, LogLevel.Warning,
+        "Node '{Name}' has no data in {Path}. Unless another member has some, the cluster starts empty. After its "
+        + "first start, keep that directory on a persistent disk and set --initial-cluster-state existing.")]
+    public static partial void EmbeddedNodeIsEmpty(this ILogger logger, string name, string path);
+
+    [LoggerMessage(2054, LogLevel.Error, "Node '{Name}': {Loss}.")]
+    public static partial void EmbeddedDataLost(this ILogger logger, string name, string loss);
+
     [LoggerMessage(2011, LogLevel.Warning,
         "Too many unknown peers ({Count}); closed a connection from {From}.")]
     public static partial void TooManyGuests(this ILogger logger, int count, string from);

@@ -88,6 +88,7 @@ public sealed class OptionTests
     [InlineData("--listen-peer-urls: expected", "KvorumOptions.PeerListenUrl: expected")]
     [InlineData("set --allow-insecure when", "set KvorumOptions.AllowInsecure when")]
     [InlineData("start it with --join URL.", "start it with KvorumOptions.JoinUrls URL.")]
+    [InlineData("--initial-cluster-state existing: no", "KvorumOptions.IsExistingCluster: no")]
     [InlineData("names of letters, and a name", "names of letters, and a name")]
     [InlineData("the file /data--name/key-file.pem", "the file /data--name/key-file.pem")]
     [InlineData("--unknown: a well-formed word", "--unknown: a well-formed word")]

@@ -4,10 +4,13 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// A node among the health checks of its program. Unhealthy: the node has stopped, only a new start of the program
-/// brings it back. Degraded: it runs, but writes or linearizable reads fail; a new start would not help.
+/// brings it back. Degraded: it runs, but writes or linearizable reads fail, or the cluster has lost data; a new start
+/// would not help.
 /// </summary>
 internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
 {
+    private static readonly TimeSpan LossWaitMax = TimeSpan.FromSeconds(1);
+
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context, CancellationToken cancellationToken = default)
     {
@@ -26,6 +29,16 @@ internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
         var checks = await readiness.ReadyAsync(cancellationToken).ConfigureAwait(false);
         string[] failures = [.. checks.Select(check => check.Failure).OfType<string>().Distinct()];
         failures = failures.Length > 0 ? failures : [.. server.SelfCheck.Report().Failures];
+        if (failures.Length == 0)
+        {
+            // The search ends just after the first quorum, unless the disk of the backups hangs.
+            await ((Task)node.Loss.WaitAsync(LossWaitMax, cancellationToken))
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            failures = !node.Loss.IsCompleted ? ["the backups have not been compared with the data yet"]
+                : await node.Loss.ConfigureAwait(false) is { IsAccepted: false } loss ? [loss.ToString()]
+                : [];
+        }
+
         return failures.Length == 0
             ? HealthCheckResult.Healthy()
             : HealthCheckResult.Degraded(string.Join("; ", failures));

@@ -22,6 +22,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(100);
 
     private readonly string _key;
+    private readonly bool _isUnderTest;
     private readonly IOptionsMonitor<KvorumOptions> _options;
     private readonly IHostEnvironment _environment;
     private readonly IServiceProvider _services;
@@ -36,12 +37,14 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     private volatile KvorumServer? _server;
     private volatile RequestDelegate? _routes;
     private Task _watching = Task.CompletedTask;
+    private DirectoryInfo? _temporary;
 
     /// <param name="key">The name given to AddKvorum; empty for none.</param>
     /// <param name="services">Those of the program: clock, loggers and options are taken from there.</param>
-    public EmbeddedNode(string key, IServiceProvider services)
+    public EmbeddedNode(string key, IServiceProvider services, bool isUnderTest)
     {
         _key = key;
+        _isUnderTest = isUnderTest;
         _options = services.GetRequiredService<IOptionsMonitor<KvorumOptions>>();
         _environment = services.GetRequiredService<IHostEnvironment>();
         _services = services;
@@ -68,6 +71,9 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     /// <summary>Null until the node has started.</summary>
     public KvorumServer? Server => _server;
 
+    /// <summary>Set before <see cref="Server"/>. If there are backups, it completes with the first quorum.</summary>
+    public Task<LostData?> Loss { get; private set; } = Task.FromResult<LostData?>(null);
+
     /// <summary>Opens the node; a leader may not be known yet, because the other members may start later.</summary>
     /// <exception cref="OptionsValidationException">An option, or a file it names, is wrong.</exception>
     /// <exception cref="IOException">
@@ -92,6 +98,8 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             await CloseAsync(server, server.Node.Status.Name).ConfigureAwait(false);
             await _watching.ConfigureAwait(false);
         }
+
+        Interlocked.Exchange(ref _temporary, null)?.Delete(recursive: true);
     }
 
     public async Task WaitForQuorumAsync(CancellationToken cancel)
@@ -126,7 +134,8 @@ internal sealed class EmbeddedNode : IAsyncDisposable
 
     private async Task<KvorumServer> OpenAsync()
     {
-        var settings = EmbeddedOptions.Of(_options.Get(_key), _key, _environment.ContentRootPath);
+        var settings = ChooseSettings();
+        var isEmpty = !DataPathCheck.HoldsNode(settings.DataPath);
         KvorumServer server;
         try
         {
@@ -142,10 +151,56 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             throw new IOException(OptionNames.InProperties(error.Message), error);
         }
 
+        if (isEmpty && settings is { InitialCluster.Count: > 1, IsExistingCluster: false })
+        {
+            _logger.EmbeddedNodeIsEmpty(settings.Name, settings.DataPath);
+        }
+
+        if (settings.BackupPath is { } backups)
+        {
+            Loss = Task.Run(() => FindLossAsync(server, backups));
+        }
+
         _server = server;
         _routes = server.BuildRoutes(_services);
         _watching = WatchAsync(server, settings.Name);
         return server;
+    }
+
+    /// <summary>A build never touches real data or peers, and tests do not share the default directory.</summary>
+    private ServerOptions ChooseSettings()
+    {
+        var options = ToolHost.IsBuild ? new KvorumOptions() : _options.Get(_key);
+        if (ToolHost.IsBuild || (_isUnderTest && EmbeddedOptions.IsAloneByDefault(options)))
+        {
+            _temporary = Directory.CreateTempSubdirectory("kvorum-");
+        }
+
+        return EmbeddedOptions.Of(options, _key, _temporary?.FullName ?? _environment.ContentRootPath);
+    }
+
+    private async Task<LostData?> FindLossAsync(KvorumServer server, string backupPath)
+    {
+        if (LostData.FindCandidate(backupPath, server.Context.Status.ClusterId) is not { } backup)
+        {
+            return null;
+        }
+
+        try
+        {
+            await WaitForQuorumAsync(_abandon.Token).ConfigureAwait(false);
+            if (Kvorum.Revision >= backup.Revision)
+            {
+                return null;
+            }
+        }
+        catch (Exception error) when (error is OperationCanceledException or NodeStoppedException)
+        {
+            return null;
+        }
+
+        _logger.EmbeddedDataLost(server.Context.Options.Name, backup.ToString());
+        return backup;
     }
 
     /// <summary>Starts the node if the host has not: a client may be needed before that, as for settings.</summary>

@@ -13,6 +13,11 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
 
     public ValidateOptionsResult Validate(string? name, KvorumOptions options)
     {
+        if (ToolHost.IsBuild)
+        {
+            return ValidateOptionsResult.Skip; // They are not used, and may name files of the deployed machine.
+        }
+
         try
         {
             OptionCheck.Validate(Of(options, name ?? "", environment.ContentRootPath));
@@ -67,6 +72,10 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
             Archive = options.Archive is { } archive ? ArchiveSettings.Resolve(archive, root) : null,
         };
     }
+
+    /// <summary>Whether the options leave the node alone, in the default directory.</summary>
+    public static bool IsAloneByDefault(KvorumOptions options) => options is { DataPath: null, JoinUrls: [] }
+        && options.Members.Keys.All(member => member == options.Name);
 
     /// <summary>Configuration binds HOST:PORT to a relative URI, or to one whose scheme is the host.</summary>
     private static Uri WithScheme(Uri url, KvorumOptions options)

@@ -143,7 +143,7 @@ public static class KvorumHosting
 
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<KvorumOptions>, EmbeddedOptions>());
         services.AddOptions<KvorumOptions>(key).Configure(configure ?? (_ => { })).ValidateOnStart();
-        services.AddKeyedSingleton(key, (provider, _) => new EmbeddedNode(key, provider));
+        services.AddKeyedSingleton(key, (provider, _) => new EmbeddedNode(key, provider, ToolHost.IsTest(services)));
         services.AddSingleton<IHostedService>(
             provider => new EmbeddedLifecycle(provider.GetRequiredKeyedService<EmbeddedNode>(key)));
         services.AddHealthChecks().Add(new HealthCheckRegistration(

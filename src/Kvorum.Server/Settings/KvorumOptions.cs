@@ -16,7 +16,8 @@ public sealed class KvorumOptions
     public string? Name { get; set; }
 
     /// <summary>
-    /// The node's own data directory, absolute or relative to the content root. Default: "kvorum-data/NAME".
+    /// The node's own data directory, absolute or relative to the content root. Default: "kvorum-data/NAME", or a
+    /// temporary directory for a single node under <c>WebApplicationFactory</c>.
     /// </summary>
     public string? DataPath { get; set; }
 
@@ -43,6 +44,12 @@ public sealed class KvorumOptions
     /// a new cluster.
     /// </summary>
     public List<Uri> JoinUrls { get; } = [];
+
+    /// <summary>
+    /// The cluster of <see cref="Members"/> has run before. A node without data then never founds an empty cluster: it
+    /// continues as its member if the others have a quorum within 60 s, and otherwise fails the start. Default: false.
+    /// </summary>
+    public bool IsExistingCluster { get; set; }
 
     /// <summary>
     /// Distinguishes clusters with the same members; part of the cluster id. Default: "kvorum-cluster".
@@ -182,6 +189,7 @@ public sealed class KvorumOptions
         ["initial-advertise-peer-urls"] = nameof(PeerUrl),
         ["listen-peer-urls"] = nameof(PeerListenUrl),
         ["initial-cluster"] = nameof(Members),
+        ["initial-cluster-state"] = nameof(IsExistingCluster),
         ["initial-cluster-token"] = nameof(ClusterToken),
         ["join"] = nameof(JoinUrls),
         ["listen-client-urls"] = nameof(ClientUrls),
@@ -224,6 +232,7 @@ public sealed class KvorumOptions
         Engine = Engine,
         ListenClientUrls = [.. ClientUrls],
         InitialClusterToken = ClusterToken,
+        IsExistingCluster = IsExistingCluster,
         HeartbeatInterval = HeartbeatInterval,
         ElectionTimeout = ElectionTimeout,
         LeaderPriority = LeaderPriority,

@@ -13,8 +13,9 @@ internal static partial class OptionNames
         options.IsEmbedded ? InProperties(message) : message;
 
     /// <summary>Flags become properties; what is no flag of a server stays.</summary>
-    public static string InProperties(string message) => Flag().Replace(message, match =>
-        PropertyOf(match.Groups["flag"].Value) is { } property ? $"{nameof(KvorumOptions)}.{property}" : match.Value);
+    public static string InProperties(string message) => Flag().Replace(
+        message.Replace("--initial-cluster-state existing", "--initial-cluster-state", StringComparison.Ordinal),
+        match => PropertyOf(match.Groups["flag"].Value) is { } name ? $"{nameof(KvorumOptions)}.{name}" : match.Value);
 
     private static string? PropertyOf(string flag) =>
         ScalarSettings.All.FirstOrDefault(row => row.Name == flag)?.Property
