@@ -15,15 +15,20 @@ public static class KvorumCollections
 {
     private const string Trimming = "Reflection over T; trimmed applications pass a serializer.";
 
+    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
+
     /// <summary>
-    /// Registers a live dictionary. Its first injection blocks while it loads, and throws
-    /// <see cref="KvorumUnavailableException"/> in an outage; the next one tries again.
+    /// Registers a live dictionary. Its first injection blocks while it loads. In an outage, a host that is starting
+    /// waits; later the injection throws <see cref="KvorumUnavailableException"/>, and the next one tries again.
     /// </summary>
     public static IServiceCollection AddKvorumDictionary<T>(
         this IServiceCollection services, string name, IValueSerializer<T> serializer)
         where T : notnull =>
-        Add(services, name, (client, _) =>
-            Task.Run(() => DistributedDictionary<T>.OpenAsync(client, name, serializer)).GetAwaiter().GetResult());
+        Add(services, name, (client, provider) =>
+        {
+            var host = provider.GetService<IHostApplicationLifetime>();
+            return Task.Run(() => OpenAsync(client, name, serializer, host)).GetAwaiter().GetResult();
+        });
 
     /// <inheritdoc cref="AddKvorumDictionary{T}(IServiceCollection, string, IValueSerializer{T})"/>
     [RequiresUnreferencedCode(Trimming)]
@@ -76,6 +81,23 @@ public static class KvorumCollections
     /// <summary>Registers a counter.</summary>
     public static IServiceCollection AddKvorumCounter(this IServiceCollection services, string name) =>
         Add(services, name, (client, _) => new DistributedCounter(client, name));
+
+    private static async Task<DistributedDictionary<T>> OpenAsync<T>(
+        KvorumClient client, string name, IValueSerializer<T> serializer, IHostApplicationLifetime? host)
+        where T : notnull
+    {
+        while (true)
+        {
+            try
+            {
+                return await DistributedDictionary<T>.OpenAsync(client, name, serializer).ConfigureAwait(false);
+            }
+            catch (KvorumUnavailableException) when (host is { ApplicationStarted.IsCancellationRequested: false })
+            {
+                await Task.Delay(RetryPause, host.ApplicationStopping).ConfigureAwait(false);
+            }
+        }
+    }
 
     private static IServiceCollection Add<TCollection>(
         IServiceCollection services, string name, Func<KvorumClient, IServiceProvider, TCollection> create)

@@ -1,3 +1,6 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
 namespace Kvorum.Client.Tests;
 
 /// <summary>A call that waits for something also waits for the cluster.</summary>
@@ -44,7 +47,7 @@ public sealed class OutageTests
     });
 
     [Fact]
-    public Task A_dequeue_that_begins_in_an_outage_gets_its_item() => Cluster.RunAsync(1, async cluster =>
+    public Task A_dequeue_and_a_starting_hosts_dictionary_wait() => Cluster.RunAsync(1, async cluster =>
     {
         var node = await cluster.LeaderAsync();
         using var patient = ClusterFixture.Connect(cluster, Wait.Usual);
@@ -53,11 +56,16 @@ public sealed class OutageTests
         node.Kill();
 
         var dequeued = new DistributedQueue<int>(client, "jobs").DequeueAsync();
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Services.AddKvorumClient(client.Options).AddKvorumDictionary<int>("prices");
+        using var host = builder.Build();
+        var injected = Task.Run(host.Services.GetRequiredService<DistributedDictionary<int>>);
         await Assert.ThrowsAsync<KvorumUnavailableException>(
             () => client.GetAsync("k", new ReadOptions { Timeout = 4 * Brief }));
         node.Start();
 
         Assert.Equal(7, await dequeued.WaitAsync(Wait.Usual));
+        Assert.Empty(await injected.WaitAsync(Wait.Usual));
     });
 
     private static Task[] StartWaits(KvorumClient client, string name, CancellationToken cancel)
