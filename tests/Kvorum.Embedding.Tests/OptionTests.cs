@@ -1,6 +1,7 @@
 using Kvorum.Embedding.Tests.Running;
 using Kvorum.Server;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 
@@ -105,6 +106,23 @@ public sealed class OptionTests
             LogLevel.Warning, default, Url, null, (url, _) => $"--join: no answer from {url}");
 
         Assert.Equal([$"KvorumOptions.JoinUrls: no answer from {Url}"], lines);
+    }
+
+    [Fact]
+    public async Task The_programs_log_has_no_line_for_each_request_that_fails_without_a_leader()
+    {
+        await using var programs = new ProgramSet(2);
+        var app = await programs.StartAsync(1);
+        var gate = app.Services.GetRequiredKeyedService<EmbeddedNode>("").Server?.Context.Gate;
+        Assert.NotNull(gate);
+        using var lines = new Lines();
+        var log = new SlowRequestLog(gate, TimeSpan.FromSeconds(1), lines, TimeProvider.System);
+        var slow = new SlowRequest("Range", default, null, Succeeded: true, default, log.Threshold, default, default);
+
+        log.Add(slow with { Succeeded = false });
+        log.Add(slow);
+
+        Assert.Contains("succeeded", Assert.Single(lines), StringComparison.Ordinal);
     }
 
     private static async Task RefusedAsync(Action<KvorumOptions> configure, string message)

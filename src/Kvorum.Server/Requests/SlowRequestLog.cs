@@ -37,7 +37,8 @@ internal sealed class SlowRequestLog(RequestGate gate, TimeSpan electionTimeout,
 
     public void Add(SlowRequest request)
     {
-        if (!TryTakeLine(out var omitted))
+        // Without a leader every retry fails slowly, and the self-check has logged that once.
+        if ((!request.Succeeded && gate.Status.Leader is null) || !TryTakeLine(out var omitted))
         {
             return;
         }
