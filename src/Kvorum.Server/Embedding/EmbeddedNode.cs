@@ -112,6 +112,9 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             {
                 await Kvorum.ReadAsync(anyKey, Consistency.Linearizable, server.Context.Gate.Timeout, cancel)
                     .ConfigureAwait(false);
+
+                // The caller goes on to block in Run(), which must not hold the thread that serves other waiters.
+                await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
                 return;
             }
             catch (KvorumException error) when (error is not NodeStoppedException)

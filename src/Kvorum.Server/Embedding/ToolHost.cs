@@ -13,7 +13,13 @@ internal static class ToolHost
     /// <summary>
     /// The host has <c>WebApplicationFactory</c>'s server. Resolving the server would create Kestrel too early.
     /// </summary>
-    public static bool IsTest(IServiceCollection services) => services.Any(service =>
-        service.ServiceType == typeof(IServer) && !service.IsKeyedService
-        && service.ImplementationType?.FullName == "Microsoft.AspNetCore.TestHost.TestServer");
+    public static bool IsTest(IServiceCollection services) => services
+        .Where(service => service.ServiceType == typeof(IServer) && !service.IsKeyedService)
+        .Select(service => service.ImplementationType ?? service.ImplementationFactory?.Target?.GetType())
+        .Any(IsTestType);
+
+    /// <summary>The server is registered by its type, or by a method of the factory, which users derive from.</summary>
+    private static bool IsTestType(Type? type) => type is not null
+        && (type.Namespace is "Microsoft.AspNetCore.TestHost" or "Microsoft.AspNetCore.Mvc.Testing"
+            || IsTestType(type.BaseType));
 }
