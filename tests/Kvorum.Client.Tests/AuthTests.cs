@@ -91,6 +91,16 @@ public sealed class AuthTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_candidate_that_may_not_describe_itself_is_elected_all_the_same()
+    {
+        await _root.Auth.EnableAsync();
+
+        await using var leadership = await new LeaderElection(_alice, "shop").CampaignAsync("host-7");
+
+        Assert.Equal("host-7", Assert.Single((await _root.ListAsync(KeyRange.Prefix("shop"))).Items).Text);
+    }
+
+    [Fact]
     public async Task A_leader_service_without_access_stops_its_host_and_names_the_prefix()
     {
         await _root.Auth.GrantPermissionAsync("shop", PermissionType.Read, KeyRange.Prefix("leader-services/"));

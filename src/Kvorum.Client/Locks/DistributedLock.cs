@@ -25,7 +25,9 @@ public sealed class DistributedLock
     private readonly KvorumClient _client;
     private readonly LockQueue _queue;
 
-    /// <param name="name">Holders and waiters have keys below <c>NAME/</c>.</param>
+    /// <param name="name">
+    /// Holders and waiters have keys below <c>NAME/</c>, whose values name their account, host and process.
+    /// </param>
     /// <param name="ttl">
     /// How long a failed holder keeps the lock. A live holder survives a pause or disconnection of about two thirds of
     /// this. Default <see cref="DefaultTtl"/>; rounded up to whole seconds.
@@ -60,7 +62,7 @@ public sealed class DistributedLock
     /// <returns>The held lock, or null on timeout.</returns>
     /// <exception cref="KvorumUnavailableException">The time ran out in an outage; nothing is held.</exception>
     public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancel = default) =>
-        await _queue.AcquireAsync(default, wait, cancel).ConfigureAwait(false) is { } place
+        await _queue.AcquireAsync(value: null, wait, cancel).ConfigureAwait(false) is { } place
             ? new HeldLock(_client, place)
             : null;
 }

@@ -45,7 +45,7 @@ public sealed class DistributedSemaphore
     /// <returns>The held slot, or null on timeout.</returns>
     /// <exception cref="KvorumUnavailableException">The time ran out in an outage; nothing is held.</exception>
     public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancel = default) =>
-        await _queue.AcquireAsync(default, wait, cancel).ConfigureAwait(false) is { } place
+        await _queue.AcquireAsync(value: null, wait, cancel).ConfigureAwait(false) is { } place
             ? new HeldLock(_client, place)
             : null;
 }

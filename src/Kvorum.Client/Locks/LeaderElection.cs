@@ -25,7 +25,10 @@ public sealed class LeaderElection
     private readonly KvorumClient _client;
     private readonly LockQueue _queue;
 
-    /// <param name="name">Candidates have keys under <c>NAME/</c>. No lock may use this name.</param>
+    /// <param name="name">
+    /// Candidates have keys under <c>NAME/</c>. No lock may use this name. If permitted, each also names its account,
+    /// host and process in a key that starts with <c>NAME.candidate.</c>.
+    /// </param>
     /// <param name="ttl">
     /// How long it takes to replace a failed leader. A live leader survives a pause or disconnection of about two
     /// thirds of this. Default <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.

@@ -10,6 +10,8 @@ namespace Kvorum.Client;
 /// <param name="holdersMax">How many hold at a time.</param>
 internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, int holdersMax)
 {
+    private volatile bool _isClaimRefused;
+
     /// <summary>Every key of the queue, and whatever else stands below the name.</summary>
     public KeyRange Range { get; } = KeyRange.Prefix($"{name}/");
 
@@ -20,10 +22,10 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     public Action<KeyValue>? OnWaiting { get; set; }
 
     /// <summary>Joins the queue and waits until few enough are before.</summary>
-    /// <param name="value">Of the own key.</param>
+    /// <param name="value">What a candidate publishes; null for a lock, whose value describes its contender.</param>
     /// <param name="wait">How long at most; zero looks once, <see cref="Timeout.InfiniteTimeSpan"/> has no end.</param>
     /// <returns>Null when it was not one's turn by then. Who gets none, or an exception, has left the queue.</returns>
-    public async Task<LockPlace?> AcquireAsync(Bytes value, TimeSpan wait, CancellationToken cancel)
+    public async Task<LockPlace?> AcquireAsync(Bytes? value, TimeSpan wait, CancellationToken cancel)
     {
         using var patience = new CancellationTokenSource(wait, client.Time);
         using var span = LockSpans.Start(Kind);
@@ -69,11 +71,10 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         && item.Key == string.Create(CultureInfo.InvariantCulture, $"{name}/{item.LeaseId:x}");
 
     private async Task<LockPlace?> AcquireAsync(
-        Lease lease, Bytes value, CancellationToken patience, CancellationToken cancel)
+        Lease lease, Bytes? value, CancellationToken patience, CancellationToken cancel)
     {
         Bytes key = $"{name}/{lease}";
-        var token = await client.PutAsync(key, value, new PutOptions { LeaseId = lease.Id }, cancel)
-            .ConfigureAwait(false);
+        var token = await EnterAsync(lease, key, value, cancel).ConfigureAwait(false);
         var options = new ListOptions
         {
             Order = KeyOrder.CreateRevision,
@@ -106,6 +107,32 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
             onWaiting?.Invoke(places[1]);
             await WaitForDeleteAsync(before, revision + 1, patience, cancel).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>
+    /// A candidate describes itself beside <c>NAME/</c>: etcd's clients take every key under it for a candidate.
+    /// </summary>
+    /// <returns>The revision that created the key.</returns>
+    private async Task<long> EnterAsync(Lease lease, Bytes key, Bytes? value, CancellationToken cancel)
+    {
+        Bytes claim = LockClaim.Of(value is null ? Kind : "election", holdersMax, client.Time.GetUtcNow());
+        if (value is { } published && !_isClaimRefused)
+        {
+            try
+            {
+                var both = new Transaction()
+                    .Then(Step.Put(key, published, lease.Id), Step.Put($"{name}.candidate.{lease}", claim, lease.Id));
+                return (await client.CommitAsync(both, options: null, cancel).ConfigureAwait(false)).Revision;
+            }
+            catch (KvorumRefusedException e)
+            {
+                // A permission or a quota may allow only the candidate's own key.
+                _isClaimRefused = e.Reason == "PermissionDenied";
+            }
+        }
+
+        var options = new PutOptions { LeaseId = lease.Id };
+        return await client.PutAsync(key, value ?? claim, options, cancel).ConfigureAwait(false);
     }
 
     /// <summary>Completes when one of these keys is deleted, or patience is over.</summary>

@@ -42,6 +42,9 @@ internal sealed record Admission
     /// <summary>Readers do not conflict with each other.</summary>
     public bool IsReader { get; init; }
 
+    /// <summary>The value of a ticket's key.</summary>
+    public Bytes Claim() => LockClaim.Of(_kind, HoldersMax, TimeProvider.System.GetUtcNow());
+
     public KvorumDistributedLockHandle? TryAcquire(TimeSpan timeout, CancellationToken cancel) =>
         RunAsync(MillisecondsOf(timeout), isBlocking: true, cancel).GetAwaiter().GetResult();
 

@@ -117,7 +117,7 @@ internal sealed class TicketQueue(LockSession session, string prefix)
 
         if (joining is not null)
         {
-            steps.Add(Step.Put(joining.Key, default, leaseId));
+            steps.Add(Step.Put(joining.Key, joining.Admission.Claim(), leaseId));
         }
 
         var lists = _isStale || _first is not null || _timedOut.Count > 0;

@@ -1,0 +1,54 @@
+using System.Buffers;
+using System.Text.Json;
+
+namespace Kvorum.Client;
+
+/// <summary>What a contender says about itself, for operators (docs/formats.md, "Lock keys").</summary>
+internal static class LockClaim
+{
+    private const int TextLengthMax = 64;
+
+    /// <summary>Looked up once, because the account may come from a directory service.</summary>
+    private static readonly (string Name, string Text)[] Origin =
+    [
+        ("account", Known(() => Environment.UserName)),
+        ("host", Known(() => Environment.MachineName)),
+        ("process", Known(() => AppDomain.CurrentDomain.FriendlyName)), // A command line may hold secrets.
+    ];
+
+    /// <param name="kind">lock, semaphore, reader-writer-lock or election.</param>
+    public static byte[] Of(string kind, int holdersMax, DateTimeOffset now)
+    {
+        var buffer = new ArrayBufferWriter<byte>();
+        using var json = new Utf8JsonWriter(buffer);
+        json.WriteStartObject();
+        json.WriteString("kvorum", kind);
+        foreach (var (name, text) in Origin)
+        {
+            json.WriteString(name, text);
+        }
+
+        json.WriteNumber("pid", Environment.ProcessId);
+        json.WriteString("time", now.UtcDateTime);
+        if (holdersMax > 1)
+        {
+            json.WriteNumber("holders", holdersMax);
+        }
+
+        json.WriteEndObject();
+        json.Flush();
+        return buffer.WrittenSpan.ToArray();
+    }
+
+    private static string Known(Func<string> lookUp)
+    {
+        try
+        {
+            return string.Concat(lookUp().EnumerateRunes().Take(TextLengthMax));
+        }
+        catch (Exception e) when (e is SystemException)
+        {
+            return ""; // A lock must work without it.
+        }
+    }
+}
