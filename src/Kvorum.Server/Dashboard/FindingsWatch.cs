@@ -19,15 +19,7 @@ internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownR
     /// <summary>Looks again; the event that tells it.</summary>
     public async Task<byte[]> LookAsync(CancellationToken cancel)
     {
-        using var http = context.NewMemberClient();
-        http.Timeout = DashboardLimits.SilenceMax;
-        var others = context.Status.Members.Where(member => member.Node != context.Members.Self.Node)
-            .Select(member => LookAsync(http, member.Node, cancel));
-        NodeLook[] looks =
-        [
-            .. (await Task.WhenAll(others).ConfigureAwait(false)).Append(LookAtOwn())
-                .OrderBy(look => look.Report.Name, StringComparer.Ordinal),
-        ];
+        var looks = await LookAtAllAsync(withSyncs: true, cancel).ConfigureAwait(false);
         var now = context.Time.GetTimestamp();
         var seconds = context.Time.GetElapsedTime(_lookedAt, now).TotalSeconds;
         var checkup = Checkup.Of(_before, looks, MembersJson.ReportOf(context.Members), seconds);
@@ -39,6 +31,20 @@ internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownR
         return EventText.Of(
             context.Members.Self.Name, "findings", context.Time.GetUtcNow(),
             json => ServerJson.Write(json, "findings", items));
+    }
+
+    /// <summary>Every member's status, by name.</summary>
+    public async Task<NodeLook[]> LookAtAllAsync(bool withSyncs, CancellationToken cancel)
+    {
+        using var http = context.NewMemberClient();
+        http.Timeout = DashboardLimits.SilenceMax;
+        var others = context.Status.Members.Where(member => member.Node != context.Members.Self.Node)
+            .Select(member => LookAsync(http, member.Node, withSyncs, cancel));
+        return
+        [
+            .. (await Task.WhenAll(others).ConfigureAwait(false)).Append(LookAtOwn())
+                .OrderBy(look => look.Report.Name, StringComparer.Ordinal),
+        ];
     }
 
     private static JsonObject ToJson(string level, Finding finding) => new()
@@ -55,7 +61,7 @@ internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownR
     private NodeLook LookAtOwn() =>
         new(ownReport(), SyncTimes.Of(context.Metrics.Sync), NotReady: null);
 
-    private async Task<NodeLook> LookAsync(HttpClient http, ulong node, CancellationToken cancel)
+    private async Task<NodeLook> LookAsync(HttpClient http, ulong node, bool withSyncs, CancellationToken cancel)
     {
         var known = new NodeReport
         {
@@ -75,8 +81,10 @@ internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownR
                 return new NodeLook(known with { Problem = problem }, null, null);
             }
 
-            var metrics = await http.GetStringAsync(new Uri($"{root}/metrics"), cancel).ConfigureAwait(false);
-            return new NodeLook(report, SyncTimes.Parse(metrics), NotReady: null);
+            var syncs = withSyncs
+                ? SyncTimes.Parse(await http.GetStringAsync(new Uri($"{root}/metrics"), cancel).ConfigureAwait(false))
+                : null;
+            return new NodeLook(report, syncs, NotReady: null);
         }
         catch (HttpRequestException error)
         {

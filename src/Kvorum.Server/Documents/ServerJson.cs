@@ -28,6 +28,8 @@ namespace Kvorum.Server;
 [JsonSerializable(typeof(LabDelivery))]
 [JsonSerializable(typeof(LabView))]
 [JsonSerializable(typeof(LeaderReport))]
+[JsonSerializable(typeof(Listing<LockReport>))]
+[JsonSerializable(typeof(Listing<QueueReport>))]
 [JsonSerializable(typeof(MemberNote))]
 [JsonSerializable(typeof(MemberRow))]
 [JsonSerializable(typeof(MembersReport))]

@@ -289,6 +289,16 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         return ids;
     }
 
+    /// <summary>Who was granted each lease, as far as this node has applied the log; null where unknown.</summary>
+    public async Task<string?[]> LeaseOwnersAsync(long[] ids)
+    {
+        var owners = _gate.LocalNode is not { } node ? [] : await node
+            .AskApplierAsync(machine => Array.ConvertAll(ids, id => machine.FindLease(id, false)?.Owner), Cancel)
+            .ConfigureAwait(false);
+        await Caller.RecheckRuleAsync().ConfigureAwait(false);
+        return owners;
+    }
+
     public async Task<IReadOnlyList<Alarm>> AlarmsAsync()
     {
         var alarms = await Node.AlarmsAsync(Remaining, Cancel).ConfigureAwait(false);

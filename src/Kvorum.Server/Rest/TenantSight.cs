@@ -12,8 +12,38 @@ internal sealed class TenantSight
 
     public TenantSight(Caller caller) => (_isOpen, _user) = (!caller.Auth.IsEnabled, caller.User);
 
+    private TenantSight() => _isOpen = true;
+
+    /// <summary>As with authentication off.</summary>
+    public static TenantSight Open { get; } = new();
+
     /// <inheritdoc cref="AuthUser.Readable"/>
     public IEnumerable<KeyPermission> Readable => _isOpen ? AllKeys : _user?.Readable ?? [];
+
+    /// <summary>The readable parts of a range, from a key on. An end of one zero byte means no end.</summary>
+    public static IEnumerable<(ReadOnlyMemory<byte> First, ReadOnlyMemory<byte> End)> Clip(
+        IEnumerable<KeyPermission> readable, RangeQuery range, ReadOnlyMemory<byte> from)
+    {
+        foreach (var (_, key, end) in readable)
+        {
+            var first = Later(Later(from, range.Key), key);
+            var last = end.Span is not [0] && RangeQuery.Contains([], range.RangeEnd.Span, end.Span)
+                ? end
+                : range.RangeEnd;
+            if (RangeQuery.Contains(first.Span, last.Span, first.Span))
+            {
+                yield return (first, last);
+            }
+        }
+
+        static ReadOnlyMemory<byte> Later(ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> other) =>
+            one.Span.SequenceCompareTo(other.Span) > 0 ? one : other;
+    }
+
+    public static KeyRange RangeOf(ReadOnlySpan<byte> first, ReadOnlySpan<byte> end) =>
+        end is [0] ? KeyRange.From(first) : KeyRange.Between(first, end);
+
+    public bool HasKey(ReadOnlySpan<byte> key) => _isOpen || _user?.Permits(KeyAccess.Read, key, default) == true;
 
     public bool HasUser(string name) => _isOpen || _user is { IsRoot: true } || _user?.Name == name;
 

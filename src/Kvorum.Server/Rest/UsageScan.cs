@@ -28,20 +28,11 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
     /// <param name="readable">Sorted, disjoint ranges; other keys are not visited.</param>
     public void Step(IEngineView view, IEnumerable<KeyPermission> readable, int rowsMax)
     {
-        var start = Later(Next, _range.Key.Span);
-        var visitor = new Visitor(this, rowsMax);
+        var (start, visitor) = (Next, new Visitor(this, rowsMax));
         Next = null;
-        foreach (var (_, key, end) in readable)
+        foreach (var (first, end) in TenantSight.Clip(readable, _range, start).TakeWhile(_ => Next is null))
         {
-            var first = Later(start, key.Span);
-            var last = end.Span is not [0] && RangeQuery.Contains([], _range.RangeEnd.Span, end.Span)
-                ? end.Span
-                : _range.RangeEnd.Span;
-            if (Next is null && RangeQuery.Contains(first, last, first))
-            {
-                view.Scan(
-                    last is [0] ? KeyRange.From(first) : KeyRange.Between(first, last), view.Revision, ref visitor);
-            }
+            view.Scan(TenantSight.RangeOf(first.Span, end.Span), view.Revision, ref visitor);
         }
     }
 
@@ -56,9 +47,6 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
         return _largest.UnorderedItems.Select(item => item.Element).Union(edges.OfType<Group>())
             .OrderByDescending(group => group.Bytes).ThenBy(group => group.Order);
     }
-
-    private static ReadOnlySpan<byte> Later(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) =>
-        one.SequenceCompareTo(other) > 0 ? one : other;
 
     private void Add(ReadOnlySpan<byte> key, long bytes)
     {

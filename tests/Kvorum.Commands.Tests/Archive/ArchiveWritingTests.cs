@@ -78,6 +78,8 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         await _node.PutAsync("key", "after");
 
         Assert.Equal((1, null), (_node.Status.Gaps, _node.Status.Problem));
+        Assert.Equal(2, Assert.Single(_node.Status.Missing ?? []).After.Revision);
+        Assert.Equal(53, _node.Status.Newest?.Revision);
         Assert.Equal(("before", "after"), (_node.Restore(new Moment(2)), _node.Restore(new Moment())));
         Assert.Matches(
             "gap after revision 2 .* compacted .* nearest moments .* revision 2 at .* and revision 52 at",

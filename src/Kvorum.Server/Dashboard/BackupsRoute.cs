@@ -1,0 +1,74 @@
+using System.Text.Json.Nodes;
+using Kvorum.Server.Doctor;
+using Kvorum.Server.Rest;
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server.Dashboard;
+
+/// <summary>
+/// What can be restored, and how: <c>GET /dashboard/backups</c>. It uses only the members' status, so it reads no
+/// archive and needs no quorum.
+/// </summary>
+internal sealed class BackupsRoute(ServerContext context, Func<NodeReport> ownReport)
+{
+    public RestRoute[] Routes() => [new(Verbs.Read, "/dashboard/backups", Access.Status, GetAsync)];
+
+    /// <param name="isForRoot">Only root gets the commands, which name the file of the archive's key.</param>
+    public static JsonObject Of(IReadOnlyList<NodeReport> nodes, string? keyPath, bool isForRoot)
+    {
+        // A former leader knows what it archived last, which matters most when there is no leader.
+        var source = nodes.Where(node => node.Archive is not null)
+            .MaxBy(node => (node.Archive?.Newest is not null, node.Archive?.IsWriting, node.Archive?.Newest?.Time));
+        var backups = nodes.Select(node => node.Backup is not { } backup ? null : Document(
+            node, backup, ("restore", backup.File is { } file
+                ? Command("snapshot", "restore", Path.Combine(backup.Directory, file))
+                : null)));
+        return new JsonObject
+        {
+            ["archive"] = source?.Archive is { } archive ? ArchiveOf(source, archive) : null,
+            ["backups"] = new JsonArray([.. backups.OfType<JsonObject>()]),
+            ["silent"] = new JsonArray([.. nodes.Where(node => node.Problem is not null).Select(node => node.Name)]),
+        };
+
+        JsonObject ArchiveOf(NodeReport node, ArchiveStatus archive)
+        {
+            string[] key = keyPath is null ? [] : ["--archive-key-file", keyPath];
+            var restore = archive.Newest is not { } newest ? null : Command(
+            [
+                "snapshot", "restore", archive.Location, "--timeline", newest.Timeline, .. key, "--at",
+                archive.Missing?.Any(gap => gap.After == newest) is true ? $"{newest.Revision}" : "latest",
+            ]);
+            ArchiveGap[] gaps =
+            [
+                .. nodes.SelectMany(one => one.Archive?.Missing ?? []).DistinctBy(gap => gap.After)
+                    .OrderByDescending(gap => gap.After.Time),
+            ];
+            return Document(
+                node, archive with { Missing = gaps }, ("restore", restore),
+                ("list", Command("backup", "list", archive.Location)));
+        }
+
+        string? Command(params string[] words) =>
+            isForRoot ? $"kvorum {string.Join(' ', words.Select(TypedText.ShellWord))}" : null;
+    }
+
+    private static JsonObject Document(NodeReport node, object status, params (string Name, string? Text)[] commands)
+    {
+        var document = ServerJson.ToObject(status);
+        document["node"] = node.Name;
+        Array.ForEach(commands, command => document[command.Name] = command.Text);
+        return document;
+    }
+
+    private async Task GetAsync(HttpContext http, RequestTarget target)
+    {
+        QueryOptions.Parse(target.Query, QueryFields.None);
+        var looks = await new FindingsWatch(context, ownReport).LookAtAllAsync(withSyncs: false, http.RequestAborted)
+            .ConfigureAwait(false);
+        var isForRoot = ClientRequest.Of(http).Caller.Check(new Need(Access.Root)) is Refusal.None;
+        var keyPath = context.Options.ArchiveKeyPath is { } path ? Path.GetFullPath(path) : null;
+        var document = Of([.. looks.Select(look => look.Report)], keyPath, isForRoot);
+        document["time"] = context.Time.GetUtcNow();
+        await JsonResponse.SendAsync(http, document).ConfigureAwait(false);
+    }
+}

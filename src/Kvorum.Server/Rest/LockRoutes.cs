@@ -1,0 +1,72 @@
+using System.Buffers.Text;
+using Kvorum.Node;
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server.Rest;
+
+/// <summary>Who holds and who waits: <c>/v1/locks</c> and <c>/v1/queues</c>.</summary>
+internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
+{
+    /// <summary>Rows per view. Between steps the scan holds no history and no thread.</summary>
+    private const int StepRowsMax = 4_096;
+
+    private static readonly TimeSpan ScanTimeMax = TimeSpan.FromSeconds(1);
+
+    public RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/v1/locks", Access.User, GetLocksAsync),
+        new(Verbs.Read, "/v1/queues", Access.User, GetQueuesAsync),
+    ];
+
+    private static (byte[] Prefix, byte[] From, int Limit) Parse(RequestTarget target)
+    {
+        var options = QueryOptions.Parse(target.Query, QueryFields.Prefix | QueryFields.Limit | QueryFields.Cursor);
+        return (options.Prefix, TenantJson.PositionOf(options.Cursor), options.Limit);
+    }
+
+    private async Task GetLocksAsync(HttpContext http, RequestTarget target)
+    {
+        var (request, (prefix, from, limit)) = (ClientRequest.Of(http), Parse(target));
+        var listing = await RunAsync(request, () => new LockScan(prefix, from, limit, currentMarks(), time))
+            .ConfigureAwait(false);
+        Contender[] contenders = [.. listing.Items.SelectMany(one => one.Contenders)];
+        var owners = await request.LeaseOwnersAsync([.. contenders.Select(one => Convert.ToInt64(one.Lease, 16))])
+            .ConfigureAwait(false);
+        var sight = new TenantSight(request.Caller);
+        foreach (var (contender, owner) in contenders.Zip(owners))
+        {
+            contender.User = owner is [_, ..] && sight.HasUser(owner) ? owner : null;
+        }
+
+        await JsonResponse.SendAsync(http, listing).ConfigureAwait(false);
+    }
+
+    private async Task GetQueuesAsync(HttpContext http, RequestTarget target)
+    {
+        var (request, (prefix, from, limit)) = (ClientRequest.Of(http), Parse(target));
+        var listing = await RunAsync(request, () => new QueueScan(prefix, from, limit, currentMarks(), time))
+            .ConfigureAwait(false);
+        await JsonResponse.SendAsync(http, listing).ConfigureAwait(false);
+    }
+
+    private async Task<Listing<T>> RunAsync<T>(ClientRequest request, Func<NameScan<T>> create)
+    {
+        await request.CatchUpAsync().ConfigureAwait(false);
+        await request.ReserveResultAsync(4L * NameScan<T>.BytesMax).ConfigureAwait(false);
+        var (scan, began) = (create(), time.GetTimestamp());
+        do
+        {
+            // Leaves the thread that completed the catch-up, and lets other requests run between steps.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            request.Cancel.ThrowIfCancellationRequested();
+            using var view = request.OpenView();
+
+            // After the view is open, so that the permissions are at least as new as its rows.
+            await request.Caller.RecheckRuleAsync().ConfigureAwait(false);
+            scan.Step(view, new TenantSight(request.Caller), StepRowsMax);
+        }
+        while (scan is { Next: not null, IsFull: false } // A small store is listed in full even on a busy machine.
+            && (scan.Rows < StepRowsMax || time.GetElapsedTime(began) < ScanTimeMax));
+        return new(time.GetUtcNow(), scan.Items, scan.Next is { } next ? Base64Url.EncodeToString(next) : null);
+    }
+}

@@ -1,0 +1,137 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using Kvorum.Kv;
+using Kvorum.Node;
+
+namespace Kvorum.Server.Rest;
+
+/// <summary>Finds locks, semaphores and elections, and tells who holds them (docs/formats.md, "Lock keys").</summary>
+internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax, LogMarks marks, TimeProvider time)
+    : NameScan<LockReport>(prefix, from, itemsMax, marks, time)
+{
+    /// <summary>The most contenders of one lock that are described.</summary>
+    public const int ContendersMax = 100;
+
+    private const int ClaimBytesMax = 4_096;
+    private const int IdLengthMax = 32;
+
+    /// <summary>Roughly, of a contender's numbers and times in JSON.</summary>
+    private const int ContenderBytes = 256;
+
+    private static readonly string[] Kinds = ["lock", "semaphore", "reader-writer-lock", "election"];
+
+    protected override int NameLengthOf(in Row row)
+    {
+        var slash = row.Header.Lease == 0 ? -1 : row.Key.LastIndexOf((byte)'/');
+        if (slash < 0 || row.Key.Length - slash - 1 > IdLengthMax)
+        {
+            return -1;
+        }
+
+        var id = Encoding.Latin1.GetString(row.Key[(slash + 1)..]);
+        return id == HexOf(row.Header.Lease) || TicketId().IsMatch(id) ? slash : -1;
+    }
+
+    protected override LockReport Describe(IEngineView view, TenantSight sight, byte[] folder)
+    {
+        var places = PlacesAt(view, folder, view.Revision);
+        var isPartial = IsPartial;
+        var shown = places.Take(ContendersMax).Select(place => Read(view, sight, folder, place)).ToList();
+        var claims = shown.Select(one => one.Claim).OfType<ClientClaim>().ToList();
+        var kind = claims.FirstOrDefault()?.Kvorum ?? (places is [{ IsTicket: true }, ..] ? KindIn(folder) : null)
+            ?? (shown.Exists(one => one.Value is not null) ? "election" : "lock");
+        var contenders = shown.Select((one, position) =>
+        {
+            var (place, asked) = (places[position], TimeOf(places[position].Token));
+            var limit = Math.Max(1, (one.Claim ?? claims.FirstOrDefault())?.Holders ?? 1);
+            var holds = !isPartial && places.Take(position).Count(place.WaitsFor) < limit;
+            var state = isPartial ? "unknown" : holds ? "holds" : "waits";
+            var since = holds ? HeldSince(view, folder, place, limit) : asked;
+            return new Contender(place.Id, HexOf(place.Lease), state, asked, since, one.Claim, one.Value);
+        });
+        return new(EncodedBytes.Of(folder.AsSpan(..^1)), kind, places.Count, isPartial, [.. contenders]);
+    }
+
+    private static string HexOf(long lease) => lease.ToString("x", CultureInfo.InvariantCulture);
+
+    /// <summary>Tickets are under KIND/NAME/.</summary>
+    private static string? KindIn(byte[] folder) =>
+        Encoding.Latin1.GetString(folder).Split('/') is [.., var kind, _, _] && Kinds.Contains(kind) ? kind : null;
+
+    private static ClientClaim? ClaimIn(in Row row)
+    {
+        try
+        {
+            return row.ValueLength <= ClaimBytesMax && row.Value.StartsWith("""{"kvorum":"""u8)
+                && ServerJson.Read<ClientClaim>(row.Value) is var claim && Kinds.Contains(claim.Kvorum)
+                    ? claim
+                    : null;
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>The last part of a key of Kvorum.DistributedLock.</summary>
+    [GeneratedRegex(@"\A[0-9a-f]{16}-[0-9]+[rx]\z")]
+    private static partial Regex TicketId();
+
+    /// <summary>Oldest first.</summary>
+    private List<Place> PlacesAt(IEngineView view, byte[] folder, long revision)
+    {
+        var places = new List<Place>();
+        Visit(view, folder, revision, (in row) =>
+        {
+            if (NameLengthOf(row) == folder.Length - 1)
+            {
+                var id = Encoding.Latin1.GetString(row.Key[folder.Length..]);
+                places.Add(new(id, row.Header.Lease, row.Header.CreateRevision));
+            }
+
+            return true;
+        });
+        return [.. places.OrderBy(place => place.Token)];
+    }
+
+    /// <summary>A candidate's claim is beside the folder, in a key that the caller may be unable to read.</summary>
+    private (ClientClaim? Claim, EncodedBytes? Value) Read(
+        IEngineView view, TenantSight sight, byte[] folder, Place place)
+    {
+        view.TryGet(place.KeyIn(folder), view.Revision, out var own);
+        byte[] besideKey = [.. folder.AsSpan(..^1), .. ".candidate."u8, .. Encoding.Latin1.GetBytes(place.Id)];
+        Row beside = default;
+        var isCandidate = sight.HasKey(besideKey) && view.TryGet(besideKey, view.Revision, out beside)
+            && beside.Header.Lease == place.Lease;
+        var claimed = isCandidate ? beside : own;
+        var claim = ClaimIn(claimed);
+        Charge(ContenderBytes + Math.Min(claimed.ValueLength, ClaimBytesMax));
+        var hasValue = isCandidate || (claim is null && own.ValueLength > 0);
+        return (claim, hasValue ? EncodedBytes.Of(own.Value, ValueBytesMax) : null);
+    }
+
+    /// <summary>A holder that had to wait got its turn when enough of those before it were deleted.</summary>
+    private RevisionTime HeldSince(IEngineView view, byte[] folder, Place holder, int limit)
+    {
+        var start = Math.Max(holder.Token, view.CompactedRevision);
+        long[] deletions =
+        [
+            .. PlacesAt(view, folder, start).TakeWhile(_ => !IsPartial).Where(holder.WaitsFor)
+                .Select(place => DeletionOf(view, place.KeyIn(folder), start) ?? long.MaxValue).Order(),
+        ];
+        return IsPartial ? TimeOf(view.Revision, isExact: false)
+            : deletions.Length < limit ? TimeOf(start, isExact: start == holder.Token)
+            : TimeOf(Math.Min(deletions[^limit], view.Revision));
+    }
+
+    private sealed record Place(string Id, long Lease, long Token)
+    {
+        public bool IsTicket => Id.Contains('-', StringComparison.Ordinal);
+
+        public bool WaitsFor(Place other) => other.Token < Token && !(Id[^1] == 'r' && other.Id[^1] == 'r');
+
+        public byte[] KeyIn(byte[] folder) => [.. folder, .. Encoding.Latin1.GetBytes(Id)];
+    }
+}

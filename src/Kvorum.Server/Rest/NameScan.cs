@@ -1,0 +1,124 @@
+using Kvorum.Kv;
+using Kvorum.Node;
+
+namespace Kvorum.Server.Rest;
+
+/// <summary>
+/// Finds structures that live under <c>NAME/</c> by the shape of their keys, step by step. Each is described from a
+/// single view, and only if the caller may read all of it.
+/// </summary>
+/// <param name="from">The first key to examine; empty for all.</param>
+internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, LogMarks marks, TimeProvider time)
+{
+    /// <summary>A listing ends once its names and values exceed this.</summary>
+    public const int BytesMax = 256 << 10;
+
+    /// <summary>Of a value, only the beginning is shown.</summary>
+    protected const int ValueBytesMax = 256;
+
+    private readonly RangeQuery _range = RangeQuery.Prefix(prefix);
+    private readonly HashSet<string> _seen = [];
+    private long _bytes;
+    private long _rowsBeforeName;
+
+    protected delegate bool RowTest(in Row row);
+
+    public List<T> Items { get; } = [];
+
+    /// <summary>The key at which the next step begins; null at the end.</summary>
+    public byte[]? Next { get; private set; } = from;
+
+    /// <summary>There is another name, and no room for it.</summary>
+    public bool IsFull { get; private set; }
+
+    /// <summary>Rows read so far.</summary>
+    public long Rows { get; private set; }
+
+    /// <summary>The most rows that are read to describe one name.</summary>
+    public int NameRowsMax { get; init; } = 250_000;
+
+    /// <summary>Whether the rows of the name being described are used up.</summary>
+    protected bool IsPartial => Rows - _rowsBeforeName > NameRowsMax;
+
+    /// <summary>Reads up to the next new name and describes it, or else <paramref name="rowsMax"/> rows.</summary>
+    public void Step(IEngineView view, TenantSight sight, int rowsMax)
+    {
+        var (start, rowsEnd) = (Next ?? [], Rows + rowsMax);
+        byte[]? folder = null;
+        Next = null;
+        var visitor = new Visitor((in row) =>
+        {
+            var length = NameLengthOf(row);
+            folder = length >= 0 && !IsDescribed(row.Key[..(length + 1)])
+                && row.Key[..(length + 1)].ToArray() is var found && sight.HasPrefix(found) ? found : null;
+            Next = ++Rows > rowsEnd || folder is not null ? row.Key.ToArray() : null;
+            return Next is null;
+        });
+        foreach (var (first, end) in TenantSight.Clip(sight.Readable, _range, start).TakeWhile(_ => Next is null))
+        {
+            view.Scan(TenantSight.RangeOf(first.Span, end.Span), view.Revision, ref visitor);
+        }
+
+        IsFull = folder is not null && (Items.Count == itemsMax || _bytes > BytesMax);
+        if (folder is not null && !IsFull)
+        {
+            _seen.Add(Convert.ToBase64String(folder));
+            (_rowsBeforeName, _bytes) = (Rows, _bytes + folder.Length);
+            Items.Add(Describe(view, sight, folder));
+        }
+        else if (folder is null && Next is not null)
+        {
+            Next = Skip(Next);
+        }
+    }
+
+    /// <returns>The length of NAME; -1 if this is no key of such a structure.</returns>
+    protected abstract int NameLengthOf(in Row row);
+
+    /// <param name="folder">NAME/.</param>
+    protected abstract T Describe(IEngineView view, TenantSight sight, byte[] folder);
+
+    /// <summary>Where to continue instead of at this key, if those up to there cannot reveal another name.</summary>
+    protected virtual byte[] Skip(byte[] key) => key;
+
+    protected bool IsDescribed(ReadOnlySpan<byte> folder) => _seen.Contains(Convert.ToBase64String(folder));
+
+    /// <summary>Visits the keys under a prefix, until <see cref="IsPartial"/>.</summary>
+    protected void Visit(IEngineView view, byte[] folder, long revision, RowTest visit)
+    {
+        var visitor = new Visitor((in row) =>
+        {
+            Rows++;
+            return !IsPartial && visit(row);
+        });
+        view.Scan(KeyRange.Between(folder, RangeQuery.Prefix(folder).RangeEnd.Span), revision, ref visitor);
+    }
+
+    /// <summary>The first deletion of a key after a revision; null if there is none.</summary>
+    protected long? DeletionOf(IEngineView view, byte[] key, long revision)
+    {
+        long? found = null;
+        var visitor = new Visitor((in row) =>
+        {
+            Rows++;
+            found = row.Header.IsTombstone ? row.Header.Mod.Main : null;
+            return found is null && !IsPartial;
+        });
+        Rows++;
+        view.ScanHistory(KeyRange.Between(key, [.. key, 0]), revision + 1, ref visitor);
+        return found;
+    }
+
+    /// <param name="isExact">False if the event happened at this revision or earlier.</param>
+    protected RevisionTime TimeOf(long revision, bool isExact = true) =>
+        marks.Of(revision) is { } mark
+            ? new(revision, DateTimeOffset.FromUnixTimeMilliseconds(mark.UntilMilliseconds), isExact && mark.IsPrecise)
+            : new(revision, time.GetUtcNow(), isExact); // It is being applied.
+
+    protected void Charge(int bytes) => _bytes += bytes;
+
+    private readonly struct Visitor(RowTest visit) : IRowVisitor
+    {
+        public bool Visit(in Row row) => visit(row);
+    }
+}
