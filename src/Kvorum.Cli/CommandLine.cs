@@ -63,6 +63,8 @@ internal static class CommandLine
         LabCommand.Create(LabReportCommand.Create()),
         LockCommand.Create(),
         ElectCommand.Create(),
+        ListingCommands.Locks(),
+        ListingCommands.Queues(),
         SnapshotCommand.Create(),
         BackupCommand.Create(),
         UndoCommand.Create(),

@@ -120,6 +120,10 @@ internal static partial class Help
         kvorum lock reports --wait 5s -- date
         kvorum elect scheduler host-7  # leads until Ctrl-C, once elected
         kvorum elect scheduler --listen
+        kvorum locks
+        kvorum locks reports --output json
+        kvorum queues
+        kvorum queues jobs/ --limit 10
         kvorum sim
         kvorum sim --seed 42 --trace run.jsonl
         kvorum sim --minutes 60 --output json

@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
+using Kvorum.Server;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Keys;
@@ -18,6 +19,8 @@ internal static class LeaseCommand
 
     /// <summary>Between two tries when no node answers.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500);
+
+    private static readonly TimeSpan UserWaitMax = TimeSpan.FromSeconds(3);
 
     public static Command Create() => new("lease", "Manage leases, which make keys expire.")
     {
@@ -66,7 +69,9 @@ internal static class LeaseCommand
 
     public static async Task<int> ShowAsync(KvorumClient cluster, long id, string format, CancellationToken cancel)
     {
-        Print(format, await cluster.FindLeaseAsync(id, cancel: cancel).ConfigureAwait(false) ?? throw NotFound(id));
+        var lease = await cluster.FindLeaseAsync(id, cancel: cancel).ConfigureAwait(false) ?? throw NotFound(id);
+        Print(format, lease, format == OutputFormat.Simple ? null : await UserOfAsync(cluster, lease, cancel)
+            .ConfigureAwait(false));
         return ExitCode.Done;
     }
 
@@ -149,7 +154,26 @@ internal static class LeaseCommand
     private static CommandFailedException NotFound(long id) =>
         new(ExitCode.NotFound, $"Lease {LeaseText.Of(id)} was not found; it may have expired.");
 
-    private static void Print(string format, LeaseState lease)
+    /// <summary>etcd's API does not say who was granted a lease, but the listing of its lock does.</summary>
+    /// <returns>Null unless it is a lock's lease and the first endpoint tells promptly.</returns>
+    private static async Task<string?> UserOfAsync(KvorumClient cluster, LeaseState lease, CancellationToken cancel)
+    {
+        var id = $"{lease.Id:x}";
+        var keys = lease.Keys.Select(one => one.ToString());
+        if (keys.FirstOrDefault(one => one.EndsWith($"/{id}", StringComparison.Ordinal)) is not { } key)
+        {
+            return null;
+        }
+
+        var request = RestRequest.Get($"/v1/locks?prefix={Uri.EscapeDataString(key)}");
+        var attempt = await cluster.SendToAsync(cluster.Options.Endpoints[0], request, UserWaitMax, cancel)
+            .ConfigureAwait(false);
+        return attempt.Answer is not { IsSuccess: true } response ? null
+            : NodeResponse.Read<Listing<LockReport>>(response.Body).Items.SelectMany(one => one.Contenders)
+                .FirstOrDefault(contender => contender.Lease == id)?.User;
+    }
+
+    private static void Print(string format, LeaseState lease, string? user)
     {
         switch (format)
         {
@@ -160,7 +184,7 @@ internal static class LeaseCommand
                     ["ttl_seconds"] = Seconds(lease.Ttl),
                     ["seconds_left"] = Seconds(lease.Left),
                     ["keys"] = lease.Keys.Select(key => new JsonObject().With("key", key)).ToJson(),
-                }));
+                }.WithOptional("user", user)));
                 break;
             case OutputFormat.Simple:
                 string[] cells =
@@ -179,6 +203,11 @@ internal static class LeaseCommand
                 }
 
                 Terminal.Output().Write(table);
+                if (user is not null)
+                {
+                    Console.WriteLine($"Granted to the user {ByteText.Shown(user)}. 'kvorum locks' shows its lock.");
+                }
+
                 break;
         }
     }

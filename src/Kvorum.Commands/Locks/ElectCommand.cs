@@ -32,7 +32,8 @@ internal static class ElectCommand
             var proclaimed = parsed.GetValue(value);
             if (proclaimed is null != parsed.GetValue(listen))
             {
-                throw new UsageException("elect: expected either a VALUE to proclaim or --listen");
+                throw new UsageException(
+                    "elect: expected either a VALUE to proclaim or --listen. 'kvorum locks' lists the elections.");
             }
 
             var wanted = KeyCalls.Required(parsed.GetRequiredValue(name), "NAME");

@@ -34,39 +34,51 @@ internal static class LockCommand
                 ? OptionText.Duration("--wait", text, 0, WaitMillisecondsMax)
                 : Timeout.InfiniteTimeSpan;
             var wanted = KeyCalls.Required(parsed.GetRequiredValue(name), "NAME");
+            var program = parsed.GetValue(run) ?? [];
+            var listed = LockVerbs.PrefixOf(parsed, wanted, program);
             using var cluster = await client.OpenAllAsync(parsed, cancel).ConfigureAwait(false);
+            if (listed is not null)
+            {
+                return await ListingCommands.LocksAsync(cluster, new(listed), locks.Output(parsed), cancel)
+                    .ConfigureAwait(false);
+            }
+
             var asked = new DistributedLock(cluster, wanted, locks.Ttl(parsed))
             {
                 OnWaiting = LockOptions.ReportWaiting,
             };
-            var program = parsed.GetValue(run) ?? [];
-            HeldLock? held = null;
-            try
-            {
-                var code = await Interruption.RunAsync(async stop =>
-                {
-                    held = await AcquireAsync(asked, patience, stop).ConfigureAwait(false);
-                    if (program.Length > 0)
-                    {
-                        return ExitCode.Done;
-                    }
-
-                    Console.WriteLine(LockOptions.Line(locks.Output(parsed), held.Key, held.Token, value: null));
-                    return await LockOptions.HoldAsync(held, stop).ConfigureAwait(false);
-                }).ConfigureAwait(false);
-                return held is not null && program.Length > 0
-                    ? await LockedCommand.RunAsync(program, held).ConfigureAwait(false)
-                    : code;
-            }
-            finally
-            {
-                if (held is not null)
-                {
-                    await held.DisposeAsync().ConfigureAwait(false);
-                }
-            }
+            return await RunAsync(asked, patience, program, locks.Output(parsed)).ConfigureAwait(false);
         });
         return command;
+    }
+
+    private static async Task<int> RunAsync(DistributedLock asked, TimeSpan patience, string[] program, string format)
+    {
+        HeldLock? held = null;
+        try
+        {
+            var code = await Interruption.RunAsync(async stop =>
+            {
+                held = await AcquireAsync(asked, patience, stop).ConfigureAwait(false);
+                if (program.Length > 0)
+                {
+                    return ExitCode.Done;
+                }
+
+                Console.WriteLine(LockOptions.Line(format, held.Key, held.Token, value: null));
+                return await LockOptions.HoldAsync(held, stop).ConfigureAwait(false);
+            }).ConfigureAwait(false);
+            return held is not null && program.Length > 0
+                ? await LockedCommand.RunAsync(program, held).ConfigureAwait(false)
+                : code;
+        }
+        finally
+        {
+            if (held is not null)
+            {
+                await held.DisposeAsync().ConfigureAwait(false);
+            }
+        }
     }
 
     private static async Task<HeldLock> AcquireAsync(DistributedLock asked, TimeSpan patience, CancellationToken stop)

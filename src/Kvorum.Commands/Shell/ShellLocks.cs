@@ -17,6 +17,12 @@ internal sealed class ShellLocks(ShellCluster cluster) : IAsyncDisposable
 
     public async Task<int> LockAsync(string name, CancellationToken cancel)
     {
+        if (LockVerbs.IsQuestion(name) && !Console.IsInputRedirected) // A script means the lock of that name.
+        {
+            _client ??= cluster.Open();
+            return await ListingCommands.LocksAsync(_client, new(""), OutputFormat.Table, cancel).ConfigureAwait(false);
+        }
+
         if (_held.ContainsKey(name) || _held.Count == LocksMax)
         {
             throw new CommandFailedException(ExitCode.Failed, _held.ContainsKey(name)
