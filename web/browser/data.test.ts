@@ -223,7 +223,7 @@ async function expectSmallLayout(page: Page): Promise<void> {
   expect(elements).toBeLessThan(5000);
 }
 
-test.each(largeValues)('a value of 1.5 MiB stays usable: %s', async (name, valueOf) => {
+test.each(largeValues)('a large value stays usable: %s', async (name, valueOf) => {
   const key = `large/${name}`;
   for (const version of [1, 2]) await put(key, valueOf(version));
   const { page, errors, panel } = await open(key);

@@ -1,8 +1,9 @@
 import type { Locator } from 'playwright-core';
 
-const bytesMax = 1_572_864;
+/** The largest value. A short run takes a fifth, which still exceeds every size at which the view changes its behaviour. */
+const bytesMax = process.env.KVORUM_LONG || import.meta.env.MODE === 'cost' ? 1_572_864 : 314_572;
 
-/** Values of the largest size, in the shapes that are hardest to show. */
+/** Large values, in the shapes that are hardest to show. */
 export const largeValues: [name: string, valueOf: (version: number) => Buffer<ArrayBuffer>][] = [
   ['bytes', (version) => Buffer.from(Uint8Array.from({ length: bytesMax }, (_, index) => (index * (index >> 8) + 31 * version) & 255))],
   ['one long line', (version) => Buffer.from(`{"a":"${`${version}`.repeat(bytesMax - 8)}"}`)],
