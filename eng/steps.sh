@@ -150,7 +150,7 @@ step_web() {
 step_browser() {
   need_node
   need chromium type chromium
-  local sample=(browser/{plain,data,auth,learn,tours})
+  local sample=(browser/{plain,data,auth,oncall,learn,tours})
   if is_long; then sample=(); fi
   cd web
   KVORUM_PROGRAM=$kvorum run_vitest --config vitest.browser.config.ts --outputFile="$RESULTS/browser.xml" "${sample[@]}"

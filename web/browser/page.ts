@@ -30,13 +30,13 @@ export function program(): string {
 }
 
 /** A real cluster in a directory of its own, with a lab unless told otherwise. */
-export async function startCluster(nodes: number, hasLab = true): Promise<Cluster> {
+export async function startCluster(nodes: number, hasLab = true, settings: Record<string, string> = {}): Promise<Cluster> {
   const directory = mkdtempSync(join(tmpdir(), 'kvorum-browser-'));
   const port = await freePorts(2 * nodes * 5);
   const child = spawn(
     program(),
     ['up', ...(hasLab ? ['--lab'] : []), '--nodes', `${nodes}`, '--port', `${port}`, '--data-dir', directory, '--output', 'json'],
-    { stdio: ['ignore', 'pipe', 'pipe'] });
+    { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...settings } });
   const stop = async () => {
     await end(child);
     rmSync(directory, { recursive: true, force: true });
@@ -83,6 +83,7 @@ export const loaded = {
   Time: '.time [data-node].leader',
   Data: '.rows li',
   Health: '.chart canvas',
+  'On call': '.on-call [role=status]',
   Users: '.users :text("No roles.")',
   Usage: '.usage:has(a:has-text("shop/")):not(:has-text("Loading…"))',
   Learn: '.tours',
@@ -147,7 +148,7 @@ export async function until<T>(what: string, ask: () => Promise<T | undefined | 
   }
 }
 
-async function end(child: ChildProcess): Promise<void> {
+export async function end(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const ended = new Promise((resolve) => child.once('exit', resolve));
   child.kill('SIGTERM');

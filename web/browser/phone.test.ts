@@ -43,6 +43,7 @@ test.each<[string, string, string, ((page: Page) => Promise<void>)?]>([
   ['data-key', 'data/shop%2F/shop%2Ftea%2Fgreen', '.value-view'],
   ['data-history', 'data/shop%2F/shop%2Ftea%2Fgreen', '.versions li', (page) => page.getByRole('tab', { name: 'History' }).click()],
   ['health', 'health', loaded.Health],
+  ['on-call', 'on-call', loaded['On call']],
   ['users', 'users', loaded.Users],
   ['usage', 'usage', loaded.Usage],
   ['learn', 'learn', loaded.Learn],

@@ -21,22 +21,24 @@ import { leaveTour } from './views/lab/tours/run';
 import { stopWriter, writer } from './views/lab/writer';
 import { Learn } from './views/learn/Learn';
 import { Manual } from './views/manual/Manual';
+import { OnCall } from './views/oncall/OnCall';
 import { Time } from './views/time/Time';
 import { Usage } from './views/usage/Usage';
 import { Users } from './views/users/Users';
 import { Welcome } from './Welcome';
 
 /** Each gets what stands behind its name in the route. */
-const views: Record<string, { title: string; view: ComponentType<{ rest: string[] }> }> = {
-  cluster: { title: 'Cluster', view: Cluster },
-  lab: { title: 'Lab', view: Lab },
-  time: { title: 'Time', view: Time },
-  data: { title: 'Data', view: Data },
-  health: { title: 'Health', view: Health },
-  users: { title: 'Users', view: Users },
-  usage: { title: 'Usage', view: Usage },
-  learn: { title: 'Learn', view: Learn },
-  manual: { title: 'Manual', view: Manual },
+const views: Record<string, { title: string; key: string; view: ComponentType<{ rest: string[] }> }> = {
+  cluster: { title: 'Cluster', key: '1', view: Cluster },
+  lab: { title: 'Lab', key: '2', view: Lab },
+  time: { title: 'Time', key: '3', view: Time },
+  data: { title: 'Data', key: '4', view: Data },
+  health: { title: 'Health', key: '5', view: Health },
+  'on-call': { title: 'On call', key: '0', view: OnCall },
+  users: { title: 'Users', key: '6', view: Users },
+  usage: { title: 'Usage', key: '7', view: Usage },
+  learn: { title: 'Learn', key: '8', view: Learn },
+  manual: { title: 'Manual', key: '9', view: Manual },
 };
 
 const isShowingKeys = signal(false);
@@ -75,7 +77,7 @@ function Dashboard() {
     window.scrollTo(0, 0);
   }, [shown]);
   useKeys('Everywhere', [
-    ...Object.entries(views).map(([name, one], index) => ({ key: String(index + 1), text: one.title, run: () => go(name) })),
+    ...Object.entries(views).map(([name, one]) => ({ key: one.key, text: one.title, run: () => go(name) })),
     { key: 'c', text: 'Clusters', run: () => { isShowingClusters.value = true; } },
     { key: '?', text: 'Keyboard shortcuts', run: () => { isShowingKeys.value = true; } },
   ]);

@@ -117,6 +117,14 @@ describe('a restart', () => {
 });
 
 describe('leader changes', () => {
+  it.each([[0, 1, 0], [0, 3, 0], [7, 3, 1]])('do not include the first election: with %i entries, term %i makes %i', (last, term, changes) => {
+    const series = seen([
+      state('n1', 0, { role: 'candidate', term, last }), state('n2', 1, { role: 'follower', leader: 'n1', term }),
+      state('n1', 1, { role: 'leader', term, last: last + 1 }),
+    ]);
+    expect(series.leaderChanges(start, start + 60_000)).toHaveLength(changes);
+  });
+
   it('are elections that were seen, once for each term', () => {
     const events = [
       state('n1', 0, { role: 'leader', term: 3 }), state('n2', 0, { role: 'follower', term: 3 }),

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { addPage, fullness, percentEncoded, prefixOf, rowsMax, sumLoad, type UsagePage, type UserUse, type WirePrefix } from '../src/views/usage/sums';
+import { quotaWords, addPage, fullness, percentEncoded, prefixOf, rowsMax, sumLoad, type UsagePage, type UserUse, type WirePrefix } from '../src/views/usage/sums';
 
 const row = (prefix: string, bytes: number): WirePrefix => ({ kind: 'prefix', prefix, encoding: 'utf-8', bytes, keys: 1, limits: {} });
 const page = (prefixes: WirePrefix[], next: string | null): UsagePage =>
@@ -29,4 +29,10 @@ test('a prefix goes back to the node as the bytes that came from it', () => {
 test('a quota is as full as its fullest limit', () => {
   const use = prefixOf(row('a/', 50));
   expect([{}, { bytes: 100, keys: 10 }, { bytes: 100, keys: 1 }, { keys: 0 }].map((limits) => fullness({ ...use, limits }))).toEqual([0, 0.5, 1, 1]);
+});
+
+test('a quota is given with its own use', () => {
+  const row = { name: 'a/', isKey: false, bytes: 1100, keys: 3 };
+  expect(quotaWords({ ...row, limits: { bytes: 64 << 20, keys: 10 } })).toBe('64 MiB (0% used), 10 keys (30% used)');
+  expect(quotaWords({ ...row, limits: {} })).toBe('');
 });

@@ -68,7 +68,9 @@ export class Series {
     // A winner loses its recording when it restarts, so its followers count as witnesses too. The first leader that a node knows of may
     // have been elected long before, unless it is the node itself.
     const before = this.ledTerms.get(event.n);
-    const isElection = before === undefined ? leader === event.n && state.nodes.get(event.n)?.told != null : term > before;
+    const own = state.nodes.get(event.n);
+    const isClustersFirst = term === 1 || (own?.last === 0 && Math.min(...this.ledTerms.values()) >= term);
+    const isElection = before === undefined ? leader === event.n && own?.told != null && !isClustersFirst : term > before;
     this.ledTerms.set(event.n, term);
     if (isElection) this.takeLeader({ t: event.t, node: leader, term });
     return false;

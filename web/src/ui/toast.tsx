@@ -28,6 +28,13 @@ function drop(id: number): void {
   toasts.value = toasts.value.filter((one) => one.id !== id);
 }
 
+/** A page without TLS has no clipboard, except on localhost. */
+export function CopyButton({ text, label }: { text: string; label?: string }) {
+  const copy = async () => navigator.clipboard.writeText(text);
+  const onClick = () => void copy().then(() => say('Copied'), () => say('The browser blocked copying. Select the text instead.', 'bad'));
+  return <Button label={label} onClick={onClick}>Copy</Button>;
+}
+
 export function Toasts() {
   return (
     <div class="toasts" role="status" aria-live="polite">

@@ -5,6 +5,7 @@ import type { Recording } from '../../recording/recording';
 import { count } from '../../recording/words';
 import { Button } from '../../ui/parts';
 import { Terms } from '../../ui/Terms';
+import { linesOf } from './entryLines';
 import { FollowWrite, type Followed } from './FollowWrite';
 import { logWindow, newestIndex, oldestIndex, type Cell, type LogRow } from './logWindow';
 import './log.css';
@@ -146,27 +147,6 @@ function Entry({ cell, replaced }: { cell: Cell; replaced?: LogCell }) {
       <span class="unseen">, term {cell.term}, {state}</span>
     </span>
   );
-}
-
-/** What it does, above to what; or a few words over both lines. */
-function linesOf({ text, term }: Cell): [string, string] {
-  if (text.startsWith('new leader')) return ['start of', `term ${term}`];
-  if (text.startsWith('membership')) return ['members', membersOf(text)];
-  const [, tourKey, value] = /^put tour\/(.*?)=(.*)$/.exec(text) ?? [];
-  if (value) return [`${tourKey} =`, value];
-  const [, verb, key] = /^(?:conditional )?(put|append|delete)(?: to)? (.*)$/.exec(text) ?? [];
-  if (!verb || key === undefined) return ['', text];
-  // There is little room, and keys of a folder differ in what stands behind it.
-  const name = key.lastIndexOf('/', key.length - 2) + 1;
-  return [`${verb} ${key.slice(0, name)}`, key.slice(name)];
-}
-
-/** The text lists the nodes ("membership: n1, n2 and n3; learners n4"), or counts them if that is too long. */
-function membersOf(text: string): string {
-  if (text.includes('(joint)')) return 'joint';
-  if (/; learners|, [1-9]\d* learners/.test(text)) return 'learner';
-  const voters = /: (\d+) voters/.exec(text)?.[1] ?? text.split(/, | and /).length;
-  return `${voters} ${voters === 1 ? 'voter' : 'voters'}`;
 }
 
 function Legend() {

@@ -143,7 +143,7 @@ function Rows({ listing, prefix, folder, selected, lit }: ListPanelProps & { lis
   const stop = listing.rows.find((row) => row.key === (focused ?? selected))?.key ?? listing.rows[0]?.key;
   return (
     <div class="rows-box">
-      <div class="rows-head small" aria-hidden="true"><span>Name</span><span>Versions</span><span>Revision</span></div>
+      <div class="rows-head small" aria-hidden="true"><span>Name</span>{listing.rows.some((row) => row.kind === 'key') && <><span>Versions</span><span>Revision</span></>}</div>
       <ul class="plain rows" data-arrows aria-label="Keys and folders" onKeyDown={move}>
         {listing.rows.map((row) => (
           <li key={row.key} class={lit.has(row.key) ? 'changed' : ''}>
@@ -167,8 +167,10 @@ function RowInside({ row, folder }: { row: Row; folder: Key }) {
     return (
       <>
         <Icon name="folder" />
-        <span class="cut"><KeyName name={name} /></span>
-        <span class="inside">{row.count === null ? '' : row.count < folderKeysMax ? keys(row.count) : `${count(folderKeysMax)} or more`}</span>
+        <span class="folder">
+          <span class="cut"><KeyName name={name} /></span>
+          <span class="inside">{row.count === null ? '' : row.count < folderKeysMax ? keys(row.count) : `${count(folderKeysMax)} or more keys`}</span>
+        </span>
       </>
     );
   }

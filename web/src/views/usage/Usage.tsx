@@ -1,14 +1,14 @@
-import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { identity, isAdmin } from '../../auth/session';
 import { info } from '../../failover';
 import { useKeys } from '../../keys';
 import { href } from '../../route';
 import { Badge, Button, Table, type Column } from '../../ui/parts';
+import { Panel, useReader } from '../../ui/reader';
 import { fromRoute, keyOfText, size, toRoute, type Key } from '../data/bytes';
 import { KeyName } from '../data/KeyName';
-import { readLevel, readLoad, readQuotas, useReader, type Result } from './api';
-import { fullness, rowsMax, type Limits, type PrefixUse, type UserUse } from './sums';
+import { readLevel, readLoad, readQuotas } from './api';
+import { fullness, quotaWords, rowsMax, type Limits, type PrefixUse, type UserUse } from './sums';
 import './usage.css';
 
 /** A longer prefix cannot be measured. */
@@ -34,22 +34,13 @@ export function Usage({ rest: [part = ''] }: { rest: string[] }) {
   );
 }
 
-function Panel<T>({ title, result, tools, children }: { title: string; result: Result<T>; tools?: ComponentChildren; children: (found: T) => ComponentChildren }) {
-  return (
-    <section class="panel">
-      <header><h2>{title}</h2><span class="push" />{tools}</header>
-      {result.problem ? <p class="trouble" role="alert">{result.problem}</p>
-        : result.found ? <div class="stack">{children(result.found)}</div>
-        : <p class="faint">Loading…</p>}
-    </section>
-  );
-}
-
-function prefixColumns(title: string, share: (row: PrefixUse) => number): Column<PrefixUse>[] {
+/** A quota has a column of its own, so that a share is never read as the use of a limit. */
+function prefixColumns(title: string, share: (row: PrefixUse) => number, rows: PrefixUse[]): Column<PrefixUse>[] {
+  const quota: Column<PrefixUse> = { title: 'Quota', isNumber: true, cell: (row) => quotaWords(row) };
   return [
     { title: 'Prefix', cell: (row) => <PrefixName row={row} /> },
-    { title: 'Size', isNumber: true, cell: (row) => of(row.bytes, row.limits.bytes, size) },
-    { title: 'Keys', isNumber: true, cell: (row) => of(row.keys, row.limits.keys) },
+    { title: 'Size', isNumber: true, cell: (row) => size(row.bytes) },
+    { title: 'Keys', isNumber: true, cell: (row) => count(row.keys) },
     {
       title,
       cell: (row) => {
@@ -57,6 +48,7 @@ function prefixColumns(title: string, share: (row: PrefixUse) => number): Column
         return <span class="share"><span aria-hidden="true"><i style={{ width: `${percent}%` }} /></span>{percent}%</span>;
       },
     },
+    ...rows.some((row) => quotaWords(row)) ? [quota] : [],
   ];
 }
 
@@ -92,7 +84,7 @@ function Store({ prefix, turn, onRefresh }: { prefix: Key; turn: number; onRefre
               {others > 0 && ` The ${rowsMax} largest entries are shown.`}
             </p>
             {rows.length > 0 && (
-              <Table caption="The largest prefixes and keys" rows={rows} keyOf={(row) => row.name} columns={prefixColumns('Share', (row) => row.bytes / total.bytes)} />
+              <Table caption="The largest prefixes and keys" rows={rows} keyOf={(row) => row.name} columns={prefixColumns(`Share of ${size(total.bytes)}`, (row) => row.bytes / total.bytes, rows)} />
             )}
           </>
         );
@@ -153,7 +145,7 @@ function Quotas({ turn }: { turn: number }) {
         return (
           <>
             {found.prefixes.length > 0 && (
-              <Table caption="The fullest quotas of prefixes" rows={found.prefixes.slice(0, rowsMax)} keyOf={(row) => row.name} columns={prefixColumns('Used', fullness)} />
+              <Table caption="The fullest quotas of prefixes" rows={found.prefixes.slice(0, rowsMax)} keyOf={(row) => row.name} columns={prefixColumns('Share of quota', fullness, found.prefixes)} />
             )}
             {users.length > 0 && <Table caption="Quotas of users" rows={users.slice(0, rowsMax)} keyOf={(row) => row.user} columns={limitColumns} />}
             <p class="soft">

@@ -1,7 +1,7 @@
-import { useEffect, useState } from 'preact/hooks';
 import { addressOf } from '../../clusters/list';
 import { info } from '../../failover';
 import { askJson, rootUrl } from '../../node';
+import type { Reader } from '../../ui/reader';
 import type { Key } from '../data/bytes';
 import {
   addPage, fullness, percentEncoded, prefixOf, rowsMax, sumLoad,
@@ -20,26 +20,6 @@ export interface Quotas {
 interface QuotaPage extends Omit<Quotas, 'prefixes'> {
   prefixes: WirePrefix[];
   next: string | null;
-}
-
-export interface Result<T> {
-  found?: T;
-  problem?: string;
-}
-
-type Reader<T> = (show: (result: Result<T>) => void, signal: AbortSignal) => Promise<void>;
-
-/** Runs a reader until the view is left or an input changes. */
-export function useReader<T>(read: Reader<T>, inputs: unknown[]): Result<T> {
-  const [result, setResult] = useState<Result<T>>({});
-  useEffect(() => {
-    const stop = new AbortController();
-    const show = (next: Result<T>) => { if (!stop.signal.aborted) setResult(next); };
-    show({});
-    read(show, stop.signal).catch((error: Error) => show({ problem: error.message }));
-    return () => stop.abort();
-  }, [rootUrl.value, ...inputs]);
-  return result;
 }
 
 /** Shows the sums so far after each page of the scan. */

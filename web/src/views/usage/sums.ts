@@ -1,4 +1,4 @@
-import { fromBase64, hex, keyOfText, type Key } from '../data/bytes';
+import { fromBase64, hex, keyOfText, size, type Key } from '../data/bytes';
 
 // The responses of /v1/usage and /v1/quotas, and how pages and nodes add up.
 
@@ -97,4 +97,14 @@ export function sumLoad(responses: NodeLoad[]): { nodes: string[]; users: UserUs
 export function fullness({ bytes, keys, limits }: PrefixUse): number {
   const share = (used: number, limit?: number) => limit === undefined ? 0 : limit === 0 ? Math.max(1, used) : used / limit;
   return Math.max(share(bytes, limits.bytes), share(keys, limits.keys));
+}
+
+/** "64 MiB (0% used), 10 keys (30% used)"; empty without a quota. */
+export function quotaWords(row: PrefixUse): string {
+  const { bytes, keys } = row.limits;
+  const part = (text: string, limits: Limits) => `${text} (${Math.floor(100 * fullness({ ...row, limits }))}% used)`;
+  return [
+    ...bytes === undefined ? [] : [part(size(bytes), { bytes })],
+    ...keys === undefined ? [] : [part(`${keys.toLocaleString('en-US')} ${keys === 1 ? 'key' : 'keys'}`, { keys })],
+  ].join(', ');
 }

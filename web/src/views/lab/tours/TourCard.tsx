@@ -1,7 +1,7 @@
 import { useEffect } from 'preact/hooks';
 import { href } from '../../../route';
 import { Button } from '../../../ui/parts';
-import { say } from '../../../ui/toast';
+import { CopyButton } from '../../../ui/toast';
 import { Answers } from '../Ask';
 import { tours } from './all';
 import { doStep, held, leaveTour, openTour, restartTour, shown, type Shown } from './run';
@@ -67,14 +67,11 @@ function StepView({ view, onAct }: { view: Shown; onAct?: () => void }) {
 }
 
 function Command({ text }: { text: string }) {
-  const copy = () => {
-    navigator.clipboard.writeText(text).then(() => say('Copied'), () => say('The browser blocked copying. Select the text instead.', 'bad'));
-  };
   return (
     <div class="command">
       <p>This page cannot start a process here. Run this in a terminal, and the tour will continue:</p>
       <pre tabIndex={0}>{text}</pre>
-      <Button onClick={copy}>Copy</Button>
+      <CopyButton text={text} />
     </div>
   );
 }

@@ -1,0 +1,103 @@
+import { askJson } from '../../node';
+import type { Reader } from '../../ui/reader';
+import { fromBase64, keyOfText, type Key } from '../data/bytes';
+import type { RevisionTime } from '../data/history';
+
+// The responses of /v1/locks, /v1/queues and /dashboard/backups.
+
+export interface Listing<T> {
+  time: string;
+  items: T[];
+  next: string | null;
+}
+
+export interface EncodedBytes {
+  text: string;
+  encoding: string;
+  size: number;
+}
+
+export interface Lock {
+  name: EncodedBytes;
+  kind: string;
+  count: number;
+  partial: boolean;
+  contenders: Contender[];
+}
+
+export interface Contender {
+  id: string;
+  state: 'holds' | 'waits' | 'unknown';
+  asked: RevisionTime;
+  since: RevisionTime;
+  user: string | null;
+  claim: { account: string | null; host: string | null; process: string | null; pid: number | null; time: string | null } | null;
+  value: EncodedBytes | null;
+}
+
+export interface Queue {
+  name: EncodedBytes;
+  depth: number;
+  taken: number;
+  delayed: number;
+  dead: number;
+  partial: boolean;
+  oldest: { since: RevisionTime; attempt: number; value: EncodedBytes } | null;
+}
+
+export interface ArchiveMoment {
+  timeline: string;
+  revision: number;
+  time: string;
+}
+
+export interface Archive {
+  node: string;
+  location: string;
+  is_writing: boolean;
+  is_postponed?: boolean;
+  revision: number | null;
+  problem: string | null;
+  newest?: ArchiveMoment;
+  missing: { after: ArchiveMoment; reason: string }[];
+  restore: string | null;
+  list: string | null;
+}
+
+export interface Backup {
+  node: string;
+  directory: string;
+  interval_seconds: number;
+  file: string | null;
+  age_seconds: number | null;
+  problem: string | null;
+  restore: string | null;
+}
+
+export interface Backups {
+  time: string;
+  archive: Archive | null;
+  backups: Backup[];
+  silent: string[];
+}
+
+export const decode = ({ text, encoding }: EncodedBytes): Key => encoding === 'base64' ? fromBase64(text) : keyOfText(text);
+
+const pauseMin = 3000;
+/** A slow scan is repeated less often, so that an open page keeps a node busy for a twentieth of the time at most. */
+const pausePerRead = 20;
+
+/** Reads again and again while the page is visible. */
+export const readOften = <T>(path: string): Reader<T> => async (show, signal) => {
+  for (let isFirst = true; !signal.aborted; isFirst = false) {
+    let pause = pauseMin;
+    if (isFirst || !document.hidden) {
+      const began = performance.now();
+      await askJson<T>(path, { signal }).then((found) => {
+        pause = Math.max(pause, pausePerRead * (performance.now() - began));
+        show({ found });
+      }, (error: Error) => show({ problem: error.message }));
+    }
+    await new Promise((resolve) => setTimeout(resolve, Math.min(pause, 30_000)));
+  }
+};
