@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Kvorum.Protocol.Sockets;
 using Kvorum.Server.OnePort;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
@@ -139,7 +138,7 @@ internal static class Listeners
             }
             else
             {
-                PortOwner.RequireFree(option, url, Resolve(url));
+                PortOwner.RequireFree(option, url, ListenAddresses.Of(url, urls));
             }
         }
     }
@@ -179,60 +178,6 @@ internal static class Listeners
         }
     }
 
-    /// <summary>
-    /// Where to listen for a URL: its address, both loopback addresses for localhost, or what its name resolves to.
-    /// </summary>
-    private static IEnumerable<IPEndPoint> Resolve(Uri url)
-    {
-        if (IPAddress.TryParse(url.IdnHost, out var literal))
-        {
-            return [new IPEndPoint(literal, url.Port)];
-        }
-
-        if (string.Equals(url.IdnHost, "localhost", StringComparison.OrdinalIgnoreCase))
-        {
-            var loopback = new IPEndPoint(IPAddress.Loopback, url.Port);
-            return url.Port == 0 || !HasLoopbackV6()
-                ? [loopback]
-                : [loopback, new IPEndPoint(IPAddress.IPv6Loopback, url.Port)];
-        }
-
-        try
-        {
-            var addresses = Reachable(Dns.GetHostAddresses(url.IdnHost));
-            return [.. addresses.Select(address => new IPEndPoint(address, url.Port))];
-        }
-        catch (SocketException error)
-        {
-            throw new IOException($"Cannot find the address to listen on for {url}: {SocketText.Of(error)}.", error);
-        }
-    }
-
-    /// <summary>
-    /// Those at which others find a name. A machine's own name resolves to its link-local addresses, too: nobody else
-    /// gets them from it, and for a second or two after a network came up they cannot be listened on.
-    /// </summary>
-    internal static IReadOnlyList<IPAddress> Reachable(IEnumerable<IPAddress> addresses)
-    {
-        var all = addresses.Distinct().ToArray();
-        var reachable = all.Where(address => !address.IsIPv6LinkLocal).ToArray();
-        return reachable.Length > 0 ? reachable : all;
-    }
-
-    private static bool HasLoopbackV6()
-    {
-        try
-        {
-            using var socket = new Socket(AddressFamily.InterNetworkV6, SocketType.Stream, ProtocolType.Tcp);
-            socket.Bind(new IPEndPoint(IPAddress.IPv6Loopback, 0));
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
-    }
-
     private static Places AddPlaces(WebApplicationBuilder builder)
     {
         var places = new Places();
@@ -261,7 +206,7 @@ internal static class Listeners
         [
             .. _all.Where(place => among?.Contains(place.Url, ReferenceEqualityComparer.Instance) != false)
                 .Select(place =>
-                    place.Listen.IPEndPoint is { } bound ? new($"{place.Url.Scheme}://{bound}") : place.Url),
+                    place.Listen.IPEndPoint is { } bound ? ListenAddresses.UrlOf(place.Url, bound) : place.Url),
         ];
 
         /// <summary>Binds each address once. It serves its first URL with TLS and its first without.</summary>
@@ -269,13 +214,15 @@ internal static class Listeners
             KestrelServerOptions kestrel, IReadOnlyList<Uri> urls, Action<IConnectionBuilder, Uri> serve,
             ConnectionBudget? budget = null)
         {
-            var addresses = urls.SelectMany(url => EndpointsOf(url).Select(endpoint => (Url: url, Endpoint: endpoint)))
+            var addresses = urls
+                .SelectMany(url => EndpointsOf(url, urls).Select(endpoint => (Url: url, Endpoint: endpoint)))
                 .GroupBy(place => place.Endpoint is IPEndPoint { Port: 0 } ? new object() : $"{place.Endpoint}");
             foreach (var address in addresses)
             {
                 kestrel.Listen(address.First().Endpoint, listen =>
                 {
                     _all.AddRange(address.Select(place => (listen, place.Url)));
+                    listen.Use(ListenAddresses.Unmap);
                     if (budget is not null)
                     {
                         listen.Use(next => budget.Use(next, address.Any(place => SocketUrl.IsSecure(place.Url))));
@@ -301,8 +248,9 @@ internal static class Listeners
             }
         }
 
-        private static IEnumerable<EndPoint> EndpointsOf(Uri url) =>
-            SocketUrl.IsUnix(url) ? [new UnixDomainSocketEndPoint(SocketUrl.PathOf(url))] : Resolve(url);
+        private static IEnumerable<EndPoint> EndpointsOf(Uri url, IReadOnlyList<Uri> all) => SocketUrl.IsUnix(url)
+            ? [new UnixDomainSocketEndPoint(SocketUrl.PathOf(url))]
+            : ListenAddresses.Of(url, all);
     }
 
     /// <summary>The embedding program owns signals and the end of the process.</summary>

@@ -104,6 +104,10 @@ public static class PortOwner
         try
         {
             using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            if (endpoint.Address.Equals(IPAddress.IPv6Any))
+            {
+                socket.DualMode = true; // As the listener will be.
+            }
 
             // Connections of a former process that linger do not count. On Windows and macOS they do not anyway, and
             // the option would let this socket share the port with a listener.

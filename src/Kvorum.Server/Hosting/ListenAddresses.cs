@@ -1,0 +1,99 @@
+using System.Net;
+using System.Net.Sockets;
+using Kvorum.Protocol.Sockets;
+using Microsoft.AspNetCore.Connections;
+
+namespace Kvorum.Server;
+
+/// <summary>The IP addresses that a listen URL stands for.</summary>
+internal static class ListenAddresses
+{
+    /// <summary>As in etcd, 0.0.0.0 and [::] both mean every address of every family that the machine has.</summary>
+    /// <param name="all">
+    /// The URLs of the same host. If one takes the port on a particular IPv6 address, 0.0.0.0 leaves IPv6 to it.
+    /// </param>
+    public static IEnumerable<IPEndPoint> Of(Uri url, IReadOnlyList<Uri> all)
+    {
+        if (!IsWildcard(url))
+        {
+            return Resolve(url);
+        }
+
+        var isIPv6Taken = url.Host is "0.0.0.0" && url.Port != 0 && all
+            .Where(other => other.Port == url.Port && !SocketUrl.IsUnix(other) && !IsWildcard(other))
+            .SelectMany(Resolve)
+            .Any(endpoint => endpoint.AddressFamily is AddressFamily.InterNetworkV6);
+        return [new IPEndPoint(Socket.OSSupportsIPv6 && !isIPv6Taken ? IPAddress.IPv6Any : IPAddress.Any, url.Port)];
+    }
+
+    /// <summary>The URL of a bound socket. A wildcard keeps its spelling.</summary>
+    public static Uri UrlOf(Uri url, IPEndPoint bound) =>
+        new(IsWildcard(url) ? $"{url.Scheme}://{url.Host}:{bound.Port}" : $"{url.Scheme}://{bound}");
+
+    /// <summary>The first connection middleware: a dual-stack socket reports 10.0.0.1 as ::ffff:10.0.0.1.</summary>
+    public static ConnectionDelegate Unmap(ConnectionDelegate next) => connection =>
+    {
+        connection.LocalEndPoint = Unmapped(connection.LocalEndPoint);
+        connection.RemoteEndPoint = Unmapped(connection.RemoteEndPoint);
+        return next(connection);
+    };
+
+    /// <summary>
+    /// Those at which others find a name. A machine's own name resolves to its link-local addresses, too: nobody else
+    /// gets them from it, and for a second or two after a network came up they cannot be listened on.
+    /// </summary>
+    public static IReadOnlyList<IPAddress> Reachable(IEnumerable<IPAddress> addresses)
+    {
+        var all = addresses.Distinct().ToArray();
+        var reachable = all.Where(address => !address.IsIPv6LinkLocal).ToArray();
+        return reachable.Length > 0 ? reachable : all;
+    }
+
+    private static bool IsWildcard(Uri url) => url.Host is "0.0.0.0" or "[::]";
+
+    private static EndPoint? Unmapped(EndPoint? endpoint) =>
+        endpoint is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped
+            ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port)
+            : endpoint;
+
+    /// <summary>A URL's address, both loopback addresses for localhost, or what its name resolves to.</summary>
+    private static IEnumerable<IPEndPoint> Resolve(Uri url)
+    {
+        if (IPAddress.TryParse(url.IdnHost, out var literal))
+        {
+            return [new IPEndPoint(literal, url.Port)];
+        }
+
+        if (string.Equals(url.IdnHost, "localhost", StringComparison.OrdinalIgnoreCase))
+        {
+            var loopback = new IPEndPoint(IPAddress.Loopback, url.Port);
+            return url.Port == 0 || !HasLoopbackV6()
+                ? [loopback]
+                : [loopback, new IPEndPoint(IPAddress.IPv6Loopback, url.Port)];
+        }
+
+        try
+        {
+            var addresses = Reachable(Dns.GetHostAddresses(url.IdnHost));
+            return [.. addresses.Select(address => new IPEndPoint(address, url.Port))];
+        }
+        catch (SocketException error)
+        {
+            throw new IOException($"Cannot find the address to listen on for {url}: {SocketText.Of(error)}.", error);
+        }
+    }
+
+    private static bool HasLoopbackV6()
+    {
+        try
+        {
+            using var socket = new Socket(AddressFamily.InterNetworkV6, SocketType.Stream, ProtocolType.Tcp);
+            socket.Bind(new IPEndPoint(IPAddress.IPv6Loopback, 0));
+            return true;
+        }
+        catch (SocketException)
+        {
+            return false;
+        }
+    }
+}
