@@ -9,6 +9,7 @@ using Kvorum.Commands.Auth;
 using Kvorum.Commands.Backup;
 using Kvorum.Commands.Doctor;
 using Kvorum.Commands.Keys;
+using Kvorum.Commands.Kubernetes;
 using Kvorum.Commands.Lab;
 using Kvorum.Commands.Locks;
 using Kvorum.Commands.Members;
@@ -69,6 +70,7 @@ internal static class CommandLine
         BackupCommand.Create(),
         UndoCommand.Create(),
         EngineCommand.Create(),
+        RolloutCommand.Create(),
         BenchCommand.Create(),
         SimCommand.Create(),
         VerifyCommand.Create(),

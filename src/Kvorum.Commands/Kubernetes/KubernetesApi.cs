@@ -1,0 +1,107 @@
+using System.Net;
+using System.Text.Json.Nodes;
+using Kvorum.Client;
+
+namespace Kvorum.Commands.Kubernetes;
+
+/// <summary>The API server, as the service account of this pod reaches it in the pod's namespace.</summary>
+internal sealed class KubernetesApi : IDisposable
+{
+    private const string Account = "/var/run/secrets/kubernetes.io/serviceaccount";
+    private const int ResponseBytesMax = 4 * 1024 * 1024;
+
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(20);
+
+    private readonly HttpClient _http;
+    private readonly string _namespace;
+
+    /// <exception cref="UsageException">This is no pod with a service account.</exception>
+    public KubernetesApi()
+    {
+        if (Environment.GetEnvironmentVariable("KUBERNETES_SERVICE_HOST") is not { Length: > 0 } host
+            || !ushort.TryParse(Environment.GetEnvironmentVariable("KUBERNETES_SERVICE_PORT"), out var port)
+            || !File.Exists($"{Account}/token"))
+        {
+            throw new UsageException(
+                $"Expected a pod, with KUBERNETES_SERVICE_HOST, KUBERNETES_SERVICE_PORT and {Account}/token.");
+        }
+
+        _namespace = File.ReadAllText($"{Account}/namespace").Trim();
+        _http = new HttpClient(new SocketsHttpHandler
+        {
+            UseProxy = false,
+            SslOptions = KvorumTls.FromFiles($"{Account}/ca.crt"),
+        })
+        {
+            BaseAddress = new UriBuilder(Uri.UriSchemeHttps, host, port).Uri,
+            Timeout = RequestTimeout,
+            MaxResponseContentBufferSize = ResponseBytesMax,
+        };
+    }
+
+    public Task<JsonNode?> GetStatefulSetAsync(string name, CancellationToken cancel) =>
+        SendAsync(HttpMethod.Get, StatefulSetPath(name), body: null, cancel);
+
+    public Task<JsonNode?> GetPodAsync(string name, CancellationToken cancel) =>
+        SendAsync(HttpMethod.Get, PodPath(name), body: null, cancel);
+
+    /// <summary>Makes the controller create pods from the newest template.</summary>
+    public Task AdoptRevisionAsync(JsonNode set, CancellationToken cancel) => SendAsync(
+        HttpMethod.Patch, $"{StatefulSetPath($"{set["metadata"]?["name"]}")}/status",
+        new JsonObject
+        {
+            ["metadata"] = AsSeen(set),
+            ["status"] = new JsonObject { ["currentRevision"] = $"{set["status"]?["updateRevision"]}" },
+        },
+        cancel);
+
+    public Task DeleteAsync(JsonNode pod, CancellationToken cancel) => SendAsync(
+        HttpMethod.Delete, PodPath($"{pod["metadata"]?["name"]}"), new JsonObject { ["preconditions"] = AsSeen(pod) },
+        cancel);
+
+    /// <summary>Fails if the disruption budget is used up, for example by a drain.</summary>
+    public Task EvictAsync(JsonNode pod, CancellationToken cancel) => SendAsync(
+        HttpMethod.Post, $"{PodPath($"{pod["metadata"]?["name"]}")}/eviction",
+        new JsonObject
+        {
+            ["apiVersion"] = "policy/v1",
+            ["kind"] = "Eviction",
+            ["metadata"] = new JsonObject { ["name"] = $"{pod["metadata"]?["name"]}" },
+            // An eviction first changes the pod, so its version cannot be a condition.
+            ["deleteOptions"] = new JsonObject
+            {
+                ["preconditions"] = new JsonObject { ["uid"] = $"{pod["metadata"]?["uid"]}" },
+            },
+        },
+        cancel);
+
+    public void Dispose() => _http.Dispose();
+
+    /// <summary>The condition that an object has not changed since it was read.</summary>
+    private static JsonObject AsSeen(JsonNode seen) =>
+        new() { ["resourceVersion"] = $"{seen["metadata"]?["resourceVersion"]}" };
+
+    private string StatefulSetPath(string name) => $"/apis/apps/v1/namespaces/{_namespace}/statefulsets/{name}";
+
+    private string PodPath(string name) => $"/api/v1/namespaces/{_namespace}/pods/{name}";
+
+    /// <returns>Null if the object does not exist.</returns>
+    /// <exception cref="HttpRequestException">Any other failure.</exception>
+    private async Task<JsonNode?> SendAsync(HttpMethod method, string path, JsonObject? body, CancellationToken cancel)
+    {
+        using var request = new HttpRequestMessage(method, path);
+        var token = await File.ReadAllTextAsync($"{Account}/token", cancel).ConfigureAwait(false); // It is rotated.
+        request.Headers.Authorization = new("Bearer", token.Trim());
+        var type = method == HttpMethod.Patch ? "application/merge-patch+json" : "application/json";
+        request.Content = body is null ? null : new StringContent(body.ToJsonString(), null, type);
+        using var response = await _http.SendAsync(request, cancel).ConfigureAwait(false);
+        var text = await response.Content.ReadAsStringAsync(cancel).ConfigureAwait(false);
+        var document = response.Content.Headers.ContentType?.MediaType is "application/json"
+            ? JsonNode.Parse(text)
+            : null;
+        return response.StatusCode is HttpStatusCode.NotFound ? null
+            : response.IsSuccessStatusCode ? document
+            : throw new HttpRequestException(
+                $"{method} {path} returned {(int)response.StatusCode}: {document?["message"]?.ToString() ?? text}");
+    }
+}

@@ -1,0 +1,83 @@
+using System.Text.Json.Nodes;
+
+namespace Kvorum.Commands.Kubernetes;
+
+/// <summary>What brings the pods of a StatefulSet closer to its template without stopping a needed member.</summary>
+internal abstract record RolloutStep
+{
+    /// <summary>Longer than an election or a restart, during which a pod that is not ready may still vote.</summary>
+    public static readonly TimeSpan OutageMin = TimeSpan.FromMinutes(1);
+
+    /// <summary>The step that needs no look at the pods, if there is one.</summary>
+    public static RolloutStep? Of(JsonNode set)
+    {
+        var status = set["status"];
+        if ((long?)status?["observedGeneration"] != (long?)set["metadata"]?["generation"])
+        {
+            return new Wait("the StatefulSet controller");
+        }
+
+        if ((string?)status?["currentRevision"] != (string?)status?["updateRevision"])
+        {
+            return new AdoptRevision();
+        }
+
+        return IsAvailable(set) && (int?)status?["updatedReplicas"] == ReplicasOf(set) ? new Done() : null;
+    }
+
+    /// <param name="pods">By ordinal; null for one that does not exist.</param>
+    public static RolloutStep Of(JsonNode set, IReadOnlyList<JsonNode?> pods, DateTimeOffset now)
+    {
+        var revision = (string?)set["status"]?["updateRevision"];
+        var outdated = pods.OfType<JsonNode>().Reverse().Where(pod => !IsTerminating(pod))
+            .Where(pod => (string?)pod["metadata"]?["labels"]?["controller-revision-hash"] != revision)
+            .ToArray();
+
+        // The new template may be the repair, so these go first.
+        var hasQuorum = pods.Count(IsReady) > pods.Count / 2;
+        if (outdated.FirstOrDefault(pod => !IsReady(pod) && (hasQuorum || IsDown(pod, now))) is { } failed)
+        {
+            return new Delete(failed);
+        }
+
+        var missing = Enumerable.Range(0, pods.Count).Where(ordinal => !IsReady(pods[ordinal])).ToArray();
+        if (missing.Length > 0)
+        {
+            return new Wait(string.Join(", ", missing.Select(ordinal => PodName(set, ordinal))));
+        }
+
+        return outdated is [var next, ..] && IsAvailable(set) ? new Evict(next) : new Wait("all pods to be available");
+    }
+
+    public static int ReplicasOf(JsonNode set) => (int?)set["spec"]?["replicas"] ?? 0;
+
+    public static string PodName(JsonNode set, int ordinal) => $"{set["metadata"]?["name"]}-{ordinal}";
+
+    /// <summary>Every pod has been ready for minReadySeconds, and none is left from a larger cluster.</summary>
+    private static bool IsAvailable(JsonNode set) =>
+        (int?)set["status"]?["replicas"] == ReplicasOf(set)
+        && (int?)set["status"]?["availableReplicas"] == ReplicasOf(set);
+
+    private static bool IsTerminating(JsonNode pod) => pod["metadata"]?["deletionTimestamp"] is not null;
+
+    private static bool IsReady(JsonNode? pod) =>
+        pod is not null && !IsTerminating(pod) && (string?)ReadyCondition(pod)?["status"] == "True";
+
+    private static bool IsDown(JsonNode pod, DateTimeOffset now) =>
+        pod["status"]?["containerStatuses"]?.AsArray().All(one => one?["state"]?["running"] is not null) is not true
+        || now - (DateTimeOffset?)ReadyCondition(pod)?["lastTransitionTime"] >= OutageMin;
+
+    private static JsonNode? ReadyCondition(JsonNode pod) =>
+        pod["status"]?["conditions"]?.AsArray().FirstOrDefault(condition => (string?)condition?["type"] == "Ready");
+
+    public sealed record Done : RolloutStep;
+
+    public sealed record Wait(string For) : RolloutStep;
+
+    public sealed record AdoptRevision : RolloutStep;
+
+    /// <summary>A pod that the quorum does not need. The disruption budget may refuse to evict it.</summary>
+    public sealed record Delete(JsonNode Pod) : RolloutStep;
+
+    public sealed record Evict(JsonNode Pod) : RolloutStep;
+}

@@ -1,0 +1,63 @@
+using System.Text.Json.Nodes;
+using Kvorum.Commands.Kubernetes;
+
+namespace Kvorum.Commands.Tests;
+
+/// <summary>The states that the chart's tests cannot hold a real cluster in.</summary>
+public sealed class RolloutStepTests
+{
+    private static readonly DateTimeOffset Now = DateTimeOffset.UnixEpoch.AddDays(1);
+
+    /// <param name="pods">Each pod's revision and state. "unready" has just failed its probe, "stuck" long ago.</param>
+    [Theory]
+    [InlineData("old:ready old:ready old:ready", 3, 3, "evict k-2")]
+    [InlineData("old:ready old:ready new:ready", 3, 3, "evict k-1")]
+    [InlineData("old:ready old:ready new:ready", 3, 2, "wait")] // Not yet for minReadySeconds.
+    [InlineData("old:ready old:ready old:ready", 5, 3, "wait")] // Removed members' pods remain.
+    [InlineData("new:unready old:ready old:ready", 3, 3, "wait")] // The status lags.
+    [InlineData("old:terminating old:ready old:ready", 3, 3, "wait")]
+    [InlineData("none old:ready old:ready", 3, 3, "wait")]
+    [InlineData("old:ready old:unready old:ready", 3, 2, "delete k-1")]
+    [InlineData("new:crashed old:unready old:ready", 3, 1, "wait")] // It may be the second vote.
+    [InlineData("old:unready old:unready old:unready", 3, 0, "wait")] // An election.
+    [InlineData("old:crashed old:unready old:ready", 3, 1, "delete k-0")]
+    [InlineData("old:pending old:pending new:pending", 3, 0, "delete k-1")]
+    [InlineData("old:stuck old:stuck old:stuck", 3, 0, "delete k-2")]
+    [InlineData("old:ready", 1, 1, "evict k-0")]
+    public void No_step_stops_a_pod_that_may_be_needed(string pods, int existing, int available, string expected)
+    {
+        var states = pods.Split(' ');
+        var set = JsonNode.Parse($$"""
+            { "metadata": { "name": "k" }, "spec": { "replicas": {{states.Length}} },
+              "status": { "updateRevision": "new", "replicas": {{existing}}, "availableReplicas": {{available}} } }
+            """);
+        Assert.NotNull(set);
+
+        Assert.Equal(expected, RolloutStep.Of(set, [.. states.Select(PodOf)], Now) switch
+        {
+            RolloutStep.Evict(var pod) => $"evict {pod["metadata"]?["name"]}",
+            RolloutStep.Delete(var pod) => $"delete {pod["metadata"]?["name"]}",
+            RolloutStep.Wait => "wait",
+            var other => $"{other}",
+        });
+    }
+
+    private static JsonNode? PodOf(string text, int ordinal)
+    {
+        if (text.Split(':') is not [var revision, var state])
+        {
+            return null;
+        }
+
+        var status = $$"""
+            { "containerStatuses": [{ "state": { "{{(state is "crashed" ? "waiting" : "running")}}": {} } }],
+              "conditions": [{ "type": "Ready", "status": "{{state is "ready" or "terminating"}}",
+                "lastTransitionTime": "{{(state is "stuck" ? Now - RolloutStep.OutageMin : Now):s}}Z" }] }
+            """;
+        return JsonNode.Parse($$"""
+            { "metadata": { "name": "k-{{ordinal}}", "labels": { "controller-revision-hash": "{{revision}}" },
+                "deletionTimestamp": {{(state is "terminating" ? $"\"{Now:s}Z\"" : "null")}} },
+              "status": {{(state is "pending" ? "{}" : status)}} }
+            """);
+    }
+}
