@@ -95,7 +95,8 @@ from_conda() {
 
 install_packages
 has_node || from_conda node nodejs=22 # Debian 12's is too old for the dashboard's tools.
-has kube-apiserver kubectl helm || from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4
+has kube-apiserver kube-controller-manager kubectl helm ||
+  from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4
 has weed || from_conda seaweedfs seaweedfs=4.18 # An S3 server.
 if [[ " $* " == *" --long "* ]]; then
   fetch qemu apt_install qemu-user libc6-arm64-cross libstdc++6-arm64-cross

@@ -5,6 +5,7 @@ resources:
   - members.yaml
   - services.yaml
   - statefulset.yaml
+  - rollout.yaml
   - disruption.yaml
   - network.yaml
 images:

@@ -4,11 +4,14 @@ kind: StatefulSet
 metadata:
   name: kvorum
   labels: { app.kubernetes.io/name: kvorum }
+  annotations: { kvorum/chart: "kvorum", kvorum/revision: "1" }
 spec:
   replicas: 3 # Must match the ConfigMap kvorum-members.
   serviceName: kvorum-nodes
   podManagementPolicy: Parallel # The first leader is elected when all have connected.
   minReadySeconds: 5 # A member that lost its data is ready shortly before it votes again.
+  # Above every ordinal, because Kubernetes would stop a member while another is down. kvorum-rollout does it.
+  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 9 } }
   selector:
     matchLabels: { app.kubernetes.io/name: kvorum }
   template:
@@ -42,6 +45,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
           args: [serve]
+          workingDir: /tmp # For the files of commands under 'kubectl exec'.
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
@@ -98,6 +102,9 @@ spec:
               memory: 1Gi
           volumeMounts:
             - { name: data, mountPath: /var/lib/kvorum }
+            - { name: kvorum-tmp, mountPath: /tmp }
+      volumes:
+        - { name: kvorum-tmp, emptyDir: {} }
   volumeClaimTemplates:
     - metadata:
         name: data

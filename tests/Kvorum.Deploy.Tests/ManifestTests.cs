@@ -17,7 +17,10 @@ public sealed class ManifestTests
         Assert.True(code == 0, output);
         var kinds = output.Split('\n').Where(line => line.StartsWith("kind: ", StringComparison.Ordinal));
         Assert.Equal(
-            ["ConfigMap", "NetworkPolicy", "PodDisruptionBudget", "Service", "Service", "StatefulSet"],
+            [
+                "ConfigMap", "Deployment", "NetworkPolicy", "PodDisruptionBudget", "Role", "RoleBinding", "Service",
+                "Service", "ServiceAccount", "StatefulSet",
+            ],
             kinds.Select(line => line["kind: ".Length..]).Order(StringComparer.Ordinal));
     }
 

@@ -64,6 +64,13 @@ internal sealed class Sandbox : IDisposable
         ["--target", _pid, "--net", "--mount", "--pid", "bash", "-c", $"cd '{Repository.Root}' && {line}"],
         _environment);
 
+    /// <summary>Starts a program there. It is the only child of the returned process.</summary>
+    public KvorumProcess Start(IEnumerable<string> command) =>
+        KvorumProcess.Start("nsenter", ["--target", _pid, "--net", "--mount", "--pid", .. command], _environment);
+
+    /// <summary>How this process reaches one of its paths.</summary>
+    public string Outside(string path) => $"/proc/{_pid}/root{path}";
+
     public void Dispose()
     {
         _outer.StandardInput.Close();

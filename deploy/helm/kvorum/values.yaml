@@ -1,5 +1,9 @@
 # See docs/guide/helm.md, whose table is generated from this file: keep each value on one line, below its comment.
 
+# For a parent chart's `condition`. This chart ignores it.
+enabled: true
+# The name of the objects. Empty: from the release's name and the alias. Fixed at installation.
+fullnameOverride: ""
 # Members, from 1 to 9. Three tolerate one failure, and five tolerate two.
 replicaCount: 3
 
@@ -61,8 +65,12 @@ backup:
 restore:
   # A claim that all members can mount, with a backup to start from. Only `helm install` uses it.
   existingClaim: ""
-  # The backup's path in that volume.
+  # The path of a backup or an archive in that volume. Or, without a claim, an archive's `s3://` URL.
   file: ""
+  # The archive's moment: a revision, `@` and a Unix time, or a time such as `2030-01-02T14:30:05Z`. Empty: its end.
+  at: ""
+  # The archive's timeline, if the restore asks for one.
+  timeline: ""
 
 metrics:
   serviceMonitor:
@@ -90,6 +98,10 @@ networkPolicy:
   # Who else may reach the metrics port, if there is a ServiceMonitor. The default is every namespace.
   metricsFrom: [{ namespaceSelector: {} }]
 
+# Let Kubernetes replace the pods, which can cost the quorum while a member is down.
+unguardedRollout: false
+# An existing ServiceAccount for the members, such as one with access to a bucket. Empty: the namespace's default.
+serviceAccountName: ""
 # The memory limit decides the default quota. A CPU limit would delay heartbeats.
 resources: { requests: { cpu: 500m, memory: 1Gi }, limits: { memory: 1Gi } }
 # The pods' user and groups. Set each to `null` where the platform assigns them.

@@ -13,11 +13,38 @@ internal static class Chart
     {
         var helm = Tool.Require("helm", "conda-forge package kubernetes-helm");
         using var home = new TemporaryDirectory();
-        return await Tool.TryRunAsync(TimeSpan.FromMinutes(3), helm, arguments, new Dictionary<string, string>
+        return await Tool.TryRunAsync(TimeSpan.FromMinutes(6), helm, arguments, new Dictionary<string, string>
         {
             ["HOME"] = home.Path,
             ["KUBECONFIG"] = kubeconfig ?? home.At("none"),
         });
+    }
+
+    /// <summary>A directory with the folder deploy of a release. Skips the test in a clone without it.</summary>
+    public static async Task<TemporaryDirectory> CheckOutAsync(string release)
+    {
+        var commit = ReleasedBuild.CommitOf(release);
+        Assert.SkipUnless(
+            (await Tool.TryRunAsync(Wait.Usual, "git", ["cat-file", "-e", commit])).Code == 0,
+            $"This clone lacks commit {commit}.");
+        var directory = new TemporaryDirectory();
+        await Tool.RunAsync(
+            "sh", Repository.Root, "-c", $"git archive {commit} deploy | tar -x -C \"$0\"", directory.Path);
+        return directory;
+    }
+
+    /// <summary>The chart "shop", which depends on a chart under each of these names.</summary>
+    public static async Task<TemporaryDirectory> ParentAsync(string chart, params string[] aliases)
+    {
+        var parent = new TemporaryDirectory();
+        await Tool.RunAsync("cp", parent.Path, "-r", chart, Directory.CreateDirectory(parent.At("charts")).FullName);
+        await File.WriteAllLinesAsync(parent.At("Chart.yaml"),
+        [
+            "apiVersion: v2", "name: shop", "version: 1.0.0", "dependencies:",
+            .. aliases.Select(alias =>
+                $"  - {{ name: kvorum, version: '>=0.0.0-0', alias: {alias}, condition: {alias}.enabled }}"),
+        ]);
+        return parent;
     }
 
     public static async Task<string> RenderAsync(params string[] flags)

@@ -29,6 +29,9 @@ public sealed class ChartTests
     [InlineData("tls.peer.issuerRef.name=a,tls.peer.existingSecret=b", "tls.peer: expected existingSecret or")]
     [InlineData("tls.client.requireCertificate=true", "tls.client.requireCertificate: expected")]
     [InlineData("restore.file=backup.db", "restore: expected both")]
+    [InlineData("restore.file=s3://b/p,restore.existingClaim=old", "restore: expected no existingClaim")]
+    [InlineData("restore.file=s3://b/p,restore.at=10m ago", "/restore/at")]
+    [InlineData("restore.at=7", "restore: expected a file")]
     [InlineData("settings.data-dir=/tmp", "settings.data-dir: expected")]
     [InlineData("settings.auto-join=false", "settings.auto-join: expected")]
     [InlineData(@"podLabels.app\.kubernetes\.io/name=other", "podLabels: expected")]
@@ -37,6 +40,25 @@ public sealed class ChartTests
         var (code, output) = await Chart.TryHelmAsync(null, "template", "kvorum", Chart.Folder, "--set", values);
         Assert.Equal(1, code);
         Assert.Contains(message, output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Each_enabled_alias_of_a_dependency_has_names_of_its_own()
+    {
+        using var parent = await Chart.ParentAsync(Repository.At(Chart.Folder), "kvorum", "Hot_Cache", "named", "off2");
+        var (code, output) = await Chart.TryHelmAsync(
+            null, "template", "shop", parent.Path, "--set=kvorum.enabled=true,off2.enabled=false",
+            "--set=named.fullnameOverride=mine");
+
+        Assert.True(code == 0, output);
+        var objects = output.Split("\n---\n").Select(document => string.Concat(document.Split('\n')
+            .Where(line => line.StartsWith("kind: ", StringComparison.Ordinal)
+                || line.StartsWith("  name: ", StringComparison.Ordinal)))).ToArray();
+        Assert.Distinct(objects);
+        Assert.Equal(
+            ["mine", "shop-hot-cache-kvorum", "shop-kvorum"],
+            objects.Where(one => one.StartsWith("kind: StatefulSet", StringComparison.Ordinal))
+                .Select(one => one.Split(' ')[^1]).Order(StringComparer.Ordinal));
     }
 
     [Fact]

@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace Kvorum.Deploy.Tests.Kubernetes;
 
-/// <summary>The arguments and variables that a kubelet would give to a container of the image.</summary>
+/// <summary>The command line and variables that a kubelet would give to a container of the image.</summary>
 internal sealed partial record ContainerCommand(string[] Arguments, Dictionary<string, string> Variables)
 {
     /// <summary>What the Dockerfile sets.</summary>
@@ -34,22 +34,13 @@ internal sealed partial record ContainerCommand(string[] Arguments, Dictionary<s
                 : fields[$"{variable["valueFrom"]?["fieldRef"]?["fieldPath"]}"];
         }
 
-        return new([.. container.Items("args").Select(Expand)], own.UnionBy(ImageVariables(), one => one.Key)
-            .ToDictionary());
+        var program = container.Items("command") is [_, ..] command ? command.Select(Expand) : ["kvorum"];
+        return new(
+            [.. program, .. container.Items("args").Select(Expand)],
+            own.UnionBy(ImageVariables(), one => one.Key).ToDictionary());
 
         string Expand(JsonNode text) => Reference().Replace(
             $"{text}", match => match.Value == "$$" ? "$" : own.GetValueOrDefault(match.Groups[1].Value, match.Value));
-    }
-
-    public ContainerCommand Rewrite(Func<string, string> rewrite) =>
-        new([.. Arguments.Select(rewrite)], Variables.ToDictionary(one => one.Key, one => rewrite(one.Value)));
-
-    public KvorumProcess Start() => KvorumProcess.Start(KvorumProcess.Binary, Arguments, Variables);
-
-    public async Task<(int Code, string Output)> RunAsync()
-    {
-        using var process = Start();
-        return (await process.WaitForExitAsync(4 * Wait.Usual), process.Output + process.Errors);
     }
 
     [GeneratedRegex(@"\$\$|\$\(([^)]*)\)")]

@@ -1,7 +1,11 @@
+using System.Net;
 using System.Text.Json.Nodes;
 using Kvorum.SystemTests.Kubernetes;
 
 namespace Kvorum.Deploy.Tests.Kubernetes;
+
+[CollectionDefinition(nameof(ControlPlane))]
+public sealed class ControlPlaneUsers : ICollectionFixture<ControlPlane>;
 
 /// <summary>An API server on one node, started by the first test that needs it.</summary>
 public sealed class ControlPlane : IDisposable
@@ -28,6 +32,25 @@ public sealed class ControlPlane : IDisposable
             { "metadata": { "name": "{{name}}", "labels": { "pod-security.kubernetes.io/warn": "restricted" } } }
             """));
     }
+
+    /// <summary>The controllers that the chart depends on. The caller ends them.</summary>
+    internal KvorumProcess StartControllers(string featureGates) => KvorumProcess.Start(
+        Tool.Require("kube-controller-manager", "conda-forge package kubernetes-server"),
+        [
+            $"--kubeconfig={Server.Kubeconfig}", "--leader-elect=false", "--secure-port=0",
+            $"--feature-gates={featureGates}",
+            "--controllers=statefulset,deployment,replicaset,job,disruption,serviceaccount,garbagecollector,"
+            + "pvc-protection",
+        ],
+        new Dictionary<string, string>());
+
+    /// <summary>Null if the object does not exist.</summary>
+    internal async Task<JsonNode?> FindAsync(string path) => await Server.SendAsync(HttpMethod.Get, path) switch
+    {
+        (HttpStatusCode.OK, var found) => found,
+        (HttpStatusCode.NotFound, _) => null,
+        (_, var failure) => throw new HttpRequestException($"GET {path}: {failure}"),
+    };
 
     internal async Task<JsonNode> SendAsync(HttpMethod method, string path, JsonNode? body = null)
     {

@@ -1,44 +1,67 @@
-using System.Globalization;
 using System.Text.Json.Nodes;
-using System.Text.RegularExpressions;
+using Kvorum.Client;
+using Kvorum.Server.Tests.Security;
 
 namespace Kvorum.Deploy.Tests.Kubernetes;
 
-/// <summary>
-/// Helm's release "kvorum" in one namespace. Stands in for the controllers and the kubelet: it runs the containers of
-/// the StatefulSet and of jobs as processes, with directories for volumes and loopback ports for pods' addresses.
-/// </summary>
-internal sealed partial class Release(ControlPlane plane, string space) : IDisposable
+/// <summary>The cluster "kvorum" in a namespace of its own, with Kubernetes' controllers and our kubelet.</summary>
+internal sealed class Release
 {
     public const int PodsMax = 5;
-    public const int ClientPort = 2379;
-    public const int MetricsPort = 2381;
+    public const string Password = "a $(b) 'c\"";
 
-    private const int PortsPerPod = 3;
+    private const int ClientPort = 2379;
+    private const int MetricsPort = 2381;
 
-    private static readonly TimeSpan SyncInterval = TimeSpan.FromMilliseconds(100);
+    /// <summary>A rollout of five pods takes more than a minute on an idle machine.</summary>
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
 
-    private readonly TemporaryDirectory _volumes = new();
-    private readonly int _firstPort = FreePorts.Block(PodsMax * PortsPerPod);
-    private readonly KvorumProcess?[] _pods = new KvorumProcess?[PodsMax];
-    private readonly List<string> _formerLogs = [];
+    private readonly int[] _ports;
 
-    /// <summary>Pods that cannot be scheduled.</summary>
-    public HashSet<int> Pending { get; } = [];
+    private Release(Kubelet kubelet)
+    {
+        Kubelet = kubelet;
+        _ports = [.. Enumerable.Range(0, PodsMax).Select(pod => kubelet.Network.Forward(NameOf(pod), ClientPort))];
+        Options = new() { Endpoints = Endpoints("http"), Timeout = 2 * Wait.Usual };
+    }
 
-    /// <summary>What the controllers did, such as "start 3", "delete 3" and "job".</summary>
-    public List<string> Events { get; } = [];
+    public Kubelet Kubelet { get; }
 
-    public string Logs => string.Join("\n---\n", [.. _formerLogs, .. _pods.Select(pod => pod?.Errors)]);
+    /// <summary>Those of a client of all pods.</summary>
+    public KvorumClientOptions Options { get; private set; }
 
-    public int PortOf(int pod, int port) => _firstPort + (pod * PortsPerPod) + port - ClientPort;
+    public Pod this[int pod] => Kubelet.Find(NameOf(pod)) ?? throw new InvalidOperationException($"No pod {pod}.");
 
-    /// <summary>The directory of a claim or a Secret.</summary>
-    public string Volume(string name) => Directory.CreateDirectory(_volumes.At(name)).FullName;
+    public static string NameOf(int pod) => $"kvorum-{pod}";
 
-    public async Task<JsonNode?> StatefulSetAsync() =>
-        (await plane.SendAsync(HttpMethod.Get, $"/apis/apps/v1/namespaces/{space}/statefulsets")).Items("items")
-        .SingleOrDefault()?["spec"];
+    /// <param name="isGated">With the feature gate that changes how the controller updates a StatefulSet.</param>
+    public static async Task RunAsync(
+        ControlPlane plane, Func<Release, Task> story, bool isIPv6 = false, bool isGated = false)
+    {
+        Tool.Require("helm", "conda-forge package kubernetes-helm");
+        var space = $"test-{Guid.NewGuid():N}"[..13];
+        await plane.CreateNamespaceAsync(space);
+        using var controllers = plane.StartControllers($"MaxUnavailableStatefulSet={isGated}");
+        await using var kubelet = new Kubelet(plane, space, isIPv6);
+        try
+        {
+            await story(new Release(kubelet));
+            Assert.Empty(kubelet.Faults);
+        }
+        catch (Exception e) when (!e.Message.StartsWith(Xunit.v3.DynamicSkipToken.Value, StringComparison.Ordinal))
+        {
+            var logs = kubelet.Pods.Select(pod => $"--- {pod.Name} ({pod.Tag})\n{pod.Log}");
+            var errors = controllers.Errors.Split('\n').Where(line => line is not ['I', ..]);
+            throw new ClusterStoryException(
+                e, string.Join('\n', [string.Join(", ", kubelet.Events), .. logs, "--- controllers", .. errors]));
+        }
+    }
+
+    public Task InstallAsync(params string[] flags) => HelmAsync(["install", "kvorum", Chart.Folder, .. flags]);
+
+    public Task UpgradeAsync(params string[] flags) =>
+        HelmAsync(["upgrade", "kvorum", Chart.Folder, "--reuse-values", .. flags]);
 
     public async Task HelmAsync(params string[] arguments)
     {
@@ -48,140 +71,107 @@ internal sealed partial class Release(ControlPlane plane, string space) : IDispo
 
     public async Task<(int Code, string Output)> TryHelmAsync(params string[] arguments)
     {
-        var helm = Chart.TryHelmAsync(plane.Server.Kubeconfig, [.. arguments, $"--namespace={space}"]);
-        await UntilAsync("Helm", () => Task.FromResult(helm.IsCompleted));
-        await SyncAsync();
+        var helm = Chart.TryHelmAsync(Kubelet.Plane.Server.Kubeconfig, [.. arguments, $"--namespace={Kubelet.Space}"]);
+        await UntilAsync("Helm", () => helm.IsCompleted);
         return await helm;
     }
 
-    public Task UntilAsync(string what, Func<Task<bool>> holds) => Wait.UntilAsync(what, 4 * Wait.Usual, async () =>
-    {
-        await Task.Delay(SyncInterval);
-        await SyncAsync();
-        return await holds();
-    });
+    public Task<string> KubectlAsync(params string[] arguments) =>
+        Kubelet.Plane.Server.KubectlAsync([$"--namespace={Kubelet.Space}", .. arguments]);
 
-    /// <summary>The pod starts again, unless it is <see cref="Pending"/>.</summary>
-    public void Kill(int pod)
+    public Task<JsonNode> CreateAsync(string resource, string json) => Kubelet.Plane.SendAsync(
+        HttpMethod.Post, $"/api/v1/namespaces/{Kubelet.Space}/{resource}", JsonNode.Parse(json));
+
+    /// <returns>The directory of its volume.</returns>
+    public async Task<string> CreateClaimAsync(string name)
     {
-        _pods[pod]?.Kill();
-        _formerLogs.Add($"{_pods[pod]?.Errors}");
-        _pods[pod]?.Dispose();
-        _pods[pod] = null;
+        var claim = await CreateAsync("persistentvolumeclaims", $$"""
+            { "metadata": { "name": "{{name}}" },
+              "spec": { "accessModes": ["ReadWriteMany"], "resources": { "requests": { "storage": "1Gi" } } } }
+            """);
+        return await Kubelet.VolumeAsync($"{claim["metadata"]?["uid"]}");
     }
 
-    public void LoseVolume(int pod)
+    /// <summary>Creates the Secrets "clients", "peers" and "root", and makes <see cref="Options"/> use them.</summary>
+    public async Task SecureAsync(TestCertificates clients, TestCertificates peers)
     {
-        Kill(pod);
-        Directory.Delete(Volume($"data-kvorum-{pod}"), recursive: true);
-    }
-
-    /// <summary>As 'kubectl exec POD -- kvorum'.</summary>
-    /// <param name="keepsAddresses">For a command that connects to nothing.</param>
-    public async Task<(int Code, string Output)> ExecAsync(int pod, string[] arguments, bool keepsAddresses = false)
-    {
-        var spec = (await StatefulSetAsync())?["template"]?["spec"];
-        var command = await MountAsync(pod, spec, spec.Items("containers").Single()) with { Arguments = arguments };
-        return await (keepsAddresses ? command : OnLoopback(pod, command)).RunAsync();
-    }
-
-    public void Dispose()
-    {
-        Array.ForEach(_pods, pod => pod?.Dispose());
-        _volumes.Dispose();
-    }
-
-    private async Task SyncAsync()
-    {
-        // Jobs are read first and run last, so that a job follows the change that Helm made before creating it.
-        var jobs = await plane.SendAsync(HttpMethod.Get, $"/apis/batch/v1/namespaces/{space}/jobs");
-        var set = await StatefulSetAsync();
-        for (var pod = 0; pod < PodsMax; pod++)
+        foreach (var (name, authority) in new[] { ("clients", clients), ("peers", peers) })
         {
-            var isWanted = pod < (int?)set?["replicas"];
-            if (_pods[pod] is { } running)
-            {
-                Assert.False(running.HasExited, $"Pod {pod} has crashed.");
-                if (!isWanted)
-                {
-                    Events.Add($"delete {pod}");
-                    running.Signal(KvorumProcess.SigTerm);
-                    await running.WaitForExitAsync(Wait.Usual);
-                    Kill(pod);
-                }
-            }
-            else if (isWanted && !Pending.Contains(pod))
-            {
-                await StartAsync(pod, set?["template"]?["spec"]);
-            }
+            var files = authority.Issue(name, address: $"*.kvorum-nodes.{Kubelet.Space}.svc");
+            await KubectlAsync(
+                "create", "secret", "generic", name, $"--from-file=ca.crt={authority.RootPath}",
+                $"--from-file=tls.crt={files.CertificatePath}", $"--from-file=tls.key={files.KeyPath}");
         }
 
-        foreach (var job in jobs.Items("items").Where(job => job["status"]?["startTime"] is null))
+        await KubectlAsync("create", "secret", "generic", "root", $"--from-literal=password={Password}");
+        Options = Options with
         {
-            await RunJobAsync(job);
+            Endpoints = Endpoints("https"),
+            Tls = KvorumTls.FromFiles(clients.RootPath),
+            User = "root",
+            Password = Password,
+        };
+    }
+
+    public Task UntilAsync(string what, Func<bool> holds) => UntilAsync(what, () => Task.FromResult(holds()));
+
+    /// <summary>Fails at the first of the kubelet's faults.</summary>
+    public Task UntilAsync(string what, Func<Task<bool>> holds) => Wait.UntilAsync(
+        what, Patience,
+        () => Kubelet.Faults.TryPeek(out var fault) ? throw new InvalidOperationException(fault) : holds(),
+        PollInterval);
+
+    /// <summary>Kills a member and keeps its pods from starting. Returns when Kubernetes knows.</summary>
+    public async Task StopAsync(int pod)
+    {
+        Kubelet.SetDown(NameOf(pod), isDown: true);
+        await this[pod].KillAsync();
+        await UntilAsync($"pod {pod} to be reported", async () =>
+            (await Kubelet.Plane.FindAsync($"/api/v1/namespaces/{Kubelet.Space}/pods/{NameOf(pod)}"))?["status"]
+            .Items("conditions").All(condition => $"{condition["status"]}" != "True") is not false);
+    }
+
+    public void Start(int pod) => Kubelet.SetDown(NameOf(pod), isDown: false);
+
+    /// <summary>Deletes a stopped member's claim, and its pod, which the controller creates again.</summary>
+    public async Task LoseVolumeAsync(int pod)
+    {
+        await KubectlAsync("delete", "persistentvolumeclaim", "--wait=false", $"data-{NameOf(pod)}");
+        await KubectlAsync("delete", "pod", NameOf(pod));
+    }
+
+    public Task<string?> GetAsync(int pod, string path) =>
+        Kubelet.Find(NameOf(pod))?.GetAsync(MetricsPort, path, Wait.Usual) ?? Task.FromResult<string?>(null);
+
+    /// <summary>Waits until these pods are ready and vote, with this image if one is given.</summary>
+    public async Task UntilVotingAsync(IEnumerable<int> pods, string? tag = null)
+    {
+        foreach (var pod in pods)
+        {
+            await UntilAsync($"pod {pod} to vote {tag}", async () =>
+                Kubelet.Find(NameOf(pod)) is { IsReady: true, IsDeleted: false } found
+                && (tag is null || found.Tag == tag)
+                && await GetAsync(pod, "/readyz/non_learner") is not null
+                && await GetAsync(pod, "/metrics") is { } metrics
+                && metrics.Contains("\nkvorum_raft_may_vote 1", StringComparison.Ordinal));
         }
     }
 
-    private async Task StartAsync(int pod, JsonNode? spec)
+    /// <summary>Waits until all pods vote, and checks that there are no other members.</summary>
+    /// <returns>Their ids.</returns>
+    public async Task<ulong[]> SettleAsync(int count, string? tag = null)
     {
-        Events.Add($"start {pod}");
-        foreach (var container in spec.Items("initContainers"))
-        {
-            var (code, output) = await OnLoopback(pod, await MountAsync(pod, spec, container)).RunAsync();
-            Assert.True(code == 0, output);
-        }
-
-        var command = OnLoopback(pod, await MountAsync(pod, spec, spec.Items("containers").Single()));
-        _pods[pod] = (command with { Arguments = [.. command.Arguments, "--exit-when-stdin-closes"] }).Start();
+        await UntilVotingAsync(Enumerable.Range(0, count), tag);
+        return await MembersAsync(count);
     }
 
-    /// <summary>Without retries.</summary>
-    private async Task RunJobAsync(JsonNode job)
+    public async Task<ulong[]> MembersAsync(int count)
     {
-        var spec = job["spec"]?["template"]?["spec"];
-        var (code, output) = await OnLoopback(0, await MountAsync(0, spec, spec.Items("containers").Single()))
-            .RunAsync();
-        Events.Add(code == 0 ? "job" : "failed job");
-        _formerLogs.Add(output);
-        var now = $"\"{DateTime.UtcNow:s}Z\"";
-        job["status"] = JsonNode.Parse(code == 0
-            ? $$"""
-                { "startTime": {{now}}, "completionTime": {{now}}, "succeeded": 1, "conditions": [
-                  { "type": "SuccessCriteriaMet", "status": "True" }, { "type": "Complete", "status": "True" }] }
-                """
-            : $$"""
-                { "startTime": {{now}}, "failed": 1, "conditions": [
-                  { "type": "FailureTarget", "status": "True" }, { "type": "Failed", "status": "True" }] }
-                """);
-        await plane.SendAsync(
-            HttpMethod.Put, $"/apis/batch/v1/namespaces/{space}/jobs/{job["metadata"]?["name"]}/status", job);
+        using var client = new KvorumClient(Options);
+        var members = (await client.ListMembersAsync()).OrderBy(one => one.Name, StringComparer.Ordinal).ToArray();
+        Assert.Equal(Enumerable.Range(0, count).Select(NameOf), members.Select(one => one.Name));
+        return [.. members.Select(member => member.Id)];
     }
 
-    private async Task<ContainerCommand> MountAsync(int pod, JsonNode? spec, JsonNode container)
-    {
-        var command = await ContainerCommand.OfAsync(plane, space, $"kvorum-{pod}", container);
-        foreach (var mount in container.Items("volumeMounts"))
-        {
-            var (name, path) = ($"{mount["name"]}", $"{mount["mountPath"]}");
-            var volume = spec.Items("volumes").SingleOrDefault(volume => $"{volume["name"]}" == name);
-            var source = volume?["secret"]?["secretName"] ?? volume?["persistentVolumeClaim"]?["claimName"];
-            var directory = Volume(source?.ToString() ?? $"{name}-kvorum-{pod}");
-            command = command.Rewrite(
-                text => text.StartsWith(path, StringComparison.Ordinal) ? directory + text[path.Length..] : text);
-        }
-
-        return command;
-    }
-
-    private ContainerCommand OnLoopback(int pod, ContainerCommand command) => command.Rewrite(text =>
-        Address().Replace(text, match =>
-        {
-            var (host, port) = (match.Groups[1].Value, int.Parse(match.Groups[2].Value, CultureInfo.InvariantCulture));
-            var owner = host == "0.0.0.0" ? pod : Enumerable.Range(0, PodsMax).Single(
-                other => host == $"kvorum-{other}.kvorum-nodes" || host == $"kvorum-{other}.kvorum-nodes.{space}.svc");
-            return $"://127.0.0.1:{PortOf(owner, port)}";
-        }));
-
-    [GeneratedRegex(@"://([^:/]+):(\d+)")]
-    private static partial Regex Address();
+    private Uri[] Endpoints(string scheme) => [.. _ports.Select(port => new Uri($"{scheme}://127.0.0.1:{port}"))];
 }

@@ -8,7 +8,8 @@ tls:
   peer: { issuerRef: { name: peers, kind: ClusterIssuer } }
 auth: { existingSecret: "true", passwordKey: "1" }
 backup: { enabled: true, keep: 1000000, storageClass: cold }
-restore: { existingClaim: old, file: "a, $(b).db" }
+restore: { existingClaim: old, file: "a, $(b).db", at: 3000000001, timeline: "$(b)" }
+serviceAccountName: "1"
 metrics: { serviceMonitor: { enabled: true }, prometheusRule: { enabled: true }, labels: { release: "1" } }
 service: { type: NodePort, annotations: { note: "a: b" } }
 networkPolicy: { clientsFrom: [{ namespaceSelector: { matchLabels: { team: shop } } }] }

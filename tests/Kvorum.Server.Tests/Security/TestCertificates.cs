@@ -35,6 +35,7 @@ internal sealed class TestCertificates : IDisposable
     /// <summary>For 127.0.0.1 and localhost, for a year, for servers and clients, unless told otherwise.</summary>
     /// <param name="file">The name of its files; the same name again replaces them.</param>
     /// <param name="name">The common name; or a whole subject, with its parts named.</param>
+    /// <param name="address">An IP address; or a DNS name, which comes with 127.0.0.1.</param>
     public TlsFiles Issue(
         string file, string? name = null, string address = "127.0.0.1", int fromDays = -1, int untilDays = 365,
         params string[] purposes)
@@ -43,10 +44,10 @@ internal sealed class TestCertificates : IDisposable
         var subject = name?.Contains('=') == true ? name : $"CN={name ?? file}";
         var request = new CertificateRequest(subject, key, HashAlgorithmName.SHA256);
         var names = new SubjectAlternativeNameBuilder();
-        names.AddIpAddress(IPAddress.Parse(address));
-        if (address == "127.0.0.1")
+        names.AddIpAddress(IPAddress.TryParse(address, out var literal) ? literal : IPAddress.Loopback);
+        if (literal is null || address == "127.0.0.1")
         {
-            names.AddDnsName("localhost");
+            names.AddDnsName(literal is null ? address : "localhost");
         }
 
         request.CertificateExtensions.Add(names.Build());

@@ -1,12 +1,10 @@
 using Amazon.Runtime;
 using Amazon.S3;
-using Kvorum.Commands.Buckets;
-using Kvorum.Server;
 
 namespace Kvorum.SystemTests.Archive;
 
 /// <summary>SeaweedFS on loopback, with one user and one bucket. It starts at the first use.</summary>
-public sealed class S3Server : IDisposable
+public sealed partial class S3Server : IDisposable
 {
     public const string Bucket = "backups";
     public const string KeyId = "test-key-id";
@@ -66,9 +64,6 @@ public sealed class S3Server : IDisposable
         _process?.Dispose();
         _folder.Dispose();
     }
-
-    internal static S3Store Open(string url, string secret = Secret) =>
-        new(BucketUrl.Parse(url), new BasicAWSCredentials(KeyId, secret)) { PageSize = 3 };
 
     private async Task StartAsync(string program)
     {

@@ -55,6 +55,8 @@ internal sealed class ApiServer : IDisposable
 
     public string Kubeconfig => _directory.At("kubeconfig");
 
+    public string AuthorityPath => _authority.RootPath;
+
     public string Log => _process?.Errors ?? "";
 
     /// <summary>Skips the test where Kubernetes' programs are missing.</summary>

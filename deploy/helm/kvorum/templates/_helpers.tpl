@@ -1,10 +1,39 @@
-{{/* It contains "kvorum", by which the alerts recognize a job. Pods' labels limit it to 52 characters. */}}
+{{/*
+The name of this cluster's objects. It is chosen once and kept in .Release, which all charts of a release share.
+Pods' labels limit it to 52 characters.
+*/}}
 {{- define "kvorum.name" -}}
-{{- $name := contains "kvorum" .Release.Name | ternary .Release.Name (print .Release.Name "-kvorum") }}
+{{- $key := print "kvorum name of " .Template.BasePath }}
+{{- if not (hasKey .Release $key) }}
+{{- $name := .Values.fullnameOverride | default (include "kvorum.defaultName" .) }}
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" $name) }}
 {{- fail (printf "release name: expected a letter and at most 51 letters, digits or dashes, found %q" $name) }}
 {{- end }}
+{{- with get .Release (print "kvorum owner of " $name) }}
+{{- fail (printf "fullnameOverride: expected a name for each cluster, found %q in %s too" $name (dir .)) }}
+{{- end }}
+{{- $_ := set .Release (print "kvorum owner of " $name) .Template.BasePath }}
+{{- $_ := set .Release $key $name }}
+{{- end }}
+{{- get .Release $key }}
+{{- end }}
+
+{{/* An alias is part of it, unless the cluster was installed without it, by the chart of 0.3. */}}
+{{- define "kvorum.defaultName" -}}
+{{- $name := include "kvorum.withProduct" .Release.Name }}
+{{- if ne .Chart.Name "kvorum" }}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" dict }}
+{{- $isOfRelease := eq (get $live "meta.helm.sh/release-name") .Release.Name }}
+{{- if not (and $isOfRelease (has (get $live "kvorum/chart") (list "" .Chart.Name))) }}
+{{- $name = include "kvorum.withProduct" (print .Release.Name "-" (.Chart.Name | lower | replace "_" "-")) }}
+{{- end }}
+{{- end }}
 {{- $name }}
+{{- end }}
+
+{{/* The alerts recognize a job by this word. */}}
+{{- define "kvorum.withProduct" -}}
+{{ contains "kvorum" . | ternary . (print . "-kvorum") }}
 {{- end }}
 
 {{/* Also every selector, which cannot change in an existing installation. */}}
@@ -94,7 +123,6 @@ http://{{ last . }}.{{ include "kvorum.name" $root }}-nodes:2380
 
 {{/* What all pods have in common. */}}
 {{- define "kvorum.pod" -}}
-automountServiceAccountToken: false
 enableServiceLinks: false # They would set KVORUM_ variables that are not settings.
 securityContext:
   {{- $strict := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" }}
@@ -113,6 +141,14 @@ imagePullSecrets:
 {{- end }}
 {{- end }}
 
+{{/* The account of the members and the scaling job, which call no API of Kubernetes. */}}
+{{- define "kvorum.account" -}}
+automountServiceAccountToken: false
+{{- with .Values.serviceAccountName }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+{{- end }}
+
 {{/* What all containers have in common. */}}
 {{- define "kvorum.container" -}}
 image: {{ print .Values.image.repository ":" .Values.image.tag | toJson }}
@@ -123,4 +159,9 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
+{{- end }}
+
+{{/* For a container that runs a command, not a node. */}}
+{{- define "kvorum.commandResources" -}}
+{ requests: { cpu: 50m, memory: 128Mi }, limits: { memory: 128Mi } }
 {{- end }}

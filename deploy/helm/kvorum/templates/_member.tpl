@@ -67,8 +67,16 @@ env:
   {{- end }}
 {{- end }}
 
+{{/* Not empty if the values mount a volume at /tmp. */}}
+{{- define "kvorum.hasOwnTmp" -}}
+{{- range .Values.extraVolumeMounts }}{{ if eq (clean (toString .mountPath)) "/tmp" }}true{{ end }}{{ end }}
+{{- end }}
+
 {{- define "kvorum.memberMounts" -}}
 - { name: data, mountPath: /var/lib/kvorum }
+{{- if not (include "kvorum.hasOwnTmp" .) }}
+- { name: kvorum-tmp, mountPath: /tmp }
+{{- end }}
 {{- include "kvorum.clientMounts" . }}
 {{- if include "kvorum.tlsSecret" (list . "peer") }}
 - { name: peer-tls, mountPath: /etc/kvorum/peer, readOnly: true }
@@ -81,18 +89,10 @@ env:
 {{- end }}
 {{- end }}
 
-{{/* The volume with the backup to restore; empty unless this is an installation from one. */}}
-{{- define "kvorum.restoreVolume" -}}
-{{- if ne (empty .Values.restore.file) (empty .Values.restore.existingClaim) }}
-{{- fail "restore: expected both existingClaim and file, found one" }}
-{{- else if and .Values.restore.file .Release.IsInstall }}
-{{- $isShared := and .Values.backup.enabled (eq .Values.backup.existingClaim .Values.restore.existingClaim) }}
-{{- /* The kubelet cannot mount one claim as two volumes. */}}
-{{- $isShared | ternary "backups" "restore" }}
-{{- end }}
-{{- end }}
-
 {{- define "kvorum.memberVolumes" -}}
+{{- if not (include "kvorum.hasOwnTmp" .) -}}
+- { name: kvorum-tmp, emptyDir: {} }
+{{- end }}
 {{- include "kvorum.clientVolumes" . }}
 {{- with include "kvorum.tlsSecret" (list . "peer") }}
 - name: peer-tls
@@ -102,7 +102,7 @@ env:
 - name: backups
   persistentVolumeClaim: { claimName: {{ quote .Values.backup.existingClaim }} }
 {{- end }}
-{{- if eq (include "kvorum.restoreVolume" .) "restore" }}
+{{- if and (include "kvorum.isRestoring" .) (eq (include "kvorum.restoreVolume" .) "restore") }}
 - name: restore
   persistentVolumeClaim: { claimName: {{ quote .Values.restore.existingClaim }}, readOnly: true }
 {{- end }}

@@ -31,6 +31,7 @@ spec:
       labels: { app.kubernetes.io/name: {{ $name }}-scale }
     spec:
       restartPolicy: Never
+      {{- include "kvorum.account" . | nindent 6 }}
       {{- include "kvorum.pod" . | nindent 6 }}
       containers:
         - name: scale
@@ -40,9 +41,7 @@ spec:
             {{- include "kvorum.clientEnv" . | nindent 12 }}
             - name: KVORUM_ENDPOINTS
               value: {{ join "," $endpoints }}
-          resources:
-            requests: { cpu: 50m, memory: 128Mi }
-            limits: { memory: 128Mi }
+          resources: {{ include "kvorum.commandResources" . }}
       {{- with include "kvorum.clientVolumes" . }}
           volumeMounts:
             {{- include "kvorum.clientMounts" $ | trim | nindent 12 }}

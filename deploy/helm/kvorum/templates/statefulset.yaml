@@ -7,11 +7,16 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{ include "kvorum.labels" . }}
+  annotations: { kvorum/chart: {{ quote .Chart.Name }}, kvorum/revision: {{ quote .Release.Revision }} }
 spec:
   replicas: {{ int .Values.replicaCount }} # Must match the ConfigMap {{ $name }}-members.
   serviceName: {{ $name }}-nodes
   podManagementPolicy: Parallel # The first leader is elected when all have connected.
   minReadySeconds: 5 # A member that lost its data is ready shortly before it votes again.
+  {{- if not .Values.unguardedRollout }}
+  # Above every ordinal, because Kubernetes would stop a member while another is down. {{ $name }}-rollout does it.
+  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 9 } }
+  {{- end }}
   selector:
     matchLabels: {{ include "kvorum.labels" . }}
   template:
@@ -27,6 +32,7 @@ spec:
     spec:
       # On SIGTERM a leader transfers leadership, which may take 15 s after the 5 s of preStop.
       terminationGracePeriodSeconds: 30
+      {{- include "kvorum.account" . | nindent 6 }}
       {{- include "kvorum.pod" . | nindent 6 }}
       {{- with .Values.affinity }}
       affinity: {{ toJson . }}
@@ -37,21 +43,15 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{ include "kvorum.labels" . }}
-      {{- with include "kvorum.restoreVolume" . }}
+      {{- if include "kvorum.isRestoring" . }}
       initContainers:
-        - name: restore
-          {{- include "kvorum.container" $ | nindent 10 }}
-          args: [snapshot, restore, {{ include "kvorum.text" (print "/mnt/restore/" $.Values.restore.file) }}]
-          {{- include "kvorum.memberEnv" $ | nindent 10 }}
-          resources: {{ toJson $.Values.resources }}
-          volumeMounts:
-            {{- include "kvorum.memberMounts" $ | nindent 12 }}
-            - { name: {{ . }}, mountPath: /mnt/restore, readOnly: true }
+        {{- include "kvorum.restoreContainer" . | nindent 8 }}
       {{- end }}
       containers:
         - name: kvorum
           {{- include "kvorum.container" . | nindent 10 }}
           args: [serve]
+          workingDir: /tmp # For the files of commands under 'kubectl exec'.
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
@@ -82,10 +82,8 @@ spec:
           {{- end }}
           volumeMounts:
             {{- include "kvorum.memberMounts" . | nindent 12 }}
-      {{- with include "kvorum.memberVolumes" . }}
       volumes:
-        {{- trim . | nindent 8 }}
-      {{- end }}
+        {{- include "kvorum.memberVolumes" . | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
