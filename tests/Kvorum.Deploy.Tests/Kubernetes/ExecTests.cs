@@ -73,6 +73,6 @@ public sealed partial class ExecTests(ControlPlane plane)
     [GeneratedRegex(@"^(?:\$ |kubectl exec .*? -- )?(kvorum .*)$", RegexOptions.Multiline)]
     private static partial Regex Command();
 
-    [GeneratedRegex("kvorum (serve|up|lab) |kvorum up$|--config-file|--endpoints|s3://")]
+    [GeneratedRegex("kvorum (serve|up|lab) |kvorum up$|--config-file|--initial-cluster|--endpoints|s3://")]
     private static partial Regex ForAnotherNode();
 }
