@@ -158,19 +158,16 @@ public sealed class UpTests : IDisposable
     public async Task The_nodes_end_when_up_is_killed()
     {
         var port = FreePorts.Block(30);
-        var up = Up(port);
-        try
-        {
-            await Wait.UntilAsync("the table", Wait.Usual, () => IsReady(up));
-        }
-        finally
-        {
-            up.Dispose(); // kill -9
-        }
+        using var up = Up(port);
+        await Wait.UntilAsync("the table", Wait.Usual, () => IsReady(up));
+        var pids = await Task.WhenAll(new[] { port, port + 10, port + 20 }.Select(PidAtAsync));
 
-        foreach (var each in new[] { port, port + 10, port + 20 })
+        up.Kill();
+
+        // A node closes its port before it has finished writing to its directory.
+        foreach (var pid in pids.Select(pid => Assert.NotNull(pid)))
         {
-            await Wait.UntilAsync($"the node on port {each} to end", Wait.Usual, async () => await PidAtAsync(each) is null);
+            await Wait.UntilAsync($"the node with pid {pid} to end", Wait.Usual, () => KvorumProcess.HasEnded(pid));
         }
     }
 

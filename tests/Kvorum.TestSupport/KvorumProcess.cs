@@ -125,6 +125,22 @@ public sealed partial class KvorumProcess : IDisposable
         || (variable.StartsWith("KVORUM_", StringComparison.Ordinal)
             && !variable.StartsWith("KVORUM_ENGINE", StringComparison.Ordinal));
 
+    /// <summary>For a process that is not a child. Nobody may collect an orphan, which then stays a zombie.</summary>
+    public static bool HasEnded(int pid)
+    {
+        try
+        {
+            using var process = Process.GetProcessById(pid);
+            return OperatingSystem.IsLinux()
+                ? File.ReadLines($"/proc/{pid}/status").Count(line => line is "State:\tZ (zombie)" or "Threads:\t1") == 2
+                : process.HasExited;
+        }
+        catch (Exception e) when (e is ArgumentException or IOException)
+        {
+            return true;
+        }
+    }
+
     public static bool IsIgnored(int signal)
     {
         var status = File.ReadLines("/proc/self/status");
