@@ -14,15 +14,21 @@ public static class RocksLibrary
 
     private static readonly Lazy<nint> Handle = new(Find);
 
+    /// <summary>Why a library that was found cannot be used.</summary>
+    private static string? _tooOld;
+
     /// <summary>Why the engine cannot be used on this machine, and what to install; null when it can.</summary>
     public static string? Missing => Handle.Value != 0
         ? null
+        : _tooOld is not null
+            ? $"{_tooOld} Put the library that is published with kvorum beside the program, or install version 7.8 or "
+                + "later."
         : OperatingSystem.IsWindows()
             ? "The RocksDB library is missing. Put rocksdb.dll, which is published with kvorum for x64, beside it."
         : OperatingSystem.IsMacOS()
             ? "The RocksDB library is missing. Put librocksdb.dylib, which is published with kvorum, beside it."
         : "The RocksDB library is missing. Put librocksdb.so, which is published with kvorum, beside the program, or "
-            + "install the system's, version 7 or later (Debian 12: apt-get install librocksdb7.8).";
+            + "install the system's, version 7.8 or later (Debian 12: apt-get install librocksdb7.8).";
 
     /// <exception cref="RocksMissingException">It is not installed.</exception>
     internal static void Demand()
@@ -33,17 +39,31 @@ public static class RocksLibrary
         }
     }
 
+    /// <returns>Null if the library has every function that the engine calls.</returns>
+    internal static string? FunctionMissingFrom(nint library) => typeof(Native).GetMethods()
+        .Select(method => method.Name).Where(name => name.StartsWith("rocksdb_", StringComparison.Ordinal))
+        .FirstOrDefault(name => !NativeLibrary.TryGetExport(library, name, out _));
+
     private static nint Find()
     {
         foreach (var name in Names())
         {
-            if (NativeLibrary.TryLoad(name, typeof(RocksLibrary).Assembly, searchPath: null, out var handle))
+            if (!NativeLibrary.TryLoad(name, typeof(RocksLibrary).Assembly, searchPath: null, out var handle))
             {
-                NativeLibrary.SetDllImportResolver(
-                    typeof(RocksLibrary).Assembly, (asked, _, _) => asked == Name ? handle : 0);
-                NativeHeap.PinMmapThreshold();
-                return handle;
+                continue;
             }
+
+            if (FunctionMissingFrom(handle) is { } function)
+            {
+                _tooOld = $"The RocksDB library {name} is too old: it lacks {function}.";
+                NativeLibrary.Free(handle);
+                continue;
+            }
+
+            NativeLibrary.SetDllImportResolver(
+                typeof(RocksLibrary).Assembly, (asked, _, _) => asked == Name ? handle : 0);
+            NativeHeap.PinMmapThreshold();
+            return handle;
         }
 
         return 0;

@@ -1,0 +1,13 @@
+using System.Runtime.InteropServices;
+
+namespace Kvorum.RocksDb.Tests;
+
+public sealed class LibraryTests
+{
+    [Fact]
+    public void A_library_is_refused_if_it_lacks_a_function_that_the_engine_calls()
+    {
+        Assert.StartsWith("rocksdb_", RocksLibrary.FunctionMissingFrom(NativeLibrary.GetMainProgramHandle()));
+        Assert.Null(RocksLibrary.Missing);
+    }
+}
