@@ -28,7 +28,7 @@ mkdir "$work/release"
 make_archive() {
   local name=kvorum-$version-$1
   cp -r "$2" "$work/$name"
-  cp LICENSE README.md CHANGELOG.md "$work/$name"
+  cp LICENSE README.md CHANGELOG.md deploy/prometheus/alerts.yml "$work/$name"
   if [[ $1 == linux-* ]]; then cp deploy/systemd/kvorum.service "$work/$name"; fi
   if [[ $1 == win-* ]]; then
     (cd "$work" && zip -qr "release/$name.zip" "$name")
@@ -46,9 +46,11 @@ make_deb() {
   sed s,/usr/local/bin/,/usr/bin/, deploy/systemd/kvorum.service > "$tree/lib/systemd/system/kvorum.service"
   install -D -m 644 deploy/debian/kvorum.json "$tree/etc/kvorum/kvorum.json"
   install -D -m 644 LICENSE "$tree/usr/share/doc/kvorum/copyright"
+  install -m 644 "$work/program/THIRD-PARTY-NOTICES.txt" "$tree/usr/share/doc/kvorum"
+  install -D -m 644 -t "$tree/usr/share/kvorum" deploy/prometheus/alerts.yml
   install -D -m 755 -t "$tree/DEBIAN" deploy/debian/{postinst,prerm,postrm}
   echo /etc/kvorum/kvorum.json > "$tree/DEBIAN/conffiles"
-  glibc=$(objdump -T "$work"/program/* | grep -oP 'GLIBC_\K[0-9.]+' | sort -V | tail -n 1)
+  glibc=$(objdump -T "$work"/program/{kvorum,librocksdb.so} | grep -oP 'GLIBC_\K[0-9.]+' | sort -V | tail -n 1)
   sed "s/@VERSION@/$deb_version/; s/@ARCHITECTURE@/$architecture/; s/@GLIBC@/$glibc/
     s/@SIZE@/$(du -sk "$tree" | cut -f 1)/" deploy/debian/control > "$tree/DEBIAN/control"
   dpkg-deb --root-owner-group -Zgzip --build "$tree" "$work/release/kvorum_${deb_version}_$architecture.deb" > /dev/null

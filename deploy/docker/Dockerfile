@@ -20,6 +20,7 @@ RUN mkdir /data /links && ln -s kvorum /links/etcd
 
 FROM ${BASE_IMAGE} AS node
 COPY --from=program /kvorum /librocksdb.so /usr/local/bin/
+COPY --from=program /THIRD-PARTY-NOTICES.txt /usr/share/doc/kvorum/
 # For charts and operators that start etcd. Its operator keeps the data in /var/lib/etcd, also without a volume.
 COPY --from=empty /links/ /usr/local/bin/
 COPY --from=empty --chown=1654:1654 /data /var/lib/etcd

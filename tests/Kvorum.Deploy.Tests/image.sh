@@ -81,4 +81,5 @@ build lab kvorum-lab
 container=$(podman create --network none kvorum)
 podman cp "$container:/usr/local/bin/kvorum" "$folder/kvorum"
 podman cp "$container:/usr/local/bin/librocksdb.so" "$folder/librocksdb.so"
+podman cp "$container:/usr/share/doc/kvorum/THIRD-PARTY-NOTICES.txt" "$folder" # Fails if it is missing.
 podman rm "$container" > /dev/null

@@ -48,6 +48,33 @@ public sealed class ContentTests(PackageFeed feed)
         });
     }
 
+    [Theory]
+    [Trait("Campaign", "sample")]
+    [MemberData(nameof(Packages))]
+    public void A_package_has_notices_for_the_third_party_code_in_it(string id)
+    {
+        using var package = ZipFile.OpenRead(feed.FileOf(id));
+        var names = package.Entries.Select(entry => entry.Name).ToList();
+        var libraries = names.Where(name => Path.GetExtension(name) is ".dll" or ".so" or ".dylib"
+            && !name.StartsWith("Kvorum", StringComparison.OrdinalIgnoreCase)).ToHashSet();
+        List<string> expected = names.Contains("Kvorum.Server.dll") ? ["preact", "marked", "uplot"] : [];
+        if (package.Entries.FirstOrDefault(entry => entry.Name == "kvorum.deps.json") is { } list)
+        {
+            using var deps = JsonDocument.Parse(Read(list));
+            foreach (var source in deps.RootElement.GetProperty("targets").EnumerateObject().First().Value
+                .EnumerateObject())
+            {
+                var removed = libraries.RemoveWhere(name => source.Value.GetRawText().Contains($"/{name}\""));
+                expected.AddRange(removed > 0 ? [source.Name.Replace('/', ' ')] : []);
+            }
+        }
+
+        var file = package.Entries.SingleOrDefault(entry => entry.Name == "THIRD-PARTY-NOTICES.txt");
+        var notices = file is null ? "" : System.Text.Encoding.UTF8.GetString(Read(file).ToArray());
+        Assert.Empty(libraries); // Each comes from a known package.
+        Assert.All(expected, part => Assert.Contains($"\n{part}\n", notices));
+    }
+
     [Fact]
     [Trait("Campaign", "sample")]
     public void The_client_depends_on_no_framework()
@@ -120,7 +147,7 @@ public sealed class ContentTests(PackageFeed feed)
         var folder = feed.NewFolder("native");
         await Tool.DotnetAsync(folder, "new", "console", "--aot", "--no-restore");
         await Tool.DotnetAsync(folder, "add", "package", "Kvorum.Aspire.Client", "--version", feed.Version);
-        await Tool.DotnetAsync(folder, "add", "package", "Microsoft.Extensions.Hosting", "--version", "10.0.14");
+        await Tool.DotnetAsync(folder, "add", "package", "Microsoft.Extensions.Hosting", "--version", "10.0.16");
         await File.WriteAllTextAsync($"{folder}/Program.cs", """
             using System.Text.Json.Serialization;
             using Kvorum.Client;

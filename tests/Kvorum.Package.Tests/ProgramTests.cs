@@ -19,6 +19,11 @@ public sealed class ProgramTests(PackageFeed feed)
             mkdir archive && tar -xzf "$0"/*-linux-"$(dpkg --print-architecture)".tar.gz --strip-components 1 -C archive
             dpkg-deb -x "$0"/*.deb deb
             cmp archive/kvorum deb/usr/bin/kvorum
+            cmp archive/THIRD-PARTY-NOTICES.txt deb/usr/share/doc/kvorum/THIRD-PARTY-NOTICES.txt
+            for part in RocksDB AWSSDK.S3 Microsoft.NETCore.App.Runtime Microsoft.AspNetCore.App.Runtime preact; do
+              grep -q "^$part" archive/THIRD-PARTY-NOTICES.txt
+              for zip in "$0"/*.zip; do (($(unzip -p "$zip" '*/THIRD-PARTY-NOTICES.txt' | grep -c "^$part") > 0)); done
+            done
             grep -q '^ExecStart=/usr/bin/kvorum ' deb/lib/systemd/system/kvorum.service
             """, release);
 
@@ -55,7 +60,9 @@ public sealed class ProgramTests(PackageFeed feed)
         await Tool.DotnetAsync(
             feed.Clone, "publish", "src/Kvorum.Cli", "-p:PublishProfile=SingleFile", "-o", output, "-v", "quiet");
 
-        Assert.Equal(["kvorum", "librocksdb.so"], Directory.GetFiles(output).Select(Path.GetFileName).Order());
+        Assert.Equal(
+            ["kvorum", "librocksdb.so", "THIRD-PARTY-NOTICES.txt"],
+            Directory.GetFiles(output).Select(Path.GetFileName).Order(StringComparer.OrdinalIgnoreCase));
         await WorksAsync(Path.Combine(output, "kvorum"), folder);
     }
 
