@@ -38,8 +38,8 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
 
     /// <summary>A guard that is too strict shows only when the program runs behind it.</summary>
     [Fact]
-    [Trait("Campaign", "long")]
-    public async Task The_service_runs_under_systemd_with_all_its_guards()
+    [Trait("Campaign", "sample")]
+    public async Task The_production_checklist_works_under_systemd_with_the_unit_as_shipped()
     {
         Assert.SkipUnless(File.Exists("/lib/systemd/systemd"), "There is no systemd on this machine.");
         using var sandbox = await image.StartAsync();
@@ -47,7 +47,7 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
             ? Directory.GetFiles(release, "*.deb").Single()
             : image.Program;
         var (code, output) = await sandbox.RunAsync($"tests/Kvorum.Deploy.Tests/service.sh '{program}'");
-        Assert.Equal((0, "http://127.0.0.1:2379: ok\nactive\nsuccess"), (code, output));
+        Assert.True(code == 0 && output.Contains("The checklist works.", StringComparison.Ordinal), output);
     }
 
     private static string WithPodman(string line) => line.Replace("docker compose", "podman-compose");

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Starts deploy/systemd/kvorum.service under a systemd of its own: this machine's files seen from a container, in which
-# nothing that is written stays. Prints what the service answers, and how it is after a start and after a stop.
+# nothing that is written stays. There it runs checklist.sh.
 # Usage: service.sh PROGRAM|PACKAGE.deb
 
 set -euo pipefail
@@ -20,18 +20,13 @@ if [[ $program == *.deb ]]; then
 else # As docs/guide/server.md says.
   useradd --root $root --system kvorum
   install -m 755 "$program" $root/usr/local/bin/kvorum
-  install -D -m 644 /dev/stdin $root/etc/kvorum/kvorum.json <<< '{"name": "n1", "wal-segment-bytes": "4MiB"}'
+  install -D -m 644 deploy/debian/kvorum.json $root/etc/kvorum/kvorum.json
+  install -D -m 644 deploy/prometheus/alerts.yml $root/usr/share/kvorum/alerts.yml
   install -m 644 deploy/systemd/kvorum.service $root/etc/systemd/system/
 fi
 
+cp docs/guide/deploy.md tests/Kvorum.Deploy.Tests/checklist.sh $root/root
 container=$(podman run --detach --systemd=always --privileged --network none --rootfs $root \
-  /lib/systemd/systemd --unit=kvorum.service)
-inside() { podman exec "$container" "$@"; }
-for ((tries = 0; tries < 300; tries++)); do
-  if inside kvorum health --timeout 5s > /dev/null 2>&1; then break; fi
-  sleep 0.2
-done
-inside kvorum health || true
-inside systemctl is-active kvorum || inside journalctl --unit kvorum --no-pager
-inside systemctl stop kvorum
-inside systemctl show kvorum --property Result --value
+  /lib/systemd/systemd --unit=basic.target)
+trap 'podman rm --force --time 0 "$container" > /dev/null' EXIT
+podman exec --workdir /root "$container" bash checklist.sh

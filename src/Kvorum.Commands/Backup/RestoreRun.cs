@@ -123,6 +123,12 @@ internal sealed class RestoreRun
         var file = export?.FilePath ?? SnapshotArgument.Read(parsed, _file);
         var result = Import(settings, file, import, progress);
         Print(parsed.GetRequiredValue(_output), settings.DataDir!, result, export); // Set whenever settings are read.
+        if (!DirectoryOwner.TakeOverContents(settings.DataDir!))
+        {
+            Console.Error.WriteLine(
+                $"Warning: some files in {settings.DataDir} may belong to root. Give them to the node's user.");
+        }
+
         if (import.MayLackHash || Directory.Exists(file))
         {
             Console.Error.WriteLine(

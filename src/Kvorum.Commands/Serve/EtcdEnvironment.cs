@@ -7,7 +7,7 @@ internal static class EtcdEnvironment
 {
     public const string Prefix = "ETCD_";
 
-    /// <summary>The container image repeats its KVORUM_DATA_DIR here, which marks that value as a default.</summary>
+    /// <summary>The image and the systemd unit repeat their KVORUM_DATA_DIR here, which marks it as a default.</summary>
     public const string ImageDirectory = "KVORUM_IMAGE_DATA_DIR";
 
     /// <summary>The settings that decide which data a node opens, and as whom.</summary>
@@ -50,7 +50,7 @@ internal static class EtcdEnvironment
 
         if (given.ContainsKey("data-dir"))
         {
-            DropImageDirectory(environment.GetValueOrDefault(ImageDirectory), own);
+            DropImageDirectory(environment, own);
         }
 
         KeepExistingNode(own, given, warnings, errors);
@@ -68,16 +68,19 @@ internal static class EtcdEnvironment
             "the file alone names the node and its directories, as for etcd", warnings);
 
     /// <summary>
-    /// A chart for etcd mounts its volume at ETCD_DATA_DIR. Data in the image's own directory would be lost with the
-    /// container.
+    /// The default directory gives way to the one in a settings file or ETCD_DATA_DIR, unless it holds a node.
     /// </summary>
-    private static void DropImageDirectory(string? ofImage, Dictionary<string, GivenSetting> own)
+    /// <returns>The default directory, if it stays for that reason.</returns>
+    public static string? DropImageDirectory(
+        IReadOnlyDictionary<string, string> environment, Dictionary<string, GivenSetting> own)
     {
-        if (own.GetValueOrDefault("data-dir") is { Origin: SettingOrigin.Variable, Text: var path }
-            && path == ofImage && !DataPathCheck.HoldsNode(path))
+        if (own.GetValueOrDefault("data-dir") is not { Origin: SettingOrigin.Variable, Text: var path }
+            || path != environment.GetValueOrDefault(ImageDirectory))
         {
-            own.Remove("data-dir");
+            return null;
         }
+
+        return DataPathCheck.HoldsNode(path) || !own.Remove("data-dir") ? path : null;
     }
 
     /// <summary>

@@ -54,6 +54,14 @@ internal static class ServeSettingsReader
             errors.AddRange(isReview && errors.Count == 0 ? OtherNodes.Problems(reader, given, inFile) : []);
         }
 
+        if (!isEtcd && inFile.GetValueOrDefault("data-dir") is { Text: var named }
+            && EtcdEnvironment.DropImageDirectory(environment, given) is { } kept && kept != named.TrimEnd('/'))
+        {
+            warnings.Add(
+                $"data-dir {TypedText.Quote(named)} in the settings file is ignored, because {kept} holds a node; stop "
+                + "the node and move that directory's contents");
+        }
+
         // etcd obeys its file rather than its flags, so the file says where its data is.
         foreach (var (key, value) in inFile.Where(pair => isEtcd || !given.ContainsKey(pair.Key)))
         {

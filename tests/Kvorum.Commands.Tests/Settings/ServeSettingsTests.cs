@@ -285,6 +285,25 @@ public sealed class ServeSettingsTests : IDisposable
             options.PeerTls);
     }
 
+    [Theory]
+    [InlineData(true, false, "volume")]
+    [InlineData(true, true, "default")]
+    [InlineData(false, false, "default")]
+    public void The_default_directory_of_the_unit_or_image_gives_way_to_the_file_unless_it_holds_a_node(
+        bool isMarked, bool holdsNode, string expected)
+    {
+        var path = Directory.CreateDirectory(_directory.At("default")).FullName;
+        File.WriteAllText(Path.Combine(path, holdsNode ? "identity" : "lost+found"), "");
+        var file = WriteFile($$"""{"data-dir": "{{_directory.At("volume").Replace('\\', '/')}}"}""");
+
+        var settings = Read(
+            Flags(("config-file", file)),
+            Flags(("KVORUM_DATA_DIR", path), ("KVORUM_IMAGE_DATA_DIR", isMarked ? path : "")));
+
+        Assert.Equal(expected, Path.GetFileName(settings.DataDir));
+        Assert.Equal(holdsNode, _warnings.Exists(text => text.Contains("holds a node", StringComparison.Ordinal)));
+    }
+
     public void Dispose() => _directory.Dispose();
 
     private static Dictionary<string, string> Flags(params (string Name, string Text)[] given) =>
