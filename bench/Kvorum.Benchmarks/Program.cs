@@ -14,6 +14,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["append"] = _ => Task.FromResult(AppendScenario.Run()),
     ["archive"] = arguments => Task.FromResult(ArchiveScenario.Run(arguments)),
     ["auth"] = AuthScenario.RunAsync,
+    ["bucket"] = BucketScenario.RunAsync,
     ["compare-dotnext"] = DotNextComparison.RunAsync,
     ["compare-etcd"] = arguments => Task.FromResult(EtcdComparison.Run(arguments)),
     ["engines"] = arguments => Task.FromResult(EnginesScenario.Run(arguments)),

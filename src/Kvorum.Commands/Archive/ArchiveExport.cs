@@ -25,8 +25,8 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
     public static ArchiveExport Create(
         ArchiveSource archive, Moment moment, ServerOptions node, CancellationToken cancel)
     {
-        var surveys = archive.Survey(cancel);
-        var period = ArchiveSource.Find(surveys, moment);
+        var period = archive.Locate(moment, ArchiveSource.Find, cancel);
+        var hasOthers = archive.TimelineName is null && Server.Archive.Timeline.All(archive.Store, cancel).Count > 1;
         new RestoreTarget(node.DataPath, node.DataPath).Dispose(); // Fails before the long work, if it must.
         var parent = node.DataPath;
         while (!Directory.Exists(parent) && Path.GetDirectoryName(parent) is { } above)
@@ -39,7 +39,7 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
         try
         {
             var replay = new ArchiveReplay(archive, scratch.Engine, cancel);
-            var export = new ArchiveExport(scratch) { Timeline = period.Timeline.Name, HasOthers = surveys.Count > 1 };
+            var export = new ArchiveExport(scratch) { Timeline = period.Timeline.Name, HasOthers = hasOthers };
             using (replay.Show("replaying"))
             {
                 replay.Restore(period, moment);

@@ -16,6 +16,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <summary>A clock that was set back by more may have been wrong for any time before.</summary>
     private const long JumpMillisecondsMin = 60_000;
 
+    private const long DayMilliseconds = 24 * 3_600_000;
+
     /// <summary>Bounds the writes that are held back at a requested revision.</summary>
     private const long HeldBytesMax = 16 << 20;
 
@@ -58,6 +60,11 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         {
             LoadAny(usable);
             Advance(period.Timeline, moment, next?.Last ?? period.End.Last);
+            if (moment.Revision is not null && State.Index < usable[0].Last)
+            {
+                throw new ArchiveException($"the log after the older full backup ends at entry {State.Index}.");
+            }
+
             if (moment.Revision is not null && State.Index != _atRevision)
             {
                 // Only applying an entry tells whether it raises the revision, and that cannot be taken back.
@@ -78,7 +85,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         {
             var nearest = ArchiveSource.NearestText(
                 _reached, _beyond ?? (next is null ? null : (next.Revision, next.Time)));
-            throw new ArchiveException($"Cannot restore {moment}: {e.Message} {nearest}", e);
+            var causes = string.Join(' ', Warnings.Append(e.Message));
+            throw new ArchiveException($"Cannot restore {moment}: {causes} {nearest}", e);
         }
     }
 
@@ -142,7 +150,9 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <summary>Refuses if a later file contradicts the time at which the replay stopped.</summary>
     private void RequireSteadyClock(Period period, long time, long stop)
     {
-        var earlier = period.Timeline.LogFrom(State.Index + 1, cancel)
+        // A clock that goes back by a day causes a full backup, so from a day later on their times are enough.
+        var far = period.Fulls.FirstOrDefault(full => full.Last > State.Index && full.Time - stop > DayMilliseconds);
+        var earlier = period.Timeline.LogFrom(State.Index + 1, cancel).TakeWhile(file => !(file.After > far?.Last))
             .Concat(period.Fulls.Where(full => full.Last > State.Index))
             .FirstOrDefault(file => stop - file.Time > (file.Time <= time ? SkewMillisecondsMax : JumpMillisecondsMin));
         if (earlier is not null)

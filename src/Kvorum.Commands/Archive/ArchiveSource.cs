@@ -74,7 +74,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     }
 
     /// <summary>Oldest first; at least one.</summary>
-    public IReadOnlyList<Survey> Survey(CancellationToken cancel)
+    public IReadOnlyList<Survey> Survey(CancellationToken cancel, bool isOutline = false)
     {
         var all = Timeline.All(store, cancel);
         Timeline[] named =
@@ -86,13 +86,36 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
                 + $"{TypedText.Quote(TimelineName)}.");
         }
 
-        return named.Select(one => one.Survey(cancel)).Where(one => one.Last is not null).ToList() is [_, ..] found
+        var surveys = named.Select(one => isOutline ? one.Outline(cancel) : one.Survey(cancel));
+        return surveys.Where(one => one.Last is not null).ToList() is [_, ..] found
             ? found
             : throw new ArchiveException(
                 $"{location}: expected an archive, found "
                 + (store is DirectoryStore && !Directory.Exists(location) ? "no such directory."
                     : ScheduledBackup.In(location).Count > 0 ? "the snapshot files of a --backup-dir."
                     : "no timeline."));
+    }
+
+    /// <summary>
+    /// Lists the log only from the full backup before the moment. If that part is broken, or the choice is unclear, it
+    /// lists everything, to name the cause and the nearest moments.
+    /// </summary>
+    /// <param name="choose">Usually <see cref="Find"/>.</param>
+    public Period Locate(Moment moment, Func<IReadOnlyList<Survey>, Moment, Period> choose, CancellationToken cancel)
+    {
+        try
+        {
+            if (choose(Survey(cancel, isOutline: true), moment) is var period && Reaches(period, moment, cancel))
+            {
+                return period;
+            }
+        }
+        catch (ArchiveException)
+        {
+            // The whole survey decides.
+        }
+
+        return choose(Survey(cancel), moment);
     }
 
     /// <exception cref="ArchiveException">No period holds the moment, or several timelines could be meant.</exception>
@@ -150,6 +173,30 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     }
 
     public void Dispose() => store.Dispose();
+
+    /// <summary>Whether the log is unbroken from the full backup before a moment until after that moment.</summary>
+    private static bool Reaches(Period period, Moment moment, CancellationToken cancel)
+    {
+        var start = period.Fulls.Last(full => !IsAfter(full));
+        var end = period.Fulls.FirstOrDefault(full => full.Last > start.Last) ?? period.End;
+        var reached = start.Last;
+        foreach (var file in period.Timeline.LogFrom(start.Last, cancel).TakeWhile(file => file.After < end.Last))
+        {
+            if (file.Kind is ArchiveFileKind.Log && file.After <= reached && file.Last > reached)
+            {
+                reached = IsAfter(file) ? end.Last : file.Last;
+            }
+
+            if (reached >= end.Last)
+            {
+                break;
+            }
+        }
+
+        return reached >= end.Last;
+
+        bool IsAfter(ArchiveFile file) => file.Time > moment.Time || file.Revision > moment.Revision;
+    }
 
     /// <returns>Negative for a period before the moment, positive for one after it, 0 if it holds it.</returns>
     private static int Place(Period period, Moment moment) => moment switch

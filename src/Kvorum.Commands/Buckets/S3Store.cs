@@ -1,13 +1,10 @@
 using System.Net;
-using System.Security.Authentication;
 using System.Security.Cryptography;
-using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
 using Kvorum.Server;
 using Kvorum.Server.Archive;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Buckets;
 
@@ -18,13 +15,12 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
     /// <summary>S3 requires at least 5 MiB of every part but the last, and at most 10,000 parts.</summary>
     public const int PartBytes = 8 << 20;
 
+    private const int AttemptsMax = 3;
     private const int PartsMax = 10_000;
     private const int BytesPerSecondMin = 128 << 10;
+    private const int ProgressBytes = BytesPerSecondMin / 2;
 
-    // A failed or hung creation is tried again: credentials may appear later.
-    private readonly Lazy<AmazonS3Client> _client =
-        new(() => Connect(url, credentials), LazyThreadSafetyMode.PublicationOnly);
-
+    private readonly AwsAccess _access = new(url, credentials);
     private Task _abandoned = Task.CompletedTask;
 
     /// <summary>For a request, with the SDK's credential lookup and its retries, plus the time for its bytes.</summary>
@@ -46,11 +42,11 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
     ];
 
     public bool Exists(string name, CancellationToken cancel) => Call(
-        async (client, limit) =>
+        async (client, hedge) =>
         {
             try
             {
-                await client.GetObjectMetadataAsync(url.Bucket, url.Prefix + name, limit).ConfigureAwait(false);
+                await client.GetObjectMetadataAsync(url.Bucket, url.Prefix + name, hedge.Token).ConfigureAwait(false);
                 return true;
             }
             catch (AmazonS3Exception e) when (e.StatusCode is HttpStatusCode.NotFound)
@@ -73,15 +69,19 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
         }
 
         var (bytes, digest) = NextPart(content, PartBytes);
-        var request = new PutObjectRequest
-        {
-            BucketName = url.Bucket,
-            Key = url.Prefix + name,
-            InputStream = bytes,
-            MD5Digest = digest,
-            UseChunkEncoding = false,
-        };
-        Call((client, limit) => client.PutObjectAsync(request, limit), cancel, content.Length);
+        Call(
+            (client, hedge) => client.PutObjectAsync(
+                new PutObjectRequest
+                {
+                    BucketName = url.Bucket,
+                    Key = url.Prefix + name,
+                    InputStream = new MemoryStream(bytes),
+                    MD5Digest = digest,
+                    UseChunkEncoding = false,
+                    StreamTransferProgress = (_, _) => hedge.OnProgress(),
+                },
+                hedge.Token),
+            cancel, bytes.Length);
     }
 
     public void Delete(string name, CancellationToken cancel) =>
@@ -90,8 +90,8 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
     /// <summary>One page of uploads each time; the next run takes the rest.</summary>
     public void RemoveUnfinished(string folder, DateTimeOffset before, CancellationToken cancel)
     {
-        var request = new ListMultipartUploadsRequest { BucketName = url.Bucket, Prefix = KeyOfFolder(folder) };
-        var uploads = CallToDelete((client, limit) => client.ListMultipartUploadsAsync(request, limit), cancel);
+        var uploads = CallToDelete(
+            (client, limit) => client.ListMultipartUploadsAsync(url.Bucket, KeyOfFolder(folder), limit), cancel);
         foreach (var upload in uploads.MultipartUploads ?? [])
         {
             // SeaweedFS does not say when an upload began, but the file's name does.
@@ -105,44 +105,16 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
         }
     }
 
-    public void Dispose()
-    {
-        if (_client.IsValueCreated)
-        {
-            _client.Value.Dispose();
-        }
-    }
-
-    private static AmazonS3Client Connect(BucketUrl url, AWSCredentials? credentials)
-    {
-        // Files carry their own checksums, and many servers reject the SDK's.
-        var config = new AmazonS3Config
-        {
-            RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
-            ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
-            MaxErrorRetry = 2,
-        };
-        if (url.Endpoint is not null)
-        {
-            (config.ServiceURL, config.ForcePathStyle) = (url.Endpoint, true);
-            config.AuthenticationRegion = url.Region ?? Environment.GetEnvironmentVariable("AWS_REGION") ?? "us-east-1";
-        }
-        else if (url.Region is not null)
-        {
-            config.RegionEndpoint = RegionEndpoint.GetBySystemName(url.Region);
-        }
-
-        return credentials is null ? new AmazonS3Client(config) : new AmazonS3Client(credentials, config);
-    }
+    public void Dispose() => _access.Dispose();
 
     /// <summary>A copy, because a request that timed out may still read it.</summary>
     /// <returns>Also its Content-MD5, which a bucket with Object Lock requires.</returns>
-    private static (MemoryStream Bytes, string Digest) NextPart(Stream content, long partBytes)
+    private static (byte[] Bytes, string Digest) NextPart(Stream content, long partBytes)
     {
         var part = new byte[Math.Min(partBytes, content.Length - content.Position)];
         content.ReadExactly(part);
 #pragma warning disable CA5351 // The protocol prescribes MD5, against damage in transit.
-        return (new MemoryStream(part), Convert.ToBase64String(MD5.HashData(part)));
+        return (part, Convert.ToBase64String(MD5.HashData(part)));
 #pragma warning restore CA5351
     }
 
@@ -153,15 +125,19 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
         string? token = null;
         do
         {
-            var request = new ListObjectsV2Request
-            {
-                BucketName = url.Bucket,
-                Prefix = KeyOfFolder(folder),
-                Delimiter = "/",
-                MaxKeys = PageSize,
-                ContinuationToken = token,
-            };
-            var page = Call((client, limit) => client.ListObjectsV2Async(request, limit), cancel);
+            var after = token;
+            var page = Call(
+                (client, hedge) => client.ListObjectsV2Async(
+                    new ListObjectsV2Request
+                    {
+                        BucketName = url.Bucket,
+                        Prefix = KeyOfFolder(folder),
+                        Delimiter = "/",
+                        MaxKeys = PageSize,
+                        ContinuationToken = after,
+                    },
+                    hedge.Token),
+                cancel);
             token = page.IsTruncated != true ? null
                 : page.NextContinuationToken is [_, ..] next && next != token ? next
                 : throw new IOException($"{url}: the server cut a listing short and did not say how to continue.");
@@ -171,7 +147,7 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
     }
 
     private byte[] ReadPart(string name, long offset, CancellationToken cancel) => Call(
-        async (client, limit) =>
+        async (client, hedge) =>
         {
             var request = new GetObjectRequest
             {
@@ -181,9 +157,15 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
             };
             try
             {
-                using var response = await client.GetObjectAsync(request, limit).ConfigureAwait(false);
+                using var response = await client.GetObjectAsync(request, hedge.Token).ConfigureAwait(false);
                 var part = new byte[Math.Clamp(response.ContentLength, 0, PartBytes)];
-                await response.ResponseStream.ReadExactlyAsync(part, limit).ConfigureAwait(false);
+                for (var read = 0; read < part.Length; read += ProgressBytes)
+                {
+                    hedge.OnProgress();
+                    var piece = part.AsMemory(read, Math.Min(ProgressBytes, part.Length - read));
+                    await response.ResponseStream.ReadExactlyAsync(piece, hedge.Token).ConfigureAwait(false);
+                }
+
                 return part;
             }
             catch (AmazonS3Exception e) when (e.StatusCode is HttpStatusCode.RequestedRangeNotSatisfiable)
@@ -199,31 +181,25 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
 
     private void PutInParts(string key, Stream content, CancellationToken cancel)
     {
-        var id = Call((client, limit) => client.InitiateMultipartUploadAsync(url.Bucket, key, limit), cancel).UploadId;
-        var complete =
-            new CompleteMultipartUploadRequest { BucketName = url.Bucket, Key = key, UploadId = id, PartETags = [] };
+        // A repeated part can void the upload where each copy gets its own ETag. Only a log file is urgent enough.
+        var attempts = content.Length <= 3 * PartBytes ? AttemptsMax : 1;
+        var id = Call(
+            (client, hedge) => client.InitiateMultipartUploadAsync(url.Bucket, key, hedge.Token), cancel, 0, attempts)
+            .UploadId;
+        List<PartETag> parts = [];
         var partBytes = Math.Max(PartBytes, (content.Length / PartsMax) + 1);
         try
         {
             for (var number = 1; content.Position < content.Length; number++)
             {
-                var (bytes, digest) = NextPart(content, partBytes);
-                var request = new UploadPartRequest
-                {
-                    BucketName = url.Bucket,
-                    Key = key,
-                    UploadId = id,
-                    PartNumber = number,
-                    InputStream = bytes,
-                    MD5Digest = digest,
-                    UseChunkEncoding = false,
-                };
-                var part = Call((client, limit) => client.UploadPartAsync(request, limit), cancel, partBytes);
-                complete.PartETags.Add(new PartETag(number, part.ETag));
+                parts.Add(PutPart(key, id, number, NextPart(content, partBytes), attempts, cancel));
             }
 
             // AWS may take minutes to assemble a large object.
-            Call((client, limit) => client.CompleteMultipartUploadAsync(complete, limit), cancel, 4 * partBytes);
+            Call(
+                (client, hedge) => client.CompleteMultipartUploadAsync(
+                    new() { BucketName = url.Bucket, Key = key, UploadId = id, PartETags = [.. parts] }, hedge.Token),
+                cancel, 4 * partBytes, attempts);
         }
         catch (Exception e) when (e is IOException or OperationCanceledException)
         {
@@ -240,20 +216,41 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
         }
     }
 
+    private PartETag PutPart(
+        string key, string id, int number, (byte[] Bytes, string Digest) part, int attempts, CancellationToken cancel)
+    {
+        var response = Call(
+            (client, hedge) => client.UploadPartAsync(
+                new UploadPartRequest
+                {
+                    BucketName = url.Bucket,
+                    Key = key,
+                    UploadId = id,
+                    PartNumber = number,
+                    InputStream = new MemoryStream(part.Bytes),
+                    MD5Digest = part.Digest,
+                    UseChunkEncoding = false,
+                    StreamTransferProgress = (_, _) => hedge.OnProgress(),
+                },
+                hedge.Token),
+            cancel, part.Bytes.Length, attempts);
+        return new PartETag(number, response.ETag);
+    }
+
     private void Abort(string key, string id, CancellationToken cancel) =>
         CallToDelete((client, limit) => client.AbortMultipartUploadAsync(url.Bucket, key, id, limit), cancel);
 
     private T CallToDelete<T>(Func<AmazonS3Client, CancellationToken, Task<T>> call, CancellationToken cancel) => Call(
-        async (client, limit) =>
+        async (client, hedge) =>
         {
             try
             {
-                return await call(client, limit).ConfigureAwait(false);
+                return await call(client, hedge.Token).ConfigureAwait(false);
             }
             catch (AmazonS3Exception e)
                 when (e.StatusCode is HttpStatusCode.Forbidden or HttpStatusCode.MethodNotAllowed)
             {
-                throw new DeleteRefusedException($"{url}: {Describe(e)}.");
+                throw new DeleteRefusedException($"{url}: {AwsAccess.Describe(e, url.Bucket)}.");
             }
         },
         cancel);
@@ -262,7 +259,8 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
     /// The credential lookup blocks and ignores cancellation, so a call is abandoned at its limit. No other starts
     /// until it has ended, which bounds the threads.
     /// </summary>
-    private T Call<T>(Func<AmazonS3Client, CancellationToken, Task<T>> call, CancellationToken cancel, long bytes = 0)
+    private T Call<T>(
+        Func<AmazonS3Client, Hedge, Task<T>> call, CancellationToken cancel, long bytes = 0, int attempts = AttemptsMax)
     {
         var timeout = Timeout + TimeSpan.FromSeconds(bytes / BytesPerSecondMin);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
@@ -272,7 +270,13 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
         try
         {
             Volatile.Read(ref _abandoned).Wait(token);
-            running = Task.Run(() => call(_client.Value, token), token);
+            running = Task.Run(
+                async () =>
+                {
+                    var (client, hedge) = (await _access.ClientAsync().ConfigureAwait(false), new Hedge(token));
+                    return await hedge.RunAsync(() => call(client, hedge), attempts).ConfigureAwait(false);
+                },
+                token);
             return running.WaitAsync(token).GetAwaiter().GetResult();
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
@@ -288,29 +292,11 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
         catch (Exception e)
             when (e is not (OperationCanceledException or FileNotFoundException or DeleteRefusedException))
         {
-            throw new IOException($"{url}: {Describe(e)}.");
+            throw new IOException($"{url}: {AwsAccess.Describe(e, url.Bucket)}.");
+        }
+        finally
+        {
+            limit.Cancel(); // Ends the attempts that lost.
         }
     }
-
-    /// <summary>Takes only codes from a response, and nothing from the lookup: both may quote secrets.</summary>
-    private string Describe(Exception failure) => failure switch
-    {
-        AmazonServiceException { ErrorCode: "NoSuchBucket" } => $"the bucket {url.Bucket} {ArchiveFindings.NoBucket}",
-        AmazonServiceException { StatusCode: HttpStatusCode.Forbidden or HttpStatusCode.Unauthorized } e =>
-            $"the server refused the {ArchiveFindings.NoAccess} ({TypedText.Excerpt(e.ErrorCode ?? "403")})",
-        AmazonServiceException { StatusCode: > 0 } e =>
-            $"the server responded with status {(int)e.StatusCode} ({TypedText.Excerpt(e.ErrorCode ?? "no code")})",
-        HttpRequestException { InnerException: AuthenticationException e } =>
-            $"{ArchiveFindings.NoTls}, usually because the server's certificate is not trusted; AWS_CA_BUNDLE names a "
-            + $"private authority ({TypedText.Excerpt(e.Message.TrimEnd('.'), 200)})",
-        HttpRequestException or IOException => TypedText.Excerpt(failure.GetBaseException().Message.TrimEnd('.')),
-        AmazonClientException when failure.Message.Contains("RegionEndpoint", StringComparison.Ordinal) =>
-            "no region is known; add ?region=NAME or set AWS_REGION",
-        _ when failure.GetType().Name.Contains("Credential", StringComparison.Ordinal)
-            || failure.Message.Contains("credential", StringComparison.OrdinalIgnoreCase)
-            || failure.Message.Contains("assembly", StringComparison.OrdinalIgnoreCase) =>
-            $"found no usable {ArchiveFindings.NoAccess}; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or "
-            + "AWS_PROFILE",
-        _ => $"the request failed ({failure.GetType().Name})",
-    };
 }

@@ -202,6 +202,8 @@ internal static class ServeSettingsTable
             (options, text) => options with { ArchiveRetention = Amount.Interval(text) }),
         OfServer("archive-full-interval", "TIME", "Longest time between full backups in the archive.", "24h",
             (options, text) => options with { ArchiveFullInterval = Amount.Interval(text) }),
+        OfServer("archive-interval", "TIME", "Pause between log files in the archive, from 100ms to 5s.", "400ms",
+            (options, text) => options with { ArchiveInterval = Amount.Interval(text) }),
     ];
 
     private static Setting[] Mirror() =>

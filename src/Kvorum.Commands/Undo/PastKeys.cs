@@ -76,10 +76,12 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
         return attempts.Select(attempt => Parse(attempt.Answer)).FirstOrDefault(time => time is { Exact: true });
     }
 
-    private static Period FindOwn(ArchiveSource archive, string clusterId, Moment moment, CancellationToken cancel)
+    private static Period FindOwn(ArchiveSource archive, string clusterId, Moment moment, CancellationToken cancel) =>
+        archive.Locate(moment, (all, _) => ChooseOwn(archive, all, clusterId, moment), cancel);
+
+    private static Period ChooseOwn(ArchiveSource archive, IReadOnlyList<Survey> all, string clusterId, Moment moment)
     {
         // A cluster that is restarted on empty disks has the same id, but its revisions mean other changes.
-        var all = archive.Survey(cancel);
         var current = all.Where(HasOwnId).MaxBy(survey => survey.Last?.Time);
         var surveys = all.ToLookup(survey => archive.TimelineName is not null || (current is not null
             && HasOwnId(survey) && (moment.Time < current.Timeline.Created || !current.IsRestartAfter(survey))));

@@ -9,8 +9,8 @@ namespace Kvorum.Server.Archive;
 /// </summary>
 internal sealed class Archiver(ArchiveTarget target)
 {
-    private static readonly TimeSpan ShipInterval = TimeSpan.FromMilliseconds(400);
-    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(400);
+    private static readonly TimeSpan FullBackupPoll = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan ShipRetryMax = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan FullRetryMax = TimeSpan.FromMinutes(5);
 
@@ -46,12 +46,12 @@ internal sealed class Archiver(ArchiveTarget target)
         var running = Task.WhenAll(
             StartAsync(() =>
             {
-                Repeat(() => shipper.Step(cancel) ? PollInterval : ShipInterval, isFullBackup: false, stop);
+                Repeat(() => shipper.Step(cancel), isFullBackup: false, stop);
                 shipper.Stop(cancel);
             }),
             StartAsync(() =>
             {
-                for (var watch = new ArchiveWatch(target); !stop.WaitHandle.WaitOne(ShipInterval);)
+                for (var watch = new ArchiveWatch(target); !stop.WaitHandle.WaitOne(Tick);)
                 {
                     watch.Step(stop);
                 }
@@ -66,7 +66,7 @@ internal sealed class Archiver(ArchiveTarget target)
         TimeSpan StepBackups()
         {
             backups.Step(stop);
-            return 2 * PollInterval;
+            return FullBackupPoll;
         }
     }
 
@@ -75,28 +75,28 @@ internal sealed class Archiver(ArchiveTarget target)
 
     private void Repeat(Func<TimeSpan> step, bool isFullBackup, CancellationToken stop)
     {
-        var (backoff, backoffMax) = (ShipInterval, isFullBackup ? FullRetryMax : ShipRetryMax);
+        var (backoff, backoffMax) = (Tick, isFullBackup ? FullRetryMax : ShipRetryMax);
         while (!stop.IsCancellationRequested)
         {
             var epoch = target.Progress.Current.Epoch;
             TimeSpan wait;
             try
             {
-                (wait, backoff) = (step(), ShipInterval);
+                (wait, backoff) = (step(), Tick);
                 target.Progress.OnAttempt(isFullBackup, null);
             }
             catch (Exception e) when (!stop.IsCancellationRequested)
             {
                 // Waiting for a quorum is cheap; a full backup copies the whole store.
                 target.Progress.OnAttempt(isFullBackup, e);
-                backoff = e is KvorumException ? ShipInterval : 2 * backoff;
+                backoff = e is KvorumException ? Tick : 2 * backoff;
                 wait = backoff = backoff < backoffMax ? backoff : backoffMax;
             }
 
             // A backoff ends when the shipper finds that the archive has changed.
-            while (wait > TimeSpan.Zero && !stop.WaitHandle.WaitOne(wait < ShipInterval ? wait : ShipInterval))
+            while (wait > TimeSpan.Zero && !stop.WaitHandle.WaitOne(wait < Tick ? wait : Tick))
             {
-                wait = isFullBackup && epoch != target.Progress.Current.Epoch ? TimeSpan.Zero : wait - ShipInterval;
+                wait = isFullBackup && epoch != target.Progress.Current.Epoch ? TimeSpan.Zero : wait - Tick;
             }
         }
     }

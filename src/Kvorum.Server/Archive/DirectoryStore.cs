@@ -7,6 +7,7 @@ namespace Kvorum.Server.Archive;
 internal sealed class DirectoryStore(string root) : IArchiveStore
 {
     private const string UnfinishedSuffix = ".unfinished";
+    private const UnixFileMode SharedFolder = (UnixFileMode)0b111_111_000;
 
     private readonly FileDisk _disk = new();
 
@@ -30,20 +31,17 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
         if (!Directory.Exists(folder))
         {
             RefuseFile();
-            _disk.CreateDirectory(folder);
+            CreateFolder(folder);
         }
 
         var unfinished = $"{path}.{Guid.NewGuid():N}{UnfinishedSuffix}";
         try
         {
             Copy(content, unfinished, cancel);
-            if (name == BackupRequest.FileName && !OperatingSystem.IsWindows())
-            {
-                // The node may run as another user than the command.
-                var mode = File.GetUnixFileMode(unfinished);
-                File.SetUnixFileMode(unfinished, mode | UnixFileMode.GroupRead | UnixFileMode.OtherRead);
-            }
 
+            // The node may run as another user than the command that makes a request.
+            var forAll = name == BackupRequest.FileName ? UnixFileMode.GroupRead | UnixFileMode.OtherRead : 0;
+            Grant(unfinished, forAll | (IsShared(folder) ? UnixFileMode.GroupRead | UnixFileMode.GroupWrite : 0));
             _disk.Rename(unfinished, path);
         }
         catch
@@ -106,6 +104,52 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
         catch (UnauthorizedAccessException e)
         {
             throw new IOException(e.Message, e);
+        }
+    }
+
+    /// <summary>Whether the directory's owner has opened it to a group on purpose, and not by a umask.</summary>
+    private static bool IsShared(string directory) =>
+        !OperatingSystem.IsWindows() && File.GetUnixFileMode(directory) is var mode
+        && mode.HasFlag(UnixFileMode.GroupWrite)
+        && (mode.HasFlag(UnixFileMode.SetGroup) || !mode.HasFlag(UnixFileMode.OtherExecute));
+
+    /// <summary>Adds what the umask has removed. Some mounts have no modes, and followers report a real lack.</summary>
+    private static void Grant(string path, UnixFileMode rights)
+    {
+        try
+        {
+            if (!OperatingSystem.IsWindows() && rights != 0 && File.GetUnixFileMode(path) is var mode
+                && !mode.HasFlag(rights))
+            {
+                File.SetUnixFileMode(path, mode | rights);
+            }
+        }
+        catch (Exception e) when (e is UnauthorizedAccessException or IOException)
+        {
+        }
+    }
+
+    /// <summary>A new folder is private, unless the directory above it is shared with a group.</summary>
+    private void CreateFolder(string folder)
+    {
+        var missing = new Stack<string>();
+        var parent = Path.TrimEndingDirectorySeparator(folder);
+        for (; !Directory.Exists(parent) && Path.GetDirectoryName(parent) is { } above; parent = above)
+        {
+            missing.Push(parent);
+        }
+
+        if (OperatingSystem.IsWindows() || !IsShared(parent))
+        {
+            _disk.CreateDirectory(folder);
+            return;
+        }
+
+        for (; missing.TryPop(out var next); parent = next)
+        {
+            Directory.CreateDirectory(next, SharedFolder);
+            Grant(next, SharedFolder);
+            _disk.SyncDirectory(parent);
         }
     }
 

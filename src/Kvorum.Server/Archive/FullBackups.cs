@@ -158,8 +158,10 @@ internal sealed class FullBackups(ArchiveTarget target)
         }
     }
 
+    /// <summary>A restore relies on a full backup after the clock has gone back by a day.</summary>
     private bool IsDue(ArchiveFile newest) => target.Node.Marks.Last.Index > newest.Last
-        && (_isLogLong || Math.Abs(target.Now - newest.Time) >= target.Settings.FullInterval.TotalMilliseconds);
+        && TimeSpan.FromMilliseconds(target.Now - newest.Time) is var age
+        && (_isLogLong || age.Duration() >= target.Settings.FullInterval || age.TotalDays <= -1);
 
     private void Audit(Timeline timeline, long epoch, CancellationToken cancel)
     {

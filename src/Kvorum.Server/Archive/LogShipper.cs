@@ -13,7 +13,8 @@ internal sealed class LogShipper(ArchiveTarget target)
     /// <summary>One page of an S3 listing.</summary>
     private const int FilesPerGroup = 1_000;
 
-    private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan HeartbeatInterval = ArchiveSettings.IntervalMax;
+    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(50);
 
     /// <summary>A timeline that gets no file for this long has no writer.</summary>
     private static readonly TimeSpan SilenceMax = HeartbeatInterval + TimeSpan.FromSeconds(2);
@@ -33,14 +34,14 @@ internal sealed class LogShipper(ArchiveTarget target)
     private int _filesInGroup;
     private long _writtenAt;
 
-    /// <returns>Whether more entries are waiting.</returns>
-    public bool Step(CancellationToken cancel)
+    /// <returns>The pause before the next step.</returns>
+    public TimeSpan Step(CancellationToken cancel)
     {
         var status = target.Node.Status;
         if (status.Role is not NodeRole.Leader)
         {
             Finish(cancel);
-            return false;
+            return ArchiveSettings.DefaultInterval;
         }
 
         _progress.OnRole(isLeader: true);
@@ -63,7 +64,9 @@ internal sealed class LogShipper(ArchiveTarget target)
 
         var waiting = hasMore ? Math.Max(0, target.Now - _tip.Time) : 0;
         _progress.OnShipped(_tip, TimeSpan.FromMilliseconds(waiting));
-        return hasMore;
+        var untilBeat = HeartbeatInterval - target.Time.GetElapsedTime(_writtenAt);
+        return hasMore ? PauseMin
+            : TimeSpan.FromTicks(Math.Clamp(untilBeat.Ticks, PauseMin.Ticks, target.Settings.Interval.Ticks));
     }
 
     /// <summary>Ends with a time mark, so that every moment until the node stopped can be restored.</summary>

@@ -99,6 +99,15 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
         ? (last.OrderBy(file => (file.Last, file.Time)).Last(), last.Count)
         : null;
 
+    /// <summary>A survey that assumes an unbroken log, and so needs only a few listings.</summary>
+    public Survey Outline(CancellationToken cancel)
+    {
+        var fulls = Fulls(cancel);
+        var newest = Tip(cancel) is { } tip ? LogFrom(tip.File.Last, cancel) : [];
+        var last = newest.Concat(fulls).MaxBy(file => (file.Last, file.Time));
+        return new Survey(this, fulls.Count > 0 && last is not null ? [new Period(this, fulls, last, 0)] : [], [], last);
+    }
+
     /// <summary>Finds the periods. Memory depends on the number of full backups, not of log files.</summary>
     /// <param name="isRecentOnly">Begins at the newest full backup.</param>
     public Survey Survey(CancellationToken cancel, bool isRecentOnly = false)

@@ -38,6 +38,14 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
     /// <summary>How long compacted log entries stay on disk, for this leader or the next to archive.</summary>
     public static readonly TimeSpan LogCutDelay = TimeSpan.FromSeconds(10);
 
+    /// <summary>A running cluster adds a file this often. Followers and other clusters rely on it.</summary>
+    public static readonly TimeSpan IntervalMax = TimeSpan.FromSeconds(5);
+
+    public static readonly TimeSpan DefaultInterval = TimeSpan.FromMilliseconds(400);
+
+    /// <summary>The pause between two log files while there are writes.</summary>
+    public TimeSpan Interval { get; init; } = DefaultInterval;
+
     /// <returns>Null for a node without an archive.</returns>
     /// <exception cref="ArgumentException">A setting is wrong.</exception>
     public static ArchiveSettings? Of(ServerOptions options)
@@ -45,8 +53,9 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
         if (options.Archive is null)
         {
             OptionCheck.Require(
-                options is { ArchiveKeyPath: null, ArchiveRetention: null, ArchiveFullInterval: null }, "archive",
-                "a directory or a bucket, because another archive setting is given", "none");
+                options is { ArchiveKeyPath: null, ArchiveRetention: null, ArchiveFullInterval: null }
+                    and { ArchiveInterval: null },
+                "archive", "a directory or a bucket, because another archive setting is given", "none");
             return null;
         }
 
@@ -65,10 +74,15 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
                 "a directory outside of --data-dir, which a recovery replaces", location);
         }
 
+        var interval = options.ArchiveInterval ?? DefaultInterval;
+        OptionCheck.Require(
+            interval.TotalMilliseconds >= 100 && interval <= IntervalMax, "archive-interval",
+            "100 ms to 5 s, because followers expect a new file every 5 s", $"{interval.TotalSeconds} s");
         return new ArchiveSettings(
             location, options.ArchiveKeyPath is { } path ? ArchiveKey.Read(path) : null,
             InRange("archive-retention", options.ArchiveRetention ?? TimeSpan.FromDays(7)),
-            InRange("archive-full-interval", options.ArchiveFullInterval ?? TimeSpan.FromDays(1)));
+            InRange("archive-full-interval", options.ArchiveFullInterval ?? TimeSpan.FromDays(1)))
+        { Interval = interval };
     }
 
     public static bool IsBucket(string location) =>

@@ -137,6 +137,9 @@ public sealed class KvorumOptions
     /// <summary>The longest time between full backups in the archive, at least 1 second. Default: 1 day.</summary>
     public TimeSpan? ArchiveFullInterval { get; set; }
 
+    /// <summary>The pause between log files in the archive, 100 ms to 5 s. Default: 400 ms.</summary>
+    public TimeSpan? ArchiveInterval { get; set; }
+
     /// <summary>Tokens, password hashing, the audit log, and credentials for joining.</summary>
     public AuthOptions Auth { get; set; } = new();
 
@@ -203,6 +206,7 @@ public sealed class KvorumOptions
         ["archive-key-file"] = nameof(ArchiveKeyPath),
         ["archive-retention"] = nameof(ArchiveRetention),
         ["archive-full-interval"] = nameof(ArchiveFullInterval),
+        ["archive-interval"] = nameof(ArchiveInterval),
         ["auth-token"] = $"{nameof(Auth)}.{nameof(AuthOptions.Token)}",
         ["auth-token-ttl"] = $"{nameof(Auth)}.{nameof(AuthOptions.TokenTtl)}",
         ["bcrypt-cost"] = $"{nameof(Auth)}.{nameof(AuthOptions.BcryptCost)}",
@@ -252,6 +256,7 @@ public sealed class KvorumOptions
         ArchiveKeyPath = ArchiveKeyPath,
         ArchiveRetention = ArchiveRetention,
         ArchiveFullInterval = ArchiveFullInterval,
+        ArchiveInterval = ArchiveInterval,
         Auth = Auth,
         AllowedOrigins = [.. AllowedOrigins],
         ClientTls = ClientTls,

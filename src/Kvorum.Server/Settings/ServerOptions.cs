@@ -132,6 +132,9 @@ public sealed record ServerOptions
     /// <summary>The longest time between full backups in the archive, at least 1 second. Default: 1 day.</summary>
     public TimeSpan? ArchiveFullInterval { get; init; }
 
+    /// <summary>The pause between log files in the archive, 100 ms to 5 s. Default: 400 ms.</summary>
+    public TimeSpan? ArchiveInterval { get; init; }
+
     /// <summary>Connects to an s3:// archive. Only the program has it, so that applications need no AWS SDK.</summary>
     internal Func<BucketUrl, IArchiveStore>? OpenBucket { get; init; }
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Kvorum.Commands.Archive;
+using Kvorum.Commands.Serve;
 using Kvorum.Server;
 
 namespace Kvorum.Commands.Tests.Archive;
@@ -188,6 +189,22 @@ public sealed class ArchiveInputTests
         var url = BucketUrl.Parse(ArchiveSettings.Resolve(text));
 
         Assert.Contains(expected ?? "accepted", Record.Exception(url.RefuseMistakes)?.Message ?? "accepted");
+    }
+
+    [Theory]
+    [InlineData("0s", false)]
+    [InlineData("1ms", false)]
+    [InlineData("100ms", true)]
+    [InlineData("5s", true)]
+    [InlineData("1m", false)]
+    public void The_interval_is_short_enough_for_followers_to_see_the_leader_write(string text, bool isAccepted)
+    {
+        Dictionary<string, string> flags = new() { ["archive"] = "s3://backups", ["archive-interval"] = text };
+
+        var failure = Record.Exception(
+            () => ArchiveSettings.Of(ServeSettingsReader.Read(flags, new Dictionary<string, string>(), []).Server));
+
+        Assert.Contains(isAccepted ? "accepted" : "--archive-interval: expected", failure?.Message ?? "accepted");
     }
 
     private static Moment Parse(string text) => Moment.Parse("--at", text, new BerlinClock());

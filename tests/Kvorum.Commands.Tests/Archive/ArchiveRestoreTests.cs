@@ -73,7 +73,7 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
         {
             using var scratch = ReplayEngine.Temporary(isOnDisk: false);
             var (replay, moment) = (new ArchiveReplay(_node.Source(), scratch.Engine, Cancel), new Moment(revision));
-            replay.Restore(ArchiveSource.Find(_node.Survey(), moment), moment);
+            replay.Restore(_node.Source().Locate(moment, ArchiveSource.Find, Cancel), moment);
             using var capture = replay.State.Capture();
             var granted = commands.Zip(results)
                 .Count(one => one.First is Kv.LeaseGrant && one.Second.Revision <= revision);

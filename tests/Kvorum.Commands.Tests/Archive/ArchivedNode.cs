@@ -91,7 +91,7 @@ internal sealed class ArchivedNode : IArchiveStore, IAsyncDisposable
     {
         using var engine = MemoryEngine.Create();
         var replay = new ArchiveReplay(source, engine, Cancel);
-        replay.Restore(ArchiveSource.Find(source.Survey(Cancel), moment), moment);
+        replay.Restore(source.Locate(moment, ArchiveSource.Find, Cancel), moment);
         using var view = replay.State.OpenView();
         return view.TryGet("key"u8, view.Revision, out var row) ? Encoding.UTF8.GetString(row.Value) : null;
     }

@@ -88,7 +88,7 @@ public sealed class TimelineChoiceTests : IDisposable
         Assert.EndsWith($"name it with --timeline: {_production}.", refusal.Message);
     }
 
-    private string Find(Moment moment) => ArchiveSource.Find(_archive.Survey(Cancel), moment).Timeline.Name;
+    private string Find(Moment moment) => _archive.Locate(moment, ArchiveSource.Find, Cancel).Timeline.Name;
 
     private string Add(ulong cluster, long from, long to, ulong index, long revision, long writes)
     {

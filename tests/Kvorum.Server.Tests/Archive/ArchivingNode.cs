@@ -13,10 +13,12 @@ internal sealed class ArchivingNode : IArchiveStore
     private readonly FullBackups _backups;
     private readonly ArchiveWatch _watch;
 
-    public ArchivingNode(KvorumServer server, string root, TimeProvider time, ArchiveKey? key = null)
+    public ArchivingNode(
+        KvorumServer server, string root, TimeProvider time, ArchiveKey? key = null, TimeSpan? interval = null)
     {
         (Server, Root) = (server, root);
-        var settings = new ArchiveSettings("/archive", key, TimeSpan.FromDays(7), TimeSpan.FromDays(1));
+        var settings = new ArchiveSettings("/archive", key, TimeSpan.FromDays(7), TimeSpan.FromDays(1))
+        { Interval = interval ?? ArchiveSettings.DefaultInterval };
         _target = new ArchiveTarget(
             server.Context.Options, settings, this, () => (KvorumNode)server.Context.Gate.RunningNode, time, Log)
         { Members = server.Context.Members };

@@ -9,6 +9,41 @@ public sealed class LeaderArchiveTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _rig.DisposeAsync();
 
+    [Fact]
+    public async Task The_interval_spaces_the_files_and_never_delays_the_sign_of_life()
+    {
+        var server = (await _rig.StartAsync(_rig.Production)).Server;
+        using var node = new ArchivingNode(server, _rig.Root, _rig.Clock, interval: TimeSpan.FromSeconds(3));
+        await node.PutAsync();
+
+        Assert.InRange(node.Shipper.Step(Cancel).TotalSeconds, 0.05, 3);
+        _rig.Pass(TimeSpan.FromSeconds(3));
+        Assert.InRange(node.Shipper.Step(Cancel).TotalSeconds, 0.05, 2);
+        _rig.Pass(TimeSpan.FromSeconds(2));
+        Assert.Equal(3, node.Shipper.Step(Cancel).TotalSeconds);
+    }
+
+    [Theory]
+    [InlineData("700", "700", "600")]
+    [InlineData("775", "700", "600")]
+    [InlineData("1777", "700", "600")]
+    [InlineData("770", "770", "660")]
+    [InlineData("2775", "2770", "660")]
+    [InlineData("2777", "2770", "660")]
+    [System.Runtime.Versioning.UnsupportedOSPlatform("windows")]
+    public void New_files_are_private_unless_a_group_shares_the_directory(string root, string folder, string file)
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux passes on the set-group-ID bit.");
+        File.SetUnixFileMode(Directory.CreateDirectory(_rig.Root).FullName, (UnixFileMode)Convert.ToInt32(root, 8));
+        using var store = new DirectoryStore($"{_rig.Root}/cluster");
+
+        store.Put("timeline/log/file", Stream.Null, Cancel);
+
+        Assert.Equal((folder, file), (ModeOf("timeline/log"), ModeOf("timeline/log/file")));
+
+        string ModeOf(string name) => Convert.ToString((int)File.GetUnixFileMode($"{_rig.Root}/cluster/{name}"), 8);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

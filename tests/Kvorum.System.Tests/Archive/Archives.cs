@@ -18,7 +18,7 @@ internal static class Archives
     {
         using var engine = MemoryEngine.Create();
         var replay = new ArchiveReplay(archive, engine, default);
-        replay.Restore(ArchiveSource.Find(archive.Survey(default), moment), moment);
+        replay.Restore(archive.Locate(moment, ArchiveSource.Find, default), moment);
         return read(replay.State);
     }
 

@@ -6,6 +6,7 @@ namespace Kvorum.SystemTests.Archive;
 /// <summary>SeaweedFS on loopback, with one user and one bucket. It starts at the first use.</summary>
 public sealed partial class S3Server : IDisposable
 {
+    public const string Collection = "one S3 server";
     public const string Bucket = "backups";
     public const string KeyId = "test-key-id";
     public const string Secret = "test-secret-that-must-not-be-shown";
@@ -93,3 +94,6 @@ public sealed partial class S3Server : IDisposable
         });
     }
 }
+
+[CollectionDefinition(S3Server.Collection)]
+public sealed class S3Collection : ICollectionFixture<S3Server>;

@@ -12,7 +12,8 @@ using Kvorum.Server.Archive;
 namespace Kvorum.SystemTests.Archive;
 
 [Trait("Campaign", "sample")]
-public sealed class S3Tests(S3Server server) : IClassFixture<S3Server>, IAsyncLifetime
+[Collection(S3Server.Collection)]
+public sealed class S3Tests(S3Server server) : IAsyncLifetime
 {
     public ValueTask InitializeAsync() => new(server.StartAsync());
 

@@ -1,0 +1,154 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
+using System.Security.Authentication;
+using Amazon;
+using Amazon.Runtime;
+using Amazon.Runtime.CredentialManagement;
+using Amazon.Runtime.Credentials;
+using Amazon.S3;
+using Amazon.SecurityToken;
+using Amazon.SSO;
+using Amazon.SSOOIDC;
+using Kvorum.Server;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Buckets;
+
+/// <summary>Finds a bucket's endpoint, region and credentials, as the AWS command line does.</summary>
+/// <param name="given">Null for the SDK's usual search: variables, web identity, profiles and roles.</param>
+internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposable
+{
+    private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;
+
+    private readonly Lock _lock = new();
+    private AmazonS3Client? _client;
+
+    /// <summary>A client whose credentials are valid now. The lookup may block, and ignores cancellation.</summary>
+    /// <exception cref="IOException">There are no usable credentials, or no region.</exception>
+    public async Task<AmazonS3Client> ClientAsync()
+    {
+        await RequireCredentialsAsync().ConfigureAwait(false);
+        lock (_lock)
+        {
+            // Without given credentials, the client follows the search, which notices a rewritten file.
+            return _client ??= given is null ? new AmazonS3Client(Configure()) : new AmazonS3Client(given, Configure());
+        }
+    }
+
+    /// <summary>Takes only types and codes from the SDK: its messages may quote secrets, and they change.</summary>
+    public static string Describe(Exception failure, string bucket) => failure switch
+    {
+        AmazonServiceException { ErrorCode: "NoSuchBucket" } => $"the bucket {bucket} {ArchiveFindings.NoBucket}",
+        AmazonServiceException { ErrorCode: "RequestTimeTooSkewed" } =>
+            "the clocks of this machine and the server differ too much (RequestTimeTooSkewed)",
+        AmazonServiceException { StatusCode: HttpStatusCode.Moved }
+            or AmazonServiceException { ErrorCode: "AuthorizationHeaderMalformed" or "InvalidRegion" } =>
+            $"the bucket {bucket} is in another region; add ?region=NAME",
+        AmazonServiceException { ErrorCode: "QuotaExceeded" or "XMinioStorageFull" or "XMinioAdminBucketQuotaExceeded" }
+            e => $"the bucket is full ({e.ErrorCode})",
+        AmazonServiceException e when e.StatusCode is HttpStatusCode.Forbidden or HttpStatusCode.Unauthorized
+            || e.ErrorCode is "ExpiredToken" or "InvalidToken" =>
+            $"the server refused the {ArchiveFindings.NoAccess} ({CodeOf(e)})",
+        AmazonServiceException { StatusCode: > 0 } e =>
+            $"the server responded with status {(int)e.StatusCode} ({CodeOf(e)})",
+        HttpRequestException { InnerException: AuthenticationException e } =>
+            $"{ArchiveFindings.NoTls}, usually because the server's certificate is not trusted; AWS_CA_BUNDLE names a "
+            + $"private authority ({TypedText.Excerpt(e.Message.TrimEnd('.'), 200)})",
+        HttpRequestException or IOException => TypedText.Excerpt(failure.GetBaseException().Message.TrimEnd('.'), 300),
+        _ => $"the request failed ({failure.GetType().Name})",
+    };
+
+    public void Dispose()
+    {
+        lock (_lock)
+        {
+            _client?.Dispose();
+        }
+    }
+
+    private static string? Variable(string name) =>
+        Environment.GetEnvironmentVariable(name) is [_, ..] text ? text : null;
+
+    private static string CodeOf(AmazonServiceException e) => TypedText.Excerpt(e.ErrorCode ?? $"{(int)e.StatusCode}");
+
+    private static string DescribeLookup(Exception failure)
+    {
+        for (var cause = failure; cause is not null; cause = cause.InnerException)
+        {
+            var text = cause switch
+            {
+                ProfileNotFoundException => "AWS_PROFILE names no profile",
+                ProcessAWSCredentialException => "the profile's credential_process failed",
+                FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException =>
+                    "the token file cannot be read",
+                AmazonServiceException { StatusCode: > 0 } e => $"the token service refused them ({CodeOf(e)})",
+                HttpRequestException => "the token service cannot be reached",
+                _ => null,
+            };
+            if (text is not null)
+            {
+                return text;
+            }
+        }
+
+        return "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or log in again";
+    }
+
+    // The SDK creates the clients of the token services by reflection, so the native program must keep them.
+    [DynamicDependency(Constructors, typeof(AmazonSecurityTokenServiceClient))]
+    [DynamicDependency(Constructors, typeof(AmazonSecurityTokenServiceConfig))]
+    [DynamicDependency(Constructors, typeof(AmazonSSOClient))]
+    [DynamicDependency(Constructors, typeof(AmazonSSOConfig))]
+    [DynamicDependency(Constructors, typeof(AmazonSSOOIDCClient))]
+    [DynamicDependency(Constructors, typeof(AmazonSSOOIDCConfig))]
+    private async Task RequireCredentialsAsync()
+    {
+        // With a relative path, the SDK would silently go on to other credentials.
+        const string TokenFile = AssumeRoleWithWebIdentityCredentials.WebIdentityTokenFileEnvVariable;
+        if (Variable(TokenFile) is { } path && !Path.IsPathRooted(path))
+        {
+            Environment.SetEnvironmentVariable(TokenFile, Path.GetFullPath(path));
+        }
+
+        try
+        {
+            var credentials =
+                given ?? await DefaultAWSCredentialsIdentityResolver.GetCredentialsAsync().ConfigureAwait(false);
+            await credentials.GetCredentialsAsync().ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            throw new IOException($"found no usable {ArchiveFindings.NoAccess}; {DescribeLookup(e)}");
+        }
+    }
+
+    private AmazonS3Config Configure()
+    {
+        // Files carry their own checksums, and many servers reject the SDK's.
+        var config = new AmazonS3Config
+        {
+            RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
+            ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
+            MaxErrorRetry = 2,
+        };
+
+        // The SDK alone would rank AWS_DEFAULT_REGION below the profile.
+        var region = url.Region ?? Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION");
+
+        // The property's default comes from AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 or the profile.
+        if ((url.Endpoint ?? config.ServiceURL) is { } endpoint)
+        {
+            (config.ServiceURL, config.ForcePathStyle) = (endpoint, true);
+            config.AuthenticationRegion = region
+                ?? FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: false)?.SystemName ?? "us-east-1";
+        }
+        else
+        {
+            config.RegionEndpoint = region is not null ? RegionEndpoint.GetBySystemName(region)
+                : FallbackRegionFactory.GetRegionEndpoint()
+                    ?? throw new IOException("no region is known; add ?region=NAME or set AWS_REGION");
+        }
+
+        return config;
+    }
+}
