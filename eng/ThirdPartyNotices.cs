@@ -50,7 +50,8 @@ public sealed class ThirdPartyNotices : Microsoft.Build.Utilities.Task
             }
         }
 
-        AddText("The dashboard's libraries", File.ReadAllText($"{Root}src/Kvorum.Server/Dashboard/Assets/licences.txt"));
+        var dashboard = File.ReadAllText($"{Root}src/Kvorum.Server/Dashboard/Assets/licences.txt");
+        AddText("The dashboard's libraries", dashboard);
         foreach (var licence in _licences)
         {
             var file = licence == "Apache-2.0" ? $"{Root}LICENSE" : $"{Root}eng/notices/{licence}.txt";

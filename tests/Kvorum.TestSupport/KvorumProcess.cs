@@ -132,7 +132,8 @@ public sealed partial class KvorumProcess : IDisposable
         {
             using var process = Process.GetProcessById(pid);
             return OperatingSystem.IsLinux()
-                ? File.ReadLines($"/proc/{pid}/status").Count(line => line is "State:\tZ (zombie)" or "Threads:\t1") == 2
+                ? File.ReadLines($"/proc/{pid}/status")
+                    .Count(line => line is "State:\tZ (zombie)" or "Threads:\t1") == 2
                 : process.HasExited;
         }
         catch (Exception e) when (e is ArgumentException or IOException)

@@ -63,8 +63,9 @@ internal static class BucketScenario
         node.WaitUntilHealthy();
         using var client = new Client.KvorumClient(node.Url);
         Console.WriteLine("| load | longest delay, s | requests per second |\n| --- | ---: | --- |");
+        const int Never = int.MaxValue;
         foreach (var (name, writes, losesEach) in ((string, bool, int)[])
-            [("writes", true, int.MaxValue), ("writes, every 13th request lost", true, 13), ("idle", false, int.MaxValue)])
+            [("writes", true, Never), ("writes, every 13th request lost", true, 13), ("idle", false, Never)])
         {
             var (requests, longest, waiting) = (0, TimeSpan.Zero, new Queue<(long Revision, long At)>());
             proxy.Intercept = context => Interlocked.Increment(ref requests) % losesEach == 0
@@ -197,7 +198,8 @@ internal static class BucketScenario
             content.ReadExactly(Files(name)[Path.GetFileName(name)] = new byte[content.Length]);
         }
 
-        public void Delete(string name, CancellationToken cancel) => Files(name).TryRemove(Path.GetFileName(name), out _);
+        public void Delete(string name, CancellationToken cancel) =>
+            Files(name).TryRemove(Path.GetFileName(name), out _);
 
         public void RemoveUnfinished(string folder, DateTimeOffset before, CancellationToken cancel)
         {

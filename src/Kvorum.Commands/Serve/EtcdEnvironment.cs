@@ -7,7 +7,7 @@ internal static class EtcdEnvironment
 {
     public const string Prefix = "ETCD_";
 
-    /// <summary>The image and the systemd unit repeat their KVORUM_DATA_DIR here, which marks it as a default.</summary>
+    /// <summary>The image and the systemd unit repeat their KVORUM_DATA_DIR here to mark it as a default.</summary>
     public const string ImageDirectory = "KVORUM_IMAGE_DATA_DIR";
 
     /// <summary>The settings that decide which data a node opens, and as whom.</summary>
@@ -60,6 +60,19 @@ internal static class EtcdEnvironment
         }
     }
 
+    /// <param name="named">The data directory that Kvorum's own settings file names.</param>
+    public static void PreferDirectoryOfFile(
+        string named, IReadOnlyDictionary<string, string> environment, Dictionary<string, GivenSetting> own,
+        ICollection<string> warnings)
+    {
+        if (DropImageDirectory(environment, own) is { } kept && kept != named.TrimEnd('/'))
+        {
+            warnings.Add(
+                $"data-dir {TypedText.Quote(named)} in the settings file is ignored, because {kept} holds a node; stop "
+                + "the node and move that directory's contents");
+        }
+    }
+
     /// <summary>With a file, etcd ignores flags and variables, so they do not say where its data is.</summary>
     public static void KeepIdentityOfFile(
         Dictionary<string, GivenSetting> given, Dictionary<string, GivenSetting> file, ICollection<string> warnings) =>
@@ -71,7 +84,7 @@ internal static class EtcdEnvironment
     /// The default directory gives way to the one in a settings file or ETCD_DATA_DIR, unless it holds a node.
     /// </summary>
     /// <returns>The default directory, if it stays for that reason.</returns>
-    public static string? DropImageDirectory(
+    private static string? DropImageDirectory(
         IReadOnlyDictionary<string, string> environment, Dictionary<string, GivenSetting> own)
     {
         if (own.GetValueOrDefault("data-dir") is not { Origin: SettingOrigin.Variable, Text: var path }

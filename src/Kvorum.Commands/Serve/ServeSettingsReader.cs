@@ -54,12 +54,9 @@ internal static class ServeSettingsReader
             errors.AddRange(isReview && errors.Count == 0 ? OtherNodes.Problems(reader, given, inFile) : []);
         }
 
-        if (!isEtcd && inFile.GetValueOrDefault("data-dir") is { Text: var named }
-            && EtcdEnvironment.DropImageDirectory(environment, given) is { } kept && kept != named.TrimEnd('/'))
+        if (!isEtcd && inFile.GetValueOrDefault("data-dir") is { } named)
         {
-            warnings.Add(
-                $"data-dir {TypedText.Quote(named)} in the settings file is ignored, because {kept} holds a node; stop "
-                + "the node and move that directory's contents");
+            EtcdEnvironment.PreferDirectoryOfFile(named.Text, environment, given, warnings);
         }
 
         // etcd obeys its file rather than its flags, so the file says where its data is.
@@ -89,11 +86,7 @@ internal static class ServeSettingsReader
                 + "quotes or white space; nodes that have the token without them belong to another cluster");
         }
 
-        if (errors.Count == 0)
-        {
-            settings = settings.Complete(errors);
-        }
-
+        settings = errors.Count == 0 ? settings.Complete(errors) : settings;
         return errors.Count == 0
             ? (settings, given)
             : throw new UsageException(string.Join(Environment.NewLine, errors));

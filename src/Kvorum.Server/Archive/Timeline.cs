@@ -105,7 +105,8 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
         var fulls = Fulls(cancel);
         var newest = Tip(cancel) is { } tip ? LogFrom(tip.File.Last, cancel) : [];
         var last = newest.Concat(fulls).MaxBy(file => (file.Last, file.Time));
-        return new Survey(this, fulls.Count > 0 && last is not null ? [new Period(this, fulls, last, 0)] : [], [], last);
+        Period[] periods = fulls.Count > 0 && last is not null ? [new Period(this, fulls, last, Bytes: 0)] : [];
+        return new Survey(this, periods, Breaks: [], last);
     }
 
     /// <summary>Finds the periods. Memory depends on the number of full backups, not of log files.</summary>

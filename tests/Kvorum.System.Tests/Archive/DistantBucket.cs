@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Kvorum.SystemTests.Archive;
 
-/// <summary>An HTTP proxy on loopback that delays every request by 50 ms, and can lose it or answer it itself.</summary>
+/// <summary>An HTTP proxy on loopback that delays every request by 50 ms, and can lose or answer it.</summary>
 internal sealed class DistantBucket : IAsyncDisposable
 {
     private static readonly TimeSpan Latency = TimeSpan.FromMilliseconds(50);

@@ -57,7 +57,8 @@ internal sealed record ProjectRule(
             ],
             [
                 "System.CommandLine", "Spectre.Console", "YamlDotNet", "OpenTelemetry.Exporter.OpenTelemetryProtocol",
-                "Microsoft.Extensions.Hosting.WindowsServices", "AWSSDK.S3",
+                "Microsoft.Extensions.Hosting.WindowsServices", "AWSSDK.S3", "AWSSDK.SecurityToken", "AWSSDK.SSO",
+                "AWSSDK.SSOOIDC",
             ]),
         new("Kvorum.Harness", "Kvorum.Harness",
             [
