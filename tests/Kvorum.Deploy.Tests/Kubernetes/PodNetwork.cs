@@ -18,6 +18,8 @@ internal sealed partial class PodNetwork(Sandbox sandbox, bool isIPv6) : IDispos
     /// <summary>Ports of the test's own servers on 127.0.0.1, which pods find at the same address.</summary>
     public List<int> Services { get; } = [];
 
+    public bool IsIPv6 => isIPv6;
+
     public static string PathOf(string pod) => $"/run/netns/{pod}";
 
     public IPAddress AddressOf(string pod) => IPAddress.Parse($"{(isIPv6 ? "fd00::" : "10.1.0.")}{NumberOf(pod)}");

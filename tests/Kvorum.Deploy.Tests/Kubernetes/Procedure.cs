@@ -53,7 +53,7 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
     private async Task UpgradeFromReleasedChartAsync()
     {
         using var released = await Chart.CheckOutAsync("0.3");
-        if (Campaign.IsLong)
+        if (Campaign.IsLong && !release.Kubelet.Network.IsIPv6) // The program of 0.3 listens only on IPv4.
         {
             release.Kubelet.Programs["latest"] = $"{Path.GetDirectoryName(await ReleasedBuild.ProgramAsync("0.3"))}";
         }
