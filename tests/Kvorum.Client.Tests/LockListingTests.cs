@@ -73,7 +73,7 @@ public sealed class LockListingTests(ClusterFixture nodes)
             async () => await _client.CountAsync(KeyRange.Prefix("shown/")) == 5);
 
         using var list = KvorumProcess.Start(
-            KvorumProcess.Binary, ["lock", "list", "shown/", "--endpoints", nodes.Cluster.Nodes[0].ClientUrl],
+            KvorumProcess.Binary, ["locks", "shown/", "--endpoints", nodes.Cluster.Nodes[0].ClientUrl],
             new Dictionary<string, string>());
 
         Assert.Equal(0, await list.WaitForExitAsync(Wait.Usual));

@@ -3,40 +3,33 @@ using Kvorum.Commands.Locks;
 
 namespace Kvorum.Commands.Tests;
 
-/// <summary>'kvorum lock list' takes no lock, unless the command line shows that it is meant to.</summary>
+/// <summary>Only a bare 'kvorum lock list' or 'ls' takes no lock.</summary>
 public sealed class LockVerbTests
 {
     [Theory]
-    [InlineData("list", "")]
-    [InlineData("LS --output json", "")]
-    [InlineData("--list", "")]
-    [InlineData("-l", "")]
-    [InlineData("status nightly-reports", "nightly-reports")]
-    [InlineData("reports", null)]
-    [InlineData("all", null)]
-    [InlineData("list -- no-such-program", null)]
-    [InlineData("-- list", null)]
-    [InlineData("list --ttl 10m", null)]
-    [InlineData("list --wait=0", null)]
-    [InlineData("status dotnet --info", null)]
-    [InlineData("release", null)]
-    [InlineData("release -- ./publish.sh", null)]
-    public void A_question_lists_and_a_deliberate_use_locks(string line, string? prefix) =>
-        Assert.Equal(prefix, PrefixOf(line));
-
-    [Theory]
-    [InlineData("release nightly-reports")]
-    [InlineData("unlock nightly-reports")]
-    [InlineData("help")]
-    [InlineData("list --limit 5")]
-    public void Another_imagined_subcommand_is_refused(string line) =>
-        Assert.Contains("kvorum locks", Assert.Throws<UsageException>(() => PrefixOf(line)).Message);
-
-    private static string? PrefixOf(string line)
+    [InlineData("list", true, true)]
+    [InlineData("ls --output json", true, true)]
+    [InlineData("status", false, true)]
+    [InlineData("holder", false, true)]
+    [InlineData("help", false, true)]
+    [InlineData("LIST", false, true)]
+    [InlineData("--list", false, true)]
+    [InlineData("reports", false, false)]
+    [InlineData("status ./no-such-program.sh", false, false)]
+    [InlineData("list no-such-program", false, false)]
+    [InlineData("release no-such-program", false, false)]
+    [InlineData("list -- no-such-program", false, false)]
+    [InlineData("-- list", false, false)]
+    [InlineData("list --ttl 10m", false, false)]
+    [InlineData("list --wait=0", false, false)]
+    public void Every_other_name_and_every_command_takes_the_lock(string line, bool lists, bool hasHint)
     {
         var parsed = CommandLine.Root().Parse($"lock {line}");
+        var (name, command) = (parsed.GetRequiredValue<string>("NAME"), parsed.GetValue<string[]>("COMMAND") ?? []);
+        using var hints = new StringWriter();
+
         Assert.Empty(parsed.Errors);
-        return LockVerbs.PrefixOf(
-            parsed, parsed.GetRequiredValue<string>("NAME"), parsed.GetValue<string[]>("COMMAND") ?? []);
+        Assert.Equal(lists, LockVerbs.Lists(parsed, name, command, hints));
+        Assert.Equal(hasHint, $"{hints}".Contains("kvorum locks", StringComparison.Ordinal));
     }
 }

@@ -35,11 +35,11 @@ internal static class LockCommand
                 : Timeout.InfiniteTimeSpan;
             var wanted = KeyCalls.Required(parsed.GetRequiredValue(name), "NAME");
             var program = parsed.GetValue(run) ?? [];
-            var listed = LockVerbs.PrefixOf(parsed, wanted, program);
+            var lists = LockVerbs.Lists(parsed, wanted, program, Console.Error);
             using var cluster = await client.OpenAllAsync(parsed, cancel).ConfigureAwait(false);
-            if (listed is not null)
+            if (lists)
             {
-                return await ListingCommands.LocksAsync(cluster, new(listed), locks.Output(parsed), cancel)
+                return await ListingCommands.LocksAsync(cluster, new(""), locks.Output(parsed), cancel)
                     .ConfigureAwait(false);
             }
 

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using Kvorum.Server;
 
 namespace Kvorum.Commands.Locks;
 
@@ -8,45 +7,23 @@ namespace Kvorum.Commands.Locks;
 internal static class LockVerbs
 {
     private static readonly string[] Questions =
-        ["list", "ls", "show", "status", "info", "who", "holder", "holders", "get", "describe", "inspect", "l", "all"];
+        ["list", "ls", "show", "status", "info", "who", "holder", "holders", "get", "describe", "inspect", "help"];
 
-    private static readonly string[] Orders = ["release", "unlock", "break", "delete", "del", "remove", "rm"];
+    public static bool IsList(string name) => name is "list" or "ls";
 
-    /// <summary>Only as options are 'l' and 'all' questions; as names they are ordinary.</summary>
-    public static bool IsQuestion(string name) =>
-        name is not ("l" or "all") && Questions.Contains(name.TrimStart('-'), StringComparer.OrdinalIgnoreCase);
-
-    /// <returns>The prefix to list; null if the command line is meant to take a lock.</returns>
-    /// <exception cref="UsageException">It was meant as another subcommand, which does not exist.</exception>
-    public static string? PrefixOf(ParseResult parsed, string name, string[] command)
+    /// <summary>Whether to list the locks instead of taking one. A name that may be a question gets a hint.</summary>
+    public static bool Lists(ParseResult parsed, string name, string[] command, TextWriter hints)
     {
-        var isDeliberate = parsed.Tokens.Any(token => token.Type is TokenType.DoubleDash
-                || token is { Type: TokenType.Option, Value: "--ttl" or "--wait" })
-            || (command is [var first, ..] && IsProgram(first));
-        var isOrder = name == "help" || (command is [_] && Orders.Contains(name, StringComparer.OrdinalIgnoreCase));
-        if (isDeliberate || !(isOrder || IsQuestion(name)))
+        var isDeliberate = command.Length > 0 || parsed.Tokens.Any(token => token.Type is TokenType.DoubleDash
+            || token is { Type: TokenType.Option, Value: "--ttl" or "--wait" });
+        if (isDeliberate || !Questions.Contains(name.TrimStart('-'), StringComparer.OrdinalIgnoreCase))
         {
-            return null;
+            return false;
         }
 
-        var hint = $"To take a lock of this name: kvorum lock -- {TypedText.ShellWord(name)}";
-        if (isOrder || command is [_, _, ..] or [['-', ..]])
-        {
-            throw new UsageException(
-                $"lock has no subcommand {TypedText.Quote(name)}. 'kvorum locks [PREFIX]' shows the holders, and "
-                + $"'kvorum del NAME/ID' takes a lock from one. {hint}");
-        }
-
-        Console.Error.WriteLine($"Showing 'kvorum locks'; no lock was taken. {hint}");
-        return command.FirstOrDefault() ?? "";
-    }
-
-    /// <summary>Looks where <see cref="System.Diagnostics.Process"/> does.</summary>
-    private static bool IsProgram(string word)
-    {
-        var path = Environment.GetEnvironmentVariable("PATH") ?? "";
-        string[] folders = ["", AppContext.BaseDirectory, .. path.Split(Path.PathSeparator)];
-        return folders.Select(folder => Path.Combine(folder, word))
-            .Any(file => File.Exists(file) || (OperatingSystem.IsWindows() && File.Exists($"{file}.exe")));
+        hints.WriteLine(IsList(name)
+            ? $"Showing 'kvorum locks'; no lock was taken. To take a lock of this name: kvorum lock -- {name}"
+            : $"Taking the lock named '{name}'. To see who holds locks: kvorum locks");
+        return IsList(name);
     }
 }

@@ -17,7 +17,7 @@ internal sealed class ShellLocks(ShellCluster cluster) : IAsyncDisposable
 
     public async Task<int> LockAsync(string name, CancellationToken cancel)
     {
-        if (LockVerbs.IsQuestion(name) && !Console.IsInputRedirected) // A script means the lock of that name.
+        if (LockVerbs.IsList(name) && !Console.IsInputRedirected) // A script means the lock of that name.
         {
             _client ??= cluster.Open();
             return await ListingCommands.LocksAsync(_client, new(""), OutputFormat.Table, cancel).ConfigureAwait(false);
