@@ -7,11 +7,6 @@ namespace Kvorum.Server.Rest;
 /// <summary>Who holds and who waits: <c>/v1/locks</c> and <c>/v1/queues</c>.</summary>
 internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
 {
-    /// <summary>Rows per view. Between steps the scan holds no history and no thread.</summary>
-    private const int StepRowsMax = 4_096;
-
-    private static readonly TimeSpan ScanTimeMax = TimeSpan.FromSeconds(1);
-
     public RestRoute[] Routes() =>
     [
         new(Verbs.Read, "/v1/locks", Access.User, GetLocksAsync),
@@ -53,7 +48,7 @@ internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
     {
         await request.CatchUpAsync().ConfigureAwait(false);
         await request.ReserveResultAsync(4L * NameScan<T>.BytesMax).ConfigureAwait(false);
-        var (scan, began) = (create(), time.GetTimestamp());
+        var scan = create();
         do
         {
             // Leaves the thread that completed the catch-up, and lets other requests run between steps.
@@ -63,10 +58,9 @@ internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
 
             // After the view is open, so that the permissions are at least as new as its rows.
             await request.Caller.RecheckRuleAsync().ConfigureAwait(false);
-            scan.Step(view, new TenantSight(request.Caller), StepRowsMax);
+            scan.Step(view, new TenantSight(request.Caller), NameScan<T>.StepRowsMax);
         }
-        while (scan is { Next: not null, IsFull: false } // A small store is listed in full even on a busy machine.
-            && (scan.Rows < StepRowsMax || time.GetElapsedTime(began) < ScanTimeMax));
+        while (!scan.IsOver);
         return new(time.GetUtcNow(), scan.Items, scan.Next is { } next ? Base64Url.EncodeToString(next) : null);
     }
 }

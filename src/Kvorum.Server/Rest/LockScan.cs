@@ -14,6 +14,9 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     /// <summary>The most contenders of one lock that are described.</summary>
     public const int ContendersMax = 100;
 
+    /// <summary>The most contenders before a holder whose deletions are looked up.</summary>
+    private const int PredecessorsMax = 1_000;
+
     private const int ClaimBytesMax = 4_096;
     private const int IdLengthMax = 32;
 
@@ -21,6 +24,11 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     private const int ContenderBytes = 256;
 
     private static readonly string[] Kinds = ["lock", "semaphore", "reader-writer-lock", "election"];
+
+    /// <summary>A read of the past also walks deleted keys, which no count of rows bounds.</summary>
+    private static readonly TimeSpan HistoryTimeMax = TimeSpan.FromSeconds(1);
+
+    private TimeSpan _historyTime;
 
     protected override int NameLengthOf(in Row row)
     {
@@ -36,9 +44,9 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
 
     protected override LockReport Describe(IEngineView view, TenantSight sight, byte[] folder)
     {
-        var places = PlacesAt(view, folder, view.Revision);
+        var (places, count) = PlacesAt(view, folder, view.Revision, ContendersMax, _ => true);
         var isPartial = IsPartial;
-        var shown = places.Take(ContendersMax).Select(place => Read(view, sight, folder, place)).ToList();
+        var shown = places.Select(place => Read(view, sight, folder, place)).ToList();
         var claims = shown.Select(one => one.Claim).OfType<ClientClaim>().ToList();
         var kind = claims.FirstOrDefault()?.Kvorum ?? (places is [{ IsTicket: true }, ..] ? KindIn(folder) : null)
             ?? (shown.Exists(one => one.Value is not null) ? "election" : "lock");
@@ -51,7 +59,7 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
             var since = holds ? HeldSince(view, folder, place, limit) : asked;
             return new Contender(place.Id, HexOf(place.Lease), state, asked, since, one.Claim, one.Value);
         });
-        return new(EncodedBytes.Of(folder.AsSpan(..^1)), kind, places.Count, isPartial, [.. contenders]);
+        return new(EncodedBytes.Of(folder.AsSpan(..^1)), kind, count, isPartial, [.. contenders]);
     }
 
     private static string HexOf(long lease) => lease.ToString("x", CultureInfo.InvariantCulture);
@@ -79,21 +87,33 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     [GeneratedRegex(@"\A[0-9a-f]{16}-[0-9]+[rx]\z")]
     private static partial Regex TicketId();
 
-    /// <summary>Oldest first.</summary>
-    private List<Place> PlacesAt(IEngineView view, byte[] folder, long revision)
+    /// <returns>The oldest of the matching places, in order, and the number of all that match.</returns>
+    private (List<Place> Oldest, int Count) PlacesAt(
+        IEngineView view, byte[] folder, long revision, int keptMax, Func<Place, bool> matches)
     {
-        var places = new List<Place>();
+        var (newestFirst, count) = (new PriorityQueue<Place, (long, int)>(), 0);
         Visit(view, folder, revision, (in row) =>
         {
-            if (NameLengthOf(row) == folder.Length - 1)
+            if (NameLengthOf(row) != folder.Length - 1)
             {
-                var id = Encoding.Latin1.GetString(row.Key[folder.Length..]);
-                places.Add(new(id, row.Header.Lease, row.Header.CreateRevision));
+                return true;
+            }
+
+            var id = Encoding.Latin1.GetString(row.Key[folder.Length..]);
+            var place = new Place(id, row.Header.Lease, row.Header.CreateRevision);
+            if (matches(place))
+            {
+                newestFirst.Enqueue(place, (-place.Token, -++count));
+                if (count > keptMax)
+                {
+                    newestFirst.Dequeue();
+                }
             }
 
             return true;
         });
-        return [.. places.OrderBy(place => place.Token)];
+        var kept = newestFirst.UnorderedItems.OrderByDescending(one => one.Priority);
+        return ([.. kept.Select(one => one.Element)], count);
     }
 
     /// <summary>A candidate's claim is beside the folder, in a key that the caller may be unable to read.</summary>
@@ -115,13 +135,20 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     /// <summary>A holder that had to wait got its turn when enough of those before it were deleted.</summary>
     private RevisionTime HeldSince(IEngineView view, byte[] folder, Place holder, int limit)
     {
-        var start = Math.Max(holder.Token, view.CompactedRevision);
+        if (_historyTime >= HistoryTimeMax)
+        {
+            return TimeOf(view.Revision, isExact: false);
+        }
+
+        var (began, start) = (Time.GetTimestamp(), Math.Max(holder.Token, view.CompactedRevision));
+        var (before, count) = PlacesAt(view, folder, start, PredecessorsMax, holder.WaitsFor);
         long[] deletions =
         [
-            .. PlacesAt(view, folder, start).TakeWhile(_ => !IsPartial).Where(holder.WaitsFor)
+            .. before.TakeWhile(_ => !IsPartial && count == before.Count)
                 .Select(place => DeletionOf(view, place.KeyIn(folder), start) ?? long.MaxValue).Order(),
         ];
-        return IsPartial ? TimeOf(view.Revision, isExact: false)
+        _historyTime += Time.GetElapsedTime(began);
+        return IsPartial || deletions.Length < count ? TimeOf(view.Revision, isExact: false)
             : deletions.Length < limit ? TimeOf(start, isExact: start == holder.Token)
             : TimeOf(Math.Min(deletions[^limit], view.Revision));
     }

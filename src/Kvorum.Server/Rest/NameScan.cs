@@ -16,6 +16,15 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     /// <summary>Of a value, only the beginning is shown.</summary>
     protected const int ValueBytesMax = 256;
 
+    /// <summary>Rows per view. Between steps the scan holds no history and no thread.</summary>
+    public const int StepRowsMax = 4_096;
+
+    private static readonly TimeSpan TimeMax = TimeSpan.FromSeconds(1);
+
+    /// <summary>A small store gets longer, so that it is listed in full even on a busy machine.</summary>
+    private static readonly TimeSpan FewRowsTimeMax = TimeSpan.FromSeconds(3);
+
+    private readonly long _began = time.GetTimestamp();
     private readonly RangeQuery _range = RangeQuery.Prefix(prefix);
     private readonly HashSet<string> _seen = [];
     private long _bytes;
@@ -31,6 +40,10 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     /// <summary>There is another name, and no room for it.</summary>
     public bool IsFull { get; private set; }
 
+    /// <summary>Whether the listing ends here: it is complete, full or out of time.</summary>
+    public bool IsOver =>
+        Next is null || IsFull || time.GetElapsedTime(_began) >= (Rows < StepRowsMax ? FewRowsTimeMax : TimeMax);
+
     /// <summary>Rows read so far.</summary>
     public long Rows { get; private set; }
 
@@ -39,6 +52,8 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
 
     /// <summary>Whether the rows of the name being described are used up.</summary>
     protected bool IsPartial => Rows - _rowsBeforeName > NameRowsMax;
+
+    protected TimeProvider Time => time;
 
     /// <summary>Reads up to the next new name and describes it, or else <paramref name="rowsMax"/> rows.</summary>
     public void Step(IEngineView view, TenantSight sight, int rowsMax)
@@ -65,6 +80,7 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
             _seen.Add(Convert.ToBase64String(folder));
             (_rowsBeforeName, _bytes) = (Rows, _bytes + folder.Length);
             Items.Add(Describe(view, sight, folder));
+            Next = Past(view, folder, Next ?? folder);
         }
         else if (folder is null && Next is not null)
         {
@@ -82,6 +98,9 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     protected virtual byte[] Skip(byte[] key) => key;
 
     protected bool IsDescribed(ReadOnlySpan<byte> folder) => _seen.Contains(Convert.ToBase64String(folder));
+
+    /// <summary>Allows another <see cref="NameRowsMax"/> rows.</summary>
+    protected void RenewRows() => _rowsBeforeName = Rows;
 
     /// <summary>Visits the keys under a prefix, until <see cref="IsPartial"/>.</summary>
     protected void Visit(IEngineView view, byte[] folder, long revision, RowTest visit)
@@ -116,6 +135,23 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
             : new(revision, time.GetUtcNow(), isExact); // It is being applied.
 
     protected void Charge(int bytes) => _bytes += bytes;
+
+    /// <summary>Where to continue after the key that revealed a name: at a nested name, or after the folder.</summary>
+    private byte[] Past(IEngineView view, byte[] folder, byte[] key)
+    {
+        var next = RangeQuery.Prefix(folder).RangeEnd.ToArray();
+        var rest = KeyRange.Between([.. key, 0], next);
+        RenewRows();
+        var visitor = new Visitor((in row) =>
+        {
+            Rows++;
+            var stops = IsPartial || NameLengthOf(row) >= folder.Length;
+            next = stops ? Skip(row.Key.ToArray()) : next;
+            return !stops;
+        });
+        view.Scan(rest, view.Revision, ref visitor);
+        return next;
+    }
 
     private readonly struct Visitor(RowTest visit) : IRowVisitor
     {

@@ -23,15 +23,16 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
     {
         long depth = 0, taken = 0, delayed = 0, dead = 0, created = long.MaxValue;
         byte[] oldestKey = [];
+        var isPartial = false;
 
         // A failed attempt writes the reservation again, on a lease that ends with the delay.
-        Visit(view, [.. folder, .. "taken/"u8], view.Revision, (in row) =>
+        Count("taken/"u8, (in row) =>
         {
             _ = row.Header.Version > 1 ? delayed++ : taken++;
             return true;
         });
-        Visit(view, [.. folder, .. "dead/"u8], view.Revision, (in _) => ++dead > 0);
-        Visit(view, [.. folder, .. "items/"u8], view.Revision, (in row) =>
+        Count("dead/"u8, (in _) => ++dead > 0);
+        Count("items/"u8, (in row) =>
         {
             depth++;
             if (row.Header.CreateRevision < created)
@@ -45,7 +46,15 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
             ? new OldestItem(TimeOf(created), item.Header.Version, EncodedBytes.Of(item.Value, ValueBytesMax))
             : null;
         Charge(ValueBytesMax);
-        return new(EncodedBytes.Of(folder.AsSpan(..^1)), depth, taken, delayed, dead, IsPartial, oldest);
+        return new(EncodedBytes.Of(folder.AsSpan(..^1)), depth, taken, delayed, dead, isPartial, oldest);
+
+        // Each part has its own limit, so that a large one does not make another look empty.
+        void Count(ReadOnlySpan<byte> part, RowTest visit)
+        {
+            RenewRows();
+            Visit(view, [.. folder, .. part], view.Revision, visit);
+            isPartial |= IsPartial;
+        }
     }
 
     private static int NameLengthOf(ReadOnlySpan<byte> key)

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Kvorum.Server.Rest;
 using Kvorum.Server.Tests.Auth;
+using Microsoft.Extensions.Time.Testing;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
 namespace Kvorum.Server.Tests.Rest;
@@ -110,6 +111,9 @@ public sealed class LockRouteTests
         Assert.Null(second?["next"]);
         var crowded = second?["items"]?[0];
         Assert.Equal("101 100", $"{crowded?["count"]} {crowded?["contenders"]?.AsArray().Count}");
+        Assert.Equal(
+            Enumerable.Range(1, LockScan.ContendersMax).Select(lease => $"{lease:x}"),
+            crowded?["contenders"]?.AsArray().Select(one => $"{one?["id"]}"));
         Assert.Equal(new string('é', 128), $"{first?["items"]?[0]?["contenders"]?[0]?["value"]?["text"]}");
         Assert.Equal(["b"], Names(await cluster.OkAsync(null, "GET /v1/locks?prefix=b")));
     }
@@ -120,14 +124,19 @@ public sealed class LockRouteTests
         await using var cluster = await StartAsync(enables: false);
         await EnqueueAsync(cluster, [.. Enumerable.Repeat("a", 6), "a/items/more", "b", "b"]);
         await EnterAsync(cluster, "a/1", lease: 1);
+        for (var index = 0; index < 6; index++)
+        {
+            await cluster.OkAsync(Root, $"PUT /v1/kv/b/dead/{index:x36}", 1);
+        }
+
         var node = cluster.Nodes.Servers[0].Context.Gate.LocalNode!; // It is a real node.
 
         var queues = Run(new QueueScan([], [], 9, node.Marks, TimeProvider.System) { NameRowsMax = 4 });
         var locks = Run(new LockScan([], [], 9, node.Marks, TimeProvider.System) { NameRowsMax = 4 });
 
         Assert.Equal(
-            [("a", 4, true), ("a/items/more", 1, false), ("b", 2, false)],
-            queues.Select(queue => (queue.Name.Text, queue.Depth, queue.Partial)));
+            [("a", 4, 0, true), ("a/items/more", 1, 0, false), ("b", 2, 4, true)],
+            queues.Select(queue => (queue.Name.Text, queue.Depth, queue.Dead, queue.Partial)));
         Assert.Equal("unknown", Assert.Single(Assert.Single(locks).Contenders).State);
 
         List<T> Run<T>(NameScan<T> scan)
@@ -139,6 +148,43 @@ public sealed class LockRouteTests
             }
 
             return scan.Items;
+        }
+    }
+
+    [Fact]
+    public async Task A_slow_scan_ends_after_a_name_and_continues_past_it_and_stops_searching_the_history()
+    {
+        await using var cluster = await StartAsync(enables: false);
+        await EnqueueAsync(cluster, "q", "q", "q/items/a", "r");
+        foreach (var (key, lease) in new[] { ("a/1", 1), ("a/2", 2), ("a/b/1", 1), ("c/1", 1), ("c/2", 2) })
+        {
+            await EnterAsync(cluster, key, lease, """{"kvorum":"semaphore","holders":2}""");
+        }
+
+        var node = cluster.Nodes.Servers[0].Context.Gate.LocalNode!; // It is a real node.
+        var slow = new FakeTimeProvider { AutoAdvanceAmount = TimeSpan.FromSeconds(5) };
+
+        var locks = Pages(from => new LockScan([], from, 9, node.Marks, slow));
+        var queues = Pages(from => new QueueScan([], from, 9, node.Marks, slow));
+
+        Assert.Equal(["a", "a/b", "c"], locks.Select(one => one.Name.Text));
+        Assert.Equal(["q", "q/items/a", "r"], queues.Select(one => one.Name.Text));
+        Assert.Equal([true, false], locks[0].Contenders.Select(one => one.Since.Revision == one.Asked.Revision));
+
+        List<T> Pages<T>(Func<byte[], NameScan<T>> create)
+        {
+            using var view = node.OpenView();
+            List<T> items = [];
+            for (byte[]? from = []; from is not null && items.Count < 9;)
+            {
+                var scan = create(from);
+                scan.Step(view, TenantSight.Open, rowsMax: 100);
+                Assert.True(scan.IsOver);
+                items.AddRange(scan.Items);
+                from = scan.Next;
+            }
+
+            return items;
         }
     }
 
