@@ -197,13 +197,15 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         }
     }
 
-    /// <param name="before">The last file that can be restored.</param>
-    public void OnGap(ArchiveFile before, string reason)
+    /// <param name="before">The last file before the gap.</param>
+    /// <param name="isSurveyed">A listing showed that this file can be restored.</param>
+    public void OnGap(ArchiveFile before, string reason, bool isSurveyed = false)
     {
         lock (_lock)
         {
             _gaps++;
-            var gap = new ArchiveGap(MomentOf(_newest = before), reason);
+            _newest = isSurveyed || _isRestorable ? before : _newest;
+            var gap = new ArchiveGap(MomentOf(before), reason);
             _missing = [.. (_missing ?? []).Append(gap).Distinct().TakeLast(GapsKeptMax)];
         }
 

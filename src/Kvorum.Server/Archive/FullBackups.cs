@@ -168,7 +168,7 @@ internal sealed class FullBackups(ArchiveTarget target)
         var survey = timeline.Survey(cancel, isRecentOnly: true);
         if (survey.Breaks.FirstOrDefault(one => !one.IsGap) is { Before: { } before } && !survey.IsComplete)
         {
-            target.Progress.OnGap(before, "files are missing");
+            target.Progress.OnGap(before, "files are missing", isSurveyed: true);
         }
 
         _newest = survey.IsComplete ? survey.Periods[^1].Fulls[^1] : null;

@@ -16,9 +16,8 @@ internal sealed class BackupsRoute(ServerContext context, Func<NodeReport> ownRe
     /// <param name="isForRoot">Only root gets the commands, which name the file of the archive's key.</param>
     public static JsonObject Of(IReadOnlyList<NodeReport> nodes, string? keyPath, bool isForRoot)
     {
-        // A former leader knows what it archived last, which matters most when there is no leader.
         var source = nodes.Where(node => node.Archive is not null)
-            .MaxBy(node => (node.Archive?.Newest is not null, node.Archive?.IsWriting, node.Archive?.Newest?.Time));
+            .MaxBy(node => (node.Archive?.IsWriting, node.Archive?.Newest?.Time));
         var backups = nodes.Select(node => node.Backup is not { } backup ? null : Document(
             node, backup, ("restore", backup.File is { } file
                 ? Command("snapshot", "restore", Path.Combine(backup.Directory, file))
@@ -33,18 +32,24 @@ internal sealed class BackupsRoute(ServerContext context, Func<NodeReport> ownRe
         JsonObject ArchiveOf(NodeReport node, ArchiveStatus archive)
         {
             string[] key = keyPath is null ? [] : ["--archive-key-file", keyPath];
-            var restore = archive.Newest is not { } newest ? null : Command(
-            [
-                "snapshot", "restore", archive.Location, "--timeline", newest.Timeline, .. key, "--at",
-                archive.Missing?.Any(gap => gap.After == newest) is true ? $"{newest.Revision}" : "latest",
-            ]);
+
+            // A former leader knows what it archived last, which matters most when the leader cannot open the archive.
+            var newest = archive.Newest ?? nodes.Select(one => one.Archive?.Newest)
+                .Where(moment => moment?.Timeline != archive.LostTimeline).MaxBy(moment => moment?.Time);
             ArchiveGap[] gaps =
             [
                 .. nodes.SelectMany(one => one.Archive?.Missing ?? []).DistinctBy(gap => gap.After)
                     .OrderByDescending(gap => gap.After.Time),
             ];
+            var restore = newest is null ? null : Command(
+            [
+                "snapshot", "restore", archive.Location, "--timeline", newest.Timeline, .. key, "--at",
+                gaps.Any(gap => gap.After.Timeline == newest.Timeline && gap.After.Time >= newest.Time)
+                    ? $"{newest.Revision}"
+                    : "latest",
+            ]);
             return Document(
-                node, archive with { Missing = gaps }, ("restore", restore),
+                node, archive with { Newest = newest, Missing = gaps }, ("restore", restore),
                 ("list", Command("backup", "list", archive.Location)));
         }
 

@@ -1,5 +1,7 @@
+using Kvorum.Server.Archive;
 using Kvorum.Server.Dashboard;
 using Kvorum.Server.Doctor;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Server.Tests.Dashboard;
 
@@ -39,6 +41,38 @@ public sealed class BackupsRouteTests
 
         Assert.EndsWith("--at 5", $"{BackupsRoute.Of(nodes, null, isForRoot: true)["archive"]?["restore"]}");
         Assert.DoesNotMatch("kvorum|keys", BackupsRoute.Of(nodes, "/keys/a", isForRoot: false).ToJsonString());
+    }
+
+    [Theory]
+    [InlineData(null, "n2 denied 9")]
+    [InlineData("t", "n2 denied ")]
+    public void A_failing_leader_is_shown_with_a_former_ones_moment_unless_that_is_lost(string? lost, string expected)
+    {
+        var failing = new ArchiveStatus(Bucket, true, null, null, 0, "denied", 1, 0) { LostTimeline = lost };
+        NodeReport[] nodes = [Node("n1", Newer, isWriting: false), new() { Name = "n2", Archive = failing }];
+
+        var archive = BackupsRoute.Of(nodes, null, isForRoot: true)["archive"];
+
+        Assert.Equal(expected, $"{archive?["node"]} {archive?["problem"]} {archive?["newest"]?["revision"]}");
+    }
+
+    [Fact]
+    public void A_gap_offers_the_moment_before_it_only_if_that_is_restorable()
+    {
+        var progress = new ArchiveProgress(Bucket, TimeProvider.System, NullLogger.Instance);
+
+        Assert.Null(NewestAfterGap(1)); // Before the first full backup.
+        progress.OnRestorable(progress.Current.Epoch, isRestorable: true);
+        Assert.Equal(5, NewestAfterGap(5));
+        Assert.Equal(5, NewestAfterGap(9));
+        Assert.Equal(3, NewestAfterGap(3, isSurveyed: true));
+
+        long? NewestAfterGap(long revision, bool isSurveyed = false)
+        {
+            progress.OnGap(new ArchiveFile("t/log", ArchiveFileKind.Log, 0, 1, revision, 0), "lost", isSurveyed);
+            progress.Reset(null);
+            return progress.Status().Newest?.Revision;
+        }
     }
 
     private static NodeReport Node(string name, ArchiveMoment newest, bool isWriting, params ArchiveGap[] gaps) => new()
