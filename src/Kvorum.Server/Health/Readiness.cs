@@ -91,8 +91,14 @@ internal sealed class Readiness(ServerContext context)
             new("disk", status.IsDiskFull ? "the disk is full: the log cannot be written"
                 : status.Impairment is Impairment.DiskHung ? "the disk hangs: a log sync does not return"
                 : null),
+            .. OwnAuth(),
         ];
     }
+
+    /// <summary>Only for a node that enables authentication itself. Any other must be reachable for that.</summary>
+    private HealthCheck[] OwnAuth() => context.Options.Auth.RootPassword is null
+        ? []
+        : [new("auth", context.Gate.AwaitsFirstAuth ? "the node has not enabled authentication yet" : null)];
 
     private static string NoLeader(NodeStatus status, ServerContext context) => status switch
     {

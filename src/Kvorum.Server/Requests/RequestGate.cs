@@ -74,6 +74,9 @@ internal sealed class RequestGate
     /// <summary>Clients are refused while authentication is off.</summary>
     public bool AwaitsAuth => _requiresAuth || _awaitsAuth;
 
+    /// <summary>Clients are refused until authentication is first enabled, and that has not happened.</summary>
+    public bool AwaitsFirstAuth => _awaitsAuth && !Auth.IsEnabled;
+
     public Passwords Passwords { get; }
 
     public Tokens Tokens { get; }

@@ -141,6 +141,21 @@ public sealed class UnknownRulesTests
         }
     }
 
+    [Theory]
+    [InlineData("secret", false)]
+    [InlineData(null, true)]
+    public async Task Only_a_node_that_enables_authentication_itself_is_not_ready_before(string? password, bool isReady)
+    {
+        var auth = new AuthOptions { IsAwaited = true, IsRequired = true, RootPassword = password };
+        using var context = FakeKvorum.Context(new FakeKvorum(), options: FakeKvorum.Options with { Auth = auth });
+        var readiness = new Readiness(context);
+
+        Assert.Equal(isReady, (await readiness.ReadyAsync(Cancel)).All(check => check.Holds));
+        Assert.All(await readiness.LiveAsync(Cancel), check => Assert.True(check.Holds));
+        context.Gate.OnAuthEnabled();
+        Assert.All(await readiness.ReadyAsync(Cancel), check => Assert.True(check.Holds));
+    }
+
     [Fact]
     public async Task A_node_that_requires_authentication_accepts_a_password_just_before_it_applies_the_enabling()
     {
