@@ -89,6 +89,14 @@ public sealed partial class ValueTests
     }
 
     [Fact]
+    public void A_field_that_its_property_shows_only_in_part_is_hidden_state()
+    {
+        KeepsBytes(new Offer { Discount = 2 });
+        IsRefused(new Offer(), "$.hasDiscount");
+        IsRefused(Range.All, "$.end");
+    }
+
+    [Fact]
     public void Values_stored_without_their_fields_are_still_read()
     {
         Assert.Equal(new Line { Id = 1 }, new JsonValueSerializer<Line>().Deserialize("""{"id":1}"""));
@@ -237,6 +245,15 @@ public sealed partial class ValueTests
             _sum++;
             return this;
         }
+    }
+
+    internal sealed class Offer
+    {
+        private decimal? _discount;
+
+        public decimal Discount { get => _discount ?? 0; set => _discount = value; }
+
+        public bool HasDiscount => _discount.HasValue;
     }
 
     internal sealed class Computed

@@ -24,11 +24,15 @@ internal static class ComputedProperties
         }
 
         var members = MembersOf(type.Type).ToArray();
-        var shown = members.Where(member => member.IsDefined(typeof(JsonIgnoreAttribute))
-                || member is FieldInfo { IsPublic: true } or PropertyInfo { GetMethod.IsPublic: true } or EventInfo)
-            .Select(NameOf).ToHashSet(StringComparer.OrdinalIgnoreCase);
-        var stored = members.OfType<FieldInfo>().Select(NameOf).ToHashSet(StringComparer.OrdinalIgnoreCase);
-        return stored.IsSubsetOf(shown)
+        var ignored = NamesOf(members.Where(member => member is EventInfo
+            || member.GetCustomAttribute<JsonIgnoreAttribute>() is { Condition: JsonIgnoreCondition.Always }));
+        var automatic = members.OfType<PropertyInfo>().Where(property => property.GetMethod is { IsPublic: true })
+            .Select(property => $"<{property.Name}>k__BackingField").ToHashSet();
+        var fields = members.OfType<FieldInfo>().ToArray();
+        var stored = NamesOf(fields);
+
+        // A property with accessors of its own may show only a part of its field.
+        return fields.All(field => field.IsPublic || automatic.Contains(field.Name) || ignored.Contains(NameOf(field)))
             ? [.. type.Properties.Where(property =>
                 property.AttributeProvider is PropertyInfo { SetMethod: null } own && !stored.Contains(NameOf(own)))]
             : [];
@@ -37,6 +41,9 @@ internal static class ComputedProperties
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "A member that was trimmed holds nothing.")]
     private static IEnumerable<MemberInfo> MembersOf(Type? type) =>
         type is null ? [] : type.GetMembers(Declared).Concat(MembersOf(type.BaseType));
+
+    private static HashSet<string> NamesOf(IEnumerable<MemberInfo> members) =>
+        members.Select(NameOf).ToHashSet(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>The same for a property and its field, which is <c>_name</c> or <c>&lt;Name&gt;…</c>.</summary>
     private static string NameOf(MemberInfo member) => member.Name.TrimStart('<', '_').Split('>')[0];
