@@ -92,7 +92,8 @@ public static class KvorumCollections
             {
                 return await DistributedDictionary<T>.OpenAsync(client, name, serializer).ConfigureAwait(false);
             }
-            catch (KvorumUnavailableException) when (host is { ApplicationStarted.IsCancellationRequested: false })
+            catch (KvorumUnavailableException e)
+                when (e.IsOutage && host is { ApplicationStarted.IsCancellationRequested: false })
             {
                 await Task.Delay(RetryPause, host.ApplicationStopping).ConfigureAwait(false);
             }

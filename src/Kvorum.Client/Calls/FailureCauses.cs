@@ -26,6 +26,9 @@ internal enum FailureCauses
     /// <summary>The server is etcd, an older node or in a cluster below version 5: a put cannot carry a TTL.</summary>
     TtlUnsupported = 128,
     QuotaExceeded = 256,
+
+    /// <summary>The embedded node failed to start, and does not try again.</summary>
+    NodeDidNotStart = 512,
 }
 
 /// <summary>Thrown by a certificate validation callback for <see cref="FailureCauses.UntrustedIssuer"/>.</summary>

@@ -20,6 +20,13 @@ public sealed class KvorumUnavailableException(string message, Exception? inner 
     : KvorumClientException(message, inner)
 {
     public override bool IsSafeToRetry => true;
+
+    /// <summary>
+    /// Whether waiting can help. False for an exceeded quota, an untrusted certificate or an embedded node that failed
+    /// to start.
+    /// </summary>
+    public bool IsOutage =>
+        (Causes & (FailureCauses.QuotaExceeded | FailureCauses.UntrustedIssuer | FailureCauses.NodeDidNotStart)) == 0;
 }
 
 /// <summary>

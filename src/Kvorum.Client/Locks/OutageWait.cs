@@ -6,7 +6,7 @@ internal static class OutageWait
     /// <summary>Some attempts fail at once, as when no name resolves.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Repeats a call that had no effect. An exceeded quota or untrusted certificate is no outage.</summary>
+    /// <summary>Repeats a call that had no effect.</summary>
     /// <param name="patience">Once it has fired, the next failure is thrown.</param>
     public static async Task<T> ThroughOutagesAsync<T>(
         this KvorumClient client, Func<Task<T>> call, CancellationToken cancel, CancellationToken patience = default)
@@ -18,8 +18,7 @@ internal static class OutageWait
                 return await call().ConfigureAwait(false);
             }
             catch (KvorumUnavailableException e) when (client.Options.WaitsThroughOutages
-                && !patience.IsCancellationRequested
-                && (e.Causes & (FailureCauses.QuotaExceeded | FailureCauses.UntrustedIssuer)) == 0)
+                && !patience.IsCancellationRequested && e.IsOutage)
             {
                 await Task.Delay(RetryPause, client.Time, cancel).ConfigureAwait(false);
             }
