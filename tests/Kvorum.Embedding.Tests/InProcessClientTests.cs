@@ -87,6 +87,30 @@ public sealed class InProcessClientTests
     }
 
     [Fact]
+    public async Task A_node_that_cannot_start_ends_an_injection_and_the_calls_that_wait()
+    {
+        var builder = ProgramSet.NewBuilder();
+        builder.AddKvorum(options => options.HeartbeatInterval = TimeSpan.Zero);
+        builder.Services.AddKvorumDictionary<int>("stock");
+        await using var app = builder.Build();
+        var client = app.Services.GetRequiredService<KvorumClient>();
+
+        Task[] waits =
+        [
+            Task.Run(app.Services.GetRequiredService<DistributedDictionary<int>>, Cancel),
+            new DistributedQueue<int>(client, "jobs").DequeueAsync(Cancel),
+            new DistributedLock(client, "job").AcquireAsync(Cancel),
+        ];
+
+        foreach (var wait in waits)
+        {
+            var error = await Assert.ThrowsAsync<KvorumUnavailableException>(
+                () => wait.WaitAsync(Until.Patience, Cancel));
+            Assert.Contains("KvorumOptions.HeartbeatInterval", error.Message, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
     public async Task Watches_outlast_the_hosted_services_and_a_singleton_releases_its_lock_when_disposed()
     {
         await using var programs = new ProgramSet(3);

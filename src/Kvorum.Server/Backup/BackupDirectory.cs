@@ -25,12 +25,18 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
     /// Has a file for each backup, with the data directories that its writer knew. Two clusters with the same settings
     /// have the same id and node names, but never the same data directories.
     /// </summary>
-    private string OwnersPath => Path.Combine(settings.Directory, $".{_prefix}owners");
+    private string OwnersPath => OwnersPathOf(settings.Directory, _prefix);
 
     private IEnumerable<string> Incarnations => context.Status is var status
         ? (status.Incarnations ?? []).Select(member => member.Incarnation).Prepend(status.Incarnation)
             .Where(incarnation => incarnation != 0).Distinct().Select(incarnation => $"{incarnation:x16}")
         : [];
+
+    /// <summary>The data directories that a backup's writer knew; null if it recorded none.</summary>
+    public static string[]? OwnersOf(string directory, string prefix, string name) =>
+        DirectoryNote.Read(OwnersPathOf(directory, prefix), name) is { } owners
+            ? Encoding.ASCII.GetString(owners).TrimEnd().Split(' ')
+            : null;
 
     /// <summary>Newest first: by revision, because the clock may have been wrong.</summary>
     public IEnumerable<BackupFile> List() => !Directory.Exists(settings.Directory)
@@ -95,9 +101,11 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
         }
     }
 
+    private static string OwnersPathOf(string directory, string prefix) => Path.Combine(directory, $".{prefix}owners");
+
     /// <summary>Releases up to 0.3 recorded no owner.</summary>
-    private bool IsOwn(string name) => DirectoryNote.Read(OwnersPath, name) is not { } owners
-        || Encoding.ASCII.GetString(owners).TrimEnd().Split(' ').Intersect(Incarnations).Any();
+    private bool IsOwn(string name) =>
+        OwnersOf(settings.Directory, _prefix, name) is not { } owners || owners.Intersect(Incarnations).Any();
 
     /// <summary>Leaves room for the log and the next Raft snapshot or engine compaction.</summary>
     private void ProtectDataDisk(long remainingBytes)

@@ -20,6 +20,7 @@ namespace Kvorum.Server;
 internal sealed class EmbeddedNode : IAsyncDisposable
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan ExitWaitMax = TimeSpan.FromSeconds(30);
 
     private readonly string _key;
     private readonly bool _isUnderTest;
@@ -71,7 +72,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     /// <summary>Null until the node has started.</summary>
     public KvorumServer? Server => _server;
 
-    /// <summary>Set before <see cref="Server"/>. If there are backups, it completes with the first quorum.</summary>
+    /// <summary>Set before <see cref="Server"/>. A comparison with backups waits for the first quorum.</summary>
     public Task<LostData?> Loss { get; private set; } = Task.FromResult<LostData?>(null);
 
     /// <summary>Opens the node; a leader may not be known yet, because the other members may start later.</summary>
@@ -99,6 +100,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             await _watching.ConfigureAwait(false);
         }
 
+        AppDomain.CurrentDomain.ProcessExit -= DisposeAtExit;
         Interlocked.Exchange(ref _temporary, null)?.Delete(recursive: true);
     }
 
@@ -159,7 +161,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             _logger.EmbeddedNodeIsEmpty(settings.Name, settings.DataPath);
         }
 
-        if (settings.BackupPath is { } backups)
+        if (isEmpty && _temporary is null && settings is { BackupPath: { } backups, IsExistingCluster: false })
         {
             Loss = Task.Run(() => FindLossAsync(server, backups));
         }
@@ -177,10 +179,14 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         if (ToolHost.IsBuild || (_isUnderTest && EmbeddedOptions.IsAloneByDefault(options)))
         {
             _temporary = Directory.CreateTempSubdirectory("kvorum-");
+            AppDomain.CurrentDomain.ProcessExit += DisposeAtExit;
         }
 
         return EmbeddedOptions.Of(options, _key, _temporary?.FullName ?? _environment.ContentRootPath);
     }
+
+    /// <summary>Build tools never dispose the host. A failure here must not fail the build.</summary>
+    private void DisposeAtExit(object? sender, EventArgs e) => Task.WaitAny([DisposeAsync().AsTask()], ExitWaitMax);
 
     private async Task<LostData?> FindLossAsync(KvorumServer server, string backupPath)
     {
@@ -217,7 +223,8 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         }
         catch (Exception error) when (!cancel.IsCancellationRequested)
         {
-            throw new IOException($"The embedded node did not start: {error.Message}");
+            throw new AttemptFailedException(
+                $"The embedded node did not start: {error.Message}", FailureCauses.NodeDidNotStart);
         }
 
         return await server.InProcess.ConnectAsync(cancel).ConfigureAwait(false);

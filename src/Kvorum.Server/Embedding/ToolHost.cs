@@ -7,8 +7,9 @@ namespace Kvorum.Server;
 /// <summary>Recognizes the tools that run an application's startup code without meaning its data.</summary>
 internal static class ToolHost
 {
-    /// <summary>Build-time OpenAPI generation, by the name that ASP.NET Core's documentation gives for it.</summary>
-    public static bool IsBuild { get; } = Assembly.GetEntryAssembly()?.GetName().Name == "GetDocument.Insider";
+    /// <summary>Build-time OpenAPI generation by ASP.NET Core, Swashbuckle or NSwag.</summary>
+    public static bool IsBuild { get; } = Assembly.GetEntryAssembly()?.GetName().Name
+        is "GetDocument.Insider" or "dotnet-swagger" or "NSwag.AspNetCore.Launcher";
 
     /// <summary>
     /// The host has <c>WebApplicationFactory</c>'s server. Resolving the server would create Kestrel too early.
