@@ -76,11 +76,15 @@ internal sealed class ShopMachine(string root, int number, int port) : IDisposab
         },
         TimeSpan.FromMilliseconds(200));
 
-    public async Task PostAsync<T>(string path, T body)
-    {
-        using var response = await _http.PostAsJsonAsync(path, body);
-        response.EnsureSuccessStatusCode();
-    }
+    /// <summary>Repeats a POST while it gets 503, which means that nothing changed.</summary>
+    public Task PostAsync<T>(string path, T body) => Wait.UntilAsync(
+        $"a POST to {path} of shop{number}", 3 * Wait.Usual, async () =>
+        {
+            using var response = await _http.PostAsJsonAsync(path, body);
+            return response.StatusCode != HttpStatusCode.ServiceUnavailable
+                && response.EnsureSuccessStatusCode().IsSuccessStatusCode;
+        },
+        TimeSpan.FromMilliseconds(200));
 
     public void Dispose()
     {
