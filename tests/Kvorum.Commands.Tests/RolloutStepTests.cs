@@ -10,8 +10,8 @@ public sealed class RolloutStepTests
 
     /// <param name="pods">Each pod's revision and state. "unready" has just failed its probe, "stuck" long ago.</param>
     [Theory]
-    [InlineData("old:ready old:ready old:ready", 3, 3, "evict k-2")]
-    [InlineData("old:ready old:ready new:ready", 3, 3, "evict k-1")]
+    [InlineData("old:ready old:ready old:ready", 3, 3, "evict k-0")]
+    [InlineData("new:ready old:ready old:ready", 3, 3, "evict k-1")]
     [InlineData("old:ready old:ready new:ready", 3, 2, "wait")] // Not yet for minReadySeconds.
     [InlineData("old:ready old:ready old:ready", 5, 3, "wait")] // Removed members' pods remain.
     [InlineData("new:unready old:ready old:ready", 3, 3, "wait")] // The status lags.
@@ -21,8 +21,16 @@ public sealed class RolloutStepTests
     [InlineData("new:crashed old:unready old:ready", 3, 1, "wait")] // It may be the second vote.
     [InlineData("old:unready old:unready old:unready", 3, 0, "wait")] // An election.
     [InlineData("old:crashed old:unready old:ready", 3, 1, "delete k-0")]
-    [InlineData("old:pending old:pending new:pending", 3, 0, "delete k-1")]
-    [InlineData("old:stuck old:stuck old:stuck", 3, 0, "delete k-2")]
+    [InlineData("old:pending old:pending new:pending", 3, 0, "delete k-0")]
+    [InlineData("new:crashed old:crashed old:unready", 3, 0, "wait")] // It would return with the broken template.
+    [InlineData("new:crashed old:stuck old:stuck", 3, 0, "wait")]
+    [InlineData("new:restarted old:stuck old:stuck", 3, 0, "wait")]
+    [InlineData("new:crashed old:unready old:ready old:ready old:ready", 5, 3, "wait")]
+    [InlineData("new:stuck old:crashed old:unready", 3, 0, "wait")] // The new template has yet to work.
+    [InlineData("new:unready old:stuck old:stuck", 3, 0, "delete k-1")] // A repair needs a second member.
+    [InlineData("old:crashed new:ready new:ready", 3, 2, "delete k-0")] // A rollback.
+    [InlineData("old:stuck new:crashed new:unready", 3, 0, "delete k-0")] // A rollback with a member down.
+    [InlineData("old:stuck old:stuck old:stuck", 3, 0, "delete k-0")]
     [InlineData("old:ready", 1, 1, "evict k-0")]
     public void No_step_stops_a_pod_that_may_be_needed(string pods, int existing, int available, string expected)
     {
@@ -49,13 +57,15 @@ public sealed class RolloutStepTests
             return null;
         }
 
+        var container = state is "crashed" ? """ "waiting": { "reason": "CrashLoopBackOff" }""" : """ "running": {}""";
         var status = $$"""
-            { "containerStatuses": [{ "state": { "{{(state is "crashed" ? "waiting" : "running")}}": {} } }],
+            { "containerStatuses": [{ "state": { {{container}} }, "restartCount": {{(state is "restarted" ? 1 : 0)}} }],
               "conditions": [{ "type": "Ready", "status": "{{state is "ready" or "terminating"}}",
                 "lastTransitionTime": "{{(state is "stuck" ? Now - RolloutStep.OutageMin : Now):s}}Z" }] }
             """;
         return JsonNode.Parse($$"""
             { "metadata": { "name": "k-{{ordinal}}", "labels": { "controller-revision-hash": "{{revision}}" },
+                "creationTimestamp": "{{DateTimeOffset.UnixEpoch:s}}Z",
                 "deletionTimestamp": {{(state is "terminating" ? $"\"{Now:s}Z\"" : "null")}} },
               "status": {{(state is "pending" ? "{}" : status)}} }
             """);

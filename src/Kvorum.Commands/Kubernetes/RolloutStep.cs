@@ -29,13 +29,12 @@ internal abstract record RolloutStep
     public static RolloutStep Of(JsonNode set, IReadOnlyList<JsonNode?> pods, DateTimeOffset now)
     {
         var revision = (string?)set["status"]?["updateRevision"];
-        var outdated = pods.OfType<JsonNode>().Reverse().Where(pod => !IsTerminating(pod))
-            .Where(pod => (string?)pod["metadata"]?["labels"]?["controller-revision-hash"] != revision)
-            .ToArray();
+        var byIsUpdated = pods.OfType<JsonNode>().Where(pod => !IsTerminating(pod))
+            .ToLookup(pod => (string?)pod["metadata"]?["labels"]?["controller-revision-hash"] == revision);
+        var (updated, outdated) = (byIsUpdated[true].ToArray(), byIsUpdated[false].ToArray());
 
         // The new template may be the repair, so these go first.
-        var hasQuorum = pods.Count(IsReady) > pods.Count / 2;
-        if (outdated.FirstOrDefault(pod => !IsReady(pod) && (hasQuorum || IsDown(pod, now))) is { } failed)
+        if (outdated.FirstOrDefault(pod => !IsReady(pod) && MayReplace(pod)) is { } failed)
         {
             return new Delete(failed);
         }
@@ -47,6 +46,18 @@ internal abstract record RolloutStep
         }
 
         return outdated is [var next, ..] && IsAvailable(set) ? new Evict(next) : new Wait("all pods to be available");
+
+        bool MayReplace(JsonNode pod)
+        {
+            var isLongDown = now - NotReadySince(pod) >= OutageMin;
+            if (updated.Length > 0 && !updated.Any(IsReady))
+            {
+                // The new template may be broken, and this pod may be about to return with the old one.
+                return isLongDown && !updated.All(IsFailing);
+            }
+
+            return isLongDown || !IsRunning(pod) || pods.Count(IsReady) > pods.Count / 2;
+        }
     }
 
     public static int ReplicasOf(JsonNode set) => (int?)set["spec"]?["replicas"] ?? 0;
@@ -63,9 +74,21 @@ internal abstract record RolloutStep
     private static bool IsReady(JsonNode? pod) =>
         pod is not null && !IsTerminating(pod) && (string?)ReadyCondition(pod)?["status"] == "True";
 
-    private static bool IsDown(JsonNode pod, DateTimeOffset now) =>
-        pod["status"]?["containerStatuses"]?.AsArray().All(one => one?["state"]?["running"] is not null) is not true
-        || now - (DateTimeOffset?)ReadyCondition(pod)?["lastTransitionTime"] >= OutageMin;
+    private static bool IsRunning(JsonNode pod) =>
+        pod["status"]?["containerStatuses"]?.AsArray().All(one => one?["state"]?["running"] is not null) is true;
+
+    /// <summary>A container has crashed or cannot start, as opposed to starting slowly.</summary>
+    private static bool IsFailing(JsonNode pod) =>
+        HasFailure(pod["status"]?["initContainerStatuses"]) || HasFailure(pod["status"]?["containerStatuses"]);
+
+    private static bool HasFailure(JsonNode? containers) => containers?.AsArray().Any(one =>
+        (int?)one?["restartCount"] > 0
+        || (int?)one?["state"]?["terminated"]?["exitCode"] > 0
+        || (string?)one?["state"]?["waiting"]?["reason"] is not (null or "ContainerCreating" or "PodInitializing"))
+        is true;
+
+    private static DateTimeOffset? NotReadySince(JsonNode pod) =>
+        (DateTimeOffset?)(ReadyCondition(pod)?["lastTransitionTime"] ?? pod["metadata"]?["creationTimestamp"]);
 
     private static JsonNode? ReadyCondition(JsonNode pod) =>
         pod["status"]?["conditions"]?.AsArray().FirstOrDefault(condition => (string?)condition?["type"] == "Ready");

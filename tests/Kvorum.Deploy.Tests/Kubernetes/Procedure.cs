@@ -16,6 +16,7 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
         ["rollout"] = procedure => procedure.UpgradeWithFailureHalfwayAsync(),
         ["manifests"] = procedure => procedure.ApplyOverReleasedManifestsAsync(),
         ["rollback"] = procedure => procedure.RollBackBrokenImageAsync(),
+        ["backups"] = procedure => procedure.AddBackupVolumesAsync(),
         ["scaling"] = procedure => procedure.ScaleSecureClusterAsync(),
         ["restore"] = procedure => procedure.RestoreFromBucketAsync(),
     };
@@ -81,10 +82,10 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
             var upgrade = release.UpgradeAsync("--set=image.tag=new", "--wait");
             if (isOneDown)
             {
-                await release.UntilVotingAsync([2], "new");
-                await PauseForAsync(0, "new", spared: [1]);
+                await release.UntilVotingAsync([0], "new");
+                await PauseForAsync(2, "new", spared: [1]);
                 Assert.False(upgrade.IsCompleted);
-                release.Start(0);
+                release.Start(2);
             }
 
             await upgrade;
@@ -93,16 +94,16 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
         Assert.Equal(members, await release.MembersAsync(3));
     }
 
-    /// <summary>The image reaches one member: the one that is down, if there is one.</summary>
+    /// <summary>The image reaches only member 0, which is the first or the one that is down.</summary>
     private async Task RollBackBrokenImageAsync()
     {
         await release.InstallAsync("--wait");
-        var (victim, others) = isOneDown ? (0, new[] { release[1], release[2] }) : (2, [release[0], release[1]]);
+        Pod[] others = [release[1], release[2]];
         await _writer.DuringAsync(async () =>
         {
             await StopOneAsync();
             await release.UpgradeAsync($"--set=image.tag={Kubelet.BrokenTag}");
-            await UntilWaitingForAsync(victim, Kubelet.BrokenTag);
+            await UntilWaitingForAsync(0, Kubelet.BrokenTag);
             release.Start(0);
             await release.UntilAsync("a crash", () => release.Kubelet.Events.Contains("exit 1 kvorum"));
 
@@ -110,6 +111,17 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
             await release.SettleAsync(3, "latest");
         });
         Assert.DoesNotContain(others, pod => pod.IsDeleted);
+    }
+
+    /// <summary>The new StatefulSet adopts pods that lack one of its volumes.</summary>
+    private async Task AddBackupVolumesAsync()
+    {
+        await release.InstallAsync("--wait");
+        await RollOutAsync(async () =>
+        {
+            await release.KubectlAsync("delete", "statefulset", "kvorum", "--cascade=orphan");
+            await release.UpgradeAsync("--set=image.tag=new,backup.enabled=true");
+        });
     }
 
     private async Task ScaleSecureClusterAsync()
