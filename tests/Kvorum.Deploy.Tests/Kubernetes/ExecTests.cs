@@ -37,7 +37,8 @@ public sealed partial class ExecTests(ControlPlane plane)
         foreach (var line in lines)
         {
             var (code, output) = await RunAsync(WithoutPrompts(line));
-            if (line.Contains("# fails", StringComparison.Ordinal) ? code != 1 : code is not (0 or NotFound))
+            var isMissingKey = code == NotFound && line.StartsWith("kvorum get ", StringComparison.Ordinal);
+            if (line.Contains("# fails", StringComparison.Ordinal) ? code != 1 : code != 0 && !isMissingKey)
             {
                 failures.Add($"{line}: exit code {code}: {output}");
             }
@@ -49,7 +50,7 @@ public sealed partial class ExecTests(ControlPlane plane)
             command => Assert.Contains(lines, line => line.StartsWith($"kvorum {command}", StringComparison.Ordinal)));
 
         Task<(int Code, string Output)> RunAsync(string line) =>
-            release[0].Container.ExecAsync(["env", "KVORUM_NEW_PASSWORD=secret", "bash", "-c", line]);
+            release[0].Container.ExecAsync(["env", "KVORUM_NEW_PASSWORD=secret", "bash", "-o", "pipefail", "-c", line]);
     });
 
     /// <summary>The cluster is also younger than ten minutes.</summary>

@@ -21,9 +21,16 @@ public sealed class ProcedureTests(ControlPlane plane)
            select (name, isOneDown, isGated),
     ];
 
-    private static readonly int Chosen = 1 + (int.Parse(
+    /// <summary>The other procedures take too long for the sample.</summary>
+    private static readonly int[] ShortRows =
+    [
+        .. Enumerable.Range(1, Rows.Length - 1)
+            .Where(row => Rows[row].Name is not ("backups" or "scaling" or "restore")),
+    ];
+
+    private static readonly int Chosen = ShortRows[int.Parse(
         Environment.GetEnvironmentVariable("KVORUM_PROCEDURE_SEED") ?? "0", CultureInfo.InvariantCulture)
-        % (Rows.Length - 1));
+        % ShortRows.Length];
 
     public static TheoryData<string, bool, bool, bool> Sample => Data((row, _) => row == 0 || row == Chosen);
 
