@@ -64,7 +64,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
-          args: [rollout, kvorum, --until=1]
+          args: [rollout, kvorum, --until=1-77c3f412c5]
           resources: { requests: { cpu: 50m, memory: 128Mi }, limits: { memory: 128Mi } }
       containers:
         - name: rollout

@@ -4,7 +4,7 @@ kind: StatefulSet
 metadata:
   name: kvorum
   labels: { app.kubernetes.io/name: kvorum }
-  annotations: { kvorum/chart: "kvorum", kvorum/revision: "1" }
+  annotations: { kvorum/revision: "1-77c3f412c5" }
 spec:
   replicas: 3 # Must match the ConfigMap kvorum-members.
   serviceName: kvorum-nodes

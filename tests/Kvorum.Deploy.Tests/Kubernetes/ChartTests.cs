@@ -62,6 +62,26 @@ public sealed class ChartTests
     }
 
     [Fact]
+    public async Task The_alerts_recognize_the_job_of_a_renamed_cluster() => Assert.Contains(
+        "replacement: shop/store-kvorum\n",
+        await Chart.RenderAsync("--namespace=shop", "--set=fullnameOverride=store,metrics.serviceMonitor.enabled=true"),
+        StringComparison.Ordinal);
+
+    [Fact]
+    public async Task A_rendered_rollout_awaits_a_change_of_settings()
+    {
+        Assert.NotEqual(await AwaitedAsync("info"), await AwaitedAsync("debug"));
+
+        static async Task<string> AwaitedAsync(string level)
+        {
+            var manifests = await Chart.RenderAsync($"--set=settings.log-level={level}");
+            var revision = manifests.Split("--until=")[1].Split(']')[0];
+            Assert.Contains($"kvorum/revision: \"{revision}\"", manifests, StringComparison.Ordinal);
+            return revision;
+        }
+    }
+
+    [Fact]
     public async Task The_plain_manifests_are_the_chart_with_its_defaults()
     {
         var templates = (await Chart.RenderAsync("--no-hooks")).Split($"---\n{Source}")[1..]

@@ -71,14 +71,16 @@ public sealed class ReleaseTests(ControlPlane plane)
         Assert.Equal(0, (await DeployAsync(old)).Code);
 
         Assert.Contains("fullnameOverride: expected", (await DeployAsync(two)).Output, StringComparison.Ordinal);
+        await plane.Server.KubectlAsync("delete", "statefulset", "shop-kvorum", "--namespace=parent"); // For backups.
         Assert.Equal(0, (await DeployAsync(one)).Code);
         Assert.Equal(0, (await DeployAsync(two)).Code);
 
-        var sets = await plane.SendAsync(HttpMethod.Get, "/apis/apps/v1/namespaces/parent/statefulsets");
+        var maps = await plane.SendAsync(
+            HttpMethod.Get, "/api/v1/namespaces/parent/configmaps?labelSelector=app.kubernetes.io/name");
         Assert.Equal(
-            ["shop-cache-kvorum cache", "shop-kvorum store"],
-            sets.Items("items").Select(set => set["metadata"])
-                .Select(set => $"{set?["name"]} {set?["annotations"]?["kvorum/chart"]}"));
+            ["shop-cache-kvorum-members cache", "shop-kvorum-members store"],
+            maps.Items("items").Select(map => map["metadata"])
+                .Select(map => $"{map?["name"]} {map?["annotations"]?["kvorum/chart"]}"));
 
         Task<(int Code, string Output)> DeployAsync(TemporaryDirectory parent) => Chart.TryHelmAsync(
             plane.Server.Kubeconfig, "upgrade", "--install", "shop", parent.Path, "--namespace=parent");

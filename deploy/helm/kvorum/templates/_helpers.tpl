@@ -18,17 +18,32 @@ Pods' labels limit it to 52 characters.
 {{- get .Release $key }}
 {{- end }}
 
-{{/* An alias is part of it, unless the cluster was installed without it, by the chart of 0.3. */}}
+{{/*
+An alias is part of it, unless the cluster was installed without it, by the chart of 0.3. The ConfigMap tells, because
+the StatefulSet is deleted to change its volumes.
+*/}}
 {{- define "kvorum.defaultName" -}}
 {{- $name := include "kvorum.withProduct" .Release.Name }}
 {{- if ne .Chart.Name "kvorum" }}
-{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" dict }}
+{{- $live := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-members") | dig "metadata" "annotations" dict }}
 {{- $isOfRelease := eq (get $live "meta.helm.sh/release-name") .Release.Name }}
 {{- if not (and $isOfRelease (has (get $live "kvorum/chart") (list "" .Chart.Name))) }}
 {{- $name = include "kvorum.withProduct" (print .Release.Name "-" (.Chart.Name | lower | replace "_" "-")) }}
 {{- end }}
 {{- end }}
 {{- $name }}
+{{- end }}
+
+{{/*
+Differs whenever the members' pods do, also under 'helm template', whose revision is always 1. It is computed once,
+because the pods' template depends on a lookup.
+*/}}
+{{- define "kvorum.revision" -}}
+{{- $key := print "kvorum revision of " .Template.BasePath }}
+{{- if not (hasKey .Release $key) }}
+{{- $_ := set .Release $key (print .Release.Revision "-" (include "kvorum.memberPod" . | sha256sum | trunc 10)) }}
+{{- end }}
+{{- get .Release $key }}
 {{- end }}
 
 {{/* The alerts recognize a job by this word. */}}

@@ -10,6 +10,7 @@ kind: ConfigMap
 metadata:
   name: {{ $name }}-members
   labels: {{ include "kvorum.labels" . }}
+  annotations: { kvorum/chart: {{ quote .Chart.Name }} }
 data:
   KVORUM_INITIAL_CLUSTER: >-
     {{ join "," $members }}

@@ -14,7 +14,9 @@ spec:
     - port: metrics
       interval: {{ .Values.metrics.serviceMonitor.interval }}
       relabelings: # The alerts expect one job for each cluster.
-        - { action: replace, targetLabel: job, replacement: {{ .Release.Namespace }}/{{ $name }} }
+        - action: replace
+          targetLabel: job
+          replacement: {{ .Release.Namespace }}/{{ include "kvorum.withProduct" $name }}
         - { action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
 {{- end }}
 {{- if .Values.metrics.prometheusRule.enabled }}

@@ -27,7 +27,7 @@ spec:
       initContainers:
         - name: release # The pod is ready when this release is rolled out, which 'helm --wait' therefore awaits.
           {{- include "kvorum.container" . | nindent 10 }}
-          args: [rollout, {{ $members }}, --until={{ .Release.Revision }}]
+          args: [rollout, {{ $members }}, --until={{ include "kvorum.revision" . }}]
           resources: {{ include "kvorum.commandResources" . }}
       containers:
         - name: rollout

@@ -7,7 +7,7 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{ include "kvorum.labels" . }}
-  annotations: { kvorum/chart: {{ quote .Chart.Name }}, kvorum/revision: {{ quote .Release.Revision }} }
+  annotations: { kvorum/revision: {{ include "kvorum.revision" . | quote }} }
 spec:
   replicas: {{ int .Values.replicaCount }} # Must match the ConfigMap {{ $name }}-members.
   serviceName: {{ $name }}-nodes
@@ -20,70 +20,7 @@ spec:
   selector:
     matchLabels: {{ include "kvorum.labels" . }}
   template:
-    metadata:
-      labels:
-        app.kubernetes.io/name: {{ $name }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{ toJson . }}
-      {{- end }}
-    spec:
-      # On SIGTERM a leader transfers leadership, which may take 15 s after the 5 s of preStop.
-      terminationGracePeriodSeconds: 30
-      {{- include "kvorum.account" . | nindent 6 }}
-      {{- include "kvorum.pod" . | nindent 6 }}
-      {{- with .Values.affinity }}
-      affinity: {{ toJson . }}
-      {{- end }}
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: {{ toJson .Values.topologyKey }}
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {{ include "kvorum.labels" . }}
-      {{- if include "kvorum.isRestoring" . }}
-      initContainers:
-        {{- include "kvorum.restoreContainer" . | nindent 8 }}
-      {{- end }}
-      containers:
-        - name: kvorum
-          {{- include "kvorum.container" . | nindent 10 }}
-          args: [serve]
-          workingDir: /tmp # For the files of commands under 'kubectl exec'.
-          ports:
-            - { name: client, containerPort: 2379 }
-            - { name: peer, containerPort: 2380 }
-            - { name: metrics, containerPort: 2381 } # Probes and metrics need no certificate here.
-          {{- include "kvorum.memberEnv" . | nindent 10 }}
-          # Replaying a large log may take ten minutes.
-          startupProbe:
-            httpGet: { path: /livez, port: metrics }
-            periodSeconds: 2
-            failureThreshold: 300
-          # A removed member stops listening, and must not be restarted before its pod is deleted.
-          livenessProbe:
-            httpGet: { path: /livez, port: metrics }
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 7
-          readinessProbe:
-            httpGet: { path: /readyz, port: metrics }
-            periodSeconds: 3
-            timeoutSeconds: 2
-            failureThreshold: 2
-          lifecycle:
-            preStop: # Services need a moment to drop this pod.
-              exec: { command: [sleep, "5"] }
-          {{- with .Values.resources }}
-          resources:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          volumeMounts:
-            {{- include "kvorum.memberMounts" . | nindent 12 }}
-      volumes:
-        {{- include "kvorum.memberVolumes" . | nindent 8 }}
+    {{- include "kvorum.memberPod" . | nindent 4 }}
   volumeClaimTemplates:
     - metadata:
         name: data
