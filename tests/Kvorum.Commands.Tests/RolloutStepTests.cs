@@ -13,7 +13,8 @@ public sealed class RolloutStepTests
     [InlineData("old:ready old:ready old:ready", 3, 3, "evict k-0")]
     [InlineData("new:ready old:ready old:ready", 3, 3, "evict k-1")]
     [InlineData("old:ready old:ready new:ready", 3, 2, "wait")] // Not yet for minReadySeconds.
-    [InlineData("old:ready old:ready old:ready", 5, 3, "wait")] // Removed members' pods remain.
+    [InlineData("new:settled old:settled old:settled", 3, 2, "evict k-1")] // The controller has backed off.
+    [InlineData("old:settled old:settled old:settled", 5, 3, "wait")] // Removed members' pods remain.
     [InlineData("new:unready old:ready old:ready", 3, 3, "wait")] // The status lags.
     [InlineData("old:terminating old:ready old:ready", 3, 3, "wait")]
     [InlineData("none old:ready old:ready", 3, 3, "wait")]
@@ -36,7 +37,7 @@ public sealed class RolloutStepTests
     {
         var states = pods.Split(' ');
         var set = JsonNode.Parse($$"""
-            { "metadata": { "name": "k" }, "spec": { "replicas": {{states.Length}} },
+            { "metadata": { "name": "k" }, "spec": { "replicas": {{states.Length}}, "minReadySeconds": 5 },
               "status": { "updateRevision": "new", "replicas": {{existing}}, "availableReplicas": {{available}} } }
             """);
         Assert.NotNull(set);
@@ -60,8 +61,8 @@ public sealed class RolloutStepTests
         var container = state is "crashed" ? """ "waiting": { "reason": "CrashLoopBackOff" }""" : """ "running": {}""";
         var status = $$"""
             { "containerStatuses": [{ "state": { {{container}} }, "restartCount": {{(state is "restarted" ? 1 : 0)}} }],
-              "conditions": [{ "type": "Ready", "status": "{{state is "ready" or "terminating"}}",
-                "lastTransitionTime": "{{(state is "stuck" ? Now - RolloutStep.OutageMin : Now):s}}Z" }] }
+              "conditions": [{ "type": "Ready", "status": "{{state is "ready" or "settled" or "terminating"}}",
+                "lastTransitionTime": "{{(state is "stuck" or "settled" ? Now - RolloutStep.OutageMin : Now):s}}Z" }] }
             """;
         return JsonNode.Parse($$"""
             { "metadata": { "name": "k-{{ordinal}}", "labels": { "controller-revision-hash": "{{revision}}" },

@@ -45,11 +45,17 @@ internal abstract record RolloutStep
             return new Wait(string.Join(", ", missing.Select(ordinal => PodName(set, ordinal))));
         }
 
-        return outdated is [var next, ..] && IsAvailable(set) ? new Evict(next) : new Wait("all pods to be available");
+        // The controller's count can be minutes late while it fails to update adopted pods and backs off.
+        var readyMin = TimeSpan.FromSeconds((int?)set["spec"]?["minReadySeconds"] ?? 0);
+        var isAvailable = (int?)set["status"]?["replicas"] == pods.Count
+            && pods.OfType<JsonNode>().All(pod => now - ReadinessChangedAt(pod) >= readyMin);
+        return outdated is [var next, ..] && (IsAvailable(set) || isAvailable)
+            ? new Evict(next)
+            : new Wait("all pods to be available");
 
         bool MayReplace(JsonNode pod)
         {
-            var isLongDown = now - NotReadySince(pod) >= OutageMin;
+            var isLongDown = now - ReadinessChangedAt(pod) >= OutageMin;
             if (updated.Length > 0 && !updated.Any(IsReady))
             {
                 // The new template may be broken, and this pod may be about to return with the old one.
@@ -87,7 +93,7 @@ internal abstract record RolloutStep
         || (string?)one?["state"]?["waiting"]?["reason"] is not (null or "ContainerCreating" or "PodInitializing"))
         is true;
 
-    private static DateTimeOffset? NotReadySince(JsonNode pod) =>
+    private static DateTimeOffset? ReadinessChangedAt(JsonNode pod) =>
         (DateTimeOffset?)(ReadyCondition(pod)?["lastTransitionTime"] ?? pod["metadata"]?["creationTimestamp"]);
 
     private static JsonNode? ReadyCondition(JsonNode pod) =>

@@ -128,7 +128,7 @@ internal sealed class Release
         await this[pod].KillAsync();
         await UntilAsync($"pod {pod} to be reported", async () =>
             (await Kubelet.Plane.FindAsync($"/api/v1/namespaces/{Kubelet.Space}/pods/{NameOf(pod)}"))?["status"]
-            .Items("conditions").All(condition => $"{condition["status"]}" != "True") is not false);
+            .Items("conditions").All(one => $"{one["type"]} {one["status"]}" != "Ready True") is not false);
     }
 
     public void Start(int pod) => Kubelet.SetDown(NameOf(pod), isDown: false);
