@@ -31,6 +31,9 @@ public sealed class RolloutStepTests
     [InlineData("new:unready old:stuck old:stuck", 3, 0, "delete k-1")] // A repair needs a second member.
     [InlineData("old:crashed new:ready new:ready", 3, 2, "delete k-0")] // A rollback.
     [InlineData("old:stuck new:crashed new:unready", 3, 0, "delete k-0")] // A rollback with a member down.
+    [InlineData("old:stuck new:crashed new:recovered", 3, 0, "delete k-0")] // It restarted long ago.
+    [InlineData("old:terminating old:crashed old:unready", 3, 0, "wait")] // The first pod has yet to return.
+    [InlineData("old:terminating old:stuck old:stuck", 3, 0, "delete k-1")] // It may be on a dead node.
     [InlineData("old:stuck old:stuck old:stuck", 3, 0, "delete k-0")]
     [InlineData("old:ready", 1, 1, "evict k-0")]
     public void No_step_stops_a_pod_that_may_be_needed(string pods, int existing, int available, string expected)
@@ -58,9 +61,12 @@ public sealed class RolloutStepTests
             return null;
         }
 
-        var container = state is "crashed" ? """ "waiting": { "reason": "CrashLoopBackOff" }""" : """ "running": {}""";
+        var (started, restarts) = (Now.AddHours(state is "restarted" ? 0 : -1), state is "restarted" or "recovered");
+        var container = state is "crashed"
+            ? """{ "waiting": { "reason": "CrashLoopBackOff" } }"""
+            : $$"""{ "running": { "startedAt": "{{started:s}}Z" } }""";
         var status = $$"""
-            { "containerStatuses": [{ "state": { {{container}} }, "restartCount": {{(state is "restarted" ? 1 : 0)}} }],
+            { "containerStatuses": [{ "state": {{container}}, "restartCount": {{(restarts ? 1 : 0)}} }],
               "conditions": [{ "type": "Ready", "status": "{{state is "ready" or "settled" or "terminating"}}",
                 "lastTransitionTime": "{{(state is "stuck" or "settled" ? Now - RolloutStep.OutageMin : Now):s}}Z" }] }
             """;

@@ -56,10 +56,11 @@ internal abstract record RolloutStep
         bool MayReplace(JsonNode pod)
         {
             var isLongDown = now - ReadinessChangedAt(pod) >= OutageMin;
-            if (updated.Length > 0 && !updated.Any(IsReady))
+            var hasBegun = updated.Length > 0 || pods.Any(other => other is null || IsTerminating(other));
+            if (hasBegun && !updated.Any(IsReady))
             {
                 // The new template may be broken, and this pod may be about to return with the old one.
-                return isLongDown && !updated.All(IsFailing);
+                return isLongDown && (updated.Length == 0 || !updated.All(other => IsFailing(other, now)));
             }
 
             return isLongDown || !IsRunning(pod) || pods.Count(IsReady) > pods.Count / 2;
@@ -84,11 +85,12 @@ internal abstract record RolloutStep
         pod["status"]?["containerStatuses"]?.AsArray().All(one => one?["state"]?["running"] is not null) is true;
 
     /// <summary>A container has crashed or cannot start, as opposed to starting slowly.</summary>
-    private static bool IsFailing(JsonNode pod) =>
-        HasFailure(pod["status"]?["initContainerStatuses"]) || HasFailure(pod["status"]?["containerStatuses"]);
+    private static bool IsFailing(JsonNode pod, DateTimeOffset now) =>
+        HasFailure(pod["status"]?["initContainerStatuses"], now)
+        || HasFailure(pod["status"]?["containerStatuses"], now);
 
-    private static bool HasFailure(JsonNode? containers) => containers?.AsArray().Any(one =>
-        (int?)one?["restartCount"] > 0
+    private static bool HasFailure(JsonNode? containers, DateTimeOffset now) => containers?.AsArray().Any(one =>
+        ((int?)one?["restartCount"] > 0 && now - (DateTimeOffset?)one?["state"]?["running"]?["startedAt"] < OutageMin)
         || (int?)one?["state"]?["terminated"]?["exitCode"] > 0
         || (string?)one?["state"]?["waiting"]?["reason"] is not (null or "ContainerCreating" or "PodInitializing"))
         is true;
