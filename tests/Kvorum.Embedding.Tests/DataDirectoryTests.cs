@@ -77,8 +77,10 @@ public sealed class DataDirectoryTests
             await HasHealthAsync(second, report => report.Status is HealthStatus.Healthy);
         }
 
-        await using var restarted = await StartAsync(root.Path, "third", backups);
-        await HasHealthAsync(restarted, report => report.Status is HealthStatus.Healthy);
+        await using var cleared = await StartAsync(root.Path, "second", backups);
+        await using var uncleared = await StartAsync(root.Path, "third", backups);
+        await HasHealthAsync(cleared, report => report.Status is HealthStatus.Healthy);
+        await HasHealthAsync(uncleared, ReportsLoss);
 
         static bool ReportsLoss(HealthReport report) => report.Status is HealthStatus.Degraded
             && $"{report.Entries["kvorum"].Description}".Contains("started without data", StringComparison.Ordinal);

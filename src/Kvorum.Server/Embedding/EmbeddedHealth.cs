@@ -35,7 +35,7 @@ internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
             await ((Task)node.Loss.WaitAsync(LossWaitMax, cancellationToken))
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             failures = !node.Loss.IsCompleted ? ["the backups have not been compared with the data yet"]
-                : await node.Loss.ConfigureAwait(false) is { IsDismissed: false } loss ? [loss.ToString()]
+                : await node.Loss.ConfigureAwait(false) is { } loss && !loss.TryDismiss() ? [loss.ToString()]
                 : [];
         }
 

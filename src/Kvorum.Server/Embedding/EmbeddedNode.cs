@@ -161,7 +161,8 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             _logger.EmbeddedNodeIsEmpty(settings.Name, settings.DataPath);
         }
 
-        if (isEmpty && _temporary is null && settings is { BackupPath: { } backups, IsExistingCluster: false })
+        if (_temporary is null && settings is { BackupPath: { } backups, IsExistingCluster: false }
+            && LostData.IsSuspected(settings.DataPath, isEmpty))
         {
             Loss = Task.Run(() => FindLossAsync(server, backups));
         }
@@ -190,8 +191,10 @@ internal sealed class EmbeddedNode : IAsyncDisposable
 
     private async Task<LostData?> FindLossAsync(KvorumServer server, string backupPath)
     {
-        if (LostData.FindCandidate(backupPath, server.Context.Status.ClusterId) is not { } backup)
+        var dataPath = server.Context.Options.DataPath;
+        if (LostData.FindCandidate(backupPath, server.Context.Status.ClusterId, dataPath) is not { } backup)
         {
+            LostData.EndSuspicion(dataPath);
             return null;
         }
 
@@ -200,6 +203,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             await WaitForQuorumAsync(_abandon.Token).ConfigureAwait(false);
             if (Kvorum.Revision >= backup.Revision)
             {
+                LostData.EndSuspicion(dataPath);
                 return null;
             }
         }

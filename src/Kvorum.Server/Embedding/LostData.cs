@@ -7,18 +7,45 @@ namespace Kvorum.Server;
 /// cluster has not reached shows that it has lost data, unless another cluster with the same settings wrote it.
 /// </summary>
 /// <param name="Known">All backups with this id when the node started.</param>
-internal sealed record LostData(string BackupFile, long Revision, ulong Cluster, string[] Known)
+internal sealed record LostData(string BackupFile, long Revision, ulong Cluster, string[] Known, string DataPath)
 {
-    /// <summary>The operator has moved the backups away, or their owner is alive. Blocks on the disk.</summary>
-    public bool IsDismissed => !File.Exists(BackupFile) || HasOwnerWrittenAgain();
+    /// <summary>In the data directory, so that a restart does not hide a loss.</summary>
+    private const string MarkerName = "started-empty";
+
+    /// <summary>Whether the node started on an empty directory, and no check has cleared it since.</summary>
+    public static bool IsSuspected(string dataPath, bool isEmpty)
+    {
+        var marker = Path.Combine(dataPath, MarkerName);
+        if (isEmpty)
+        {
+            TryChange(() => File.WriteAllBytes(marker, []));
+        }
+
+        return isEmpty || File.Exists(marker);
+    }
+
+    public static void EndSuspicion(string dataPath) =>
+        TryChange(() => File.Delete(Path.Combine(dataPath, MarkerName)));
+
+    /// <summary>The loss ends when the backups are moved away, or their owner is alive. Blocks on the disk.</summary>
+    public bool TryDismiss()
+    {
+        var isDismissed = !File.Exists(BackupFile) || HasOwnerWrittenAgain();
+        if (isDismissed)
+        {
+            EndSuspicion(DataPath);
+        }
+
+        return isDismissed;
+    }
 
     /// <summary>The cluster's backup with the highest revision, if any. Blocks on the disk.</summary>
-    public static LostData? FindCandidate(string backupPath, ulong cluster)
+    public static LostData? FindCandidate(string backupPath, ulong cluster, string dataPath)
     {
         try
         {
             var files = BackupsIn(backupPath, cluster);
-            return files.Select(file => new LostData(file, RevisionOf(file), cluster, files))
+            return files.Select(file => new LostData(file, RevisionOf(file), cluster, files, dataPath))
                 .MaxBy(backup => backup.Revision);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
@@ -30,6 +57,18 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
     public override string ToString() =>
         $"the cluster started without data that its backup {BackupFile} holds. Restore the backup, or move the former "
         + "backups away to accept the loss";
+
+    private static void TryChange(Action change)
+    {
+        try
+        {
+            change();
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // A data disk that fails has its own report.
+        }
+    }
 
     private static string[] BackupsIn(string path, ulong cluster) =>
         Directory.GetFiles(path, $"*-{cluster:x16}-*-r*.db");
