@@ -84,7 +84,8 @@ public sealed class ThirdPartyNotices : Microsoft.Build.Utilities.Task
     private static string ManifestAbove(string path) =>
         Directory.Exists(path) && Directory.GetFiles(path, "*.nuspec").FirstOrDefault() is { } manifest
             ? System.IO.Path.GetFullPath(manifest)
-            : ManifestAbove(System.IO.Path.GetDirectoryName(path));
+            : ManifestAbove(System.IO.Path.GetDirectoryName(path)
+                ?? throw new InvalidOperationException("A shipped file belongs to no NuGet package."));
 
     private void AddPart(string name, string licence, string holder)
     {

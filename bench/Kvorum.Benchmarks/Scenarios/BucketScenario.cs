@@ -63,14 +63,17 @@ internal static class BucketScenario
         node.WaitUntilHealthy();
         using var client = new Client.KvorumClient(node.Url);
         Console.WriteLine("| load | longest delay, s | requests per second |\n| --- | ---: | --- |");
-        const int Never = int.MaxValue;
-        foreach (var (name, writes, losesEach) in ((string, bool, int)[])
-            [("writes", true, Never), ("writes, every 13th request lost", true, 13), ("idle", false, Never)])
+        foreach (var (name, writes, loses) in ((string, bool, bool)[])
+            [("writes", true, false), ("writes, a request lost every 4 s", true, true), ("idle", false, false)])
         {
-            var (requests, longest, waiting) = (0, TimeSpan.Zero, new Queue<(long Revision, long At)>());
-            proxy.Intercept = context => Interlocked.Increment(ref requests) % losesEach == 0
-                ? DistantBucket.LoseAsync(context)
-                : bucket.ServeAsync(context);
+            var (longest, waiting) = (TimeSpan.Zero, new Queue<(long Revision, long At)>());
+            var lostAt = Stopwatch.GetTimestamp();
+            proxy.Intercept = context =>
+            {
+                var isLost = loses && Stopwatch.GetElapsedTime(lostAt).TotalSeconds >= 4;
+                lostAt = isLost ? Stopwatch.GetTimestamp() : lostAt;
+                return isLost ? DistantBucket.LoseAsync(context) : bucket.ServeAsync(context);
+            };
             bucket.Requests.Clear();
             for (var clock = Stopwatch.StartNew(); clock.Elapsed < duration || waiting.Count > 0; await Task.Delay(20))
             {

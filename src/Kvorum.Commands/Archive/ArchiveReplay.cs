@@ -33,6 +33,9 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <summary>The last entry that is known to leave the store at the requested revision.</summary>
     private ulong _atRevision;
 
+    /// <summary>The index of the newest full backup before the moment, which every replay must reach.</summary>
+    private ulong _indexMin;
+
     public LogReplay State { get; } = new(engine);
 
     /// <summary>A time at which the store was at <see cref="State"/>.</summary>
@@ -55,12 +58,12 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
                 .OrderByDescending(full => full.Last),
         ];
         var next = period.Fulls.Reverse().TakeWhile(full => !usable.Contains(full)).LastOrDefault();
-        _beyond = null;
+        (_beyond, _indexMin) = (null, usable[0].Last);
         try
         {
             LoadAny(usable);
             Advance(period.Timeline, moment, next?.Last ?? period.End.Last);
-            if (moment.Revision is not null && State.Index < usable[0].Last)
+            if (moment.Revision is not null && State.Index < _indexMin)
             {
                 throw new ArchiveException($"the log after the older full backup ends at entry {State.Index}.");
             }
@@ -287,7 +290,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         for (; count > 0; count--)
         {
             held.Add(reader.ReadEntry());
-            if (State.Revision == revision && mark.Revision > revision
+            if (State.Revision == revision && mark.Revision > revision && State.Index >= _indexMin
                 && (heldBytes += held[^1].Length) < HeldBytesMax && LogReplay.WritesOnlyKeys(held[^1]))
             {
                 continue;
