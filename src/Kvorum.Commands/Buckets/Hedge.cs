@@ -8,8 +8,11 @@ namespace Kvorum.Commands.Buckets;
 /// </summary>
 internal sealed class Hedge(CancellationToken limit)
 {
-    /// <summary>With the archive's default interval, one lost request then delays a change by less than 2 s.</summary>
-    private static readonly TimeSpan Silence = TimeSpan.FromSeconds(1);
+    /// <summary>
+    /// With the archive's default interval, one lost request then delays a change by less than 2 s. It is less than the
+    /// second after which an upload stops waiting for "100 Continue" and sends its body, which looks like progress.
+    /// </summary>
+    private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(800);
 
     private long _movedAt;
 
