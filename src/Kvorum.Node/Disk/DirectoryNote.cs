@@ -43,7 +43,11 @@ public static class DirectoryNote
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(bytes.Length, BytesMax);
         var disk = new FileDisk();
-        disk.CreateDirectory(dataPath);
+        if (!Directory.Exists(dataPath))
+        {
+            disk.CreateDirectory(dataPath); // It would make an existing one private, such as the data's parent.
+        }
+
         var path = Path.Combine(dataPath, name);
         using (var file = disk.Open($"{path}.tmp", create: true))
         {
