@@ -77,7 +77,8 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         {
             var text = cause switch
             {
-                ProfileNotFoundException => "AWS_PROFILE names no profile",
+                ProfileNotFoundException =>
+                    $"the profile {TypedText.Quote(Variable("AWS_PROFILE") ?? "")} of AWS_PROFILE does not exist",
                 ProcessAWSCredentialException => "the profile's credential_process failed",
                 FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException =>
                     "the token file cannot be read",

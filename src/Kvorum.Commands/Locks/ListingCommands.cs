@@ -179,7 +179,9 @@ internal static class ListingCommands
 
 internal sealed record ListingQuery(string Prefix, long Limit = 100, string Cursor = "")
 {
-    public string Scope => Prefix.Length == 0 ? "" : $" under the prefix {TypedText.Quote(Prefix)}";
+    public string Scope =>
+        (Prefix.Length == 0 ? "" : $" under the prefix {TypedText.Quote(Prefix)}")
+        + ", among the keys that you may read";
 
     public RestRequest Request(string what) => RestRequest.Get(
         $"/v1/{what}?prefix={Uri.EscapeDataString(Prefix)}&limit={Limit}&cursor={Uri.EscapeDataString(Cursor)}");

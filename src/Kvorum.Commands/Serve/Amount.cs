@@ -46,6 +46,9 @@ internal static class Amount
             FormattableString.Invariant($"a time with its unit, such as {number}d, {number}h or {number}m"))
         : Time(text, null, 0, RetentionMax, "a duration such as 30m, 24h or 7d, at most 10 years");
 
+    public static TimeSpan ShortInterval(string text) =>
+        Time(text, null, 0, RetentionMax, "a duration with its unit, such as 400ms or 5s");
+
     /// <summary>A duration or 0. A bare number counts nanoseconds, as in etcd's file.</summary>
     public static TimeSpan GoDuration(string text, TimeSpan min)
     {

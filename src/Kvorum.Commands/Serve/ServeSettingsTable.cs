@@ -203,7 +203,7 @@ internal static class ServeSettingsTable
         OfServer("archive-full-interval", "TIME", "Longest time between full backups in the archive.", "24h",
             (options, text) => options with { ArchiveFullInterval = Amount.Interval(text) }),
         OfServer("archive-interval", "TIME", "Pause between log files in the archive, from 100ms to 5s.", "400ms",
-            (options, text) => options with { ArchiveInterval = Amount.Interval(text) }),
+            (options, text) => options with { ArchiveInterval = Amount.ShortInterval(text) }),
     ];
 
     private static Setting[] Mirror() =>

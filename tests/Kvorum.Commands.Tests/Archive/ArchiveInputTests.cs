@@ -196,6 +196,7 @@ public sealed class ArchiveInputTests
     [InlineData("1ms", false)]
     [InlineData("100ms", true)]
     [InlineData("5s", true)]
+    [InlineData("5", false)]
     [InlineData("1m", false)]
     public void The_interval_is_short_enough_for_followers_to_see_the_leader_write(string text, bool isAccepted)
     {

@@ -50,7 +50,7 @@ public sealed class AwsAccessTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData("AWS_PROFILE=typo", $"[default]\n{Keys}", "AWS_PROFILE names no profile")]
+    [InlineData("AWS_PROFILE=typo", $"[default]\n{Keys}", "'typo' of AWS_PROFILE does not exist")]
     [InlineData("", "[default]\ncredential_process = /bin/false", "credential_process failed")]
     [InlineData($"{Web}~/absent", $"[default]\n{Keys}", "the token file cannot be read")]
     [InlineData($"{Web}~/keys", "", "the token service refused them (AccessDenied)")]

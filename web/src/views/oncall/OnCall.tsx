@@ -70,7 +70,7 @@ function Names<T extends { name: EncodedBytes }>({ what, prefix, cursor, title, 
                 : <a href={href('on-call', what, toRoute(prefix))}>go back to the first keys</a>}
             </p>
           )}
-          {items.length === 0 && next === null && !cursor && <p role="status">{none}{prefix && <> under <KeyName name={prefix} /></>}.</p>}
+          {items.length === 0 && next === null && !cursor && <p role="status">{none}{prefix && <> under <KeyName name={prefix} /></>}, among the keys that you may read.</p>}
           {items.map((item) => <article key={decode(item.name)}>{show(item, time)}</article>)}
           <p class="small soft">
             As of {timeOfDay(Date.parse(time))}. {!isAdmin.value && 'You see only those whose keys you may all read, and no other user’s name. '}
