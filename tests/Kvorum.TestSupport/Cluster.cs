@@ -75,8 +75,9 @@ public sealed class Cluster : IDisposable
     }
 
     /// <summary>The node all running nodes take for their leader.</summary>
+    /// <remarks>The wait includes the start of JIT-compiled processes, often of several clusters at once.</remarks>
     public async Task<ClusterNode> LeaderAsync(TimeSpan? limit = null) =>
-        await Wait.ForAsync("one leader that all running nodes follow", limit ?? Wait.Usual, async () =>
+        await Wait.ForAsync("one leader that all running nodes follow", limit ?? (3 * Wait.Usual), async () =>
         {
             var states = await Task.WhenAll(Running.Select(node => node.StateAsync()));
             var leader = states.FirstOrDefault(state => state is { IsLeader: true })?.Id;
