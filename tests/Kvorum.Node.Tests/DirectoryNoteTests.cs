@@ -14,7 +14,7 @@ public sealed class DirectoryNoteTests
         const UnixFileMode Open = (UnixFileMode)0b111_101_101;
         File.SetUnixFileMode(folder.Path, Open);
 
-        DirectoryNote.Save(folder.Path, "note", [1]);
+        DirectoryNote.SaveInExisting(folder.Path, "note", [1]);
         DirectoryNote.Save(folder.At("new"), "note", [1]);
 
         Assert.Equal(Open, File.GetUnixFileMode(folder.Path));

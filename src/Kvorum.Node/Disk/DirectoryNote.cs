@@ -41,13 +41,16 @@ public static class DirectoryNote
     /// <exception cref="IOException">It could not be made durable.</exception>
     public static void Save(string dataPath, string name, ReadOnlySpan<byte> bytes)
     {
+        new FileDisk().CreateDirectory(dataPath);
+        SaveInExisting(dataPath, name, bytes);
+    }
+
+    /// <summary>As <see cref="Save"/>, but does not make the directory private: it may be /var/lib.</summary>
+    /// <exception cref="IOException">It could not be made durable.</exception>
+    public static void SaveInExisting(string dataPath, string name, ReadOnlySpan<byte> bytes)
+    {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(bytes.Length, BytesMax);
         var disk = new FileDisk();
-        if (!Directory.Exists(dataPath))
-        {
-            disk.CreateDirectory(dataPath); // It would make an existing one private, such as the data's parent.
-        }
-
         var path = Path.Combine(dataPath, name);
         using (var file = disk.Open($"{path}.tmp", create: true))
         {

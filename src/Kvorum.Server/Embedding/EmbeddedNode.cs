@@ -194,7 +194,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         var dataPath = server.Context.Options.DataPath;
         if (LostData.FindCandidate(backupPath, server.Context.Status.ClusterId, dataPath) is not { } backup)
         {
-            LostData.EndSuspicion(dataPath);
+            LostData.EndSuspicion(dataPath, backupPath);
             return null;
         }
 
@@ -203,7 +203,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             await WaitForQuorumAsync(_abandon.Token).ConfigureAwait(false);
             if (Kvorum.Revision >= backup.Revision)
             {
-                LostData.EndSuspicion(dataPath);
+                LostData.EndSuspicion(dataPath, backupPath);
                 return null;
             }
         }

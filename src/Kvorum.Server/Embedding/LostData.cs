@@ -24,8 +24,12 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
         return isEmpty || File.Exists(marker);
     }
 
-    public static void EndSuspicion(string dataPath) =>
-        TryChange(() => File.Delete(Path.Combine(dataPath, MarkerName)));
+    /// <summary>Backups that cannot be listed, as before their mount is there, prove nothing.</summary>
+    public static void EndSuspicion(string dataPath, string backupPath) => TryChange(() =>
+    {
+        _ = Directory.GetFiles(backupPath);
+        File.Delete(Path.Combine(dataPath, MarkerName));
+    });
 
     /// <summary>The loss ends when the backups are moved away, or their owner is alive. Blocks on the disk.</summary>
     public bool TryDismiss()
@@ -33,7 +37,7 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
         var isDismissed = !File.Exists(BackupFile) || HasOwnerWrittenAgain();
         if (isDismissed)
         {
-            EndSuspicion(DataPath);
+            EndSuspicion(DataPath, Path.GetDirectoryName(BackupFile) ?? "");
         }
 
         return isDismissed;
@@ -66,7 +70,7 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // A data disk that fails has its own report.
+            // A disk that fails has its own report.
         }
     }
 

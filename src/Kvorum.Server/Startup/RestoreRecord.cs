@@ -73,7 +73,7 @@ internal static class RestoreRecord
                 : throw new IOException($"{path}: expected a revision. Delete the file and pass --bump-revision.");
     }
 
-    private static void Save(string path, long revision) => DirectoryNote.Save(
+    private static void Save(string path, long revision) => DirectoryNote.SaveInExisting(
         Path.GetDirectoryName(path) ?? path, Path.GetFileName(path),
         Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{revision}\n")));
 }
