@@ -23,6 +23,9 @@ public static class AuthLimits
     /// <summary>The estimated memory of all users, roles and permissions, with their indexes: 16 MiB.</summary>
     public const int BytesMax = 16 << 20;
 
+    /// <summary>What a user with several roles counts for each of their permissions.</summary>
+    internal const long MergedBytes = 32;
+
     /// <returns>Null, or why a user or role cannot have this name. An empty name has its own status.</returns>
     public static string? CheckName(string name) => ShortText.Check("name", name)
         ?? (name.Any(char.IsControl) ? "name: expected printable text, found a control character" : null);

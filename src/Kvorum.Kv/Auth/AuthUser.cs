@@ -20,7 +20,7 @@ public sealed class AuthUser
         _resolved = resolved;
         IsRoot = roles.Contains(AuthRole.Root);
         Bytes = 320 + (2 * (name.Length + (passwordHash?.Length ?? 0))) + roles.Sum(role => 48L + (2 * role.Length))
-            + (resolved.Length > 1 ? resolved.Sum(role => 32L * role.Permissions.Count) : 0);
+            + (resolved.Length > 1 ? AuthLimits.MergedBytes * resolved.Sum(role => role.Permissions.Count) : 0);
     }
 
     public string Name { get; }

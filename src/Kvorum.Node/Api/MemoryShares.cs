@@ -69,6 +69,9 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     /// <summary>Leases and their lists of keys, which are in memory with any engine.</summary>
     public long LeaseBytes => Math.Max(BytesMax / 4, MiB);
 
+    /// <summary>Grants end first, so that the leases granted can still get keys.</summary>
+    public long LeaseGrantBytes => LeaseBytes / 4 * 3;
+
     /// <summary>Client sessions with their results. The floor holds 100,000 with one small result each.</summary>
     public long SessionBytes => Math.Max(BytesMax / 8, 22 * MiB);
 

@@ -92,9 +92,8 @@ internal sealed class ProposalGate(KvMachine machine, NodeOptions options)
             return TryMakeRoom(dataBytes) ? null : CommandStatus.DeleteTooLarge;
         }
 
-        // Grants end first, so that the leases granted can still get keys.
         var isGrant = cost.LeaseBytes > 0 && (command is LeaseGrant || Put.HasTtl(command));
-        if (cost.LeaseBytes > 0 && machine.LeaseBytes > (isGrant ? _memory.LeaseBytes / 4 * 3 : _memory.LeaseBytes)
+        if (cost.LeaseBytes > 0 && machine.LeaseBytes > (isGrant ? _memory.LeaseGrantBytes : _memory.LeaseBytes)
             && !HasReserve(command, machine.LeaseBytes, _memory.LeaseBytes, static holder => holder.LeaseBytes))
         {
             return isGrant ? CommandStatus.TooManyLeases : CommandStatus.SpaceExceeded;

@@ -158,7 +158,7 @@ internal static class Listeners
         limits.MaxRequestLineSize = Rest.RestLimits.RequestLineBytesMax;
         limits.RequestHeadersTimeout = ServerLimits.RequestHeadersTimeout;
         limits.KeepAliveTimeout = TimeSpan.FromDays(3650); // With "infinite", Kestrel closes idle ones at once.
-        limits.MinRequestBodyDataRate = new MinDataRate(bytesPerSecond: 240, ConnectionLimits.RequestBodyGrace);
+        limits.MinRequestBodyDataRate = new(ConnectionLimits.BodyBytesPerSecondMin, ConnectionLimits.RequestBodyGrace);
         limits.MinResponseDataRate = null; // Set per request: in HTTP/2 one slow stream would end the others.
         budget.Configure(limits.Http2);
     }

@@ -10,6 +10,8 @@ internal static class ConnectionLimits
 
     public const int KeepAliveProbesMax = 6;
 
+    public const int BodyBytesPerSecondMin = 240;
+
     /// <summary>
     /// Silence before an HTTP/2 ping, which finds a client that vanished behind a proxy. It is long because the
     /// client's process must respond, and may only be paused.
