@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.RegularExpressions;
+using System.Xml.Linq;
 using Kvorum.Cli;
 using Kvorum.Commands.Serve;
 
@@ -29,6 +30,24 @@ public sealed partial class CommandPageTests
             "<!-- commands: written by CommandPageTests -->\n",
             "<!-- commands: end -->\n",
             string.Join('\n', lines));
+    }
+
+    [Fact]
+    public void The_manual_lists_every_exit_code()
+    {
+        var comments = XDocument.Load(Path.ChangeExtension(typeof(ExitCode).Assembly.Location, "xml"));
+        var rows = typeof(ExitCode).GetFields().OrderBy(code => code.GetValue(null)).Select(code =>
+        {
+            var comment = comments.Descendants("member")
+                .Single(member => member.Attribute("name")?.Value == $"F:{typeof(ExitCode).FullName}.{code.Name}");
+            return $"| {code.GetValue(null)} | {comment.Value.Trim()} |\n";
+        });
+
+        GeneratedPage.AssertCurrent(
+            "docs/cli.md",
+            "<!-- exit codes: written by CommandPageTests -->\n",
+            "<!-- exit codes: end -->\n",
+            $"\n| Code | Meaning |\n|---|---|\n{string.Concat(rows)}\n");
     }
 
     [Fact]

@@ -5,7 +5,6 @@ namespace Kvorum.Commands.Client;
 /// <summary>Reads passwords from arguments, the environment and the terminal.</summary>
 internal static class PasswordInput
 {
-    private const int Interrupted = 130;
     private const int LengthMax = 4096;
 
     /// <summary>Splits NAME[:PASSWORD] at the first colon.</summary>
@@ -47,7 +46,7 @@ internal static class PasswordInput
             switch (key.KeyChar)
             {
                 case '\x03' or '\x04': // Ctrl-C, Ctrl-D
-                    throw new CommandFailedException(Interrupted, "Interrupted.");
+                    throw new CommandFailedException(ExitCode.Interrupted, "Interrupted.");
                 case '\x15': // Ctrl-U
                     typed.Clear();
                     break;

@@ -2,29 +2,32 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands;
 
-/// <summary>What the process ends with; docs/cli.md has the same table.</summary>
+/// <summary>The exit codes. Their summaries are the table in docs/cli.md.</summary>
 internal static class ExitCode
 {
-    /// <summary>Done as asked.</summary>
+    /// <summary>Success.</summary>
     public const int Done = 0;
 
-    /// <summary>Refused or impossible: a busy port, a directory in use, a request the node rejects.</summary>
+    /// <summary>The command failed or was rejected, or a check found a problem.</summary>
     public const int Failed = 1;
 
-    /// <summary>The command line, a setting or the settings file is wrong; nothing was tried.</summary>
+    /// <summary>The arguments or settings are invalid; nothing was attempted.</summary>
     public const int Usage = 2;
 
-    /// <summary>The key does not exist.</summary>
+    /// <summary>The key, lease or quota was not found.</summary>
     public const int NotFound = 3;
 
-    /// <summary>No endpoint could serve the request in time; nothing was changed.</summary>
+    /// <summary>No endpoint could serve the request in time; nothing changed.</summary>
     public const int Unavailable = 4;
 
-    /// <summary>A write was sent and no answer came: it may or may not have been applied.</summary>
+    /// <summary>The outcome is unknown: the write may have been applied.</summary>
     public const int OutcomeUnknown = 5;
 
-    /// <summary>The node stopped by itself (a failed sync, a broken invariant), or a bug in this program.</summary>
+    /// <summary>The node stopped on a fatal error, or there is a bug; see stderr.</summary>
     public const int Broken = 70;
+
+    /// <summary>Interrupted by SIGINT; the outcome of a pending write is unknown.</summary>
+    public const int Interrupted = 130;
 
     /// <summary>What a failure of the client library means to a shell.</summary>
     public static int Of(KvorumClientException failure) => failure switch

@@ -40,11 +40,12 @@ internal static class DiskFindings
             Finding?[] found =
             [
                 alarms.Count > 0 ? null : Quota(node) ?? Filling(
-                    node, "quota-filling", "quota", node.Now.SelfCheck?.Quota,
+                    node, Severity.Advice, "quota-filling", "quota", node.Now.SelfCheck?.Quota,
                     "If the growth is intended, raise --quota-backend-bytes and the memory limit, or use --engine "
                         + "rocksdb. Otherwise find the writer and delete its keys."),
                 Room(node) ?? Filling(
-                    node, "disk-filling", "disk", node.Now.SelfCheck?.Disk, "Free or add space on that file system."),
+                    node, Severity.Advice, "disk-filling", "disk", node.Now.SelfCheck?.Disk,
+                    "Free or add space on that file system."),
                 Syncs(checkup, node),
             ];
             foreach (var finding in found.OfType<Finding>())
@@ -100,9 +101,10 @@ internal static class DiskFindings
         _ => null,
     };
 
-    private static Finding? Filling(NodeCheckup node, string code, string what, Forecast? forecast, string toDo) =>
+    private static Finding? Filling(
+        NodeCheckup node, Severity severity, string code, string what, Forecast? forecast, string toDo) =>
         forecast is { IsDue: true }
-            ? new Finding(Severity.Advice, code, Prediction($"the {what} of {node.Name}", forecast), toDo)
+            ? new Finding(severity, code, Prediction($"the {what} of {node.Name}", forecast), toDo)
             : null;
 
     private static string Prediction(string what, Forecast forecast) =>
