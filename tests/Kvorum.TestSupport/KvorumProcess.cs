@@ -4,7 +4,7 @@ using System.Text;
 
 namespace Kvorum.TestSupport;
 
-/// <summary>A process of the kvorum binary. Disposing kills it.</summary>
+/// <summary>A process of the kvorum binary. Disposing kills it and its descendants.</summary>
 public sealed partial class KvorumProcess : IDisposable
 {
     public const int SigHup = 1;
@@ -22,6 +22,7 @@ public sealed partial class KvorumProcess : IDisposable
     private readonly Queue<string> _errors = new();
     private readonly Queue<string> _output = new();
     private readonly Process _process;
+    private Descendants? _descendants;
 
     private KvorumProcess(Process process)
     {
@@ -165,6 +166,7 @@ public sealed partial class KvorumProcess : IDisposable
     {
         if (!_process.HasExited)
         {
+            _descendants = Descendants.OfStopped(Pid);
             _process.Kill();
             _process.WaitForExit();
         }
@@ -188,12 +190,13 @@ public sealed partial class KvorumProcess : IDisposable
     public void Dispose()
     {
         Kill();
+        _descendants?.Kill();
         _process.Dispose();
     }
 
     [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int SendSignal(int pid, int signal);
+    internal static partial int SendSignal(int pid, int signal);
 
     private void Keep(Queue<string> lines, string? line)
     {

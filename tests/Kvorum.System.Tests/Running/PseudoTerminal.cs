@@ -95,8 +95,10 @@ internal sealed class PseudoTerminal : IDisposable
     {
         if (!_process.HasExited)
         {
-            _process.Kill(); // Its terminal goes with it, and with that whatever runs there.
+            var descendants = Descendants.OfStopped(_process.Id);
+            _process.Kill();
             _process.WaitForExit();
+            descendants.Kill();
         }
 
         _process.Dispose();
