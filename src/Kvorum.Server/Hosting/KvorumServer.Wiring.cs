@@ -84,7 +84,7 @@ public sealed partial class KvorumServer
             Lab = lab,
         };
         await host.OpenFirstAsync(cancel).ConfigureAwait(false);
-        replacement.HasHadLeader = () => host.Node.Status.LastLogTerm > 0;
+        replacement.Status = () => host.Node.Status;
         var context = NewContext(options, note, host, tls, recording, audit, loggers, time);
         lab?.Begin(context, new LabNode(lab, host, context, logger));
         var (mirror, backups) = (RedisMirror.Of(context, loggers), BackupSchedule.Of(context, logger));

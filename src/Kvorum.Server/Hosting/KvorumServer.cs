@@ -59,6 +59,8 @@ public sealed partial class KvorumServer : IAsyncDisposable
 
     internal FaultLab? Lab => _host.Lab;
 
+    internal PeerTransport Transport => _host.Transport;
+
     /// <summary>What routes need that serve clients elsewhere.</summary>
     internal ServerContext Context => _context;
 

@@ -32,8 +32,8 @@ internal sealed class Replacement(ServerOptions options, MemberNote note)
     /// <summary>Completes with the name of a peer whose first response says that this node was removed.</summary>
     public TaskCompletionSource<string> Removal { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>A cluster that has never had a leader has replaced nothing.</summary>
-    public Func<bool> HasHadLeader { get; set; } = () => false;
+    /// <summary>This node's status; null until it is open.</summary>
+    public Func<NodeStatus?> Status { get; set; } = () => null;
 
     /// <summary>Whether a former member had this node's address. If not, this cluster is a copy.</summary>
     public bool IsInPlace => (note.FormerMembers ?? []).Any(HadOwnAddress);
@@ -54,7 +54,9 @@ internal sealed class Replacement(ServerOptions options, MemberNote note)
         // An archive and a restore of etcd do not name the source's members. The caller then compares more.
         var isProven = note.FormerMembers is { Count: > 1 } former
             && former.Any(member => HadOwnAddress(member) && (called == member.Node || called == note.Node));
-        if (note is not { Snapshot: not null, Created: { } created } || !HasHadLeader()
+
+        // A cluster that has never had a leader has replaced nothing.
+        if (note is not { Snapshot: not null, Created: { } created } || Status() is not { LastLogTerm: > 0 }
             || (note.FormerMembers is { Count: > 0 } && !isProven))
         {
             return null;
@@ -72,7 +74,9 @@ internal sealed class Replacement(ServerOptions options, MemberNote note)
     /// <param name="peer">The member that was called, at the URL that the membership lists.</param>
     public void Hear(ServerMember peer, string reason)
     {
-        if (reason.Split(Marker) is not [_, var line]
+        // A leader still calls a member for a while to tell it of its removal.
+        if (Status()?.RemovedMembers.Contains(peer.Node) == true
+            || reason.Split(Marker) is not [_, var line]
             || line.Split(' ', 4) is not [{ Length: 16 } cluster, var time, var hadAddress, var name]
             || !cluster.All(char.IsAsciiHexDigit)
             || !long.TryParse(time, CultureInfo.InvariantCulture, out var created)

@@ -131,6 +131,35 @@ public sealed class ReplacedClusterTests
         Assert.False(second.Removed.IsCompleted || third.Removed.IsCompleted);
     }
 
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public async Task A_removed_member_that_is_forced_at_once_does_not_stop_the_leader(int removed)
+    {
+        await using var cluster = new TestCluster(3);
+        var servers = await Task.WhenAll(((int[])[1, 2, 3]).Select(node => KvorumServer.StartAsync(
+            cluster.Options(node) with
+            {
+                // The leader calls a removed member for 20 heartbeats.
+                HeartbeatInterval = TimeSpan.FromMilliseconds(200),
+                ElectionTimeout = TimeSpan.FromSeconds(2),
+            }, cluster.Logs, Cancel)));
+        cluster.Servers.AddRange(servers);
+        await Task.WhenAll(((int[])[1, 2, 3]).Select(node => cluster.GetUntilAsync(node, "/readyz", 200)));
+        var (leader, id) = (servers[0], servers[removed - 1].Node.Status.Node);
+        await TestCluster.LeadAsync(leader.Node);
+        await servers[removed - 1].StopAsync();
+        await leader.Node.ChangeMembersAsync(
+            new MemberChange(MemberChangeKind.Remove, id, null), isDryRun: false, TestNode.Patience, Cancel);
+
+        await StartReadyAsync(cluster, cluster.Options(removed) with { ForcesNewCluster = true });
+
+        await TestSupport.Wait.UntilAsync(
+            "the leader's last call", TestNode.Patience, () => leader.Transport.PeerUrlOf(id) is null);
+        Assert.DoesNotContain(cluster.Logs.Messages, line => line.Contains("was replaced by"));
+        await leader.Node.PutTextAsync("after", "value", Cancel);
+    }
+
     [Fact]
     public async Task An_old_machine_of_a_restored_cluster_does_not_stop_a_younger_one()
     {
