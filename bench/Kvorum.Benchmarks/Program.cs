@@ -26,6 +26,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["locks"] = LocksScenario.RunAsync,
     ["migrate"] = MigrateScenario.RunAsync,
     ["mirror"] = MirrorScenario.RunAsync,
+    ["one-node"] = OneNodeScenario.RunAsync,
     ["orleans"] = OrleansScenario.RunAsync,
     ["placement"] = PlacementScenario.RunAsync,
     ["quota-rates"] = QuotaRatesScenario.RunAsync,

@@ -35,6 +35,9 @@ internal static class Programs
     /// <summary>Sends Linux's SIGSTOP or SIGCONT.</summary>
     public static void SetPaused(this Process process, bool isPaused) => _ = Signal(process.Id, isPaused ? 19 : 18);
 
+    /// <summary>Sends SIGTERM.</summary>
+    public static void Terminate(this Process process) => _ = Signal(process.Id, 15);
+
     public static TimeSpan CpuTime(this Process process)
     {
         process.Refresh();

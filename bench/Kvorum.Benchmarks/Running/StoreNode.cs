@@ -43,6 +43,12 @@ internal sealed class StoreNode(Workspace workspace, string program, string name
         Process.WaitForExit();
     }
 
+    public void Stop()
+    {
+        Process.Terminate();
+        Process.WaitForExit();
+    }
+
     /// <summary>Waits until it serves a linearizable read.</summary>
     public void WaitUntilHealthy() => Http.Poll(() => Http.Get($"{url}/health"), minutesMax: 10);
 

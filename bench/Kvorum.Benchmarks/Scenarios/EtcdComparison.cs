@@ -181,14 +181,14 @@ internal sealed class EtcdComparison(int rounds, ResultsPage page, string[] part
     }
 
     private static string Table(params string[] rows) =>
-        $"| Measure | Kvorum | etcd | Ratio |\n|---|---:|---:|---:|\n{string.Join('\n', rows)}";
+        $"| Measure | Kvorum | etcd |\n|---|---:|---:|\n{string.Join('\n', rows)}";
 
     private static string Row<T>(string name, List<T>[] sides, Func<T, double> figure)
     {
         var (ours, theirs) = (Median(sides[0], figure), Median(sides[1], figure));
         var all = sides.Select(side => string.Join(' ', side.Select(result => $"{figure(result):F0}")));
-        Console.Error.WriteLine($"{name}: {string.Join(" / ", all)}");
-        return $"| {name} | {ours:N0} | {theirs:N0} | {ours / theirs:0.00} |";
+        Console.Error.WriteLine($"{name}: {string.Join(" / ", all)}; ratio {ours / theirs:0.00}");
+        return $"| {name} | {ours:N0} | {theirs:N0} |";
     }
 
     private static double Median<T>(List<T> results, Func<T, double> figure) => results.Select(figure).Median();
