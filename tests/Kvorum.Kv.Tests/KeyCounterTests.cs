@@ -27,6 +27,39 @@ public sealed class KeyCounterTests
         }
     }
 
+    [Theory]
+    [InlineData(300, 512, 300)]
+    [InlineData(3, 511, 0)]
+    public void Each_large_namespace_is_counted_once_while_keys_come_and_go(int namespaces, int keys, int remembered)
+    {
+        using var script = new EngineScript(MemoryEngine.Create());
+        Enumerable.Range(0, namespaces * keys).ToList().ForEach(key => script.Put($"{key / keys:d3}/{key}", ""));
+        script.Publish();
+        var (counter, first) = (new KeyCounter(script.Revision), script.Revision);
+        Assert.Equal(namespaces * keys, VisitsToCount(first, _ => keys));
+
+        counter.Record("001/new"u8, script.Put("001/new", ""), isCreated: true);
+        script.Delete("000/0");
+        counter.Record("000/0"u8, script.Revision, isCreated: false);
+        script.Publish();
+
+        var visits = (namespaces - remembered) * keys;
+        Assert.Equal(visits, VisitsToCount(script.Revision, at => keys + at switch { 0 => -1, 1 => 1, _ => 0 }));
+        Assert.Equal(visits, VisitsToCount(first, _ => keys));
+
+        long VisitsToCount(long revision, Func<int, long> expected)
+        {
+            using var view = new MeteredView(script.Engine.OpenView());
+            for (var at = 0; at < namespaces; at++)
+            {
+                var range = KeyRange.Between(EngineScript.Bytes($"{at:d3}/"), EngineScript.Bytes($"{at:d3}0"));
+                Assert.Equal(expected(at), counter.Count(view, range, revision));
+            }
+
+            return view.Visits;
+        }
+    }
+
     private sealed class MeteredView(IEngineView view) : IEngineView
     {
         public long Visits { get; private set; }

@@ -12,14 +12,15 @@ namespace Kvorum.Kv;
 public sealed class KeyCounter(long revision)
 {
     private const int StrideMin = 128;
-    private const int SampledRangesMax = 128;
+    private const int SampledRangesMax = 2_048;
     private const int SampleBytesMax = 256 << 10;
     private const int TotalBytesMax = 4 << 20;
     private const int SampleOverheadBytes = 32;
 
-    /// <summary>The most recently used first.</summary>
+    /// <summary>The most recently sampled first.</summary>
     private volatile Samples[] _ranges = [];
 
+    private long _uses;
     private long _lastChange = revision;
     private volatile ChangeLog? _log;
     private volatile bool _isLogWanted;
@@ -47,6 +48,12 @@ public sealed class KeyCounter(long revision)
                 continue;
             }
 
+            if (samples.IsOf(range) && GrowthOf(range, samples.Revision, atRevision) is { } total)
+            {
+                Use(samples);
+                return samples.Count + total;
+            }
+
             var first = samples.CountBefore(range.Start);
             var last = (range.IsUnbounded ? samples.Keys.Count : samples.CountBefore(range.End)) - 1;
             if (first >= last)
@@ -57,7 +64,7 @@ public sealed class KeyCounter(long revision)
             var (from, to) = (samples.Keys[first], samples.Keys[last]);
             if (GrowthOf(KeyRange.Between(from, to), samples.Revision, atRevision) is { } growth)
             {
-                Keep(samples);
+                Use(samples);
                 return Scan(view, KeyRange.Between(range.Start, from), atRevision)
                     + ((last - first) * samples.Stride) + growth
                     + Scan(view, range.IsUnbounded ? KeyRange.From(to) : KeyRange.Between(to, range.End), atRevision);
@@ -66,12 +73,12 @@ public sealed class KeyCounter(long revision)
 
         var sampler = new Sampler(new Samples(range, atRevision));
         view.Scan(range, atRevision, ref sampler);
-        if (sampler.Count >= 4 * StrideMin)
+        if (sampler.Samples.Count >= 4 * StrideMin)
         {
             Keep(sampler.Samples);
         }
 
-        return sampler.Count;
+        return sampler.Samples.Count;
     }
 
     internal static long Scan(IEngineView view, in KeyRange range, long atRevision)
@@ -81,16 +88,24 @@ public sealed class KeyCounter(long revision)
         return counter.Count;
     }
 
+    private void Use(Samples samples) => (_isLogWanted, samples.LastUse) = (true, Interlocked.Increment(ref _uses));
+
     /// <summary>Of two concurrent calls one may be lost, which costs only another count.</summary>
     private void Keep(Samples samples)
     {
-        _isLogWanted = true;
-        var bytes = 0L;
-        _ranges =
-        [
-            .. _ranges.Where(other => other != samples).Prepend(samples).Take(SampledRangesMax)
-                .TakeWhile(kept => (bytes += kept.Bytes) <= TotalBytesMax),
-        ];
+        Use(samples);
+        var (others, bytes) = (Array.FindAll(_ranges, other => !other.IsOf(samples.Range)), samples.Bytes);
+        if (others.Length >= SampledRangesMax || bytes + others.Sum(other => other.Bytes) > TotalBytesMax)
+        {
+            // A quarter goes at once, so that few counts pay for the sorting.
+            others =
+            [
+                .. others.OrderByDescending(other => other.LastUse).Take(SampledRangesMax / 4 * 3)
+                    .TakeWhile(kept => (bytes += kept.Bytes) <= TotalBytesMax / 4 * 3),
+            ];
+        }
+
+        _ranges = [samples, .. others];
     }
 
     /// <summary>How many more keys a range has at one published revision than at another; null if unknown.</summary>
@@ -111,7 +126,14 @@ public sealed class KeyCounter(long revision)
 
         public long Bytes { get; private set; } = range.Start.Length + range.End.Length;
 
+        public KeyRange Range => _end is null ? KeyRange.From(_start) : KeyRange.Between(_start, _end);
+
         public long Revision => revision;
+
+        /// <summary>Of all keys in the range.</summary>
+        public long Count { get; set; }
+
+        public long LastUse { get; set; }
 
         public long Stride { get; private set; } = StrideMin;
 
@@ -119,6 +141,9 @@ public sealed class KeyCounter(long revision)
 
         public bool Covers(in KeyRange other) => other.Start.SequenceCompareTo(_start) >= 0
             && (_end is null || (!other.IsUnbounded && other.End.SequenceCompareTo(_end) <= 0));
+
+        public bool IsOf(in KeyRange other) => other.Start.SequenceEqual(_start)
+            && (_end is null ? other.IsUnbounded : !other.IsUnbounded && other.End.SequenceEqual(_end));
 
         public int CountBefore(ReadOnlySpan<byte> key)
         {
@@ -202,15 +227,13 @@ public sealed class KeyCounter(long revision)
         }
     }
 
-    private struct Sampler(Samples samples) : IRowVisitor
+    private readonly struct Sampler(Samples samples) : IRowVisitor
     {
-        public long Count;
-
-        public readonly Samples Samples => samples;
+        public Samples Samples => samples;
 
         public bool Visit(in Row row)
         {
-            if ((Count++ & (samples.Stride - 1)) == 0)
+            if ((samples.Count++ & (samples.Stride - 1)) == 0)
             {
                 samples.Add(row.Key);
             }
