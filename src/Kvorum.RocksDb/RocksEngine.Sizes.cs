@@ -28,6 +28,9 @@ public sealed partial class RocksEngine
 
     private long _bytesGoal = long.MaxValue;
 
+    /// <summary>Whether the last level uses LZ4; null while it has used Zstandard since the start.</summary>
+    private bool? _isLastLevelFast;
+
     /// <summary>Since space was last reclaimed. What an earlier process left is unknown, so it may be much.</summary>
     private long _droppedBytes = long.MaxValue / 2;
 
@@ -202,5 +205,23 @@ public sealed partial class RocksEngine
         // A merge that fills the disk stops the node. Without a count, the size of its output is unknown.
         return isDue && (!_isCounted || Math.Min(free, DiskSpace.Of(_path).FreeBytes)
             >= Math.Min(DataBytes, MergedBytesMax) + Volatile.Read(ref _bufferedBytes));
+    }
+
+    /// <summary>
+    /// New files of the last level use LZ4 while the uncompressed data is below a quarter of its limit. Beyond that
+    /// they use Zstandard until a restart, so that a store of this size does not switch back and forth.
+    /// </summary>
+    private void ChooseCompression()
+    {
+        var limit = Volatile.Read(ref _bytesGoal); // Its largest value means that the disk was not measured yet.
+        var hasRoom = limit < long.MaxValue && _sizes.Total < limit / 4;
+        var isDue = hasRoom ? _isLastLevelFast is null : _isLastLevelFast is true;
+
+        // The change is written to the disk, and a write that fails stops the node.
+        if (isDue && _isCompressed && _isCounted && DiskSpace.Of(_path).FreeBytes >= _buffersBytesMax)
+        {
+            _database.CompressLastLevel(isZstandard: !hasRoom);
+            _isLastLevelFast = hasRoom;
+        }
     }
 }

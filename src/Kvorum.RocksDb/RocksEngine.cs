@@ -255,6 +255,8 @@ public sealed partial class RocksEngine : IDeltaEngine
         {
             DropOtherGenerations();
         }
+
+        ChooseCompression();
     }
 
     /// <summary>

@@ -47,14 +47,16 @@ internal sealed class RocksView(Moment moment) : IEngineView
     {
         var open = Check(atRevision);
         using var newest = open.Database.OpenCursor(open.Reads);
+        using var values = new ValueCursor(open.Database, open.Reads, seeksAgain: false);
+        var reader = open.Reader.InOrder(values);
         if (atRevision == open.State.Revision)
         {
-            ScanNewest(newest, open.Reader, range, ref visitor);
+            ScanNewest(newest, reader, range, ref visitor);
             return;
         }
 
         using var history = open.Database.OpenCursor(open.Reads);
-        var walk = new RowWalk(history, newest, open.Reader, range);
+        var walk = new RowWalk(history, newest, reader, range);
         while (walk.MoveNext())
         {
             if (walk.Header.Mod.Main <= atRevision && atRevision < walk.Since && !walk.Header.IsTombstone
@@ -116,7 +118,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
         {
             using var history = open.Database.OpenCursor(reads);
             using var newest = open.Database.OpenCursor(reads);
-            using var values = open.Database.OpenCursor(reads);
+            using var values = new ValueCursor(open.Database, reads, seeksAgain: true);
             var isEveryRow = fromRevision <= open.State.Compacted + 1;
             var walk = new RowWalk(history, newest, isEveryRow ? open.Reader.InOrder(values) : open.Reader, range);
             ScanHistory(walk, open.State.Compacted, fromRevision, ref visitor);

@@ -12,23 +12,11 @@ internal sealed class RowReader(uint generation, Func<Cursor> openCursor, RowRea
 
     public uint Generation => generation;
 
-    /// <summary>A reader for all rows in stored order, whose values are adjacent.</summary>
-    public RowReader InOrder(Cursor values)
-    {
-        const int stepsMax = 4;
-        var isAtKey = false;
-        return new RowReader(generation, openCursor, (stored, destination) =>
-        {
-            for (var steps = 0; isAtKey && steps < stepsMax && values.Key.SequenceCompareTo(stored) < 0; steps++)
-            {
-                isAtKey = values.MoveNext();
-            }
-
-            isAtKey = (isAtKey && values.Key.SequenceEqual(stored)) || values.Seek(stored);
-            return isAtKey && values.Key.SequenceEqual(stored) && values.Value.Length == destination.Length
-                && values.Value.TryCopyTo(destination);
-        });
-    }
+    /// <summary>A reader for rows in stored order.</summary>
+    public RowReader InOrder(ValueCursor values) =>
+        new(generation, openCursor, (stored, destination) => values.MoveTo(stored) is { } cursor
+            ? cursor.Value.Length == destination.Length && cursor.Value.TryCopyTo(destination)
+            : copy(stored, destination));
 
     public Row Read(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isTombstone = false)
     {

@@ -18,11 +18,11 @@ public sealed class LargeStoreTests
     private static readonly int Keys = Pods.CountFor(DataBytes);
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(10);
 
-    /// <summary>The rate leaves time to interrupt the transfer.</summary>
+    /// <summary>The rate leaves time to interrupt the transfer, and the quota makes the engine save space.</summary>
     private static readonly string[] Flags =
     [
         "--engine", "rocksdb", "--auto-compaction-retention", "0", "--snapshot-bytes-per-second", "64MiB",
-        "--wal-segment-bytes", "64MiB",
+        "--wal-segment-bytes", "64MiB", "--quota-backend-bytes", $"{DataBytes}",
     ];
 
     private static readonly Dictionary<string, string> Variables = new()

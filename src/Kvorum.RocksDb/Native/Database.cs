@@ -84,6 +84,17 @@ internal sealed unsafe class Database
         Check(error);
     }
 
+    /// <summary>Applies to the last level's files that are written from now on. Writes to the disk.</summary>
+    /// <param name="isZstandard">Otherwise LZ4, like the other levels.</param>
+    public void CompressLastLevel(bool isZstandard)
+    {
+        byte* error = null;
+        Native.rocksdb_set_options(
+            Handle, 2, ["bottommost_compression", "bottommost_compression_opts"],
+            isZstandard ? ["kZSTD", "{enabled=true}"] : ["kLZ4Compression", "{enabled=false}"], &error);
+        Check(error);
+    }
+
     /// <summary>A copy of what stands under a key; null when nothing does.</summary>
     public byte[]? Get(nint readOptions, ReadOnlySpan<byte> key)
     {

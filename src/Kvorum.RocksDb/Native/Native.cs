@@ -24,6 +24,10 @@ internal static unsafe partial class Native
     public static partial void rocksdb_compact_range(
         nint database, nint start, nuint startLength, nint limit, nuint limitLength);
 
+    [LibraryImport(RocksLibrary.Name, StringMarshalling = StringMarshalling.Utf8)]
+    public static partial void rocksdb_set_options(
+        nint database, int count, string[] names, string[] values, byte** error);
+
     [LibraryImport(RocksLibrary.Name)]
     public static partial void rocksdb_disable_manual_compaction(nint database);
 

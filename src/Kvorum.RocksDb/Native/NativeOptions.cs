@@ -12,6 +12,7 @@ internal sealed partial class NativeOptions
     private const int WarningsOnly = 2;
     private const int TableFormat = 5;
     private const int TwoLevelIndex = 2;
+    private const int BlockBytes = 16 << 10;
     private const long MergedBytesGoal = 64 << 20;
 
     private readonly nint _table;
@@ -55,6 +56,7 @@ internal sealed partial class NativeOptions
         _cache = rocksdb_cache_create_lru_opts(cache);
         rocksdb_lru_cache_options_destroy(cache);
         _table = rocksdb_block_based_options_create();
+        rocksdb_block_based_options_set_block_size(_table, BlockBytes);
         rocksdb_block_based_options_set_index_type(_table, TwoLevelIndex);
         rocksdb_block_based_options_set_partition_filters(_table, 1);
         rocksdb_block_based_options_set_block_cache(_table, _cache);
@@ -80,7 +82,7 @@ internal sealed partial class NativeOptions
         rocksdb_cache_destroy(_cache);
     }
 
-    /// <summary>Nine tenths of the data rest in the last level. The levels above it are rewritten often.</summary>
+    /// <summary>As for a store that is short of space. <see cref="Database.CompressLastLevel"/> changes it.</summary>
     private void Compress()
     {
         rocksdb_options_set_compression(Handle, Lz4);
@@ -163,6 +165,9 @@ internal sealed partial class NativeOptions
 
     [LibraryImport(RocksLibrary.Name)]
     private static partial nint rocksdb_cache_create_lru_opts(nint options);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_block_based_options_set_block_size(nint table, nuint bytes);
 
     [LibraryImport(RocksLibrary.Name)]
     private static partial void rocksdb_block_based_options_set_index_type(nint table, int type);

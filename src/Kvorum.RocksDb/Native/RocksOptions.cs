@@ -31,7 +31,7 @@ public sealed record RocksOptions
     /// <summary>Threads that write and merge files in the background. Default 2.</summary>
     public int BackgroundThreadsMax { get; init; } = 2;
 
-    /// <summary>Whether blocks are compressed (LZ4, and Zstandard in the last level). Default true.</summary>
+    /// <summary>Whether blocks are compressed (LZ4, and Zstandard when space gets short). Default true.</summary>
     public bool IsCompressed { get; init; } = true;
 
     /// <summary>Above this size, the space of compacted history is freed at once. Default: no such size.</summary>
