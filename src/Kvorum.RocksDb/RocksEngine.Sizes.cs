@@ -217,8 +217,9 @@ public sealed partial class RocksEngine
         var hasRoom = limit < long.MaxValue && _sizes.Total < limit / 4;
         var isDue = hasRoom ? _isLastLevelFast is null : _isLastLevelFast is true;
 
-        // The change is written to the disk, and a write that fails stops the node.
-        if (isDue && _isCompressed && _isCounted && DiskSpace.Of(_path).FreeBytes >= _buffersBytesMax)
+        // RocksDB saves its options, and a write that fails stops the node. A disk that fills up needs Zstandard most.
+        var freeBytesMin = hasRoom ? _buffersBytesMax : 1 << 20;
+        if (isDue && _isCompressed && _isCounted && DiskSpace.Of(_path).FreeBytes >= freeBytesMin)
         {
             _database.CompressLastLevel(isZstandard: !hasRoom);
             _isLastLevelFast = hasRoom;
