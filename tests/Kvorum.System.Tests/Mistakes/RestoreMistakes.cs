@@ -165,6 +165,13 @@ internal static class RestoreMistakes
         s.N3.Destroy();
         if (isKilled)
         {
+            // A node that is killed in the same moment as its peers cannot know what it had applied.
+            var applied = new FileInfo(Path.Combine(s.N1.DataDir, "applied"));
+            await Wait.UntilAsync("n1 to notice that its quorum is lost", Wait.Usual, () =>
+            {
+                applied.Refresh();
+                return applied is { Exists: true, Length: > 0 };
+            });
             s.N1.Process.Kill();
         }
 
