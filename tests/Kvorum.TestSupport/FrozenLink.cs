@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 
 namespace Kvorum.TestSupport;
 
@@ -30,6 +31,9 @@ public sealed class FrozenLink : IDisposable
 
     /// <summary>From now on requests arrive, and responses do not.</summary>
     public void DropResponses() => _dropsResponses = true;
+
+    /// <summary>Responses are dropped from the first request that starts with this text.</summary>
+    public string? DropsResponsesFrom { get; init; }
 
     /// <summary>Closes all connections for good.</summary>
     public void Cut()
@@ -91,6 +95,11 @@ public sealed class FrozenLink : IDisposable
             while (await from.GetStream().ReadAsync(block, _end.Token) is > 0 and var count)
             {
                 await _open.Task.WaitAsync(_end.Token);
+                if (DropsResponsesFrom is { } start && block.AsSpan(0, count).StartsWith(Encoding.UTF8.GetBytes(start)))
+                {
+                    DropResponses();
+                }
+
                 count = isResponse && _dropsResponses ? 0 : count;
                 await to.GetStream().WriteAsync(block.AsMemory(0, count), _end.Token);
             }

@@ -83,6 +83,10 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             }
 
             Failed(call, step.Endpoint, attempt.Outcome, attempt.Problem, attempt.Causes);
+            if (call.Failover.MayBeApplied && request.SeemsApplied is { } check && await check().ConfigureAwait(false))
+            {
+                throw call.Unknown();
+            }
         }
     }
 

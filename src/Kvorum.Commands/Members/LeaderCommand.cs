@@ -36,25 +36,7 @@ internal static class LeaderCommand
         var command = new Command("move", "Transfer leadership without failing writes.") { to };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            var body = new JsonObject().WithOptional("to", parsed.GetValue(to));
-            var call = RestRequest.Write(HttpMethod.Post, Path, body);
-            RestResponse answer;
-            try
-            {
-                answer = await cluster.SendAsync(call, cancel).ConfigureAwait(false);
-            }
-            catch (KvorumOutcomeUnknownException)
-            {
-                var calls = new MemberCalls(cluster);
-                if (await NotMovedAsync(calls, parsed.GetValue(to), cancel).ConfigureAwait(false) is { } failure)
-                {
-                    throw failure;
-                }
-
-                answer = await cluster.SendAsync(RestRequest.Get(Path), cancel)
-                    .ConfigureAwait(false);
-            }
-
+            var answer = await MoveAsync(cluster, parsed.GetValue(to), cancel).ConfigureAwait(false);
             MemberCalls.Demand(answer);
             var code = Print(answer, parsed.Format(), leader => $"{leader} is the leader.");
             if (NodeResponse.Read<LeaderReport>(answer.Body).Preferred is { } preferred)
@@ -68,28 +50,63 @@ internal static class LeaderCommand
         });
     }
 
-    /// <summary>
-    /// No answer came in time: what is so now, in the words of a hand-over rather than of a write; null when it moved.
-    /// </summary>
-    private static async Task<CommandFailedException?> NotMovedAsync(
-        MemberCalls calls, string? to, CancellationToken cancel)
+    private static async Task<RestResponse> MoveAsync(KvorumClient cluster, string? to, CancellationToken cancel)
     {
-        MembersReport report;
+        // Without a target, a retry would move the leadership a second time.
+        var former = to is null ? await LeaderAsync(cluster, cancel).ConfigureAwait(false) : null;
+        var request = RestRequest.Write(HttpMethod.Post, Path, new JsonObject().WithOptional("to", to))
+            with
+        { SeemsApplied = former is null ? null : HasMovedAsync };
         try
         {
-            (report, _) = await calls.ListAsync(cancel).ConfigureAwait(false);
+            return await cluster.SendAsync(request, cancel).ConfigureAwait(false);
+        }
+        catch (KvorumOutcomeUnknownException)
+        {
+            var report = await ListAsync(new MemberCalls(cluster), cancel).ConfigureAwait(false);
+            return HasMovedTo(report.Leader)
+                ? await cluster.SendAsync(RestRequest.Get(Path), cancel).ConfigureAwait(false)
+                : throw NotMoved(report, to);
+        }
+
+        bool HasMovedTo(string? leader) =>
+            to is null ? former is not null && leader is not null && leader != former : leader == to;
+
+        async Task<bool> HasMovedAsync()
+        {
+            try
+            {
+                return HasMovedTo(await LeaderAsync(cluster, cancel).ConfigureAwait(false));
+            }
+            catch (KvorumClientException)
+            {
+                return false; // This error would say that nothing has changed.
+            }
+        }
+    }
+
+    private static async Task<string?> LeaderAsync(KvorumClient cluster, CancellationToken cancel)
+    {
+        var response = await cluster.SendAsync(RestRequest.Get(Path), cancel).ConfigureAwait(false);
+        return response.IsSuccess ? NodeResponse.Read<LeaderReport>(response.Body).Leader : null;
+    }
+
+    private static async Task<MembersReport> ListAsync(MemberCalls calls, CancellationToken cancel)
+    {
+        try
+        {
+            var (report, _) = await calls.ListAsync(cancel).ConfigureAwait(false);
+            return report;
         }
         catch (Exception e) when (e is CommandFailedException or KvorumClientException)
         {
-            return new CommandFailedException(
+            throw new CommandFailedException(
                 ExitCode.OutcomeUnknown, "No endpoint confirmed the transfer; the leader is unknown.");
         }
+    }
 
-        if (to is not null && report.Leader == to)
-        {
-            return null;
-        }
-
+    private static CommandFailedException NotMoved(MembersReport report, string? to)
+    {
         var target = to is null ? null : report.Find(to);
         var behind = target?.EntriesBehind is > 0 and { } entries
             ? $"; it is {ChangeText.Number(entries)} entries behind"

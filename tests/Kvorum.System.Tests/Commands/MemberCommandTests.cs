@@ -35,6 +35,22 @@ public sealed class MemberCommandTests
     });
 
     [Fact]
+    public Task A_move_without_a_target_is_not_repeated_when_its_response_is_lost() => Cluster.RunAsync(
+        3, async cluster =>
+        {
+            var former = await cluster.LeaderAsync();
+            var term = (await JsonAsync(cluster, "leader", "show")).GetProperty("term").GetInt64();
+            using var link = new FrozenLink(former.ClientUrl) { DropsResponsesFrom = "POST /v1/leader" };
+
+            using var move = await KvorumProcess.RunAsync(
+                ["leader", "move", "--output=json", "--timeout=15s", $"--endpoints={link.Url},{former.ClientUrl}"]);
+
+            Assert.True(move.ExitCode == 0, move.Errors);
+            Assert.NotEqual(former.Name, CommandFixture.Parse(move.Output).GetProperty("leader").GetString());
+            Assert.Equal(term + 1, CommandFixture.Parse(move.Output).GetProperty("term").GetInt64());
+        }, "--election-timeout=5s");
+
+    [Fact]
     public Task Prune_removes_nobody_unless_a_quorum_remains() => Cluster.RunAsync(3, async cluster =>
     {
         var leader = await cluster.LeaderAsync();
