@@ -1,4 +1,6 @@
+using System.Net;
 using System.Text.Json;
+using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests;
 
@@ -63,6 +65,23 @@ public sealed class BenchCommandTests
         Assert.Contains(load.GetProperty("failures").EnumerateObject(), failure =>
             failure.Name.StartsWith("connection lost", StringComparison.Ordinal) && failure.Value.GetInt64() > 0);
         Assert.True(load.GetProperty("calls").GetInt64() > 0);
+    });
+
+    [Fact]
+    public Task A_measurement_in_which_no_call_ends_fails() => Cluster.RunAsync(1, async cluster =>
+    {
+        var node = new IPEndPoint(IPAddress.Loopback, new Uri((await cluster.LeaderAsync()).ClientUrl).Port);
+        var distant = new IPEndPoint(IPAddress.Loopback, FreePorts.Block(1));
+        using var stop = new CancellationTokenSource();
+        var proxy = DelayProxy.RunAsync(distant, node, TimeSpan.FromSeconds(2), stop.Token);
+
+        using var bench = await KvorumProcess.RunAsync(
+            ["bench", "--endpoints", $"{distant}", "--clients", "1", "--seconds", "1"]);
+        await stop.CancelAsync();
+        await proxy;
+
+        Assert.Contains("No call ended", bench.Errors, StringComparison.Ordinal);
+        Assert.Equal(1, bench.ExitCode);
     });
 
     [Fact]
