@@ -67,6 +67,20 @@ public class LargeResultTests
         _ => $"{part}",
     };
 
+    [Fact]
+    public void The_last_row_of_a_range_costs_its_own_size()
+    {
+        using var machine = Filled();
+        machine.Apply(new Put(Bytes("k99"), new byte[10]));
+        machine.Machine.Publish();
+        var last = new Txn([], [new() { Range = All with { SortOrder = SortOrder.Descend, Limit = 1 } }], []);
+        using var view = machine.Engine.OpenView();
+
+        machine.Apply(last);
+
+        Assert.Equal(machine.Machine.LastResultBytes, CommandCost.Of(last, view).ResponseBytes);
+    }
+
     private static Command CommandOf(string name)
     {
         Command command = name switch

@@ -128,8 +128,13 @@ public struct CommandCost
         if (revision >= view.CompactedRevision)
         {
             var limit = query.HasLimit ? query.Limit : RangeQuery.LimitMax + 1;
-            var counter = new Counter(query, query.IsSorted ? long.MaxValue : limit);
-            query.Scan(view, revision, ref counter);
+            var counter = new Counter(query, limit);
+            if (query is not { IsSorted: true, SortTarget: SortTarget.Key, RangeEnd.IsEmpty: false }
+                || !view.TryScanBackward(Ranges.Of(query.Key.Span, query.RangeEnd.Span), revision, ref counter))
+            {
+                counter = new Counter(query, query.IsSorted ? long.MaxValue : limit);
+                query.Scan(view, revision, ref counter);
+            }
 
             // Which rows a sorted range returns is not known without sorting: at worst all are like the largest.
             _rows += Math.Min(counter.Rows, limit);
