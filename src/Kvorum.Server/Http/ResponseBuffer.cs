@@ -25,6 +25,8 @@ internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWrit
     private byte[] _bytes = LargeArray.Rent(1024);
     private int _length;
 
+    public long Length => _fullBytes + _length;
+
     /// <summary>Sends a body that is in memory already, without a second copy of it in the web server.</summary>
     public static ValueTask WriteAsync(HttpContext http, ReadOnlyMemory<byte> body) => WriteAsync(http, null, body);
 
@@ -53,13 +55,13 @@ internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWrit
         {
             request.MustRespond |= memory is null && !HttpMethods.IsGet(http.Request.Method)
                 && !HttpMethods.IsHead(http.Request.Method);
-            request.RequireResponse(_fullBytes + _length);
+            request.RequireResponse(Length);
         }
 
         var response = http.Response;
         response.StatusCode = status;
         response.ContentType = contentType;
-        response.ContentLength = _fullBytes + _length;
+        response.ContentLength = Length;
         return WriteAsync(http, _full, _bytes.AsMemory(0, _length));
     }
 
@@ -98,7 +100,7 @@ internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWrit
             return;
         }
 
-        memory?.RequireResponse(_fullBytes + _length + sizeHint);
+        memory?.RequireResponse(Length + sizeHint);
         if (_length >= ServerLimits.SliceBytes / 2)
         {
             (_full ??= []).Add(_bytes.AsSpan(0, _length).ToArray());

@@ -110,12 +110,32 @@ internal static class ListRoute
             row = read.Rows[0];
         }
 
+        return await AddItemAsync(http, json, row, keysOnly).ConfigureAwait(false);
+    }
+
+    /// <summary>Reserves first, because the buffer cannot wait. One wait covers the rest of the page.</summary>
+    /// <returns>How many bytes the key and its value have.</returns>
+    private static async ValueTask<int> AddItemAsync(HttpContext http, Utf8JsonWriter json, KeyValue row, bool keysOnly)
+    {
+        var (memory, rowBytes) = (RequestMemory.Of(http), row.Key.Length + row.Value.Length);
+        var heldBytes = json.BytesCommitted + json.BytesPending + rowBytes;
+
+        // The writer asks for memory in steps, and base64 or escapes make a row longer.
+        var neededBytes = heldBytes + rowBytes + (2 * MemoryCosts.IncludedBytes);
+        if (heldBytes > MemoryCosts.IncludedBytes / 2 && !memory.Response.TryGrow(neededBytes))
+        {
+            var pageBytes = Math.Min(neededBytes + RestLimits.PageBytesMax, memory.Budget.ReservationBytesMax);
+            await memory.Response.GrowAsync(pageBytes, heldBytes + MemoryCosts.WaiterBytes, http.RequestAborted)
+                .ConfigureAwait(false);
+        }
+
         WriteItem(json, row, keysOnly);
-        return row.Key.Length + row.Value.Length;
+        return rowBytes;
     }
 
     private static async Task SendAsync(HttpContext http, ResponseBuffer body, long revision)
     {
+        RequestMemory.Of(http).Response.Shrink(body.Length);
         http.Response.Headers[KeyRoutes.RevisionHeader] = revision.ToString(CultureInfo.InvariantCulture);
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
@@ -237,8 +257,7 @@ internal static class ListRoute
                 row = read.Rows[0];
             }
 
-            WriteItem(json, row, options.KeysOnly);
-            bytes += row.Key.Length + row.Value.Length;
+            bytes += await AddItemAsync(http, json, row, options.KeysOnly).ConfigureAwait(false);
             index++;
         }
 

@@ -90,6 +90,26 @@ public sealed class OverloadTests : IAsyncLifetime
         Assert.Equal(puts.Length, (await _etcd.GetAsync("k", "l")).Kvs.Count);
     }
 
+    [Theory]
+    [InlineData("prefix=k")]
+    [InlineData("prefix=k&delimiter=/")]
+    public async Task A_page_of_the_HTTP_API_waits_for_memory_and_is_complete(string query)
+    {
+        for (var i = 0; i < 20; i++)
+        {
+            await _etcd.PutAsync($"k{i}", Large[..10_000]);
+        }
+
+        var url = _cluster.Url(1, $"/v1/kv?{query}");
+        var expected = await _cluster.Http.GetStringAsync(url, Cancel);
+        Budget.Overdraw(MemoryUse.Responses, BudgetBytes);
+        var page = _cluster.Http.GetStringAsync(url, Cancel);
+        await UntilAsync(() => Budget.Waiters == 1 || page.IsCompleted);
+        Budget.Release(MemoryUse.Responses, BudgetBytes);
+
+        Assert.Equal(expected, await page);
+    }
+
     [Fact]
     public async Task Reads_and_watchers_that_waited_for_memory_miss_nothing()
     {
