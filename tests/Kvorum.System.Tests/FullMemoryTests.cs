@@ -112,7 +112,11 @@ public sealed class FullMemoryTests : IDisposable
             var arguments = node.Arguments.ToArray();
             arguments[Array.IndexOf(arguments, "--listen-client-urls") + 1] += $",https{node.ClientUrl[4..]}";
             node.CommandLine = [KvorumProcess.Binary, .. arguments];
-            node.Environment = new() { ["DOTNET_GCHeapHardLimit"] = $"0x{heapBytes:x}" };
+            node.Environment = new()
+            {
+                ["DOTNET_GCHeapHardLimit"] = $"0x{heapBytes:x}",
+                ["DOTNET_GCTotalPhysicalMemory"] = $"0x{heapBytes / 3 * 4:x}",
+            };
             node.Start();
         }
 

@@ -20,12 +20,15 @@ internal sealed class ConnectionBudget
 
     private static readonly TimeSpan ResizeInterval = TimeSpan.FromMilliseconds(50);
 
+    private static readonly TimeSpan IdleResizeInterval = TimeSpan.FromSeconds(1);
+
     private readonly MemoryBudget _budget;
     private readonly ConnectionPool _connections;
     private readonly BlockPools _pools;
     private readonly HeapLimit _heap;
     private long _bufferedBytes;
     private int _isFreeing;
+    private volatile bool _hasTls;
 
     public ConnectionBudget(MemoryBudget budget)
     {
@@ -43,8 +46,12 @@ internal sealed class ConnectionBudget
 
     /// <summary>Buffers of streams and sockets that no reservation covers, as when clients stall.</summary>
     private long UnreservedBytes => Math.Max(0, Math.Max(_pools.RentedBytes, BufferedBytes)
-        - _budget.BytesOf(MemoryUse.Waiting) - _budget.BytesOf(MemoryUse.Small)
+        - WaitingBytes - _budget.BytesOf(MemoryUse.Small)
         - ((_budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses)) / 2));
+
+    /// <summary>Requests that wait lose their reservation when data grows into it.</summary>
+    private long WaitingBytes =>
+        Math.Min(_budget.BytesOf(MemoryUse.Waiting), Math.Max(_budget.FreeBytes, _budget.BytesMax));
 
     private long ExcessBufferBytes => UnreservedBytes - _connections.ClosingBytes
         - (_budget.BytesMax / 2) - _budget.BurstBytes;
@@ -65,6 +72,11 @@ internal sealed class ConnectionBudget
     /// <param name="isSecure">Its port accepts TLS.</param>
     public ConnectionDelegate Use(ConnectionDelegate next, bool isSecure) => async connection =>
     {
+        if (isSecure)
+        {
+            _hasTls = true;
+        }
+
         // The memory outside the heap holds the TLS library's buffers for the first connections only.
         var tlsBytes = MemoryCosts.TlsBytes + (LentBytes > 0 ? MemoryCosts.TlsNativeBytes : 0);
         var pool = connection.Features.GetRequiredFeature<IMemoryPoolFeature>().MemoryPool;
@@ -93,10 +105,13 @@ internal sealed class ConnectionBudget
             if (node() is { } running)
             {
                 Resize(running);
+                FitContainer();
             }
 
             FreeExcess();
             await Task.Delay(ResizeInterval, _budget.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _budget.WaitForDemandAsync().WaitAsync(IdleResizeInterval, _budget.Time, stop)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -113,6 +128,17 @@ internal sealed class ConnectionBudget
         var payloads = _budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses);
         node.SharedMemory.ClaimedBytes = (2 * Math.Max(0, held - payloads)) + _budget.BytesMax + unaccounted;
     }
+
+    /// <summary>The TLS library's buffers are outside the heap, and triple when a connection gets busy.</summary>
+    private void FitContainer()
+    {
+        if (_hasTls && LentBytes > 0 && ContainerLimit.MakeRoom() is > 0 and var bytes)
+        {
+            _connections.Free(Math.Min(bytes, LentBytes) - _connections.ClosingBytes, LastingBytesOf);
+        }
+    }
+
+    private static long LastingBytesOf(OpenConnection connection) => connection.IsTemporary ? 0 : connection.HeldBytes;
 
     /// <summary>Long enough for a probe or an operator's command, or to authenticate and get a lasting place.</summary>
     private async Task ServeBrieflyAsync(OpenConnection open, ConnectionDelegate next)
@@ -169,7 +195,7 @@ internal sealed class ConnectionBudget
         bytes = Math.Max(bytes, _connections.ExcessBytes - _connections.ClosingBytes);
         if (bytes > 0)
         {
-            _connections.Free(bytes, static connection => connection.IsTemporary ? 0 : connection.HeldBytes);
+            _connections.Free(bytes, LastingBytesOf);
         }
 
         Volatile.Write(ref _isFreeing, 0);

@@ -22,6 +22,7 @@ internal sealed class MemoryBudget
     private readonly FairQueue<Tenant, Waiter> _bodies = new(static tenant => tenant.BytesOf(Pool.Requests));
     private readonly FairQueue<Tenant, Waiter> _responses = new(static tenant => tenant.BytesOf(Pool.Requests));
     private volatile Size _size;
+    private volatile TaskCompletionSource _demand = new();
 
     /// <param name="bytesMax">The base of the limits. Without a resize, connections get this much.</param>
     /// <param name="responseBytesMax">The limit of <see cref="MemoryUse.Responses"/>; null for the default.</param>
@@ -77,6 +78,9 @@ internal sealed class MemoryBudget
     /// <summary>Connections were admitted to memory that history has yet to give up.</summary>
     public bool AwaitsHistory => _size.SpareBytes > _size.FreeBytes && FreeBytes < BytesMax;
 
+    /// <summary>Clients hold so little that no size of the pools would delay or refuse them.</summary>
+    private bool IsIdle => BytesOf(Pool.Connections) + BytesOf(Pool.Requests) < ReserveBytes && !AwaitsHistory;
+
     public long BytesOf(MemoryUse use) => Volatile.Read(ref _bytes[(int)use]);
 
     public long BytesOf(Pool pool) => pool is Pool.Connections
@@ -87,7 +91,7 @@ internal sealed class MemoryBudget
     /// <summary>Clients take a refused stream as final, so passing requests do not reduce the other pool.</summary>
     public long LimitOf(Pool pool) => pool is Pool.Connections
         ? _size.SpareBytes - RequestBytesMin - ReserveBytes
-        : Math.Clamp(FreeBytes - _size.BufferBytes, RequestBytesMin, BytesMax + BurstBytes);
+        : RequestBytesMax(waitingBytes: BytesOf(MemoryUse.Waiting));
 
     public long RefusalsOf(MemoryUse use) => Volatile.Read(ref _refusals[(int)use]);
 
@@ -101,6 +105,15 @@ internal sealed class MemoryBudget
         _size = new Size(Math.Max(bytesMin, spareBytes), Math.Max(bytesMin, freeBytes), bufferBytes);
         former.Replaced.TrySetResult();
         Grant();
+    }
+
+    /// <summary>Ends once the size of the pools matters to a client. One caller at a time.</summary>
+    public Task WaitForDemandAsync()
+    {
+        TaskCompletionSource demand = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        Interlocked.Exchange(ref _demand, demand); // A reservation either sees it, or is seen below.
+        NoteDemand();
+        return demand.Task;
     }
 
     /// <param name="heldBytes">What the caller holds of this use already; only a holder passes those who wait.</param>
@@ -211,6 +224,18 @@ internal sealed class MemoryBudget
         return isOwed && used < Math.Max(LimitOf(pool), most) + reserve;
     }
 
+    /// <summary>Requests that wait hold only buffers, so they may also take the rest of the free memory.</summary>
+    private long RequestBytesMax(long waitingBytes) => Math.Clamp(
+        FreeBytes - _size.BufferBytes, RequestBytesMin, BytesMax + BurstBytes + Math.Min(waitingBytes, 3 * BurstBytes));
+
+    private void NoteDemand()
+    {
+        if (_demand is { Task.IsCompleted: false } demand && !IsIdle)
+        {
+            demand.TrySetResult();
+        }
+    }
+
     private bool IsRootsReserve(Pool pool, Tenant tenant) =>
         tenant.Rank is Rank.Root && tenant.BytesOf(pool) < ReserveBytes;
 
@@ -231,6 +256,7 @@ internal sealed class MemoryBudget
             if (Interlocked.CompareExchange(ref _bytes[(int)use], used + bytes, used) == used)
             {
                 tenant.Add(use, bytes);
+                NoteDemand();
                 return true;
             }
         }
@@ -251,7 +277,7 @@ internal sealed class MemoryBudget
         {
             MemoryUse.Bodies => total <= limit - ReserveBytes && usedBytes + bytes <= BytesMax / 2,
             MemoryUse.Responses => total <= limit - ReserveBytes && usedBytes + bytes <= _responseBytesMax,
-            MemoryUse.Waiting => total <= limit - ReserveBytes,
+            MemoryUse.Waiting => total <= RequestBytesMax(waitingBytes: long.MaxValue) - ReserveBytes,
             _ => total <= limit,
         };
     }

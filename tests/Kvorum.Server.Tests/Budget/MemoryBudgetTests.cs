@@ -37,8 +37,8 @@ public sealed class MemoryBudgetTests
     {
         Assert.True(_budget.TryReserve(MemoryUse.Bodies, 8 * MiB, _test.Anonymous));
         using var cancel = new CancellationTokenSource();
-        var cancelled = _test.ReserveAsync(MemoryUse.Bodies, MiB, 15 * MiB / 4, _test.Anonymous, cancel.Token);
-        var late = _test.ReserveAsync(MemoryUse.Bodies, MiB, 15 * MiB / 4, _test.Anonymous, Cancel);
+        var cancelled = _test.ReserveAsync(MemoryUse.Bodies, MiB, 6 * MiB, _test.Anonymous, cancel.Token);
+        var late = _test.ReserveAsync(MemoryUse.Bodies, MiB, 6 * MiB, _test.Anonymous, Cancel);
         await Assert.ThrowsAsync<OverloadedException>(
             () => _test.ReserveAsync(MemoryUse.Bodies, MiB, 1, _test.Anonymous, Cancel));
 
@@ -50,6 +50,19 @@ public sealed class MemoryBudgetTests
         _budget.Release(MemoryUse.Bodies, 8 * MiB);
         Assert.All(Enum.GetValues<MemoryUse>(), use => Assert.Equal(0, _budget.BytesOf(use)));
         Assert.Equal(2, _budget.RefusalsOf(MemoryUse.Bodies));
+    }
+
+    [Fact]
+    public void Requests_wait_in_all_the_free_memory_and_leave_the_budget_to_those_that_are_served()
+    {
+        _budget.Resize(spareBytes: 100 * MiB, freeBytes: 100 * MiB, bufferBytes: 0);
+        Assert.Equal(8 * MiB, _test.Fill(MemoryUse.Bodies, _test.Anonymous));
+        Assert.True(_budget.TryReserve(MemoryUse.Waiting, 60 * MiB, _test.Anonymous));
+        Assert.Equal(12 * MiB, _test.Fill(MemoryUse.Responses, _test.Anonymous));
+
+        _test.Fill(MemoryUse.Waiting, _test.Anonymous);
+
+        Assert.Equal((100 * MiB) - _budget.ReserveBytes, _budget.BytesOf(Pool.Requests));
     }
 
     [Fact]
@@ -80,6 +93,24 @@ public sealed class MemoryBudgetTests
 
         var clientBytes = budget.LimitOf(Pool.Connections) + budget.ReserveBytes + budget.RequestBytesMin;
         Assert.InRange(shares.StateBytes + shares.SessionBytes + clientBytes, 0, shares.SharedBytes(peers: 2));
+    }
+
+    [Fact]
+    public void There_is_demand_once_clients_hold_a_reserve_or_wait_for_history()
+    {
+        var test = new TestBudget(hasAuth: false);
+        var (budget, demand) = (test.Budget, test.Budget.WaitForDemandAsync());
+        Assert.True(budget.TryReserve(MemoryUse.Streams, budget.ReserveBytes - 1, test.Anonymous));
+        Assert.False(demand.IsCompleted);
+
+        Assert.True(budget.TryReserve(MemoryUse.Requests, 1, test.Anonymous));
+        Assert.True(demand.IsCompleted);
+        Assert.True(budget.WaitForDemandAsync().IsCompleted);
+
+        budget.Release(MemoryUse.Requests, 1, test.Anonymous);
+        Assert.False(budget.WaitForDemandAsync().IsCompleted);
+        budget.Resize(spareBytes: 100 * MiB, freeBytes: 0, bufferBytes: 0);
+        Assert.True(budget.WaitForDemandAsync().IsCompleted);
     }
 
     [Fact]

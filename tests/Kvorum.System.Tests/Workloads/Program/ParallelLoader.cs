@@ -4,20 +4,17 @@ using Kvorum.Client;
 namespace Kvorum.Workloads;
 
 /// <summary>Workers that share a client put large values without a pause.</summary>
-internal sealed class ParallelLoader(Application application) : OrdinaryWorkload(Workers)
+internal sealed class ParallelLoader(Application application, int workers, int keysPerWorker, int valueBytes)
+    : OrdinaryWorkload(workers)
 {
-    private const int Workers = 32;
-    private const int KeysPerWorker = 8;
-    private const int ValueBytes = 500_000;
-
     private readonly KvorumClient _client = application.Connect();
-    private readonly byte[][] _values = [.. Enumerable.Range(0, Workers).Select(seed => RandomBytes(ValueBytes, seed))];
-    private readonly int[] _puts = new int[Workers];
+    private readonly byte[][] _values = [.. Enumerable.Range(0, workers).Select(seed => RandomBytes(valueBytes, seed))];
+    private readonly int[] _puts = new int[workers];
     private readonly ConcurrentDictionary<string, (int Worker, long Revision)> _written = [];
 
     protected override async Task<int> StepAsync(int worker)
     {
-        var key = $"{Application.Prefix}{worker}/{_puts[worker]++ % KeysPerWorker}";
+        var key = $"{Application.Prefix}{worker}/{_puts[worker]++ % keysPerWorker}";
         _written[key] = (worker, await _client.PutAsync(key, _values[worker]));
         return 1;
     }

@@ -26,7 +26,14 @@ internal static class WorkloadTable
 
     public static WorkloadRow[] All { get; } =
     [
-        new("loader", "puts", SampleSteps: 256, application => new ParallelLoader(application)),
+        new("loader", "puts", SampleSteps: 256, application =>
+            new ParallelLoader(application, workers: 32, keysPerWorker: 8, valueBytes: 500_000)),
+        new("many-writers", "puts", SampleSteps: 1_500, application =>
+            new ParallelLoader(application, workers: 300, keysPerWorker: 1, valueBytes: 100_000))
+        {
+            // Most of them wait for memory, which takes long on a busy machine.
+            NodeVariables = new(SmallHeap) { ["KVORUM_REQUEST_TIMEOUT"] = "30s" },
+        },
         new("connections", "requests", SampleSteps: 300, application => new ConnectionPerRequest(application))
         {
             NodeVariables = OneCore,
