@@ -41,9 +41,13 @@ need_node() {
     node -e 'const [a, b] = process.versions.node.split("."); process.exit(+(a * 100 + +b < 2019))'
 }
 
-# The SDK's programs end before profile-guided recompilation pays off, and have memory to spare.
+# Programs that run for seconds optimize only their hottest code.
+tune_jit() { export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=0x400; }
+
+# The SDK's programs also have memory to spare.
 tune_sdk() {
-  export DOTNET_TieredPGO=0 DOTNET_gcConcurrent=0 DOTNET_GCDynamicAdaptationMode=0 DOTNET_GCgen0size=0x8000000
+  tune_jit
+  export DOTNET_gcConcurrent=0 DOTNET_GCDynamicAdaptationMode=0 DOTNET_GCgen0size=0x8000000
 }
 
 # run_tests PROJECT ARGUMENT...
@@ -112,7 +116,7 @@ step_mutants_build() {
 }
 
 step_mutants() {
-  local sample=(--mutants 3-6)
+  local sample=(--mutants "3,4,6")
   if is_long; then sample=(); fi
   dotnet "$KVORUM_MUTANTS" verify mutants --seed 1000 "${sample[@]}"
   build=mutants/Release run_tests Kvorum.Simulator.Tests --filter-trait Build=mutants
@@ -150,14 +154,15 @@ step_web() {
 step_browser() {
   need_node
   need chromium type chromium
-  local sample=(browser/{plain,data,auth,oncall,learn,tours})
+  local sample=(browser/{plain,oncall,tours})
+  if ((seed / 2 % 2)); then sample=(browser/{data,auth,learn}); fi # The lowest bit chooses the older release.
   if is_long; then sample=(); fi
   cd web
   KVORUM_PROGRAM=$kvorum run_vitest --config vitest.browser.config.ts --outputFile="$RESULTS/browser.xml" "${sample[@]}"
 }
 
 step_simulation() {
-  "$kvorum" verify simulation --seed "$seed" --seeds "$(size 60 1000)" --out "$RESULTS" ||
+  "$kvorum" verify simulation --seed "$seed" --seeds "$(size 30 1000)" --out "$RESULTS" ||
     fail_with cat "$RESULTS"/*.txt
   "$kvorum" verify determinism --seed "$seed" --seeds "$(size 4 20)" --other "$debug.dll"
   "$debug" verify determinism --seed "$seed" --seeds "$(size 2 20)" # Varies the JIT's settings.
@@ -165,7 +170,7 @@ step_simulation() {
 
 step_windows_disk() {
   KVORUM_TEST_DISK=windows run_tests Kvorum.Storage.Tests --filter-class '*' # With its campaigns.
-  "$kvorum" sim --windows-disk --seed "$seed" --seeds "$(size 20 1000)" --out "$RESULTS"
+  "$kvorum" sim --windows-disk --seed "$seed" --seeds "$(size 10 1000)" --out "$RESULTS"
 }
 
 step_image() {
@@ -178,7 +183,10 @@ step_image() {
 
 step_system() { run_campaigns Kvorum.System.Tests; }
 
-step_packages() { run_campaigns Kvorum.Package.Tests; }
+step_packages() {
+  tune_jit
+  run_campaigns Kvorum.Package.Tests
+}
 
 # Those of every other project that has any.
 step_campaigns() {

@@ -68,7 +68,7 @@ public sealed class AotValueTests(PackageFeed feed)
               <ItemGroup><PackageReference Include="Kvorum.Client" Version="{feed.Version}" /></ItemGroup>
             </Project>
             """);
-        await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:RunAnalyzers=false", "-p:UseSharedCompilation=false");
+        await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:RunAnalyzers=false", Tool.CompilerServer);
 
         Assert.Equal(
             cases.Select(one => one.IsKept ? "7" : "refused").Prepend("False"),

@@ -131,7 +131,7 @@ public sealed class ContentTests(PackageFeed feed)
             await File.WriteAllTextAsync($"{folder}/{file}", "{}");
         }
 
-        await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:UseSharedCompilation=false");
+        await Tool.DotnetAsync(folder, "build", "-o", "out", Tool.CompilerServer);
 
         Assert.Empty(Directory.GetFiles($"{folder}/out", "member.json", SearchOption.AllDirectories));
         Assert.Equal("7", await Tool.DotnetAsync(folder, "out/rocks.dll"));
@@ -168,7 +168,7 @@ public sealed class ContentTests(PackageFeed feed)
             [JsonSerializable(typeof(Price))]
             partial class Json : JsonSerializerContext;
             """);
-        await Tool.DotnetAsync(folder, "publish", "-o", "out", "-warnaserror", "-p:UseSharedCompilation=false");
+        await Tool.DotnetAsync(folder, "publish", "-o", "out", "-warnaserror", Tool.CompilerServer);
 
         await Cluster.RunAsync(1, async cluster => Assert.Equal("""{"Amount":7}""", await Tool.RunAsync(
             $"{folder}/out/native", folder, "--ConnectionStrings:kv", $"{cluster.Nodes[0].ClientUrl};Timeout=60s")));

@@ -82,7 +82,7 @@ public sealed class DeploymentTests(PackageFeed feed) : IDisposable
               </ItemGroup>
             </Project>
             """);
-        await Tool.DotnetAsync(root, "publish", "-o", "site", "-p:RunAnalyzers=false", "-p:UseSharedCompilation=false");
+        await Tool.DotnetAsync(root, "publish", "-o", "site", "-p:RunAnalyzers=false", Tool.CompilerServer);
         return root;
     }
 

@@ -30,7 +30,7 @@ public sealed class DevelopmentToolTests(PackageFeed feed)
               "Members": { "a": "https://127.0.0.1:{{port}}", "b": "https://127.0.0.1:{{port + 1}}" } } }
             """);
 
-        await Tool.DotnetAsync(folder, "build", "-p:UseSharedCompilation=false");
+        await Tool.DotnetAsync(folder, "build", Tool.CompilerServer);
         await Tool.DotnetAsync(folder, "tool", "install", "dotnet-ef", "--version", Version, "--tool-path", "../ef");
         await Tool.RunAsync($"{folder}/../ef/dotnet-ef", folder, "migrations", "add", "First", "--no-build");
 
@@ -63,7 +63,7 @@ public sealed class DevelopmentToolTests(PackageFeed feed)
             """, "Microsoft.AspNetCore.Mvc.Testing");
         File.Move($"{tests}/shop.csproj", $"{tests}/tests.csproj");
         await Tool.DotnetAsync(tests, "add", "reference", $"{shop}/shop.csproj");
-        await Tool.DotnetAsync(tests, "build", "-p:UseSharedCompilation=false");
+        await Tool.DotnetAsync(tests, "build", Tool.CompilerServer);
 
         var output = await Tool.DotnetAsync($"{tests}/bin/Debug/net10.0", "tests.dll");
 
@@ -106,7 +106,7 @@ public sealed class DevelopmentToolTests(PackageFeed feed)
             await watch.WaitForExitAsync(Wait.Usual);
         }
 
-        await Tool.DotnetAsync(folder, "publish", "-o", "../site", "-p:UseSharedCompilation=false");
+        await Tool.DotnetAsync(folder, "publish", "-o", "../site", Tool.CompilerServer);
         Assert.True(Directory.Exists($"{folder}/kvorum-data"));
         Assert.False(Directory.Exists($"{folder}/../site/kvorum-data"));
 

@@ -41,7 +41,6 @@ public sealed partial class ExampleTests(PackageFeed feed)
                 <OutputType>Library</OutputType>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <Nullable>enable</Nullable>
-                <UseSharedCompilation>false</UseSharedCompilation>
                 <NoWarn>CS1998;CS0219;CS0168;CS8321;CS0162;CS0649;CS0414</NoWarn>
                 <TreatWarningsAsErrors>true</TreatWarningsAsErrors>
               </PropertyGroup>
@@ -63,7 +62,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
         }
 
         Assert.True(count > 0, "Expected examples in the pages, found none.");
-        await Tool.DotnetAsync(folder, "build");
+        await Tool.DotnetAsync(folder, "build", Tool.CompilerServer);
     }
 
     [Theory]

@@ -25,7 +25,7 @@ public sealed class Net8Tests(PackageFeed feed)
               </ItemGroup>
             </Project>
             """);
-        await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:RunAnalyzers=false", "-p:UseSharedCompilation=false");
+        await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:RunAnalyzers=false", Tool.CompilerServer);
 
         var restored = await File.ReadAllTextAsync(Path.Combine(folder, "obj/project.assets.json"));
         Assert.Matches(@"Microsoft\.Extensions\.Logging\.Abstractions/8\.", restored);

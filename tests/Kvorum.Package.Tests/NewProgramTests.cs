@@ -21,7 +21,7 @@ public sealed class NewProgramTests(PackageFeed feed)
             await Tool.DotnetAsync(folder, "add", "package", "Kvorum.Client", "--version", feed.Version);
             var program = UserPages.Examples("README.md").First();
             await File.WriteAllTextAsync(Path.Combine(folder, "Program.cs"), AtTheseNodes(program, cluster));
-            await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:UseSharedCompilation=false");
+            await Tool.DotnetAsync(folder, "build", "-o", "out", Tool.CompilerServer);
             await cluster.LeaderAsync();
 
             using var first = Tool.Start("dotnet", folder, "out/first.dll", "coffee");

@@ -128,7 +128,7 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
         Directory.Delete(_home.At(".nuget/packages/kvorum"), recursive: true);
         Assert.DoesNotContain(feed.Clone, await RunAsync(shop, "dotnet nuget list source"));
         Assert.DoesNotContain("kvorum-packages", await RunAsync(_home.Path, "dotnet nuget list source"));
-        await RunAsync(shop, "dotnet build -o out -p:UseSharedCompilation=false");
+        await RunAsync(shop, $"dotnet build -o out {Tool.CompilerServer}");
         Assert.Empty(Directory.GetFiles(Path.Combine(shop, "out"), "*rocksdb*", SearchOption.AllDirectories));
         return shop;
     }

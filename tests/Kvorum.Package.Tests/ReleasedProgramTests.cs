@@ -31,7 +31,7 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
               </ItemGroup>
             </Project>
             """);
-        await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:RunAnalyzers=false", "-p:UseSharedCompilation=false");
+        await Tool.DotnetAsync(folder, "build", "-o", "out", "-p:RunAnalyzers=false", Tool.CompilerServer);
 
         await Cluster.RunAsync(1, async cluster =>
         {

@@ -7,6 +7,10 @@ public static class Tool
 {
     public static readonly TimeSpan Limit = TimeSpan.FromMinutes(10); // A restore may download on a slow line.
 
+    /// <summary>An option for a build. It shares a compiler server only under eng/steps.sh, which stops that.</summary>
+    public static string CompilerServer { get; } =
+        $"-p:UseSharedCompilation={Environment.GetEnvironmentVariable("SharedCompilationId") is not null}";
+
     /// <summary>The path of an installed program, or null.</summary>
     public static string? Find(string program)
     {

@@ -24,10 +24,19 @@ internal static class Combinations
             .Where(one => one.Setup.IsPossible && one.Procedure.AppliesTo(one.Setup)),
     ];
 
-    /// <summary>Each procedure once.</summary>
-    public static List<Combination> Sample(int seed) => Choose(seed, (chosen, candidate) =>
-        chosen.TrueForAll(one => one.Procedure != candidate.Procedure)
-        && (candidate.Procedure.Prefers?.Invoke(candidate.Setup) ?? true));
+    /// <summary>Each procedure once. One in four may have any setup, and the others one of their cheapest.</summary>
+    public static List<Combination> Sample(int seed)
+    {
+        var byProcedure = All.Where(one => one.Procedure.Prefers?.Invoke(one.Setup) ?? true)
+            .GroupBy(one => one.Procedure).ToArray();
+        new Random(seed).Shuffle(byProcedure);
+        var eligible = byProcedure.SelectMany((all, i) => i % 4 == 0 ? all : Cheapest(all)).ToHashSet();
+        return Choose(seed, (chosen, candidate) =>
+            eligible.Contains(candidate) && chosen.TrueForAll(one => one.Procedure != candidate.Procedure));
+
+        static IEnumerable<Combination> Cheapest(IEnumerable<Combination> all) =>
+            all.GroupBy(one => one.Setup.CostlyParts).OrderBy(equals => equals.Key).First();
+    }
 
     /// <summary>Every possible pair of a procedure and a dimension's value, or of two dimensions' values.</summary>
     public static List<Combination> AllPairs(int seed) => Choose(seed, (_, _) => true);

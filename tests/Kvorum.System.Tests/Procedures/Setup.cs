@@ -45,6 +45,9 @@ internal sealed record Setup
 
     public bool HasPasswords => Auth is AuthKind.Tokens or AuthKind.Jwt;
 
+    /// <summary>How many it has of TLS, large values and an archive, which take most of the CPU time.</summary>
+    public int CostlyParts => (Tls == TlsKind.None ? 0 : 1) + (ValueBytesMax < 1024 ? 0 : 1) + (HasArchive ? 1 : 0);
+
     public bool IsPossible => Auth != AuthKind.Certificates || Tls == TlsKind.Mutual;
 
     public override string ToString() =>
