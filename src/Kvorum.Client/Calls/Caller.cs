@@ -71,6 +71,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             if (attempt is { Outcome: AttemptOutcome.Answered, Answer: { } response })
             {
                 endpoint.Outage.Served(Logger, endpoint.Name, call.NeedsQuorum);
+                Pool.Prefer(step.Endpoint);
                 if (response.AccessError is { } refusal)
                 {
                     throw call.Failover.MayBeApplied ? call.Unknown(refusal) : refusal;
@@ -83,8 +84,9 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             }
 
             Failed(call, step.Endpoint, attempt.Outcome, attempt.Problem, attempt.Causes);
-            if (call.Failover.MayBeApplied && request.SeemsApplied is { } check && await check().ConfigureAwait(false))
+            if (request.IsSentOnce && call.Failover.MayBeApplied)
             {
+                Pool.Prefer(step.Endpoint + 1);
                 throw call.Unknown();
             }
         }

@@ -9,11 +9,8 @@ internal sealed record RestRequest(HttpMethod Method, string PathAndQuery, JsonN
     /// <summary>Marks a write, and keeps a retry from applying it twice.</summary>
     public string? IdempotencyKey { get; init; }
 
-    /// <summary>
-    /// For a write that nodes do not deduplicate: asked after an attempt without a response. If it returns true, the
-    /// call ends with an unknown outcome instead of a retry.
-    /// </summary>
-    public Func<Task<bool>>? SeemsApplied { get; init; }
+    /// <summary>Nodes do not deduplicate this write, so it is not sent again once it may have been applied.</summary>
+    public bool IsSentOnce { get; init; }
 
     /// <summary>A binary body, in place of <see cref="Body"/>.</summary>
     public byte[]? Content { get; init; }

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
@@ -11,6 +12,8 @@ namespace Kvorum.Commands.Members;
 internal static class LeaderCommand
 {
     private const string Path = "/v1/leader";
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     public static Command Create() => new("leader", "Show or transfer leadership.") { Show(), Move() };
 
@@ -54,34 +57,25 @@ internal static class LeaderCommand
     {
         // Without a target, a retry would move the leadership a second time.
         var former = to is null ? await LeaderAsync(cluster, cancel).ConfigureAwait(false) : null;
-        var request = RestRequest.Write(HttpMethod.Post, Path, new JsonObject().WithOptional("to", to))
-            with
-        { SeemsApplied = former is null ? null : HasMovedAsync };
+        var request = RestRequest.Write(HttpMethod.Post, Path, new JsonObject().WithOptional("to", to));
+        var clock = Stopwatch.StartNew();
         try
         {
-            return await cluster.SendAsync(request, cancel).ConfigureAwait(false);
+            return await cluster.SendAsync(request with { IsSentOnce = to is null }, cancel).ConfigureAwait(false);
         }
         catch (KvorumOutcomeUnknownException)
         {
-            var report = await ListAsync(new MemberCalls(cluster), cancel).ConfigureAwait(false);
-            return HasMovedTo(report.Leader)
-                ? await cluster.SendAsync(RestRequest.Get(Path), cancel).ConfigureAwait(false)
-                : throw NotMoved(report, to);
-        }
-
-        bool HasMovedTo(string? leader) =>
-            to is null ? former is not null && leader is not null && leader != former : leader == to;
-
-        async Task<bool> HasMovedAsync()
-        {
-            try
+            while (await NotMovedAsync(new(cluster), former, to, cancel).ConfigureAwait(false) is { } failure)
             {
-                return HasMovedTo(await LeaderAsync(cluster, cancel).ConfigureAwait(false));
+                if (clock.Elapsed >= cluster.Options.Timeout)
+                {
+                    throw failure;
+                }
+
+                await Task.Delay(PollInterval, cancel).ConfigureAwait(false);
             }
-            catch (KvorumClientException)
-            {
-                return false; // This error would say that nothing has changed.
-            }
+
+            return await cluster.SendAsync(RestRequest.Get(Path), cancel).ConfigureAwait(false);
         }
     }
 
@@ -91,22 +85,28 @@ internal static class LeaderCommand
         return response.IsSuccess ? NodeResponse.Read<LeaderReport>(response.Body).Leader : null;
     }
 
-    private static async Task<MembersReport> ListAsync(MemberCalls calls, CancellationToken cancel)
+    /// <summary>
+    /// No answer came in time: what is so now, in the words of a hand-over rather than of a write; null when it moved.
+    /// </summary>
+    private static async Task<CommandFailedException?> NotMovedAsync(
+        MemberCalls calls, string? former, string? to, CancellationToken cancel)
     {
+        MembersReport report;
         try
         {
-            var (report, _) = await calls.ListAsync(cancel).ConfigureAwait(false);
-            return report;
+            (report, _) = await calls.ListAsync(cancel).ConfigureAwait(false);
         }
         catch (Exception e) when (e is CommandFailedException or KvorumClientException)
         {
-            throw new CommandFailedException(
+            return new CommandFailedException(
                 ExitCode.OutcomeUnknown, "No endpoint confirmed the transfer; the leader is unknown.");
         }
-    }
 
-    private static CommandFailedException NotMoved(MembersReport report, string? to)
-    {
+        if (report.Leader is { } now && (to is null ? former is not null && now != former : now == to))
+        {
+            return null;
+        }
+
         var target = to is null ? null : report.Find(to);
         var behind = target?.EntriesBehind is > 0 and { } entries
             ? $"; it is {ChangeText.Number(entries)} entries behind"
