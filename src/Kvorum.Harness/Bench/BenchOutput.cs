@@ -57,7 +57,18 @@ internal sealed class BenchOutput(string format, string where)
 
     public void Add(StartUpReport report) => _startUp = report;
 
+    /// <exception cref="CommandFailedException">A measurement has no result.</exception>
     public void End()
+    {
+        Print();
+        if (_reports.Exists(report => report is { Calls: 0, Failures.Count: 0 }))
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed, "No call ended during a measurement. Raise --seconds, or lower --clients.");
+        }
+    }
+
+    private void Print()
     {
         if (format != OutputFormat.Table)
         {

@@ -56,12 +56,6 @@ internal static class LoadRun
             }
         }
 
-        if (settings.Total is null && all is { Latencies.Count: 0, Failures.Count: 0 })
-        {
-            throw new CommandFailedException(
-                ExitCode.Failed, "No call ended during the measurement. Raise --seconds, or lower --clients.");
-        }
-
         return new LoadReport
         {
             Operation = settings.Operation,
