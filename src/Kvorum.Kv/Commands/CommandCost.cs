@@ -129,7 +129,7 @@ public struct CommandCost
         {
             var limit = query.HasLimit ? query.Limit : RangeQuery.LimitMax + 1;
             var counter = new Counter(query, limit);
-            if (query is not { IsSorted: true, SortTarget: SortTarget.Key, RangeEnd.IsEmpty: false }
+            if (query is not { IsSorted: true, SortTarget: SortTarget.Key, HasLimit: true, RangeEnd.IsEmpty: false }
                 || !view.TryScanBackward(Ranges.Of(query.Key.Span, query.RangeEnd.Span), revision, ref counter))
             {
                 counter = new Counter(query, query.IsSorted ? long.MaxValue : limit);

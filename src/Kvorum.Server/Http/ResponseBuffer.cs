@@ -25,8 +25,6 @@ internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWrit
     private byte[] _bytes = LargeArray.Rent(1024);
     private int _length;
 
-    public long Length => _fullBytes + _length;
-
     /// <summary>Sends a body that is in memory already, without a second copy of it in the web server.</summary>
     public static ValueTask WriteAsync(HttpContext http, ReadOnlyMemory<byte> body) => WriteAsync(http, null, body);
 
@@ -55,13 +53,13 @@ internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWrit
         {
             request.MustRespond |= memory is null && !HttpMethods.IsGet(http.Request.Method)
                 && !HttpMethods.IsHead(http.Request.Method);
-            request.RequireResponse(Length);
+            request.RequireResponse(_fullBytes + _length);
         }
 
         var response = http.Response;
         response.StatusCode = status;
         response.ContentType = contentType;
-        response.ContentLength = Length;
+        response.ContentLength = _fullBytes + _length;
         return WriteAsync(http, _full, _bytes.AsMemory(0, _length));
     }
 
@@ -100,7 +98,7 @@ internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWrit
             return;
         }
 
-        memory?.RequireResponse(Length + sizeHint);
+        memory?.RequireResponse(_fullBytes + _length + sizeHint);
         if (_length >= ServerLimits.SliceBytes / 2)
         {
             (_full ??= []).Add(_bytes.AsSpan(0, _length).ToArray());

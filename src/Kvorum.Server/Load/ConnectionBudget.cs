@@ -26,6 +26,7 @@ internal sealed class ConnectionBudget
     private readonly ConnectionPool _connections;
     private readonly BlockPools _pools;
     private readonly HeapLimit _heap;
+    private readonly ContainerLimit _container;
     private long _bufferedBytes;
     private int _isFreeing;
     private volatile bool _hasTls;
@@ -33,6 +34,7 @@ internal sealed class ConnectionBudget
     public ConnectionBudget(MemoryBudget budget)
     {
         (_budget, _connections, _heap) = (budget, new ConnectionPool(budget), new HeapLimit(budget.Time));
+        _container = new ContainerLimit(budget.Time);
         _pools = new BlockPools(Math.Min(budget.BytesMax / 8, 64 << 20), OnBuffersGrown);
     }
 
@@ -49,12 +51,11 @@ internal sealed class ConnectionBudget
         - WaitingBytes - _budget.BytesOf(MemoryUse.Small)
         - ((_budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses)) / 2));
 
-    /// <summary>Requests that wait lose their reservation when data grows into it.</summary>
-    private long WaitingBytes =>
-        Math.Min(_budget.BytesOf(MemoryUse.Waiting), Math.Max(_budget.FreeBytes, _budget.BytesMax));
+    /// <summary>Bodies that wait lose their reservation when data grows into it.</summary>
+    private long WaitingBytes => Math.Min(_budget.WaitingBodyBytes, Math.Max(_budget.FreeBytes, _budget.BytesMax));
 
-    private long ExcessBufferBytes => UnreservedBytes - _connections.ClosingBytes
-        - (_budget.BytesMax / 2) - _budget.BurstBytes;
+    private long ExcessBufferBytes => UnreservedBytes - _connections.ClosingBytes - (_budget.BytesMax / 2)
+        - Math.Clamp(_budget.FreeBytes - _budget.BytesOf(Pool.Requests), 0, _budget.BurstBytes);
 
     public void Configure(Http2Limits limits)
     {
@@ -132,7 +133,7 @@ internal sealed class ConnectionBudget
     /// <summary>The TLS library's buffers are outside the heap, and triple when a connection gets busy.</summary>
     private void FitContainer()
     {
-        if (_hasTls && LentBytes > 0 && ContainerLimit.MakeRoom() is > 0 and var bytes)
+        if (_hasTls && LentBytes > 0 && _container.MakeRoom() is > 0 and var bytes)
         {
             _connections.Free(Math.Min(bytes, LentBytes) - _connections.ClosingBytes, LastingBytesOf);
         }

@@ -3,36 +3,60 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.Server;
 
-/// <summary>The backstop for memory outside the heap, for which Linux would kill the process.</summary>
-internal static class ContainerLimit
+/// <summary>
+/// The backstop for memory outside the heap, for which Linux would kill the process. One thread at a time.
+/// </summary>
+internal sealed class ContainerLimit(TimeProvider time)
 {
+    /// <summary>A collection stops the node, so one that did not help is not repeated at once.</summary>
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(2);
+
+    private long? _failedAt;
+
     private delegate int MallocTrim(nuint padBytes);
 
-    /// <summary>At 90% of the container, returns all unused memory to the system.</summary>
-    /// <returns>What must still be freed to reach 75%; 0 if the process was below 90%.</returns>
-    public static long MakeRoom()
+    /// <summary>Above the runtime's threshold of high load, 90% of the container, returns all unused memory.</summary>
+    /// <returns>What must still be freed to be a sixth below the threshold; 0 if it was not passed.</returns>
+    public long MakeRoom()
     {
-        var nearlyFull = GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes;
-        if (!OperatingSystem.IsLinux() || Environment.WorkingSet < nearlyFull || AnonymousBytes() < nearlyFull)
+        var threshold = GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes;
+        if (AnonymousBytes() < threshold)
         {
             return 0;
         }
 
+        if (_failedAt is not { } failedAt || time.GetElapsedTime(failedAt) > RetryInterval)
+        {
+            ReleaseUnused();
+            _failedAt = AnonymousBytes() < threshold ? null : time.GetTimestamp();
+        }
+
+        return Math.Max(0, AnonymousBytes() - (threshold / 6 * 5));
+    }
+
+    private static void ReleaseUnused()
+    {
         GC.Collect(2, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         if (NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "malloc_trim", out var trim))
         {
             _ = Marshal.GetDelegateForFunctionPointer<MallocTrim>(trim)(0); // glibc keeps what was freed.
         }
-
-        return Math.Max(0, AnonymousBytes() - (nearlyFull / 90 * 75));
     }
 
-    /// <summary>The resident memory without mapped files, which the kernel can drop.</summary>
+    /// <summary>The resident memory without mapped files, which the kernel can drop; 0 if it is unknown.</summary>
     private static long AnonymousBytes()
     {
-        var pages = File.ReadAllText("/proc/self/statm").Split(' ');
-        var resident = long.Parse(pages[1], CultureInfo.InvariantCulture);
-        var mapped = long.Parse(pages[2], CultureInfo.InvariantCulture);
-        return (resident - mapped) * Environment.SystemPageSize;
+        try
+        {
+            var pages = OperatingSystem.IsLinux() ? File.ReadAllText("/proc/self/statm").Split(' ') : [];
+            return pages is [_, var resident, var mapped, ..] ? BytesOf(resident) - BytesOf(mapped) : 0;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return 0;
+        }
+
+        static long BytesOf(string pages) =>
+            long.Parse(pages, CultureInfo.InvariantCulture) * Environment.SystemPageSize;
     }
 }

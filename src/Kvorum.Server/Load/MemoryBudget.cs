@@ -21,6 +21,7 @@ internal sealed class MemoryBudget
     private readonly Lock _lock = new();
     private readonly FairQueue<Tenant, Waiter> _bodies = new(static tenant => tenant.BytesOf(Pool.Requests));
     private readonly FairQueue<Tenant, Waiter> _responses = new(static tenant => tenant.BytesOf(Pool.Requests));
+    private long _waitingBodyBytes;
     private volatile Size _size;
     private volatile TaskCompletionSource _demand = new();
 
@@ -58,6 +59,9 @@ internal sealed class MemoryBudget
     public int StreamWindowBytes => (int)Math.Clamp(BytesMax / 512, 128 << 10, 768 << 10);
 
     public int Waiters => _bodies.Count + _responses.Count;
+
+    /// <summary>The part of <see cref="MemoryUse.Waiting"/> that is in the web server's buffers.</summary>
+    public long WaitingBodyBytes => Volatile.Read(ref _waitingBodyBytes);
 
     /// <summary>Slow clients hold memory that others need, or will need soon.</summary>
     public bool IsScarce => Waiters > 0 || BytesOf(Pool.Requests) > LimitOf(Pool.Requests) / 2
@@ -131,6 +135,8 @@ internal sealed class MemoryBudget
             throw Refuse(use);
         }
 
+        var bodyBytes = use is MemoryUse.Bodies ? waitingBytes : 0;
+        Interlocked.Add(ref _waitingBodyBytes, bodyBytes);
         var waiter = new LinkedListNode<Waiter>(new Waiter(bytes, tenant));
         lock (_lock)
         {
@@ -147,6 +153,7 @@ internal sealed class MemoryBudget
             isRefused = queue.Remove(waiter);
         }
 
+        Interlocked.Add(ref _waitingBodyBytes, -bodyBytes);
         Release(MemoryUse.Waiting, waitingBytes, tenant);
         if (isRefused)
         {
@@ -224,7 +231,7 @@ internal sealed class MemoryBudget
         return isOwed && used < Math.Max(LimitOf(pool), most) + reserve;
     }
 
-    /// <summary>Requests that wait hold only buffers, so they may also take the rest of the free memory.</summary>
+    /// <summary>Requests that wait do not grow, so they may also take the rest of the free memory.</summary>
     private long RequestBytesMax(long waitingBytes) => Math.Clamp(
         FreeBytes - _size.BufferBytes, RequestBytesMin, BytesMax + BurstBytes + Math.Min(waitingBytes, 3 * BurstBytes));
 

@@ -66,6 +66,9 @@ internal static class ListRoute
         var level = new KeyLevel(ClientRequest.Of(http), options.Prefix.Length, options.Delimiter);
         var (items, revision, hasMore) = await level.ReadAsync(query, options.Consistency)
             .ConfigureAwait(false);
+        var itemBytes = items.Sum(item => MemoryCosts.RowBytes + (2L * item.Name.Length));
+        await RequestMemory.Of(http).Response
+            .GrowAsync(itemBytes, itemBytes + MemoryCosts.WaiterBytes, http.RequestAborted).ConfigureAwait(false);
         using var body = new ResponseBuffer(RequestMemory.Of(http));
         using (var json = body.OpenJson())
         {
@@ -78,7 +81,8 @@ internal static class ListRoute
                 var item = items[written++];
                 if (item.Row is { } row)
                 {
-                    bytes += await WriteRowAsync(http, json, row, revision, options.KeysOnly).ConfigureAwait(false);
+                    row = options.KeysOnly ? row : await WithValueAsync(http, row, revision).ConfigureAwait(false);
+                    bytes += await AddItemAsync(http, json, row, items.Count - written, options).ConfigureAwait(false);
                     continue;
                 }
 
@@ -99,23 +103,17 @@ internal static class ListRoute
         await SendAsync(http, body, revision).ConfigureAwait(false);
     }
 
-    /// <returns>How many bytes the key and its value have.</returns>
-    private static async Task<int> WriteRowAsync(
-        HttpContext http, Utf8JsonWriter json, KeyValue row, long revision, bool keysOnly)
+    private static async Task<KeyValue> WithValueAsync(HttpContext http, KeyValue row, long revision)
     {
-        if (!keysOnly)
-        {
-            var read = await ReadRowAsync(http, row.Key, revision).ConfigureAwait(false);
-            ProblemWriter.Check(read.Status, read.Revision, read.CompactedRevision);
-            row = read.Rows[0];
-        }
-
-        return await AddItemAsync(http, json, row, keysOnly).ConfigureAwait(false);
+        var read = await ReadRowAsync(http, row.Key, revision).ConfigureAwait(false);
+        ProblemWriter.Check(read.Status, read.Revision, read.CompactedRevision);
+        return read.Rows[0];
     }
 
-    /// <summary>Reserves first, because the buffer cannot wait. One wait covers the rest of the page.</summary>
+    /// <summary>Reserves first, because the buffer cannot wait. A wait is for the likely size of the page.</summary>
     /// <returns>How many bytes the key and its value have.</returns>
-    private static async ValueTask<int> AddItemAsync(HttpContext http, Utf8JsonWriter json, KeyValue row, bool keysOnly)
+    private static async ValueTask<int> AddItemAsync(
+        HttpContext http, Utf8JsonWriter json, KeyValue row, int rowsLeft, QueryOptions options)
     {
         var (memory, rowBytes) = (RequestMemory.Of(http), row.Key.Length + row.Value.Length);
         var heldBytes = json.BytesCommitted + json.BytesPending + rowBytes;
@@ -124,18 +122,19 @@ internal static class ListRoute
         var neededBytes = heldBytes + rowBytes + (2 * MemoryCosts.IncludedBytes);
         if (heldBytes > MemoryCosts.IncludedBytes / 2 && !memory.Response.TryGrow(neededBytes))
         {
-            var pageBytes = Math.Min(neededBytes + RestLimits.PageBytesMax, memory.Budget.ReservationBytesMax);
-            await memory.Response.GrowAsync(pageBytes, heldBytes + MemoryCosts.WaiterBytes, http.RequestAborted)
-                .ConfigureAwait(false);
+            var restBytes = Math.Min((long)rowsLeft * (rowBytes + MemoryCosts.RowBytes), RestLimits.PageBytesMax);
+            var keysBytes = memory.Response.Bytes; // At least what the listed keys take.
+            await memory.Response.GrowAsync(
+                Math.Min(keysBytes + neededBytes + restBytes, memory.Budget.ReservationBytesMax),
+                keysBytes + heldBytes + MemoryCosts.WaiterBytes, http.RequestAborted).ConfigureAwait(false);
         }
 
-        WriteItem(json, row, keysOnly);
+        WriteItem(json, row, options.KeysOnly);
         return rowBytes;
     }
 
     private static async Task SendAsync(HttpContext http, ResponseBuffer body, long revision)
     {
-        RequestMemory.Of(http).Response.Shrink(body.Length);
         http.Response.Headers[KeyRoutes.RevisionHeader] = revision.ToString(CultureInfo.InvariantCulture);
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
@@ -257,8 +256,8 @@ internal static class ListRoute
                 row = read.Rows[0];
             }
 
-            bytes += await AddItemAsync(http, json, row, options.KeysOnly).ConfigureAwait(false);
             index++;
+            bytes += await AddItemAsync(http, json, row, rows.Count - index, options).ConfigureAwait(false);
         }
 
         return index;

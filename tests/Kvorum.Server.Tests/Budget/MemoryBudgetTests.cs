@@ -23,6 +23,7 @@ public sealed class MemoryBudgetTests
         var first = _test.ReserveAsync(MemoryUse.Bodies, 4 * MiB, MiB, _test.Anonymous, Cancel);
         var second = _test.ReserveAsync(MemoryUse.Bodies, MiB, MiB, _test.Anonymous, Cancel);
         Assert.False(_budget.TryReserve(MemoryUse.Bodies, 1, _test.Anonymous));
+        Assert.Equal(2 * MiB, _budget.WaitingBodyBytes);
 
         _budget.Release(MemoryUse.Bodies, 2 * MiB);
         await first;
@@ -30,6 +31,7 @@ public sealed class MemoryBudgetTests
         _budget.Release(MemoryUse.Bodies, MiB);
         await second;
         Assert.Equal((8 * MiB, 0), (_budget.BytesOf(MemoryUse.Bodies), _budget.BytesOf(MemoryUse.Waiting)));
+        Assert.Equal(0, _budget.WaitingBodyBytes);
     }
 
     [Fact]
