@@ -107,11 +107,7 @@ internal sealed class GrpcHost
     /// <summary>A stream's body has no end; only the size of its messages is limited.</summary>
     internal static void LiftBodyLimits(HttpContext http)
     {
-        if (http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
-        {
-            size.MaxRequestBodySize = null;
-        }
-
+        Rest.RequestBody.LiftHostLimit(http);
         if (http.Features.Get<IHttpMinRequestBodyDataRateFeature>() is { } rate)
         {
             rate.MinDataRate = null;

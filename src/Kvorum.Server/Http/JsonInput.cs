@@ -103,6 +103,11 @@ internal static class JsonInput
         }
     }
 
+    public static string TextOf(JsonElement element, string where) =>
+        element.ValueKind is JsonValueKind.String
+            ? System.Text.Encoding.UTF8.GetString(BytesOf(element, where))
+            : throw Wrong(where, "a string");
+
     public static byte[] KeyOf(JsonElement element, string where)
     {
         var key = BytesOf(Required(element, "key", where), where + ".key");

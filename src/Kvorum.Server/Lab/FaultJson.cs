@@ -52,13 +52,8 @@ internal static class FaultJson
     public static IReadOnlyList<string> NamesIn(JsonElement list, string where) =>
         list.ValueKind is JsonValueKind.Array && list.GetArrayLength() <= ServerLimits.MembersMax
         && list.EnumerateArray().All(name => name.ValueKind is JsonValueKind.String)
-            ? [.. list.EnumerateArray().Select(name => TextOf(name, where))]
+            ? [.. list.EnumerateArray().Select(name => JsonInput.TextOf(name, where))]
             : throw JsonInput.Wrong(where, $"a list of at most {ServerLimits.MembersMax} node names");
-
-    public static string TextOf(JsonElement element, string where) =>
-        element.ValueKind is JsonValueKind.String
-            ? System.Text.Encoding.UTF8.GetString(JsonInput.BytesOf(element, where))
-            : throw JsonInput.Wrong(where, "a string");
 
     public static double? NumberOf(JsonElement element, string property, string expected)
     {
@@ -75,21 +70,21 @@ internal static class FaultJson
     private static Fault? Read(JsonElement element)
     {
         JsonInput.CheckObject(element, "faults", Names);
-        if (FaultKind.Find(TextOf(JsonInput.Required(element, "kind", "faults"), "kind")) is not { } kind)
+        if (FaultKind.Find(JsonInput.TextOf(JsonInput.Required(element, "kind", "faults"), "kind")) is not { } kind)
         {
             return null;
         }
 
         return new Fault
         {
-            Id = TextOf(JsonInput.Required(element, "id", "faults"), "id"),
+            Id = JsonInput.TextOf(JsonInput.Required(element, "id", "faults"), "id"),
             Kind = kind,
             From = NamesOf(element, "from"),
             To = NamesOf(element, "to"),
             Nodes = NamesOf(element, "nodes"),
             Groups = GroupsOf(element),
             Amount = NumberOf(element, "amount", "a number"),
-            Owner = TextOf(JsonInput.Required(element, "owner", "faults"), "owner"),
+            Owner = JsonInput.TextOf(JsonInput.Required(element, "owner", "faults"), "owner"),
             Started = TimeOf(element, "started") ?? throw JsonInput.Wrong("started", "a time"),
             Until = TimeOf(element, "until"),
             HasEnded = element.TryGetProperty("ended", out var ended) && ended.ValueKind is JsonValueKind.True,

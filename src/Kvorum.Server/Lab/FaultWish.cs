@@ -16,7 +16,7 @@ internal readonly record struct FaultWish(Fault Fault, TimeSpan? Lasts)
     {
         JsonInput.CheckObject(root, "Body", "kind", "from", "to", "nodes", "amount", "seconds", "owner");
         var kinds = FaultKind.All.Where(kind => kind.Target is not FaultTarget.Groups).ToArray();
-        var name = FaultJson.TextOf(JsonInput.Required(root, "kind", "Body"), "kind");
+        var name = JsonInput.TextOf(JsonInput.Required(root, "kind", "Body"), "kind");
         var kind = Array.Find(kinds, kind => kind.Name == name) ?? throw new ProblemException(
             Problem.BadBody,
             $"kind: expected one of {string.Join(", ", kinds.Select(one => one.Name))}, found {Problem.Quote(name)}.");
@@ -102,7 +102,7 @@ internal readonly record struct FaultWish(Fault Fault, TimeSpan? Lasts)
             return null;
         }
 
-        var text = FaultJson.TextOf(owner, "owner").Trim();
+        var text = JsonInput.TextOf(owner, "owner").Trim();
         return text.Length is > 0 and <= LabLimits.OwnerCharactersMax && !text.Any(char.IsControl)
             ? text
             : throw JsonInput.Wrong("owner",

@@ -102,9 +102,9 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
     private (string Node, HttpRequestMessage Request) Read(JsonElement root)
     {
         JsonInput.CheckObject(root, "Body", "node", "method", "path", "body");
-        var node = FaultJson.TextOf(JsonInput.Required(root, "node", "Body"), "node");
-        var method = FaultJson.TextOf(JsonInput.Required(root, "method", "Body"), "method");
-        var path = FaultJson.TextOf(JsonInput.Required(root, "path", "Body"), "path");
+        var node = JsonInput.TextOf(JsonInput.Required(root, "node", "Body"), "node");
+        var method = JsonInput.TextOf(JsonInput.Required(root, "method", "Body"), "method");
+        var path = JsonInput.TextOf(JsonInput.Required(root, "path", "Body"), "path");
         if (!Methods.Contains(method))
         {
             throw JsonInput.Wrong("method", string.Join(", ", Methods));

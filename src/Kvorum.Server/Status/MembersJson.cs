@@ -26,7 +26,7 @@ internal static class MembersJson
     {
         ReadOnlySpan<string> known = ["name", "peerUrl", "clientUrls", "learner"];
         JsonInput.CheckObject(root, "Body", mayStayLearner ? known : known[..^1]);
-        var name = TextOf(JsonInput.Required(root, "name", "Body"), "name");
+        var name = JsonInput.TextOf(JsonInput.Required(root, "name", "Body"), "name");
         if (!MemberName.IsValid(name))
         {
             throw JsonInput.Wrong("name", MemberName.Expected);
@@ -101,16 +101,10 @@ internal static class MembersJson
         _ => throw JsonInput.Wrong(where, "true or false"),
     };
 
-    private static string TextOf(JsonElement element, string where) =>
-        System.Text.Encoding.UTF8.GetString(
-            element.ValueKind is JsonValueKind.String
-                ? JsonInput.BytesOf(element, where)
-                : throw JsonInput.Wrong(where, "a string"));
-
     /// <summary>A URL in one spelling: without the slash at its end, so that equal ones are equal as text.</summary>
     private static string UrlOf(JsonElement element, string where)
     {
-        var text = TextOf(element, where);
+        var text = JsonInput.TextOf(element, where);
         return text.Length <= RestLimits.MemberUrlCharactersMax
             && Uri.TryCreate(text, UriKind.Absolute, out var url)
             && (url.Scheme == Uri.UriSchemeHttp || url.Scheme == Uri.UriSchemeHttps)
