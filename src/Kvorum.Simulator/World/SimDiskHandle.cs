@@ -222,7 +222,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
             handle._world.Trace(TraceKind.DiskWrite, handle.Process.Place, (ulong)offset, (ulong)bytes.Length);
             if (_isLog && handle._disk.NextLogWrite is not WriteFate.Stored)
             {
-                Deceive(bytes, offset);
+                Deceive(bytes);
             }
             else
             {
@@ -256,7 +256,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         {
         }
 
-        private void Deceive(ReadOnlySpan<byte> bytes, long offset)
+        private void Deceive(ReadOnlySpan<byte> bytes)
         {
             var fate = handle._disk.NextLogWrite;
             handle._disk.NextLogWrite = WriteFate.Stored;
