@@ -45,10 +45,9 @@ public sealed class FullMemoryTests : IDisposable
             // The buffers for one peer fill, and so do the clients' sockets, because nobody reads the events.
             var follower = await cluster.FollowerAsync();
             follower.Pause();
-            await FillRequestsAsync(node, heapBytes);
+            var peakMiB = await PeakMiBAsync(node, FillRequestsAsync(node, heapBytes));
             follower.Continue();
 
-            var peakMiB = PeakMiB(node);
             _clients.ForEach(client => client.Dispose());
             await Wait.UntilAsync("a write", 4 * Wait.Usual, async () =>
             {
@@ -57,6 +56,12 @@ public sealed class FullMemoryTests : IDisposable
             });
             await cluster.ConvergeAsync();
             Assert.DoesNotContain("OutOfMemory", cluster.Logs(), StringComparison.Ordinal);
+            if (!File.Exists($"{KvorumProcess.Binary}.dll")) // The JIT needs memory of its own.
+            {
+                // The limit is only declared here. On a busy machine, a burst may pass it before the node reacts.
+                Assert.InRange(peakMiB, 1, containerMiB / 16 * 17);
+            }
+
             TestContext.Current.TestOutputHelper?.WriteLine($"{_clients.Count} clients, at most {peakMiB} MiB");
         }
         catch (Exception e)
@@ -79,13 +84,18 @@ public sealed class FullMemoryTests : IDisposable
         return bytes;
     }
 
-    /// <summary>The peak of resident memory, less the mapped files, which the kernel can drop.</summary>
-    private static long PeakMiB(ClusterNode node)
+    /// <summary>The peak of resident memory during the work, without mapped files: the kernel can drop those.</summary>
+    private static async Task<long> PeakMiBAsync(ClusterNode node, Task work)
     {
-        var status = File.ReadAllText($"/proc/{node.Process.Pid}/status");
-        return (KiB("VmHWM:") - KiB("RssFile:")) / 1024;
+        var peakKiB = 0L;
+        while (await Task.WhenAny(work, Task.Delay(20, Cancel)) != work && node.IsRunning)
+        {
+            var status = await File.ReadAllTextAsync($"/proc/{node.Process.Pid}/status", Cancel);
+            peakKiB = Math.Max(peakKiB, long.Parse(status.Split("RssAnon:")[1].Split("kB")[0], null));
+        }
 
-        long KiB(string field) => long.Parse(status.Split(field)[1].Split("kB")[0], null);
+        await work;
+        return peakKiB / 1024;
     }
 
     private static async Task<long> MetricAsync(ClusterNode node, string name)

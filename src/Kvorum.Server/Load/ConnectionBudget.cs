@@ -26,7 +26,7 @@ internal sealed class ConnectionBudget
     private readonly ConnectionPool _connections;
     private readonly BlockPools _pools;
     private readonly HeapLimit _heap;
-    private readonly ContainerLimit _container;
+    private readonly ContainerLimit _container = new();
     private long _bufferedBytes;
     private int _isFreeing;
     private volatile bool _hasTls;
@@ -34,7 +34,6 @@ internal sealed class ConnectionBudget
     public ConnectionBudget(MemoryBudget budget)
     {
         (_budget, _connections, _heap) = (budget, new ConnectionPool(budget), new HeapLimit(budget.Time));
-        _container = new ContainerLimit(budget.Time);
         _pools = new BlockPools(Math.Min(budget.BytesMax / 8, 64 << 20), OnBuffersGrown);
     }
 

@@ -6,32 +6,29 @@ namespace Kvorum.Server;
 /// <summary>
 /// The backstop for memory outside the heap, for which Linux would kill the process. One thread at a time.
 /// </summary>
-internal sealed class ContainerLimit(TimeProvider time)
+internal sealed class ContainerLimit
 {
-    /// <summary>A collection stops the node, so one that did not help is not repeated at once.</summary>
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(2);
-
-    private long? _failedAt;
+    /// <summary>The size after the last collection, while the process has stayed above the threshold since.</summary>
+    private long _collectedBytes;
 
     private delegate int MallocTrim(nuint padBytes);
 
     /// <summary>Above the runtime's threshold of high load, 90% of the container, returns all unused memory.</summary>
-    /// <returns>What must still be freed to be a sixth below the threshold; 0 if it was not passed.</returns>
+    /// <returns>What must still be freed to be a sixth below the threshold; 0 if it did nothing.</returns>
     public long MakeRoom()
     {
-        var threshold = GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes;
-        if (AnonymousBytes() < threshold)
+        var (threshold, bytes) = (GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes, AnonymousBytes());
+        _collectedBytes = bytes < threshold ? 0 : _collectedBytes;
+
+        // A collection stops the node, so one that did not help is repeated only if the process has grown.
+        if (bytes < Math.Max(threshold, _collectedBytes + (threshold / 32)))
         {
             return 0;
         }
 
-        if (_failedAt is not { } failedAt || time.GetElapsedTime(failedAt) > RetryInterval)
-        {
-            ReleaseUnused();
-            _failedAt = AnonymousBytes() < threshold ? null : time.GetTimestamp();
-        }
-
-        return Math.Max(0, AnonymousBytes() - (threshold / 6 * 5));
+        ReleaseUnused();
+        _collectedBytes = AnonymousBytes();
+        return Math.Max(0, _collectedBytes - (threshold / 6 * 5));
     }
 
     private static void ReleaseUnused()
