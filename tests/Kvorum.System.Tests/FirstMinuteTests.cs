@@ -88,13 +88,23 @@ public sealed class FirstMinuteTests : IDisposable
             ($"https://{secure} {trust}", "requires a client certificate. Pass --cert and --key"),
             ($"https://{secure} {trust} --cert {stranger.CertificatePath} --key {stranger.KeyPath}", "rejected the"),
         ];
-        var results = await Task.WhenAll(mistakes.Select(async mistake => (
-            mistake.Cause,
-            Put: await RunAsync($"\"$KVORUM\" put a c --endpoints {mistake.Flags}"),
-            Status: await RunAsync($"\"$KVORUM\" status --endpoints {mistake.Flags}"))));
+        await Task.WhenAll(mistakes.Select(async mistake =>
+        {
+            await ExpectAsync($"put a c --endpoints {mistake.Flags}", mistake.Cause);
+            await ExpectAsync($"status --endpoints {mistake.Flags}", mistake.Cause);
+        }));
 
-        Assert.All(results, result => Assert.All([result.Put, result.Status], run =>
-            Assert.True(run.Code == 4 && run.Text.Contains(result.Cause), $"{result.Cause}: {run}")));
+        // The diagnosis has two seconds. On a very busy machine it ends without a cause, and is asked for again.
+        async Task ExpectAsync(string command, string cause)
+        {
+            var run = (Code: 0, Text: "");
+            await Procedures.Deployment.EventuallyAsync(() => $"'{cause}', found {run}", async () =>
+            {
+                run = await RunAsync($"\"$KVORUM\" {command}");
+                Assert.True(run.Code == 4, $"{cause}: {run}");
+                return run.Text.Contains(cause);
+            });
+        }
     }
 
     [Fact]

@@ -1,7 +1,6 @@
 using Kvorum.Node;
 using Kvorum.Server.Doctor;
 using Kvorum.Server.Tests.Hosting;
-using Kvorum.Server.Tests.Peers;
 using static Kvorum.Server.Tests.Archive.ArchivingNode;
 
 namespace Kvorum.Server.Tests.Archive;
@@ -81,7 +80,7 @@ public sealed class FollowerCheckTests : IAsyncDisposable
         var next = _rig.Attach(server, isShared ? _rig.Root : _rig.Folder.At("own"), ArchiveRig.Key(1));
         _rig.Look(2, leader, next);
 
-        await server.Node.TransferLeadershipAsync(server.Node.Status.Node, TestNode.Patience, Cancel);
+        await TestCluster.LeadAsync(server.Node);
         await Wait.UntilAsync("the handover", Wait.Usual, () =>
             server.Node.Status.Role is NodeRole.Leader && leader.Server.Node.Status.Leader == server.Node.Status.Node);
         _rig.Look(2, next, leader);

@@ -70,18 +70,24 @@ internal sealed class TestCluster : IAsyncDisposable
         return server;
     }
 
-    public static async Task LeadAsync(KvorumNode node)
+    /// <summary>Asks again, because a leader gives up a transfer after one election timeout.</summary>
+    public static Task LeadAsync(KvorumNode node) => Wait.UntilAsync("the leadership", 2 * Wait.Usual, async () =>
     {
         try
         {
             var cancel = TestContext.Current.CancellationToken;
-            await node.TransferLeadershipAsync(node.Status.Node, TestNode.Patience, cancel);
+            await node.TransferLeadershipAsync(node.Status.Node, TimeSpan.FromSeconds(5), cancel);
+            return true;
         }
         catch (MemberChangeRefusedException e) when (e.Message.Contains("leads already", StringComparison.Ordinal))
         {
-            // It has won the election.
+            return true; // It has won the election.
         }
-    }
+        catch (KvorumException e) when (e is OutcomeUnknownException or NoLeaderException)
+        {
+            return false;
+        }
+    });
 
     public async Task StartAllAsync()
     {
