@@ -42,19 +42,19 @@ Step[] steps =
     new("rocksdb", ["system"]),
     new("cluster", ["rocksdb"]),
     new("browser", ["cluster", "web"]),
+    new("wine", ["browser"]),
+    new("recordings", ["wine", "web", "mutants-build"]),
 
     new("image", ["test", "release"]),
     new("campaigns", ["image"]),
     new("packages", ["campaigns"]),
-    new("wine", ["packages"]),
-    new("recordings", ["wine", "web", "mutants-build"]),
 
     new("simulation", ["release"], IsBackground: true),
     new("windows-disk", ["simulation"], IsBackground: true),
     new("mutants", ["mutants-build"], IsBackground: true),
 
     new("workflows", ["tools"], IsLong: true),
-    new("arm", ["browser", "recordings"], IsLong: true),
+    new("arm", ["packages", "recordings"], IsLong: true),
     new("cluster-mutants", ["arm"], IsLong: true),
 ];
 
