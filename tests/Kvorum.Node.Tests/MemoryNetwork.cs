@@ -21,6 +21,8 @@ internal sealed class MemoryNetwork
 
     public bool CarriesVersions { get; set; } = true;
 
+    public bool ReportsConnections { get; set; } = true;
+
     /// <summary>Every hello was sent before its speaker was fenced, as happens when two handshakes overlap.</summary>
     public bool DelaysHellos { get; set; }
 
@@ -47,6 +49,19 @@ internal sealed class MemoryNetwork
                 _cut.Add((other, node));
             }
         }
+    }
+
+    /// <summary>Closes the connection in one direction, until <see cref="Heal"/>; both ends notice.</summary>
+    public void Disconnect(ulong from, ulong to)
+    {
+        lock (_lock)
+        {
+            _cut.Add((from, to));
+            _up.Remove((from, to));
+        }
+
+        Find(from)?.Gate?.Lost(to);
+        Find(to)?.Gate?.Lost(from);
     }
 
     public void Heal()
@@ -129,7 +144,7 @@ internal sealed class MemoryNetwork
             isBoth = _up.Contains((peer, one.Node));
         }
 
-        if (isBoth)
+        if (isBoth && ReportsConnections)
         {
             gate.Connected(peer);
             other.Connected(one.Node);
@@ -194,6 +209,8 @@ internal sealed class MemoryNetwork
         public PeerGate? Gate { get; private set; }
 
         public bool CarriesVersions => network.CarriesVersions;
+
+        public bool ReportsConnections => network.ReportsConnections;
 
         public void Send(ulong peer, ReadOnlySpan<byte> frame)
         {

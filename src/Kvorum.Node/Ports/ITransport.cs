@@ -14,6 +14,12 @@ public interface ITransport
     bool CarriesVersions => false;
 
     /// <summary>
+    /// Whether <see cref="PeerGate.Connected"/> is called for every connection. A follower then holds writes until it
+    /// is connected to the leader, instead of sending them to be dropped.
+    /// </summary>
+    bool ReportsConnections => false;
+
+    /// <summary>
     /// Queues one frame and returns at once; the bytes are copied. Any thread. Dropped silently when there is no
     /// connection or the peer's queue is full: the protocol repeats itself.
     /// </summary>

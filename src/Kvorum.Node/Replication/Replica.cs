@@ -115,7 +115,7 @@ internal sealed class Replica
         _requests.Admin.Add(_requests.Inbox.DrainAdmins());
         SubmitProposals();
         SubmitReads();
-        while (_requests.Admin.Next(_raft, _now) is { } wish)
+        while (CanReachLeader() && _requests.Admin.Next(_raft, _now) is { } wish)
         {
             Step(wish);
         }
@@ -275,9 +275,17 @@ internal sealed class Replica
         }
     }
 
+    /// <summary>
+    /// A follower may hear the leader before its own first connection is up; Raft knows only of connections that broke.
+    /// A write or a change sent then would be lost, and is never sent twice.
+    /// </summary>
+    private bool CanReachLeader() => _raft.Leader is { } leader
+        && (leader == _raft.Node || !_peers.Transport.ReportsConnections
+            || _diagnostics.Board.IsConnected(leader.Value));
+
     private void SubmitProposals()
     {
-        while (_requests.Proposals.Next(_raft.Leader is not null) is { } propose)
+        while (_requests.Proposals.Next(CanReachLeader()) is { } propose)
         {
             if (_raft.Role is Role.Leader && !_log.Room.Admits(_requests.Proposals.NextBytes))
             {

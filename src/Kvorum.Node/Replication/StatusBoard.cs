@@ -43,6 +43,8 @@ internal sealed class StatusBoard
     /// <summary>For the next update. Replica's thread.</summary>
     public TimeSpan? OldestRevisionAge { private get; set; }
 
+    public bool IsConnected(ulong peer) => Array.IndexOf(Volatile.Read(ref _connected), peer) >= 0;
+
     public void OnConnection(ulong peer, bool isUp)
     {
         lock (_lock)

@@ -13,6 +13,8 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
 
     public bool CarriesVersions => transport.CarriesVersions;
 
+    public bool ReportsConnections => transport.ReportsConnections;
+
     /// <summary>Applies the faults as they are now.</summary>
     public void Follow()
     {

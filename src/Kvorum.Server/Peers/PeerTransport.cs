@@ -94,6 +94,8 @@ internal sealed class PeerTransport : ITransport
 
     public bool CarriesVersions => true;
 
+    public bool ReportsConnections => true;
+
     public void Send(ulong peer, ReadOnlySpan<byte> frame)
     {
         ArgumentOutOfRangeException.ThrowIfZero(frame.Length);

@@ -27,6 +27,8 @@ internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITr
 
     public bool CarriesVersions => true;
 
+    public bool ReportsConnections => true;
+
     public void Send(ulong peer, ReadOnlySpan<byte> frame)
     {
         if (!process.IsAlive || IsStopped)

@@ -1,0 +1,64 @@
+namespace Kvorum.Node.Tests;
+
+/// <summary>
+/// A follower hears the leader before its own connection to the leader is up, after a start or a broken connection.
+/// What it sent then would be lost, and neither a write nor a transfer is sent twice.
+/// </summary>
+public sealed class LeaderLinkTests
+{
+    private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData("write", true)]
+    [InlineData("write", false)]
+    [InlineData("transfer", true)]
+    [InlineData("transfer", false)]
+    public async Task A_request_waits_until_its_node_can_reach_the_leader(string kind, bool isAfterStart)
+    {
+        await using var cluster = await TestCluster.StartAsync(3, options => options with { ElectionTicks = 400 });
+        var leader = await cluster.LeaderAsync();
+        var id = cluster.Nodes.First(node => node != leader).Status.Node;
+        cluster.Network.Disconnect(from: id, to: leader.Status.Node);
+        if (isAfterStart)
+        {
+            await cluster.StopAsync(id);
+            cluster.Start(id);
+            await TestCluster.UntilAsync("a leader on the follower", () => cluster[id].Status.Leader is not null);
+        }
+
+        var follower = cluster[id];
+        Task RequestAsync(TimeSpan timeout) => kind == "write"
+            ? follower.ProposeAsync(TestCluster.PutOf("key", "value"), timeout, Cancel)
+            : follower.TransferLeadershipAsync(id, timeout, Cancel);
+
+        var patient = RequestAsync(TestCluster.Patience);
+        await Assert.ThrowsAsync<NoLeaderException>(() => RequestAsync(TimeSpan.FromMilliseconds(500)));
+
+        cluster.Network.Heal();
+        await patient;
+        if (kind == "write")
+        {
+            Assert.Equal("value", await TestCluster.GetAsync(leader, "key"));
+        }
+        else
+        {
+            Assert.Same(follower, await cluster.LeaderAsync());
+        }
+    }
+
+    [Fact]
+    public async Task A_follower_forwards_over_a_transport_that_reports_no_connections()
+    {
+        await using var cluster = new TestCluster(3, options => options with { ElectionTicks = 400 });
+        cluster.Network.ReportsConnections = false;
+        for (var node = 1UL; node <= 3; node++)
+        {
+            cluster.Start(node);
+        }
+
+        var follower = await cluster.FollowerAsync();
+        await TestCluster.PutAsync(follower, "key", "value");
+
+        Assert.Equal("value", await TestCluster.GetAsync(follower, "key"));
+    }
+}
