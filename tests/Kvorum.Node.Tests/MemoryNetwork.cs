@@ -146,8 +146,8 @@ internal sealed class MemoryNetwork
 
         if (isBoth && ReportsConnections)
         {
+            other.Connected(one.Node); // First, as in the real transport: the dialler may send as soon as it knows.
             gate.Connected(peer);
-            other.Connected(one.Node);
         }
 
         return true;
