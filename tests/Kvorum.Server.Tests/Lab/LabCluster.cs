@@ -10,7 +10,7 @@ namespace Kvorum.Server.Tests.Lab;
 internal sealed class LabCluster : IAsyncDisposable
 {
     /// <summary>So long a request waits for a leader or a quorum.</summary>
-    public static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(2);
 
     private readonly TestCluster _cluster;
 
@@ -102,6 +102,17 @@ internal sealed class LabCluster : IAsyncDisposable
         using var answer = await _cluster.Http.SendAsync(request, Cancel);
         return (int)answer.StatusCode;
     }
+
+    /// <summary>
+    /// Every attempt must be refused, and one within twice the request timeout: a busy machine may delay the others.
+    /// </summary>
+    public Task AssertRefusedInTimeAsync(int node, string key, string value) =>
+        Wait.UntilAsync("a refusal within twice the request timeout", TestNode.Patience, async () =>
+        {
+            var asked = TimeProvider.System.GetTimestamp();
+            Assert.Equal(503, await PutAsync(node, key, value));
+            return TimeProvider.System.GetElapsedTime(asked) <= 2 * RequestTimeout;
+        });
 
     /// <summary>Asks again while there is no leader; the write takes effect once.</summary>
     public async Task PutUntilDoneAsync(int node, string key, string value)

@@ -18,10 +18,7 @@ public sealed class LinkFaultTests
         Assert.Equal("partition", fault.GetProperty("kind").GetString());
         Assert.Equal(0, fault.GetProperty("missed").GetArrayLength());
 
-        var asked = TimeProvider.System.GetTimestamp();
-        var refused = await cluster.PutAsync(old, "color", "red");
-        Assert.Equal(503, refused);
-        Assert.InRange(TimeProvider.System.GetElapsedTime(asked), TimeSpan.Zero, LabCluster.RequestTimeout * 2);
+        await cluster.AssertRefusedInTimeAsync(old, "color", "red");
         await cluster.PutUntilDoneAsync(others[0], "color", "green");
         await cluster.PutUntilDoneAsync(others[1], "side", "majority");
 

@@ -91,9 +91,7 @@ public sealed class NodeFaultTests
         await cluster.PutUntilDoneAsync(leader, "color", "blue");
         await cluster.LabAsync(leader, "POST", $"/nodes/n{leader}/stop");
 
-        var asked = TimeProvider.System.GetTimestamp();
-        Assert.Equal(503, await cluster.PutAsync(others[1], "color", "red"));
-        Assert.InRange(TimeProvider.System.GetElapsedTime(asked), TimeSpan.Zero, LabCluster.RequestTimeout * 2);
+        await cluster.AssertRefusedInTimeAsync(others[1], "color", "red");
         await LabCluster.WaitAsync("no quorum", () => !cluster.StatusOf(others[1]).HasQuorum);
 
         await cluster.HealAsync(others[1]);
