@@ -62,8 +62,10 @@ public sealed class ReleasedBuildTests
 
         async Task<string> RunAsync(string line, int exitCode)
         {
-            using var run = await KvorumProcess.RunAsync([.. line.Split(' '), "--endpoints", url, "--timeout", "25s"]);
-            Assert.True(run.ExitCode == exitCode, $"{line}: {run.ExitCode} {run.Errors}");
+            // The timeout includes the node's start, and the released build is not native.
+            using var run = KvorumProcess.Start([.. line.Split(' '), "--endpoints", url, "--timeout", "90s"]);
+            var found = await run.WaitForExitAsync(4 * Wait.Usual);
+            Assert.True(found == exitCode, $"{line}: {found} {run.Errors}");
             return run.Errors;
         }
     }
