@@ -146,7 +146,7 @@ internal sealed class MemoryNetwork
 
         if (isBoth && ReportsConnections)
         {
-            other.Connected(one.Node); // First, as in the real transport: the dialler may send as soon as it knows.
+            other.Connected(one.Node); // A real listener, too, is told before it reads the first frame.
             gate.Connected(peer);
         }
 
