@@ -44,7 +44,7 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
         await FormAsync();
         await _writer.DuringAsync(StopOneAsync);
 
-        await release.KubectlAsync("delete", "pods", "--selector=app.kubernetes.io/name=kvorum");
+        await release.DeletePodsAsync(0, 1, 2);
         Assert.All(release.Kubelet.Faults, fault => Assert.Contains("was deleted", fault, StringComparison.Ordinal));
         release.Kubelet.Faults.Clear();
 
@@ -194,7 +194,7 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
         await FormAsync();
         await _writer.DuringAsync(async () =>
         {
-            await release.KubectlAsync("delete", "pod", "kvorum-2"); // Its successor has data, and the restore step.
+            await release.DeletePodsAsync(2); // Its successor has data, and the restore step.
             await release.SettleAsync(3);
             await release.UpgradeAsync("--wait");
         });

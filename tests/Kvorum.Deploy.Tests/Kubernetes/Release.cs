@@ -137,7 +137,24 @@ internal sealed class Release
     public async Task LoseVolumeAsync(int pod)
     {
         await KubectlAsync("delete", "persistentvolumeclaim", "--wait=false", $"data-{NameOf(pod)}");
-        await KubectlAsync("delete", "pod", NameOf(pod));
+        await DeletePodsAsync(pod);
+    }
+
+    /// <summary>
+    /// Returns when these pods are gone. kubectl's own wait can miss that if the controller reuses the name at once.
+    /// </summary>
+    public async Task DeletePodsAsync(params int[] pods)
+    {
+        var old = await IdsAsync();
+        await KubectlAsync(["delete", "pods", "--wait=false", .. pods.Select(NameOf)]);
+        await Wait.UntilAsync("the pods to go", Patience, async () => !(await IdsAsync()).Overlaps(old), PollInterval);
+
+        async Task<HashSet<string>> IdsAsync()
+        {
+            var found = await Task.WhenAll(pods.Select(
+                pod => Kubelet.Plane.FindAsync($"/api/v1/namespaces/{Kubelet.Space}/pods/{NameOf(pod)}")));
+            return [.. found.Select(pod => (string?)pod?["metadata"]?["uid"]).OfType<string>()];
+        }
     }
 
     public Task<string?> GetAsync(int pod, string path) =>

@@ -133,7 +133,7 @@ public sealed class ReleaseTests(ControlPlane plane)
         await release.UntilAsync("a pod alone", async () => await release.GetAsync(0, "/livez") is not null);
 
         await release.UpgradeAsync("--set=replicaCount=1", "--no-hooks");
-        await release.KubectlAsync("delete", "pod", "kvorum-0");
+        await release.DeletePodsAsync(0);
 
         await release.UntilVotingAsync([0]);
         await release.HelmAsync("rollback", "kvorum", "2"); // The job needs a client certificate.
