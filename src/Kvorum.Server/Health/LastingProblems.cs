@@ -68,12 +68,22 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
 
         // A learner is expected to refuse requests while it receives and loads a large store.
         var isCatchingUp = !IsVoter && _now.Impairment is Impairment.FarBehind or Impairment.ApplyStalled;
-        return isStalled || (_now.IsRefusing && !isCatchingUp)
-            || SecondsWith((before, after) => after.Failures > before.Failures) >= ErrorSecondsMin
+        return isStalled || (_now.IsRefusing && !isCatchingUp) || SecondsFailing() >= ErrorSecondsMin
             ? new Finding(
                 Severity.Broken, Finding.RequestsFailing, $"Writes or reads sent to {Name} keep failing.",
                 "Check the disks of all voters, its log for slow requests and elections, and its CPU and network.")
             : null;
+    }
+
+    /// <summary>
+    /// If the node has found a leader and kept it, earlier failures do not count, such as those of readiness probes
+    /// after a start. During repeated elections, all count.
+    /// </summary>
+    private int SecondsFailing()
+    {
+        Sample[] sinceLeader = [.. samples.SkipWhile(sample => sample.Status.Leader is null)];
+        var counted = sinceLeader.All(sample => sample.Status.Leader is not null) ? sinceLeader : samples;
+        return counted.Zip(counted.Skip(1)).Count(pair => pair.Second.Failures > pair.First.Failures);
     }
 
     private Finding? Impaired()

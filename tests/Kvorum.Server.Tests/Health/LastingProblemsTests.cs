@@ -39,6 +39,24 @@ public sealed class LastingProblemsTests
         Assert.Empty(Find(second => second < 4 ? Busy(second) : change(Busy(second), second - 3)));
     }
 
+    /// <param name="leaders">One character per second: L if the node knows a leader.</param>
+    [Theory]
+    [InlineData("-----L", 5, false)]
+    [InlineData("---LLL", 3, false)]
+    [InlineData("--LLLL", 5, true)]
+    [InlineData("L-L--L", 5, true)]
+    [InlineData("---L--", 5, true)]
+    public void Failures_before_a_leader_was_found_are_no_problem(string leaders, int failingSeconds, bool isReported)
+    {
+        Assert.Equal(isReported ? ["requests-failing n1"] : [], Find(second => Failing(Busy(second), second)));
+
+        Sample Failing(Sample one, int second) => one with
+        {
+            Failures = Math.Min(second, failingSeconds),
+            Status = leaders[second] == 'L' ? one.Status : one.Status with { Role = NodeRole.Follower, Leader = null },
+        };
+    }
+
     [Fact]
     public void A_status_that_is_never_renewed_means_a_stalled_replica()
     {
