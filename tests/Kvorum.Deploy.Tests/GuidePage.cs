@@ -36,7 +36,8 @@ internal static partial class GuidePage
         var isRequest = line.StartsWith(Request, StringComparison.Ordinal);
         // Without a terminal curl would show its progress.
         var command = translate(parts[0].Trim()).Replace(Request, $"{Request}--silent --show-error ");
-        var isRead = isRequest && !line.Contains(" -X ", StringComparison.Ordinal);
+        var isRead = (isRequest && !line.Contains(" -X ", StringComparison.Ordinal))
+            || line.Contains(" kvorum status", StringComparison.Ordinal);
         var clock = Stopwatch.StartNew();
         while (true)
         {
