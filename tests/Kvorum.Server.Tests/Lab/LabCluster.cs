@@ -103,17 +103,6 @@ internal sealed class LabCluster : IAsyncDisposable
         return (int)answer.StatusCode;
     }
 
-    /// <summary>
-    /// Every attempt must be refused, and one within twice the request timeout: a busy machine may delay the others.
-    /// </summary>
-    public Task AssertRefusedInTimeAsync(int node, string key, string value) =>
-        Wait.UntilAsync("a refusal within twice the request timeout", TestNode.Patience, async () =>
-        {
-            var asked = TimeProvider.System.GetTimestamp();
-            Assert.Equal(503, await PutAsync(node, key, value));
-            return TimeProvider.System.GetElapsedTime(asked) <= 2 * RequestTimeout;
-        });
-
     /// <summary>Asks again while there is no leader; the write takes effect once.</summary>
     public async Task PutUntilDoneAsync(int node, string key, string value)
     {

@@ -18,7 +18,7 @@ public sealed class LinkFaultTests
         Assert.Equal("partition", fault.GetProperty("kind").GetString());
         Assert.Equal(0, fault.GetProperty("missed").GetArrayLength());
 
-        await cluster.AssertRefusedInTimeAsync(old, "color", "red");
+        Assert.Equal(503, await cluster.PutAsync(old, "color", "red"));
         await cluster.PutUntilDoneAsync(others[0], "color", "green");
         await cluster.PutUntilDoneAsync(others[1], "side", "majority");
 

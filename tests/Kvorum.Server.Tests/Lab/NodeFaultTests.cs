@@ -91,7 +91,7 @@ public sealed class NodeFaultTests
         await cluster.PutUntilDoneAsync(leader, "color", "blue");
         await cluster.LabAsync(leader, "POST", $"/nodes/n{leader}/stop");
 
-        await cluster.AssertRefusedInTimeAsync(others[1], "color", "red");
+        Assert.Equal(503, await cluster.PutAsync(others[1], "color", "red"));
         await LabCluster.WaitAsync("no quorum", () => !cluster.StatusOf(others[1]).HasQuorum);
 
         await cluster.HealAsync(others[1]);

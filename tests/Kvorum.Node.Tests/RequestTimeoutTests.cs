@@ -1,0 +1,67 @@
+using Kvorum.Kv;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Kvorum.Node.Tests;
+
+/// <summary>Three nodes run on the test's thread and clock, so a busy machine cannot change the result.</summary>
+public sealed class RequestTimeoutTests : IAsyncDisposable
+{
+    private readonly TestCluster _cluster = new(3);
+    private readonly HandExecutor _executor = new();
+    private readonly TestClock _clock = new();
+    private readonly KvorumNode[] _nodes;
+
+    public RequestTimeoutTests() => _nodes = [Open(1), Open(2), Open(3)];
+
+    private TimeSpan TickInterval => _cluster.OptionsOf(1).TickInterval;
+
+    /// <summary>The timeouts are below and above the election timeout of 100 ticks.</summary>
+    public static MatrixTheoryData<NodeRole, string, int> Requests =>
+        new([NodeRole.Leader, NodeRole.Follower], ["write", "read"], [50, 400]);
+
+    [Theory]
+    [MemberData(nameof(Requests))]
+    public async Task A_node_that_has_just_lost_the_majority_fails_a_request_by_its_timeout(
+        NodeRole role, string kind, int timeoutTicks)
+    {
+        Assert.True(TickUntil(2_000, () => _nodes.All(node => node.Status is { Leader: not null, HasQuorum: true })));
+        var isolated = _nodes.First(node => node.Status.Role == role);
+        _cluster.Network.Silence(isolated.Status.Node);
+
+        var (timeout, cancel) = (timeoutTicks * TickInterval, TestContext.Current.CancellationToken);
+        Task request = kind == "write"
+            ? isolated.ProposeAsync(TestCluster.PutOf("key", "value"), timeout, CancellationToken.None)
+            : isolated.ReadAsync(
+                new RangeQuery("key"u8.ToArray(), default), Consistency.Linearizable, timeout, CancellationToken.None);
+
+        // A deadline is rounded up to the next tick. The clock then stands still, so no later deadline is reached.
+        TickUntil(timeoutTicks + 1, () => request.IsCompleted);
+        await Assert.ThrowsAnyAsync<KvorumException>(() => request.WaitAsync(TestCluster.Patience, cancel));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var node in _nodes)
+        {
+            await node.StopAsync(TimeSpan.Zero);
+        }
+
+        await _cluster.DisposeAsync();
+    }
+
+    private KvorumNode Open(ulong node) => KvorumNode.Open(
+        _cluster.OptionsOf(node), _cluster.Network.PortOf(node), new MemoryDisk(), _executor, _clock, seed: node,
+        newIncarnation: node, NullLoggerFactory.Instance);
+
+    private bool TickUntil(int ticksMax, Func<bool> condition)
+    {
+        for (var tick = 0; tick < ticksMax && !condition(); tick++)
+        {
+            _clock.Advance(TickInterval);
+            _executor.WakeTickers();
+            _executor.Run();
+        }
+
+        return condition();
+    }
+}
