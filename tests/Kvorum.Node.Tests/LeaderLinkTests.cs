@@ -2,7 +2,7 @@ namespace Kvorum.Node.Tests;
 
 /// <summary>
 /// A follower hears the leader before its own connection to the leader is up, after a start or a broken connection.
-/// What it sent then would be lost, and neither a write nor a transfer is sent twice.
+/// What it sent then would be lost, and no write, transfer or membership change is sent twice.
 /// </summary>
 public sealed class LeaderLinkTests
 {
@@ -13,6 +13,7 @@ public sealed class LeaderLinkTests
     [InlineData("write", false)]
     [InlineData("transfer", true)]
     [InlineData("transfer", false)]
+    [InlineData("membership change", true)]
     public async Task A_request_waits_until_its_node_can_reach_the_leader(string kind, bool isAfterStart)
     {
         await using var cluster = await TestCluster.StartAsync(3, options => options with { ElectionTicks = 400 });
@@ -27,9 +28,12 @@ public sealed class LeaderLinkTests
         }
 
         var follower = cluster[id];
-        Task RequestAsync(TimeSpan timeout) => kind == "write"
-            ? follower.ProposeAsync(TestCluster.PutOf("key", "value"), timeout, Cancel)
-            : follower.TransferLeadershipAsync(id, timeout, Cancel);
+        Task RequestAsync(TimeSpan timeout) => kind switch
+        {
+            "write" => follower.ProposeAsync(TestCluster.PutOf("key", "value"), timeout, Cancel),
+            "transfer" => follower.TransferLeadershipAsync(id, timeout, Cancel),
+            _ => follower.ChangeMembersAsync(MemberTests.Add(4), isDryRun: false, timeout, Cancel),
+        };
 
         var patient = RequestAsync(TestCluster.Patience);
         await Assert.ThrowsAsync<NoLeaderException>(() => RequestAsync(TimeSpan.FromMilliseconds(500)));
@@ -40,9 +44,13 @@ public sealed class LeaderLinkTests
         {
             Assert.Equal("value", await TestCluster.GetAsync(leader, "key"));
         }
-        else
+        else if (kind == "transfer")
         {
             Assert.Same(follower, await cluster.LeaderAsync());
+        }
+        else
+        {
+            await TestCluster.UntilAsync("the new member", () => leader.Status.Members.Any(one => one.Node == 4));
         }
     }
 

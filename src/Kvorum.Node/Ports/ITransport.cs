@@ -14,8 +14,8 @@ public interface ITransport
     bool CarriesVersions => false;
 
     /// <summary>
-    /// Whether <see cref="PeerGate.Connected"/> is called for every connection. A follower then holds writes until it
-    /// is connected to the leader, instead of sending them to be dropped.
+    /// Whether <see cref="PeerGate.Connected"/> is called for every connection. A follower then holds writes,
+    /// membership changes and transfers until it is connected to the leader, instead of sending them to be dropped.
     /// </summary>
     bool ReportsConnections => false;
 
