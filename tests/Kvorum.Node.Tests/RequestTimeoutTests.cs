@@ -6,6 +6,8 @@ namespace Kvorum.Node.Tests;
 /// <summary>Three nodes run on the test's thread and clock, so a busy machine cannot change the result.</summary>
 public sealed class RequestTimeoutTests : IAsyncDisposable
 {
+    private const int ShortTimeoutTicks = 50;
+
     private readonly TestCluster _cluster = new(3);
     private readonly HandExecutor _executor = new();
     private readonly TestClock _clock = new();
@@ -15,9 +17,9 @@ public sealed class RequestTimeoutTests : IAsyncDisposable
 
     private TimeSpan TickInterval => _cluster.OptionsOf(1).TickInterval;
 
-    /// <summary>The timeouts are below and above the election timeout of 100 ticks.</summary>
+    /// <summary>With the long timeout, a new term can fail the request first.</summary>
     public static MatrixTheoryData<NodeRole, string, int> Requests =>
-        new([NodeRole.Leader, NodeRole.Follower], ["write", "read"], [50, 400]);
+        new([NodeRole.Leader, NodeRole.Follower], ["write", "read"], [ShortTimeoutTicks, 400]);
 
     [Theory]
     [MemberData(nameof(Requests))]
@@ -34,8 +36,10 @@ public sealed class RequestTimeoutTests : IAsyncDisposable
             : isolated.ReadAsync(
                 new RangeQuery("key"u8.ToArray(), default), Consistency.Linearizable, timeout, CancellationToken.None);
 
+        Assert.False(TickUntil(ShortTimeoutTicks, () => request.IsCompleted));
+
         // A deadline is rounded up to the next tick. The clock then stands still, so no later deadline is reached.
-        TickUntil(timeoutTicks + 1, () => request.IsCompleted);
+        TickUntil(timeoutTicks - ShortTimeoutTicks + 1, () => request.IsCompleted);
         await Assert.ThrowsAnyAsync<KvorumException>(() => request.WaitAsync(TestCluster.Patience, cancel));
     }
 

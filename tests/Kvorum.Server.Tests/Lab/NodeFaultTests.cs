@@ -82,7 +82,7 @@ public sealed class NodeFaultTests
     }
 
     [Fact]
-    public async Task Without_a_majority_writes_fail_in_time_and_nothing_is_missing_when_it_is_back()
+    public async Task Without_a_majority_writes_fail_and_nothing_is_missing_when_it_is_back()
     {
         await using var cluster = await LabCluster.StartAsync();
         var leader = await cluster.LeaderAsync();
