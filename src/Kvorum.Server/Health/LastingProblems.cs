@@ -76,8 +76,8 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
     }
 
     /// <summary>
-    /// If the node has found a leader and kept it, earlier failures do not count, such as those of readiness probes
-    /// after a start. During repeated elections, all count.
+    /// If the samples begin without a leader and the node has kept the one it found, earlier failures do not count.
+    /// Readiness probes cause such failures after every start.
     /// </summary>
     private int SecondsFailing()
     {

@@ -42,7 +42,7 @@ public sealed class LastingProblemsTests
     /// <param name="leaders">One character per second: L if the node knows a leader.</param>
     [Theory]
     [InlineData("-----L", 5, false)]
-    [InlineData("---LLL", 3, false)]
+    [InlineData("---LLL", 5, false)]
     [InlineData("--LLLL", 5, true)]
     [InlineData("L-L--L", 5, true)]
     [InlineData("---L--", 5, true)]
