@@ -207,8 +207,15 @@ public sealed class UndoTests : IDisposable
     {
         var leader = await cluster.LeaderAsync();
         using var client = new KvorumClient(leader.ClientUrl);
-        await client.PutAsync("p/a", "old");
-        await client.PutAsync("z", "so that time passes");
+        var written = await client.PutAsync("p/a", "old");
+
+        // A node dates a write when it applies it, and a follower may do that after the response.
+        foreach (var node in cluster.Nodes)
+        {
+            await Wait.UntilAsync($"the time of the write on {node.Name}", Wait.Usual, async () =>
+                await node.SendAsync(HttpMethod.Get, $"/v1/revision?at={written}") is (200, _));
+        }
+
         var (to, follower) = (DateTimeOffset.UtcNow, cluster.Nodes.First(node => node != leader));
         follower.Kill();
         follower.Start();
