@@ -18,11 +18,13 @@ internal sealed class LiveCredentials : IDisposable
     private readonly ILogger? _logger;
     private readonly ITimer? _timer;
     private readonly Lock _lookLock = new();
+    private readonly Lock _disposeLock = new();
     private readonly ConcurrentDictionary<OpenConnection, bool> _connections = new();
     private volatile TlsCredentials _now;
     private PemTexts? _texts;
     private string? _problem;
     private bool _isProblemTold;
+    private bool _isDisposed;
 
     /// <summary>Credentials that stay as they are.</summary>
     public LiveCredentials(TlsFiles files, TlsFlags flags, TlsCredentials now)
@@ -60,7 +62,15 @@ internal sealed class LiveCredentials : IDisposable
     /// <summary>Whoever connects must show a certificate: with etcd, too, the file of who vouches says so.</summary>
     public bool DemandsCertificate => Files.DemandsCertificate || Files.TrustedCaPath is not null;
 
-    public void Dispose() => _timer?.Dispose();
+    /// <summary>A reload that is still reading its files then logs nothing, since the logger may be disposed.</summary>
+    public void Dispose()
+    {
+        _timer?.Dispose();
+        lock (_disposeLock)
+        {
+            _isDisposed = true;
+        }
+    }
 
     /// <summary>Closes a connection if its certificate is revoked, or its CA leaves the trust file.</summary>
     /// <param name="check">Has accepted the other end in a handshake.</param>
@@ -116,17 +126,25 @@ internal sealed class LiveCredentials : IDisposable
                 }
             }
 
-            if (texts != _texts)
+            lock (_disposeLock)
             {
-                (_texts, _now) = (texts, now);
-                Tell(now, time);
-                foreach (var (connection, _) in _connections)
+                if (_isDisposed)
                 {
-                    connection.Recheck();
+                    return;
                 }
-            }
 
-            Report(problems.Count == 0 ? null : string.Join(' ', problems));
+                if (texts != _texts)
+                {
+                    (_texts, _now) = (texts, now);
+                    Tell(now, time);
+                    foreach (var (connection, _) in _connections)
+                    {
+                        connection.Recheck();
+                    }
+                }
+
+                Report(problems.Count == 0 ? null : string.Join(' ', problems));
+            }
         }
         finally
         {

@@ -46,6 +46,23 @@ public sealed class LiveCredentialsTests : IDisposable
     }
 
     [Fact]
+    public void A_reload_that_ends_after_disposal_logs_nothing()
+    {
+        var clock = new TestClock { HoldsTimers = true };
+        var credentials = new LiveCredentials(_ours.Issue("node", name: "first"), TlsFlags.Clients, _logs, clock);
+        _ours.Issue("node", name: "second");
+        clock.FireTimers();
+        string[] before = [.. _logs.Messages];
+        Assert.Contains(before, line => line.Contains("CN=second", StringComparison.Ordinal));
+
+        _ours.Issue("node", name: "third");
+        credentials.Dispose();
+        clock.FireTimers();
+
+        Assert.Equal(before, _logs.Messages);
+    }
+
+    [Fact]
     public async Task A_new_authority_counts_from_the_next_handshake_on()
     {
         using var next = new TestCertificates("Next CA");
