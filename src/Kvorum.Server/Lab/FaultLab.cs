@@ -264,7 +264,7 @@ internal sealed class FaultLab : IDisposable
 
     private void KeepUp()
     {
-        if (_transport is not { } transport || _context is not { } context)
+        if (_transport is not { } transport || _context is not { } context || _news is null)
         {
             return;
         }
