@@ -79,8 +79,7 @@ public sealed class ReplacedClusterTests
             await server.StopAsync();
         }
 
-        var returned = await Task.WhenAll(images.Select(image => KvorumServer.StartAsync(image, cluster.Logs, Cancel)));
-        cluster.Servers.AddRange(returned);
+        var returned = await Task.WhenAll(images.Select(cluster.StartAsync));
 
         var messages = await Task.WhenAll(returned.Select(one => one.Removed)).WaitAsync(TestNode.Patience, Cancel);
         Assert.All(messages, message => Assert.Contains("was removed", message, StringComparison.Ordinal));
@@ -137,14 +136,13 @@ public sealed class ReplacedClusterTests
     public async Task A_removed_member_that_is_forced_at_once_does_not_stop_the_leader(int removed)
     {
         await using var cluster = new TestCluster(3);
-        var servers = await Task.WhenAll(((int[])[1, 2, 3]).Select(node => KvorumServer.StartAsync(
+        var servers = await Task.WhenAll(((int[])[1, 2, 3]).Select(node => cluster.StartAsync(
             cluster.Options(node) with
             {
                 // The leader calls a removed member for 20 heartbeats.
                 HeartbeatInterval = TimeSpan.FromMilliseconds(200),
                 ElectionTimeout = TimeSpan.FromSeconds(2),
-            }, cluster.Logs, Cancel)));
-        cluster.Servers.AddRange(servers);
+            })));
         await Task.WhenAll(((int[])[1, 2, 3]).Select(node => cluster.GetUntilAsync(node, "/readyz", 200)));
         var (leader, id) = (servers[0], servers[removed - 1].Node.Status.Node);
         await TestCluster.LeadAsync(leader.Node);

@@ -66,7 +66,11 @@ internal sealed class TestCluster : IAsyncDisposable
     public async Task<KvorumServer> StartAsync(ServerOptions options)
     {
         var server = await KvorumServer.StartAsync(options, Logs, TestContext.Current.CancellationToken);
-        Servers.Add(server);
+        lock (Servers)
+        {
+            Servers.Add(server);
+        }
+
         return server;
     }
 

@@ -82,8 +82,8 @@ internal sealed class RedisServer : IAsyncDisposable
     /// <summary>Sends STOP or CONT.</summary>
     public async Task SignalAsync(string signal)
     {
-        using var kill = Process.Start(
-            "kill", [$"-{signal}", (_process?.Id ?? 0).ToString(CultureInfo.InvariantCulture)]);
+        Assert.NotNull(_process);
+        using var kill = Process.Start("kill", [$"-{signal}", _process.Id.ToString(CultureInfo.InvariantCulture)]);
         await kill.WaitForExitAsync(Cancel);
         Assert.Equal(0, kill.ExitCode);
     }

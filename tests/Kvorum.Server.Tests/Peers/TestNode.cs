@@ -173,5 +173,8 @@ internal sealed class RecordingLoggers : ILoggerFactory, ILogger
         _added.Release();
     }
 
-    public void Dispose() => _added.Dispose();
+    /// <summary>Logging goes on afterwards: an exception in a timer or thread would end the test process.</summary>
+    public void Dispose()
+    {
+    }
 }
