@@ -143,6 +143,11 @@ public sealed class ClusterDirectoryTests : IDisposable
                     (await http.GetFromJsonAsync<JsonElement>($"http://127.0.0.1:{ports.Client}/"))
                     .GetProperty("status").GetProperty("may_vote").GetBoolean());
             }
+
+            // A node votes from the first of the two log entries that promote it, but the cluster needs a majority of
+            // the old voters until the second is committed. Each of these writes follows one of those entries.
+            await cluster.PutAsync("promotion", "begun");
+            await cluster.PutAsync("promotion", "done");
         }
         catch (Exception e)
         {
