@@ -126,6 +126,27 @@ public sealed class DeletedRangeTests : IDisposable
         Assert.Equal(isForgotten, SkippedKeys() == runs * 130);
     }
 
+    [Fact]
+    public void Deleted_keys_count_as_work_until_scans_skip_them()
+    {
+        Set(0, 4_000, exists: true);
+        Publish();
+        Set(0, 4_000, exists: false);
+        Publish();
+        Assert.Equal(4_000 / 16, WorkOfDeletingAll());
+
+        Assert.Empty(ScanNewest(0, 4_000));
+        Publish();
+        Assert.InRange(WorkOfDeletingAll(), 0, 1);
+
+        long WorkOfDeletingAll()
+        {
+            using var view = _engine.OpenView();
+            var delete = new DeleteRange(KeyOf(0), KeyOf(4_000));
+            return WorkEstimate.Of(delete, view, QuotaState.Empty, long.MaxValue).Units;
+        }
+    }
+
     private byte[] KeyOf(int key) => Encoding.ASCII.GetBytes($"{key:D7}".PadRight(_keyBytes));
 
     private void Set(int first, int count, bool exists)

@@ -17,6 +17,9 @@ internal sealed class CuttingProxy : IDisposable
 
     public int Port => ((IPEndPoint)_listener.LocalEndpoint).Port;
 
+    /// <summary>Runs before each received piece is forwarded, in both directions.</summary>
+    public Func<ReadOnlyMemory<byte>, Task> BeforeForwarding { get; init; } = _ => Task.CompletedTask;
+
     /// <summary>Counts both directions.</summary>
     public void CutAfter(long bytes) => Interlocked.Exchange(ref _bytesLeft, bytes);
 
@@ -44,6 +47,7 @@ internal sealed class CuttingProxy : IDisposable
         var buffer = new byte[64 << 10];
         while (await from.ReadAsync(buffer) is > 0 and var count && Interlocked.Add(ref _bytesLeft, -count) >= 0)
         {
+            await BeforeForwarding(buffer.AsMemory(0, count));
             await to.WriteAsync(buffer.AsMemory(0, count));
         }
     }

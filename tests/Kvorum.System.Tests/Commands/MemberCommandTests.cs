@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Kvorum.SystemTests.Archive;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Commands;
@@ -82,6 +83,31 @@ public sealed class MemberCommandTests
 
         Task<KvorumProcess> PruneAsync(params string[] names) =>
             KvorumProcess.RunAsync(["member", "prune", .. names, "--endpoints", leader.ClientUrl]);
+    });
+
+    [Fact]
+    public Task Prune_says_where_it_stopped() => Cluster.RunAsync(1, async cluster =>
+    {
+        var leader = await cluster.LeaderAsync();
+        foreach (var name in (string[])["first", "second"])
+        {
+            await JsonAsync(
+                cluster, "member", "add", name, "--peer-url", cluster.Add(existing: true).PeerUrl, "--learner",
+                "--wait", "false");
+        }
+
+        // Another operator removes the second member just before the command does.
+        using var proxy = new CuttingProxy(new Uri(leader.ClientUrl).Port)
+        {
+            BeforeForwarding = piece => piece.Span.StartsWith("DELETE /v1/members/second"u8)
+                ? leader.SendAsync(HttpMethod.Delete, "/v1/members/second")
+                : Task.CompletedTask,
+        };
+        using var prune = await KvorumProcess.RunAsync(
+            ["member", "prune", "first", "second", "--endpoints", $"http://127.0.0.1:{proxy.Port}"]);
+
+        Assert.Equal(1, prune.ExitCode);
+        Assert.Contains("Removed first, and stopped at second.", prune.Errors, StringComparison.Ordinal);
     });
 
     private static IEnumerable<string?> Names(JsonElement document, string list) =>
