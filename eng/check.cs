@@ -118,6 +118,11 @@ var skipped = tests.FindAll(test => test.Outcome == "NotExecuted" && !passedName
 var failed = tests.FindAll(test => test.Outcome is not ("Passed" or "NotExecuted"));
 failed.AddRange(skipped.Where(test => isCi && test.Message?.Contains(ExpectedSkip) != true));
 List("tests that no step has run", skipped);
+foreach (var run in runs.Where(run => run.Outcome == StepRun.Failed))
+{
+    Console.WriteLine($"== from the output of {run.Name}\n{string.Join('\n', Excerpt(run.Log))}");
+}
+
 List("failed tests", failed);
 var passed = tests.Count(test => test.Outcome == "Passed");
 var failedSteps = runs.Count(run => run.Outcome == StepRun.Failed) + (stop.IsCancellationRequested ? 1 : 0);
@@ -148,8 +153,7 @@ async Task RunAfterAsync(Step step, Task[] earlier)
     {
         Console.WriteLine($"== {step.Name}: started");
         var run = await RunAsync(step);
-        var log = ReadResult($"{step.Name}.log");
-        Console.WriteLine($"== {step.Name}: output\n{log}== {step.Name}: {run.Outcome}, {run.Wall:F0} s");
+        Console.WriteLine($"== {step.Name}: output\n{run.Log}== {step.Name}: {run.Outcome}, {run.Wall:F0} s");
         runs.Enqueue(run);
     }
 }
@@ -174,7 +178,8 @@ async Task<StepRun> RunAsync(Step step)
 
     var cpu = Number(ReadResult($"{step.Name}.ticks")) / TicksPerSecond;
     var outcome = process.ExitCode == 0 ? "ok" : process.ExitCode == LacksTool && !isCi ? "skipped" : StepRun.Failed;
-    return new StepRun(step.Name, outcome, began, total.Elapsed.TotalSeconds - began, cpu);
+    var log = ReadResult($"{step.Name}.log");
+    return new StepRun(step.Name, outcome, began, total.Elapsed.TotalSeconds - began, cpu, log);
 }
 
 string ReadResult(string name) => results.GetFiles(name) is [var file] ? File.ReadAllText(file.FullName) : "";
@@ -187,6 +192,16 @@ static double Number(string text) => double.TryParse(text, CultureInfo.Invariant
 static double MachineCpuSeconds() => File.ReadLines("/proc/stat").First()
     .Split(' ', StringSplitOptions.RemoveEmptyEntries)[1..8]
     .Where((_, i) => i is not (3 or 4)).Sum(Number) / TicksPerSecond;
+
+// A test process that crashes leaves no results, only its exit code and error output. Exit code 2 is for failed tests.
+static string[] Excerpt(string log)
+{
+    const int LinesMax = 25;
+    var lines = log.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+    var crash = Array.FindIndex(lines, line => line.StartsWith("Unhandled exception", StringComparison.Ordinal)
+        || (line.StartsWith("Exit code: ", StringComparison.Ordinal) && line != "Exit code: 2"));
+    return [.. crash >= 0 ? lines.Skip(crash - 1).Take(LinesMax) : lines.TakeLast(LinesMax)];
+}
 
 static void List(string title, List<TestRun> tests)
 {
@@ -207,7 +222,7 @@ static void List(string title, List<TestRun> tests)
 internal sealed record Step(string Name, string[] After, bool IsBackground = false, bool IsLong = false);
 
 /// <summary>Times are in seconds.</summary>
-internal sealed record StepRun(string Name, string Outcome, double Start, double Wall, double Cpu)
+internal sealed record StepRun(string Name, string Outcome, double Start, double Wall, double Cpu, string Log)
 {
     public const string Failed = "FAILED";
 }
