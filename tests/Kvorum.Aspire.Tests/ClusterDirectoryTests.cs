@@ -144,10 +144,16 @@ public sealed class ClusterDirectoryTests : IDisposable
                     .GetProperty("status").GetProperty("may_vote").GetBoolean());
             }
 
-            // A node votes from the first of the two log entries that promote it, but the cluster needs a majority of
-            // the old voters until the second is committed. Each of these writes follows one of those entries.
-            await cluster.PutAsync("promotion", "begun");
-            await cluster.PutAsync("promotion", "done");
+            // A node votes as soon as its promotion begins, but the cluster needs a majority of the old voters until
+            // it is committed. Only then does the leader accept another change, also in a dry run.
+            await Wait.UntilAsync("the end of the promotion", Wait.Usual, async () =>
+            {
+                using var trial = await http.PostAsJsonAsync(
+                    $"http://127.0.0.1:{directory.Ports[0].Client}/v1/members?dryRun=true",
+                    new { name = "trial", peerUrl = "http://127.0.0.1:1", learner = true });
+                return trial.IsSuccessStatusCode
+                    && (await trial.Content.ReadFromJsonAsync<JsonElement>()).GetProperty("allowed").GetBoolean();
+            });
         }
         catch (Exception e)
         {

@@ -98,6 +98,10 @@ public sealed class ReleaseTests(ControlPlane plane)
         await release.UpgradeAsync("--set=replicaCount=3", "--wait");
         var members = await release.SettleAsync(3);
 
+        // The last promotion needs pod 0 until it is committed. Only then does the leader accept another change.
+        await release.UntilAsync("the end of the promotion", async () =>
+            await release[0].Container.ExecAsync(["kvorum", "member", "remove", "kvorum-2", "--dry-run"]) is (0, _));
+
         // Pod 0 finds no cluster, and must neither form one nor wait for one for ever.
         await Task.WhenAll(release.StopAsync(0), release.StopAsync(1), release.StopAsync(2));
         await release.LoseVolumeAsync(0);
