@@ -46,7 +46,7 @@ public sealed class LiveCredentialsTests : IDisposable
     }
 
     [Fact]
-    public void A_reload_that_ends_after_disposal_logs_nothing()
+    public void A_timer_that_fires_after_disposal_logs_nothing()
     {
         var clock = new TestClock { HoldsTimers = true };
         var credentials = new LiveCredentials(_ours.Issue("node", name: "first"), TlsFlags.Clients, _logs, clock);
