@@ -101,6 +101,28 @@ public sealed class ClusterDirectoryTests : IDisposable
     private static async Task HasColourAsync(KvorumClient client) =>
         Assert.Equal("red", (await client.GetAsync("colour"))?.Text);
 
+    /// <summary>
+    /// A node votes as soon as its promotion begins. The cluster survives the loss of another node only once that
+    /// promotion is committed, and the promoted node has stored it.
+    /// </summary>
+    private static async Task UntilPromotedAsync(HttpClient http, IReadOnlyList<NodePorts> nodes)
+    {
+        string[] urls = [.. nodes.Select(ports => $"http://127.0.0.1:{ports.Client}/v1/members")];
+        await Wait.UntilAsync("the leader to allow another change", Wait.Usual, async () =>
+        {
+            using var trial = await http.PostAsJsonAsync(
+                $"{urls[0]}?dryRun=true", new { name = "trial", peerUrl = "http://127.0.0.1:1", learner = true });
+            return trial.IsSuccessStatusCode
+                && (await trial.Content.ReadFromJsonAsync<JsonElement>()).GetProperty("allowed").GetBoolean();
+        });
+
+        // Only the leader reports how far the members are behind.
+        await Wait.UntilAsync("every node to store the leader's log", Wait.Usual, async () =>
+            (await Task.WhenAll(urls.Select(url => http.GetFromJsonAsync<JsonElement>($"{url}?consistency=local"))))
+                .Any(report => report.GetProperty("members").EnumerateArray().All(member =>
+                    member.TryGetProperty("entriesBehind", out var behind) && behind.GetInt64() == 0)));
+    }
+
     private static KvorumClient Connect(IEnumerable<NodePorts> nodes) => new(KvorumClientOptions.Parse(
         $"{string.Join(',', nodes.Select(ports => $"127.0.0.1:{ports.Client}"))};Timeout=60s"));
 
@@ -144,16 +166,7 @@ public sealed class ClusterDirectoryTests : IDisposable
                     .GetProperty("status").GetProperty("may_vote").GetBoolean());
             }
 
-            // A node votes as soon as its promotion begins, but the cluster needs a majority of the old voters until
-            // it is committed. Only then does the leader accept another change, also in a dry run.
-            await Wait.UntilAsync("the end of the promotion", Wait.Usual, async () =>
-            {
-                using var trial = await http.PostAsJsonAsync(
-                    $"http://127.0.0.1:{directory.Ports[0].Client}/v1/members?dryRun=true",
-                    new { name = "trial", peerUrl = "http://127.0.0.1:1", learner = true });
-                return trial.IsSuccessStatusCode
-                    && (await trial.Content.ReadFromJsonAsync<JsonElement>()).GetProperty("allowed").GetBoolean();
-            });
+            await UntilPromotedAsync(http, directory.Ports);
         }
         catch (Exception e)
         {
