@@ -10,9 +10,9 @@ using Microsoft.Build.Framework;
 
 /// <summary>The version of a source tree. Different contents get different versions, later ones higher.</summary>
 /// <remarks>
-/// 0.4.0                               the commit tagged v0.4.0
-/// 0.4.0-dev.20261225181955.g1a2b3c4   any other commit, by its time in UTC; tags and history are not needed
-/// 0.4.0-dev.20261225183010.local1234  changes, or no git data: the newest source file's time, all names' sum
+/// 0.5.0                               the commit tagged v0.5.0
+/// 0.5.0-dev.20261225181955.g1a2b3c4   any other commit, by its time in UTC; tags and history are not needed
+/// 0.5.0-dev.20261225183010.local1234  changes, or no git data: the newest source file's time, all names' sum
 /// </remarks>
 public sealed class SourceVersion : Microsoft.Build.Utilities.Task
 {
