@@ -54,7 +54,7 @@ internal sealed class EndpointPool : IDisposable
         var endpoints = _endpoints;
         for (var i = 0; i < endpoints.Length; i++)
         {
-            if (endpoints[i].Url.Authority == leader.Authority
+            if (endpoints[i].Url.Port == leader.Port && HostOf(endpoints[i].Url) == HostOf(leader)
                 && !(endpoints[i].FailedAt is { } failed && _options.Time.GetElapsedTime(failed) < Distrust))
             {
                 _preferred = i;
@@ -81,6 +81,8 @@ internal sealed class EndpointPool : IDisposable
 
         _lookup.Dispose();
     }
+
+    private static string HostOf(Uri url) => url.Host == "localhost" ? "127.0.0.1" : url.Host;
 
     private async ValueTask<Endpoint[]> LookUpAsync(CancellationToken cancel)
     {

@@ -13,6 +13,9 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
     /// </summary>
     private const int RoundsMax = 3;
 
+    /// <summary>How many of <see cref="Nodes"/> were asked at a given endpoint.</summary>
+    public int GivenCount { get; private init; }
+
     public IEnumerable<NodeReport> Answered => Nodes.Where(node => node.Problem is null);
 
     /// <summary>How far the cluster is: the highest commit index anybody told, which is the leader's.</summary>
@@ -20,6 +23,15 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
 
     /// <summary>Entries that are committed and not yet in this node's state.</summary>
     public ulong LagOf(NodeReport node) => CommitIndex - Math.Min(CommitIndex, node.AppliedIndex);
+
+    /// <summary>A node that responded and has a peer connection to <paramref name="node"/>.</summary>
+    public NodeReport? PeerOf(NodeReport node) =>
+        Answered.FirstOrDefault(other => other.Connected.GetValueOrDefault(node.Name));
+
+    /// <summary>Why a node did not respond, and what the others know about it.</summary>
+    public string ProblemOf(NodeReport node) => PeerOf(node) is { } peer
+        ? $"{node.Problem?.TrimEnd('.')}, but {peer.Name} is connected to it"
+        : node.Problem ?? "";
 
     /// <summary>Asks the endpoints, and then whoever belongs to the same cluster.</summary>
     /// <param name="timeout">For each answer; nodes are asked side by side.</param>
@@ -89,9 +101,9 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
                 {
                     _nodes[silent] = _nodes[silent] with { Name = member.Name, NodeId = member.Id };
                 }
-                else if (client.Options.SafeAmong(urls) is [_, ..] safe)
+                else if (client.Options.SafeAmong(urls) is [_, ..])
                 {
-                    unknown.Add((safe, member));
+                    unknown.Add((urls, member));
                 }
                 else
                 {
@@ -118,24 +130,22 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
             }
 
             var found = _nodes.Skip(_givenCount).OrderBy(node => node.Name, StringComparer.Ordinal);
-            return new ClusterView([.. _nodes.Take(_givenCount), .. found], Membership());
+            return new ClusterView([.. _nodes.Take(_givenCount), .. found], Membership()) { GivenCount = _givenCount };
         }
 
-        /// <summary>
-        /// One node at all its URLs: which of them is right depends on where one asks from, as with nodes in
-        /// containers.
-        /// </summary>
-        private async Task<(NodeReport Report, MembersReport? Members)> AskAsync((Uri[] Urls, MemberReport? Member) one)
+        private Task<(NodeReport Report, MembersReport? Members)> AskAsync((Uri[] Urls, MemberReport? Member) one) =>
+            one.Member is { } member
+                ? MemberUrls.AskAsync(
+                    client.Options, member, one.Urls, (url, stop) => AskAsync(url, member, stop),
+                    answer => answer.Report.Problem is null, cancel)
+                : AskAsync(one.Urls[0], member: null, cancel);
+
+        private async Task<(NodeReport Report, MembersReport? Members)> AskAsync(
+            Uri url, MemberReport? member, CancellationToken stop)
         {
-            var answers = await Task.WhenAll(one.Urls.Select(async url =>
-            {
-                var report = NodeQuestion.AskAsync(client, url, timeout, cancel);
-                var members = AskMembersAsync(url);
-                return (Report: Expected(await report.ConfigureAwait(false), one.Member),
-                    Members: await members.ConfigureAwait(false));
-            })).ConfigureAwait(false);
-            var answered = Array.FindIndex(answers, answer => answer.Report.Problem is null);
-            return answers[Math.Max(answered, 0)];
+            var report = NodeQuestion.AskAsync(client, url, timeout, stop);
+            var members = AskMembersAsync(url, stop);
+            return (Expected(await report.ConfigureAwait(false), member), await members.ConfigureAwait(false));
         }
 
         private MembersReport? Membership() => _memberships
@@ -146,10 +156,9 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
 
         /// <summary>A node that has restarted may not have heard of a member what another one knows.</summary>
         private Uri[] UrlsOf(MemberReport member) => _memberships
-            .Select(one => one.Members.Members.FirstOrDefault(same => same.Id == member.Id)?.ClientUrls ?? [])
-            .Where(urls => urls.Count > 0)
-            .Select(urls => urls.Select(url => new Uri(url)).ToArray())
-            .FirstOrDefault() ?? [];
+            .SelectMany(one => one.Members.Members.Where(same => same.Id == member.Id)
+                .Select(same => MemberUrls.Of(same, one.Members, client.Options.Endpoints)))
+            .FirstOrDefault(urls => urls.Length > 0) ?? [];
 
         private static string? AuthorityOf(Uri? url) =>
             url is { Host: "localhost" } ? $"127.0.0.1:{url.Port}" : url?.Authority;
@@ -169,10 +178,10 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
             _ => report,
         };
 
-        private async Task<MembersReport?> AskMembersAsync(Uri endpoint)
+        private async Task<MembersReport?> AskMembersAsync(Uri endpoint, CancellationToken stop)
         {
             var call = RestRequest.Get("/v1/members?consistency=local");
-            var attempt = await client.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
+            var attempt = await client.SendToAsync(endpoint, call, timeout, stop).ConfigureAwait(false);
             if (attempt.Answer?.AccessError is { } refusal)
             {
                 _refusal = refusal;

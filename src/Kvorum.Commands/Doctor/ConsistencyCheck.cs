@@ -70,7 +70,7 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
         var areAllHere = view.Membership?.Members is { Count: > 0 } members // A node that repairs its log lists none.
             && members.All(member => nodes.Any(node => node.NodeId == member.Id));
         var silent = view.Nodes.Where(node => node.Problem is not null).ToArray();
-        var missing = (areAllHere ? [] : silent).Select(node => (node.Title, node.Problem ?? "")).ToList();
+        var missing = (areAllHere ? [] : silent).Select(node => (node.Title, view.ProblemOf(node))).ToList();
         var state = await CompareStatesAsync(nodes, cancel).ConfigureAwait(false);
         var (keys, problem) = await CompareKeysAsync(nodes, cancel).ConfigureAwait(false);
         if (problem is not null)

@@ -32,6 +32,7 @@ internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoi
         TimeSpan limit, CancellationToken cancel)
     {
         var view = await ClusterView.AskAsync(client, endpoints, limit, cancel).ConfigureAwait(false);
+        view = await RelayedStatus.AddAsync(view, client, limit, cancel).ConfigureAwait(false);
         var looks = await Task.WhenAll(view.Nodes.Select(async node =>
         {
             var notReady = NotReadyAsync(node, cancel);
@@ -52,7 +53,7 @@ internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoi
             : null;
 
     private async Task<Attempt<RestResponse>?> GetAsync(NodeReport node, string path, CancellationToken cancel) =>
-        node is { Problem: null, Endpoint: { } endpoint }
+        node is { Problem: null, Via: null, Endpoint: { } endpoint }
             ? await client.SendToAsync(endpoint, RestRequest.Get(path), timeout, cancel)
                 .ConfigureAwait(false)
             : null;

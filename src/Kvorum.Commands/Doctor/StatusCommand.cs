@@ -24,6 +24,7 @@ internal static class StatusCommand
                 : cluster.Options.Timeout;
             var view = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, timeout, cancel)
                 .ConfigureAwait(false);
+            view = await RelayedStatus.AddAsync(view, cluster, timeout, cancel).ConfigureAwait(false);
             Print(parsed.Format(), view);
             return CodeOf(view);
         });
@@ -45,7 +46,16 @@ internal static class StatusCommand
         Terminal.Output().Write(table);
         foreach (var report in view.Nodes.Where(report => report.Problem is not null))
         {
-            Console.Error.WriteLine($"{report.Title}: {report.Problem}");
+            Console.Error.WriteLine($"{report.Title}: {view.ProblemOf(report)}");
+        }
+
+        foreach (var report in view.Nodes)
+        {
+            if (report.Via is { } via)
+            {
+                Console.Error.WriteLine(
+                    $"{report.Name} is running, but its client URL does not work from here: {via.Problem}");
+            }
         }
 
         ErrorText.SuggestIfAllRefused(view.Nodes.Select(report => report.Causes));
@@ -143,7 +153,7 @@ internal static class StatusCommand
 
     private static string[] Cells(ClusterView view, NodeReport report)
     {
-        var endpoint = EndpointOf(report) ?? "-";
+        var endpoint = report.Via is { } via ? $"via {via.Member}" : EndpointOf(report) ?? "-";
         var name = report.Name.Length > 0 ? report.Name : "-";
         return report.Problem is not null
             ? [endpoint, name, "-", "-", "-", "-", "-", "-", "-", "-", report.Health]
@@ -212,6 +222,6 @@ internal static class StatusCommand
             json["rollback_possible"] = report.RequiredVersion < report.SupportedVersion;
         }
 
-        return json.WithOptional("problem", report.Problem);
+        return json.WithOptional("via", report.Via?.Member).WithOptional("problem", report.Problem);
     }
 }

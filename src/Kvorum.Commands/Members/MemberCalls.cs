@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Kvorum.Client;
+using Kvorum.Commands.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
@@ -78,17 +79,33 @@ internal sealed class MemberCalls(KvorumClient cluster)
         RestResponse answer, CancellationToken cancel)
     {
         var report = MembersAnswer.Parse(answer.Body);
-        var leader = report.Members.FirstOrDefault(member => member.IsLeader);
-        if (leader is { EntriesBehind: null, ClientUrls: [var url, ..] }
-            && Uri.TryCreate(url, UriKind.Absolute, out var address)
-            && await AskOneAsync(address, AskLeaderMax, cancel).ConfigureAwait(false) is { } better
-            && MembersAnswer.Parse(better.Body) is var fromLeader
-            && fromLeader.Leader == fromLeader.Node)
+        if (report.Members.FirstOrDefault(member => member.IsLeader) is { EntriesBehind: null } leader
+            && MemberUrls.Of(leader, report, cluster.Options.Endpoints) is var urls
+            && cluster.Options.SafeAmong(urls) is [_, ..]
+            && await MemberUrls.AskAsync(cluster.Options, leader, urls, AskAsync, found => found is not null, cancel)
+                .ConfigureAwait(false) is { } fromLeader)
         {
-            return (fromLeader, better.Body);
+            return fromLeader;
         }
 
         return (report, answer.Body);
+
+        // From here, an advertised URL may lead to another cluster or another program.
+        async Task<(MembersReport, byte[])?> AskAsync(Uri url, CancellationToken stop)
+        {
+            try
+            {
+                return await AskOneAsync(url, AskLeaderMax, stop).ConfigureAwait(false) is { Body: var body }
+                    && MembersReport.Parse(body) is var found
+                    && found.ClusterId == report.ClusterId && found.Leader == found.Node
+                    ? (found, body)
+                    : null;
+            }
+            catch (FormatException)
+            {
+                return null;
+            }
+        }
     }
 
     private async Task<RestResponse?> AskOneAsync(Uri endpoint, TimeSpan limit, CancellationToken cancel)

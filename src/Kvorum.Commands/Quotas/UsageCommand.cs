@@ -51,8 +51,9 @@ internal static class UsageCommand
             .ConfigureAwait(false);
         var nodes = view.Answered.Select(node => node.Endpoint).OfType<Uri>().ToList();
         var load = await cluster.Quotas.GetLoadAtAsync(nodes, cancel).ConfigureAwait(false);
-        var silent = view.Nodes.Where(node => node.Problem is not null && !load.Nodes.Contains(node.Name));
-        return load with { Problems = [.. silent.Select(node => $"{node.Title}: {node.Problem}"), .. load.Problems] };
+        var silent = view.Nodes.Where(node => node.Problem is not null && !load.Nodes.Contains(node.Name))
+            .Select(node => $"{node.Title}: {view.ProblemOf(node)}");
+        return load with { Problems = [.. silent, .. load.Problems] };
     }
 
     private static int Print(ParseResult parsed, StoreUsage? store, ClusterLoad? load)

@@ -46,6 +46,11 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
         return View = view;
     }
 
+    /// <summary>For display: also the status of nodes that only another node can reach.</summary>
+    public async Task<ClusterView> StatusAsync(CancellationToken cancel) =>
+        await RelayedStatus.AddAsync(await FindAsync(cancel).ConfigureAwait(false), All(), AskMax, cancel)
+            .ConfigureAwait(false);
+
     /// <summary>Sends what follows to one node.</summary>
     /// <returns>False when no node of that name answers.</returns>
     public async Task<bool> UseAsync(string? name, CancellationToken cancel)

@@ -74,13 +74,14 @@ internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks)
 
     private async Task GreetAsync(CancellationToken cancel)
     {
-        var view = await cluster.FindAsync(cancel).ConfigureAwait(false);
+        var view = await cluster.StatusAsync(cancel).ConfigureAwait(false);
         var answered = view.Answered.Count();
         var leader = view.Answered.FirstOrDefault(node => node.IsLeader)?.Name;
+        var via = view.Nodes.Select(node => node.Via?.Member).OfType<string>().FirstOrDefault();
         Console.WriteLine(answered == 0
             ? $"No node responded: {string.Join("; ", view.Nodes.Select(node => $"{node.Title}: {node.Problem}"))}. "
                 + "Each command retries."
-            : $"{answered} of {view.Nodes.Count} nodes reachable; "
+            : $"{answered} of {view.Nodes.Count} nodes reachable{(via is null ? "" : $" through {via}")}; "
                 + $"{(leader is null ? "no leader" : $"{leader} is the leader")}. 'help' lists the commands, Tab "
                 + "completes, 'quit' exits.");
         ErrorText.SuggestIfAllRefused(view.Nodes.Select(node => node.Causes));

@@ -166,7 +166,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
         [
             .. copies.Where(copy => copy.Page is null),
             .. view.Nodes.Where(node => node.Problem is not null)
-                .Select(node => new NodeCopy(node.Title, null, node.Problem)),
+                .Select(node => new NodeCopy(node.Title, null, view.ProblemOf(node))),
         ];
         var dump = StoreDump.Of(copies);
         if (dump.Copies.Count > 0)
@@ -264,7 +264,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
 
     private async Task<int> NodesAsync(CancellationToken cancel)
     {
-        var view = await cluster.FindAsync(cancel).ConfigureAwait(false);
+        var view = await cluster.StatusAsync(cancel).ConfigureAwait(false);
         StatusCommand.PrintTable(view);
         return view.Answered.Any() ? ExitCode.Done : ExitCode.Unavailable;
     }

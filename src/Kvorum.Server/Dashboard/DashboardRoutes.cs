@@ -111,7 +111,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         var nodes = context.Status.Members.Select(member => new JsonObject
         {
             ["name"] = context.Members.NameOf(member.Node),
-            ["url"] = context.Members.ClientUrlOf(member.Node),
+            ["url"] = context.Members.ClientUrlOf(member.Node, http.Request),
         });
         var failover = MemberOrigins.Of(context.Members, http.Request).Select(url => url.AbsoluteUri);
         var info = Identity();

@@ -7,6 +7,12 @@ namespace Kvorum.Server.Doctor;
 /// <summary>The response of <c>GET /</c>.</summary>
 internal sealed record StatusResponse(NodeReport Status, [property: JsonPropertyOrder(-1)] bool Ok = true);
 
+/// <summary>The response of <c>GET /v1/nodes</c>.</summary>
+internal sealed record NodesResponse(IReadOnlyList<NodeReport> Nodes);
+
+/// <summary>The member that passed on a node's status, and why the direct request failed.</summary>
+internal sealed record StatusRelay(string Member, string Problem);
+
 /// <summary>A node's status. Fields that an older node does not send keep their defaults.</summary>
 /// <remarks>The setters are for the deserializer only (see <see cref="ServerJson"/>).</remarks>
 internal sealed record NodeReport
@@ -134,6 +140,10 @@ internal sealed record NodeReport
     /// <summary>Why there is no status; null when there is one.</summary>
     [JsonIgnore]
     public string? Problem { get; set; }
+
+    /// <summary>Null if the node itself responded at <see cref="Endpoint"/>.</summary>
+    [JsonIgnore]
+    public StatusRelay? Via { get; set; }
 
     [JsonIgnore]
     public Client.FailureCauses Causes { get; set; }

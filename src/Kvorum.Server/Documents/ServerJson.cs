@@ -21,6 +21,7 @@ namespace Kvorum.Server;
 [JsonSerializable(typeof(ChangeResult))]
 [JsonSerializable(typeof(ConfStateRow))]
 [JsonSerializable(typeof(JsonArray))]
+[JsonSerializable(typeof(JsonElement))] // The addresses in a status that is passed on.
 [JsonSerializable(typeof(JsonNode))]
 [JsonSerializable(typeof(JsonObject))]
 [JsonSerializable(typeof(LabAddition))]
@@ -34,6 +35,7 @@ namespace Kvorum.Server;
 [JsonSerializable(typeof(MemberRow))]
 [JsonSerializable(typeof(MembersReport))]
 [JsonSerializable(typeof(MigrationReport))]
+[JsonSerializable(typeof(NodesResponse))]
 [JsonSerializable(typeof(ScheduledComparison))]
 [JsonSerializable(typeof(StatusResponse))]
 [JsonSerializable(typeof(UpgradeReport))]
@@ -74,7 +76,7 @@ internal sealed partial class ServerJson : JsonSerializerContext
 
     /// <summary>The status has snake_case names; all other documents have camelCase names.</summary>
     private static ServerJson ContextOf(Type type) => type == typeof(StatusResponse) || type == typeof(BackupStatus)
-        || type == typeof(ArchiveStatus)
+        || type == typeof(ArchiveStatus) || type == typeof(NodesResponse)
         ? LazyInitializer.EnsureInitialized(
             ref _snakeCase, () => new(new(Default.Options) { PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower }))
         : Default;

@@ -172,7 +172,8 @@ internal sealed class GrpcHost
         }
 
         http.Response.OnStarting(_addMigration, http.Response);
-        if (status.Leader is { } leader && leader != status.Node && _context.Members.ClientUrlOf(leader) is { } url)
+        if (status.Leader is { } leader && leader != status.Node
+            && _context.Members.ClientUrlOf(leader, http.Request) is { } url)
         {
             http.Response.Headers[KvorumMetadata.Leader] = url;
         }

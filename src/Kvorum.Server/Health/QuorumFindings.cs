@@ -38,6 +38,11 @@ internal static class QuorumFindings
             };
         }
 
+        if (Relayed(checkup) is { } relayed)
+        {
+            yield return relayed;
+        }
+
         if (hasQuorum && checkup.Answered.All(node => node.IsLasting(report => report.Leader is null)))
         {
             yield return new Finding(
@@ -113,6 +118,20 @@ internal static class QuorumFindings
                 + $"{node.Name} NEW --peer-url URL'.")
         {
             Nodes = [node.Name],
+        };
+    }
+
+    private static Finding? Relayed(Checkup checkup)
+    {
+        NodeCheckup[] nodes = [.. checkup.Answered.Where(node => node.Now.Via is not null)];
+        return nodes is not [{ Now.Via: { } via }, ..] ? null : new Finding(
+            Severity.Advice, "not-reached",
+            $"Running, but examined only through {via.Member}, without readiness, clock and sync times: "
+                + $"{string.Join("; ", nodes.Select(node => $"{Where(node)}: {node.Now.Via?.Problem}"))}.",
+            "Behind a forwarded port or a load balancer, this is expected. Otherwise check --advertise-client-urls "
+                + "and any firewalls.")
+        {
+            Nodes = [.. nodes.Select(node => node.Name)],
         };
     }
 

@@ -139,7 +139,7 @@ public sealed partial class KvorumServer
     {
         var gate = new RequestGate(
             host.Node, host.Node.Metrics, options, recording, audit, loggers.CreateLogger<RouteTable>(), time);
-        var members = new MemberDirectory(gate, options, note.Members, node => host.Transport.ClientUrlOf(node));
+        var members = new MemberDirectory(gate, options, note.Members, node => host.Transport.ClientUrlsOf(node));
         return new ServerContext(options, gate, members, recording, NewMemberClient, time);
 
         HttpClient NewMemberClient() => MemberClient.Create(new MemberToken(() => gate.Auth, time)

@@ -74,6 +74,7 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
             .. new MirrorRoutes(sources.Mirror).Routes(),
             .. new StatusRoutes(context, sources, health).Routes(dashboard.GetPageAsync),
             .. new BackupsRoute(context, () => StatusRoutes.OwnReport(context, sources, health())).Routes(),
+            .. new NodesRoute(context, () => StatusRoutes.OwnReport(context, sources, health())).Routes(),
             .. dashboard.Routes(),
             .. OpenApiDocument.Routes(),
             .. LabRoutes.Routes(lab is null ? null : new(lab, new Origins(context), context.NewMemberClient())),

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Kvorum.Node;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Lab;
@@ -102,7 +103,8 @@ internal sealed class FaultLab : IDisposable
     public string? UrlOf(string name) => NodeOf(name) is { } node ? Context.Members.ClientUrlBetweenNodes(node) : null;
 
     /// <summary>Where people reach it.</summary>
-    public string? ShownUrlOf(string name) => NodeOf(name) is { } node ? Context.Members.ClientUrlOf(node) : null;
+    public string? ShownUrlOf(string name, HttpRequest request) =>
+        NodeOf(name) is { } node ? Context.Members.ClientUrlOf(node, request) : null;
 
     /// <summary>
     /// Ends the faults that the condition names, and lets the owner of the processes undo what it did for them.

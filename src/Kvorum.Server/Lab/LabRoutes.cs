@@ -57,7 +57,8 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     {
         Check(http, target);
         var others = await lab.News.TellAllAsync(LabLimits.AskMax).ConfigureAwait(false);
-        var nodes = others.Append(lab.Self()).OrderBy(node => node.Name, StringComparer.Ordinal).Select(ReportOf);
+        var nodes = others.Append(lab.Self()).OrderBy(node => node.Name, StringComparer.Ordinal)
+            .Select(node => ReportOf(node, http.Request));
         var view = new LabView([.. nodes], [.. lab.Faults.Active.Select(FaultJson.ReportOf)], lab.Owner.IsThere);
         await JsonResponse.SendAsync(http, view).ConfigureAwait(false);
     }
@@ -327,7 +328,8 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         return JsonResponse.SendAsync(http, ServerJson.ToObject(result, delivery), status);
     }
 
-    private LabMember ReportOf(NodeView node) => new(
-        node.Name, lab.ShownUrlOf(node.Name) ?? node.Url, node.Pid, node.IsUp, node.IsRunning ? "running" : "stopped",
+    private LabMember ReportOf(NodeView node, HttpRequest request) => new(
+        node.Name, lab.ShownUrlOf(node.Name, request) ?? node.Url, node.Pid, node.IsUp,
+        node.IsRunning ? "running" : "stopped",
         Paused: lab.Faults.Active.Any(fault => fault.Kind == FaultKind.Pause && fault.Nodes.Contains(node.Name)));
 }

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Diagnostics.CodeAnalysis;
 using System.IO.Pipelines;
 using Kvorum.Node;
 
@@ -106,11 +105,8 @@ internal static class PeerHandshake
                 + "(does a peer URL point to the wrong node?)");
     }
 
-    /// <summary>The first of a list of client URLs; null when there is none to send a client to.</summary>
-    public static bool TryFirstUrl(string clientUrls, [NotNullWhen(true)] out string? url)
-    {
-        url = clientUrls.Split('\n')[0];
-        return Uri.TryCreate(url, UriKind.Absolute, out var parsed)
-            && (parsed.Scheme == Uri.UriSchemeHttp || parsed.Scheme == Uri.UriSchemeHttps);
-    }
+    /// <summary>The HTTP and HTTPS URLs in a handshake's list of client URLs.</summary>
+    public static string[] HttpUrlsIn(string clientUrls) => Array.FindAll(
+        clientUrls.Split('\n'),
+        text => Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Scheme is "http" or "https");
 }

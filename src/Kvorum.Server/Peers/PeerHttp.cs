@@ -101,7 +101,7 @@ internal static class PeerHttp
             throw new PeerHttpException("the peer runs release 0.1 or 0.2 and advertises no HTTP client URL")
             {
                 IsOfOldRelease = true,
-                ClientUrl = PeerHandshake.TryFirstUrl(heard.ClientUrls, out var clientUrl) ? clientUrl : null,
+                ClientUrl = PeerHandshake.HttpUrlsIn(heard.ClientUrls).FirstOrDefault(),
             };
         }
     }

@@ -36,7 +36,7 @@ internal sealed partial class PeerLink
     private bool _hasConnected;
     private volatile bool _isUp;
     private volatile bool _isRefusedAsStranger;
-    private volatile string? _clientUrl;
+    private volatile string[] _clientUrls = [];
 
     public PeerLink(ServerMember peer, PeerTransport transport, ILogger logger, TimeProvider time)
     {
@@ -66,7 +66,7 @@ internal sealed partial class PeerLink
     /// <summary>The URL at which the peer is connected, or else the membership's.</summary>
     public Uri? PeerUrl => _outgoing?.Url ?? _peer.PeerUrl;
 
-    public string? ClientUrl => _clientUrl;
+    public IReadOnlyList<string> ClientUrls => _clientUrls;
 
     public PeerTraffic Traffic { get; } = new();
 
@@ -86,9 +86,9 @@ internal sealed partial class PeerLink
 
     public void RememberClientUrls(string clientUrls)
     {
-        if (PeerHandshake.TryFirstUrl(clientUrls, out var url))
+        if (PeerHandshake.HttpUrlsIn(clientUrls) is [_, ..] urls)
         {
-            _clientUrl = url;
+            _clientUrls = urls;
         }
     }
 

@@ -68,8 +68,9 @@ internal sealed class PeerTransport : ITransport
     /// <summary>Peers with a working connection in both directions.</summary>
     public int ConnectedCount => _links.Values.Count(link => link.IsUp);
 
-    /// <summary>The first client URL the peer told in its last handshake; null when it was never heard.</summary>
-    public string? ClientUrlOf(ulong peer) => _links.TryGetValue(peer, out var link) ? link.ClientUrl : null;
+    /// <summary>The client URLs in the peer's last handshake; empty before the first.</summary>
+    public IReadOnlyList<string> ClientUrlsOf(ulong peer) =>
+        _links.TryGetValue(peer, out var link) ? link.ClientUrls : [];
 
     /// <summary>Where the peer listens; null when nobody has told.</summary>
     public Uri? PeerUrlOf(ulong peer) => _links.TryGetValue(peer, out var link) ? link.PeerUrl : null;

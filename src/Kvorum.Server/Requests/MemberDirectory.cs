@@ -1,12 +1,14 @@
 using System.Security.Cryptography;
 using Kvorum.Node;
+using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
 
 /// <summary>The names and addresses of the members, as this node knows them. Thread-safe.</summary>
-/// <param name="clientUrlOf">The client URL last heard from a peer; null when it was never heard.</param>
+/// <param name="clientUrlsOf">The client URLs in a peer's last handshake.</param>
 internal sealed class MemberDirectory(
-    RequestGate gate, ServerOptions options, IReadOnlyList<ServerMember> initial, Func<ulong, string?> clientUrlOf)
+    RequestGate gate, ServerOptions options, IReadOnlyList<ServerMember> initial,
+    Func<ulong, IReadOnlyList<string>> clientUrlsOf)
 {
     /// <summary>Ends the host of <see cref="MemberUrlOf"/>. Names under "invalid" never resolve (RFC 6761).</summary>
     public const string MemberDomain = ".member.invalid";
@@ -34,22 +36,39 @@ internal sealed class MemberDirectory(
             ? url
             : StartedWith(node)?.PeerUrl;
 
-    /// <summary>
-    /// The first client URL <paramref name="node"/> advertises, without a slash at the end: what the membership says,
-    /// else what the node told in its last handshake, remembered while this process lives. Null when it never told.
-    /// </summary>
-    public string? ClientUrlOf(ulong node) => node == Self.Node
-        ? OwnClientUrls().FirstOrDefault(IsHttp)
-        : ToldOf(node)?.ClientUrls.FirstOrDefault(IsHttp) ?? clientUrlOf(node);
+    /// <summary>The first HTTP client URL that a member advertises, without a slash at the end.</summary>
+    public string? ClientUrlOf(ulong node) => ClientUrlsOf(node).FirstOrDefault(IsHttp);
+
+    /// <summary>The member's client URL to show to the sender of a request.</summary>
+    public string? ClientUrlOf(ulong node, HttpRequest request) =>
+        (ClientUrlsOf(node).Count > 1 ? ReachableUrlOf(node, request) : null) ?? ClientUrlOf(node);
+
+    /// <summary>The member's client URL on the network that a request came from; null if none is known to be.</summary>
+    public string? ReachableUrlOf(ulong node, HttpRequest request)
+    {
+        if (!Uri.TryCreate($"{request.Scheme}://{request.Headers.Host}", UriKind.Absolute, out var used))
+        {
+            return null;
+        }
+
+        Uri[] own = [.. _options.AdvertiseClientUrls];
+        var url = node == Self.Node
+            ? Array.Find(own, url => CallerUrls.AreSame(url, used))
+            : CallerUrls.Counterpart(used, own, CallerUrls.Parse(ClientUrlsOf(node)));
+        return url is null ? null : MemberUrl.Stored(url);
+    }
 
     /// <summary>
-    /// Where this node reaches the client port of another one: the same, but rather an address that is none of
-    /// loopback, which is somebody else on every machine. Nodes in containers advertise one of each.
+    /// Where this node reaches the client port of another one. A loopback URL leads there only if the peer URL is on
+    /// loopback too. Nodes in containers advertise a URL of each kind.
     /// </summary>
-    public string? ClientUrlBetweenNodes(ulong node) =>
-        ToldOf(node)?.ClientUrls.FirstOrDefault(
-            text => Uri.TryCreate(text, UriKind.Absolute, out var url) && !OptionCheck.IsLoopback(url))
-        ?? ClientUrlOf(node);
+    public string? ClientUrlBetweenNodes(ulong node)
+    {
+        var isLocal = PeerUrlOf(node) is { } peer && OptionCheck.IsLoopback(peer);
+        return Array.Find(CallerUrls.Parse(ClientUrlsOf(node)), url => url.IsLoopback == isLocal) is { } found
+            ? MemberUrl.Stored(found)
+            : ClientUrlOf(node);
+    }
 
     /// <summary>
     /// What a member client takes for a member's peer port. A lab closes the peer port of a node that it
@@ -62,14 +81,13 @@ internal sealed class MemberDirectory(
     public MemberAddress AddressOf(in MemberStatus member)
     {
         var node = member.Node;
-        string[] heard = ClientUrlOf(node) is { } url ? [url] : [];
         return new MemberAddress(
             node,
             NameOf(node),
             PeerUrlOf(node)?.AbsoluteUri.TrimEnd('/') ?? "",
             node == Self.Node ? OwnClientUrls()
             : member.Address is { ClientUrls.Count: > 0 } told ? told.ClientUrls
-            : heard);
+            : clientUrlsOf(node));
     }
 
     /// <summary>Also knows the member that a change adds.</summary>
@@ -86,6 +104,11 @@ internal sealed class MemberDirectory(
     private IEnumerable<MemberAddress> Addresses() => Status.Members.Select(member => AddressOf(member));
 
     private static bool IsHttp(string url) => url.StartsWith("http", StringComparison.OrdinalIgnoreCase);
+
+    /// <summary>From the membership, or else from the last handshake since this process started.</summary>
+    private IReadOnlyList<string> ClientUrlsOf(ulong node) => node == Self.Node ? OwnClientUrls()
+        : ToldOf(node) is { ClientUrls.Count: > 0 } told ? told.ClientUrls
+        : clientUrlsOf(node);
 
     private string[] OwnClientUrls() => [.. _options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))];
 

@@ -102,7 +102,7 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
         var status = directory.Status;
         return JsonResponse.SendAsync(http, new LeaderReport(
             status.Leader is { } leader ? directory.NameOf(leader) : null, status.Term,
-            status.Leader is { } found ? directory.ClientUrlOf(found) : null,
+            status.Leader is { } found ? directory.ClientUrlOf(found, http.Request) : null,
             Preferred(status) is { } preferred ? directory.NameOf(preferred) : null));
     }
 }

@@ -9,8 +9,7 @@ namespace Kvorum.Server.Rest;
 
 /// <summary>
 /// One key in one word: <c>GET /{key}</c> and <c>POST /{key}</c> with a form field <c>value</c>. The leader answers,
-/// the others redirect to it; an embedded node answers itself, because its clients may know no address but that of the
-/// program around it. Values are the same bytes as under <c>/v1/kv/</c>.
+/// and the others redirect to it if the caller can follow. Values are the same bytes as under <c>/v1/kv/</c>.
 /// </summary>
 internal sealed class ShortFormRoutes(ServerContext context)
 {
@@ -100,17 +99,9 @@ internal sealed class ShortFormRoutes(ServerContext context)
                     $"Path: '{key}' is reserved; the key is at /v1/kv/{key}.");
             }
 
-            // Clients drop their credentials at a redirect to another host.
-            var status = context.Status;
-            if (status.Role is not NodeRole.Leader && !context.Options.IsEmbedded && !context.Gate.Auth.IsEnabled)
+            if (RedirectUrlFor(http.Request) is { } url)
             {
-                // Probes count a redirect as success, so a follower looks for such a key itself.
-                if (status.Leader is not null && !HttpMethods.IsPost(http.Request.Method) && IsProbeName(key))
-                {
-                    await FindAsync(http, key).ConfigureAwait(false);
-                }
-
-                await RedirectAsync(http, target, status).ConfigureAwait(false);
+                await RedirectAsync(http, key, string.Concat(url, target.PathAndQuery)).ConfigureAwait(false);
                 return;
             }
 
@@ -155,14 +146,29 @@ internal sealed class ShortFormRoutes(ServerContext context)
 
     private static ProblemException EmptyKeyOrValue() => new(Problem.EmptyKey, "empty key or value");
 
-    /// <summary>Never to itself: a node that has just lost its leadership knows no leader.</summary>
-    private async Task RedirectAsync(HttpContext http, RequestTarget target, NodeStatus status)
+    /// <summary>The leader's client URL; null if this node serves the request.</summary>
+    /// <exception cref="NoLeaderException">It knows no leader, or has just lost its own leadership.</exception>
+    private string? RedirectUrlFor(HttpRequest request)
     {
-        var url = status.Leader is { } leader && leader != status.Node ? context.Members.ClientUrlOf(leader) : null;
-        if (url is null || IsOwn(url))
+        // Clients drop their credentials at a redirect to another host. Those of an embedded node may know no address
+        // but that of its application.
+        var status = context.Status;
+        if (status.Role is NodeRole.Leader || context.Options.IsEmbedded || context.Gate.Auth.IsEnabled)
         {
-            await AnswerNoLeaderAsync(http).ConfigureAwait(false);
-            return;
+            return null;
+        }
+
+        return status.Leader is { } leader && leader != status.Node
+            ? context.Members.ReachableUrlOf(leader, request)
+            : throw new NoLeaderException();
+    }
+
+    private static async Task RedirectAsync(HttpContext http, string key, string location)
+    {
+        // Probes count a redirect as success, so a follower looks for such a key itself.
+        if (!HttpMethods.IsPost(http.Request.Method) && IsProbeName(key))
+        {
+            await FindAsync(http, key).ConfigureAwait(false);
         }
 
         // 307 keeps the method and the body; 302 is what clients of this interface expect of a read.
@@ -170,21 +176,8 @@ internal sealed class ShortFormRoutes(ServerContext context)
         response.StatusCode = HttpMethods.IsPost(http.Request.Method)
             ? StatusCodes.Status307TemporaryRedirect
             : StatusCodes.Status302Found;
-        response.Headers.Location = string.Concat(url, target.PathAndQuery);
+        response.Headers.Location = location;
         response.ContentLength = 0;
-    }
-
-    private bool IsOwn(string url)
-    {
-        foreach (var own in context.Options.AdvertiseClientUrls)
-        {
-            if (string.Equals(own.AbsoluteUri.TrimEnd('/'), url.TrimEnd('/'), StringComparison.OrdinalIgnoreCase))
-            {
-                return true;
-            }
-        }
-
-        return false;
     }
 
     private static async Task AnswerAsync(HttpContext http, string key, byte[]? value)

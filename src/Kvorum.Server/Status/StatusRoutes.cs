@@ -41,7 +41,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var isForRoot = ClientRequest.Of(http).Caller.Check(new Need(Access.Root)) is Refusal.None;
-        return JsonResponse.SendAsync(http, new StatusResponse(Report(isForRoot)));
+        return JsonResponse.SendAsync(http, new StatusResponse(Report(isForRoot, http.Request)));
     }
 
     private async Task GetTextAsync(HttpContext http, RequestTarget target)
@@ -54,7 +54,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
         await body.SendAsync(http, StatusCodes.Status200OK, "text/plain").ConfigureAwait(false);
     }
 
-    private NodeReport Report(bool isForRoot)
+    private NodeReport Report(bool isForRoot, HttpRequest? request = null)
     {
         var (health, status, mirror) = (selfCheck(), context.Status, sources.Mirror?.Current);
         var followers = status.Members.Where(member => status.Role is NodeRole.Leader && member.Node != status.Node);
@@ -72,7 +72,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             Term = status.Term,
             NextIndex = ByName(followers, member => member.Next),
             MatchIndex = ByName(followers, member => member.Match),
-            Members = ByName(status.Members, AddressesOf),
+            Members = ByName(status.Members, member => AddressesOf(member.Node, request)),
             Pid = Environment.ProcessId,
             Version = ServerVersion.Text,
             NodeId = MembersJson.IdText(status.Node),
@@ -135,10 +135,11 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             .Where(peer => peer.Value is not null)
             .ToDictionary(peer => peer.Key, peer => (long)peer.Value.GetValueOrDefault().TotalMilliseconds);
 
-    private object?[] AddressesOf(MemberStatus member)
+    private object?[] AddressesOf(ulong node, HttpRequest? request)
     {
-        var peer = context.Members.PeerUrlOf(member.Node);
-        var client = context.Members.ClientUrlOf(member.Node) is { } text ? new Uri(text) : null;
+        var peer = context.Members.PeerUrlOf(node);
+        var text = request is null ? context.Members.ClientUrlOf(node) : context.Members.ClientUrlOf(node, request);
+        var client = text is null ? null : new Uri(text);
         return [peer?.Host, peer?.Port, client?.Host, client?.Port];
     }
 

@@ -74,7 +74,8 @@ internal sealed class FakeKvorum : IKvorum
         clientUrlOf ??= node => node == 2 ? "http://127.0.0.1:9" : null;
         var recording = new Recording("n1", time);
         var gate = new RequestGate(kvorum, metrics ?? new(), options, recording, null, NullLogger.Instance, time);
-        return new(options, gate, new(gate, options, members, clientUrlOf), recording, () => new HttpClient(), time);
+        var directory = new MemberDirectory(gate, options, members, node => clientUrlOf(node)?.Split(',') ?? []);
+        return new(options, gate, directory, recording, () => new HttpClient(), time);
     }
 
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>

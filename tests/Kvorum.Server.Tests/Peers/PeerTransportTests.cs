@@ -329,17 +329,17 @@ public sealed class PeerTransportTests
     {
         var ports = TestNode.FreePorts(2);
         await using var first = await TestNode.StartAsync(1, ports);
-        Assert.Null(first.Transport.ClientUrlOf(2));
+        Assert.Empty(first.Transport.ClientUrlsOf(2));
         var second = await TestNode.StartAsync(2, ports);
         Assert.Equal((2UL, true), await first.NextChangeAsync());
         Assert.Equal((1UL, true), await second.NextChangeAsync());
 
-        Assert.Equal("http://client-2.test:2379", first.Transport.ClientUrlOf(2));
-        Assert.Equal("http://client-1.test:2379", second.Transport.ClientUrlOf(1));
+        Assert.Equal(["http://client-2.test:2379", "http://other.test:1"], first.Transport.ClientUrlsOf(2));
+        Assert.Equal(["http://client-1.test:2379", "http://other.test:1"], second.Transport.ClientUrlsOf(1));
 
         await second.DisposeAsync();
         Assert.Equal((2UL, false), await first.NextChangeAsync());
-        Assert.Equal("http://client-2.test:2379", first.Transport.ClientUrlOf(2));
+        Assert.Equal(["http://client-2.test:2379", "http://other.test:1"], first.Transport.ClientUrlsOf(2));
     }
 
     [Fact]

@@ -332,12 +332,12 @@ public sealed class RestMembersTests
         await using var host = await RestHost.StartAsync(leaderUrl: "http://heard.test:1");
         host.Kvorum.Members[1] = host.Kvorum.Members[1] with
         {
-            Address = new MemberAddress(2, "n2", "http://127.0.0.1:2390", ["http://told.test:1"]),
+            Address = new MemberAddress(2, "n2", "http://127.0.0.1:2390", ["http://127.0.0.1:1"]),
         };
         host.Kvorum.Role = NodeRole.Follower;
         host.Kvorum.Leader = 2;
-        using var answer = await host.GetAsync("/some-key");
-        Assert.Equal("http://told.test:1/some-key", answer.Header("Location"));
+        using var answer = await host.GetAsync("/some-key", ("Host", "127.0.0.1:2379"));
+        Assert.Equal("http://127.0.0.1:1/some-key", answer.Header("Location"));
     }
 
     [Fact]

@@ -29,7 +29,8 @@ public sealed class RestShortFormTests
     [InlineData(NodeRole.Follower, HttpStatusCode.Found)]
     public async Task A_mistyped_probe_fails_unless_its_key_exists(NodeRole role, HttpStatusCode existing)
     {
-        await using var host = await RestHost.StartAsync(leaderUrl: "http://leader.test:2389");
+        await using var host = await RestHost.StartAsync(leaderUrl: "http://leader.test:2389,http://127.0.0.1:2389");
+        host.Client.DefaultRequestHeaders.Host = "localhost:2379";
         using var post = await PostAsync(host, "/status", "value=open");
         host.Kvorum.Role = role;
         host.Kvorum.Leader = role is NodeRole.Follower ? 2 : host.Kvorum.Leader;
@@ -118,16 +119,17 @@ public sealed class RestShortFormTests
     [Fact]
     public async Task A_follower_sends_readers_and_writers_to_the_leader_with_path_and_query()
     {
-        await using var host = await RestHost.StartAsync(leaderUrl: "http://leader.test:2389");
+        await using var host = await RestHost.StartAsync(leaderUrl: "http://leader.test:2389,http://127.0.0.1:2389");
+        host.Client.DefaultRequestHeaders.Host = "localhost:2379";
         host.Kvorum.Role = NodeRole.Follower;
         host.Kvorum.Leader = 2;
 
         using var get = await host.GetAsync("/a%2Fb?x=1");
         Assert.Equal(HttpStatusCode.Found, get.StatusCode);
-        Assert.Equal("http://leader.test:2389/a%2Fb?x=1", get.Header("Location"));
+        Assert.Equal("http://127.0.0.1:2389/a%2Fb?x=1", get.Header("Location"));
         using var post = await PostAsync(host, "/a?x=1", "value=x");
         Assert.Equal(HttpStatusCode.TemporaryRedirect, post.StatusCode);
-        Assert.Equal("http://leader.test:2389/a?x=1", post.Header("Location"));
+        Assert.Equal("http://127.0.0.1:2389/a?x=1", post.Header("Location"));
         Assert.Empty(host.Kvorum.Proposals);
     }
 
@@ -139,6 +141,7 @@ public sealed class RestShortFormTests
         follower.Kvorum.Role = NodeRole.Follower;
         follower.Kvorum.Leader = 2;
         using var client = new HttpClient { BaseAddress = follower.Url };
+        client.DefaultRequestHeaders.Host = "127.0.0.1:2379"; // What the follower advertises.
 
         using var form = new FormUrlEncodedContent([new("value", "x")]);
         using var post = await client.PostAsync("/a", form, RestHost.Cancel);
@@ -150,9 +153,7 @@ public sealed class RestShortFormTests
 
     [Theory]
     [InlineData(null, "http://leader.test:2389")]
-    [InlineData(2, null)]
     [InlineData(1, "http://leader.test:2389")]
-    [InlineData(2, "http://127.0.0.1:2379")]
     public async Task Without_a_leader_elsewhere_nobody_is_redirected(int? leader, string? leaderUrl)
     {
         await using var host = await RestHost.StartAsync(leaderUrl);
@@ -166,6 +167,23 @@ public sealed class RestShortFormTests
             Assert.Equal("""{"ok":false,"error":"no leader"}""", await answer.TextAsync());
             Assert.Null(answer.Header("Location"));
         }
+    }
+
+    [Theory]
+    [InlineData("127.0.0.1:2379", null)]
+    [InlineData("127.0.0.1:2379", "http://127.0.0.1:2379")]
+    [InlineData("127.0.0.1:2379", "http://leader.test:2389")]
+    [InlineData("127.0.0.1:12379", "http://127.0.0.1:2389")]
+    public async Task A_follower_serves_a_caller_who_may_not_reach_the_leader(string used, string? leaderUrl)
+    {
+        await using var host = await RestHost.StartAsync(leaderUrl);
+        host.Client.DefaultRequestHeaders.Host = used;
+        host.Kvorum.Role = NodeRole.Follower;
+        host.Kvorum.Leader = 2;
+        using var post = await PostAsync(host, "/a", "value=x");
+        Assert.Equal(HttpStatusCode.OK, post.StatusCode);
+        using var get = await host.GetAsync("/a");
+        Assert.Equal("""{"ok":true,"key":"a","value":"x"}""", await get.TextAsync());
     }
 
     [Fact]

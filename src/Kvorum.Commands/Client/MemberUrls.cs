@@ -1,0 +1,65 @@
+using Kvorum.Client;
+using Kvorum.Server;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Client;
+
+/// <summary>Finds out which of a member's advertised client URLs works from this machine.</summary>
+internal static class MemberUrls
+{
+    /// <summary>The member's URLs, beginning with the one on the network of <paramref name="endpoints"/>.</summary>
+    public static Uri[] Of(MemberReport member, MembersReport membership, IEnumerable<Uri> endpoints)
+    {
+        var urls = CallerUrls.Parse(member.ClientUrls);
+        var others = membership.Members.Where(other => other.Id != member.Id)
+            .Select(other => CallerUrls.Parse(other.ClientUrls)).ToArray();
+        var likely = endpoints.SelectMany(used => others.Select(own => CallerUrls.Counterpart(used, own, urls)));
+
+        // A URL that several members advertise does not lead to one of them in particular.
+        var unique = Array.FindAll(urls, url => !others.Any(own => own.Any(one => CallerUrls.AreSame(one, url))));
+        return [.. (unique.Length > 0 ? unique : urls).OrderByDescending(url => likely.Contains(url))];
+    }
+
+    /// <summary>The first successful response in the order of the URLs, or else the first URL's failure.</summary>
+    /// <param name="urls">The password must be safe to send to at least one of them.</param>
+    public static async Task<T> AskAsync<T>(
+        KvorumClientOptions options, MemberReport member, Uri[] urls, Func<Uri, CancellationToken, Task<T>> ask,
+        Predicate<T> isSuccess, CancellationToken cancel)
+    {
+        var safest = options.SafeAmong(urls);
+        var first = await AskAtOnceAsync(safest, ask, isSuccess, cancel).ConfigureAwait(false);
+
+        // A member that runs but is not at its loopback URL is on another machine, or in another container.
+        if (isSuccess(first) || !member.IsConnected || options.SafeAmong([.. urls.Except(safest)]) is not [_, ..] rest)
+        {
+            return first;
+        }
+
+        var second = await AskAtOnceAsync(rest, ask, isSuccess, cancel).ConfigureAwait(false);
+        return isSuccess(second) ? second : first;
+    }
+
+    private static async Task<T> AskAtOnceAsync<T>(
+        Uri[] urls, Func<Uri, CancellationToken, Task<T>> ask, Predicate<T> isSuccess, CancellationToken cancel)
+    {
+        using var unneeded = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        var requests = Array.ConvertAll(urls, url => ask(url, unneeded.Token));
+        try
+        {
+            foreach (var request in requests)
+            {
+                if (await request.ConfigureAwait(false) is var response && isSuccess(response))
+                {
+                    return response;
+                }
+            }
+
+            return await requests[0].ConfigureAwait(false);
+        }
+        finally
+        {
+            await unneeded.CancelAsync().ConfigureAwait(false);
+            await ((Task)Task.WhenAll(requests)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+}

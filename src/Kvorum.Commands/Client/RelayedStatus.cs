@@ -1,0 +1,49 @@
+using System.Text.Json;
+using Kvorum.Client;
+using Kvorum.Server;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Commands.Client;
+
+/// <summary>Behind a forwarded port or a load balancer, gets the other members' status through that endpoint.</summary>
+internal static class RelayedStatus
+{
+    /// <summary>The view for display: a node with <see cref="NodeReport.Via"/> cannot be called from here.</summary>
+    public static async Task<ClusterView> AddAsync(
+        ClusterView view, KvorumClient client, TimeSpan timeout, CancellationToken cancel)
+    {
+        // If any advertised URL works from here, one that does not is that member's fault.
+        NodeReport[] discovered = [.. view.Nodes.Skip(view.GivenCount)];
+        if (discovered.Any(node => node.Problem is null)
+            || discovered.Select(view.PeerOf).FirstOrDefault(peer => peer is not null) is not { Endpoint: { } url } via)
+        {
+            return view;
+        }
+
+        var attempt = await client.SendToAsync(url, RestRequest.Get("/v1/nodes"), timeout, cancel)
+            .ConfigureAwait(false);
+        var reports = attempt.Answer is { IsSuccess: true } answer ? Parse(answer.Body) : [];
+        return view with { Nodes = [.. view.Nodes.Take(view.GivenCount), .. discovered.Select(Relayed)] };
+
+        NodeReport Relayed(NodeReport node) =>
+            reports.FirstOrDefault(report => report?.NodeId == node.NodeId) is { } found
+                ? found.ReceivedFrom(node.Endpoint, default, default) with
+                {
+                    ClockOffset = null,
+                    Via = new(via.Name, node.Problem ?? ""),
+                }
+                : node;
+    }
+
+    private static IReadOnlyList<NodeReport> Parse(byte[] body)
+    {
+        try
+        {
+            return ServerJson.Read<NodesResponse>(body).Nodes;
+        }
+        catch (JsonException)
+        {
+            return []; // The members are then reported as unreachable.
+        }
+    }
+}

@@ -1,0 +1,35 @@
+using Kvorum.Server.Doctor;
+using Kvorum.Server.Rest;
+using Microsoft.AspNetCore.Http;
+
+namespace Kvorum.Server.Dashboard;
+
+/// <summary>
+/// <c>GET /v1/nodes</c>: the status of every member that responds to this node, for a caller who reaches no other.
+/// </summary>
+internal sealed class NodesRoute(ServerContext context, Func<NodeReport> ownReport)
+{
+    private readonly Lock _lock = new();
+    private Task<NodeLook[]>? _collection;
+
+    public RestRoute[] Routes() => [new(Verbs.Read, "/v1/nodes", Access.Status, GetAsync)];
+
+    private async Task GetAsync(HttpContext http, RequestTarget target)
+    {
+        QueryOptions.Parse(target.Query, QueryFields.None);
+        var looks = await CollectAsync().WaitAsync(http.RequestAborted).ConfigureAwait(false);
+        var nodes = looks.Select(look => look.Report).Where(report => report.Problem is null);
+        await JsonResponse.SendAsync(http, new NodesResponse([.. nodes])).ConfigureAwait(false);
+    }
+
+    /// <summary>Concurrent requests share one collection, so callers cannot use up the peers' connections.</summary>
+    private Task<NodeLook[]> CollectAsync()
+    {
+        lock (_lock)
+        {
+            return _collection is { IsCompleted: false } running
+                ? running
+                : _collection = new FindingsWatch(context, ownReport).LookAtAllAsync(withSyncs: false, default);
+        }
+    }
+}

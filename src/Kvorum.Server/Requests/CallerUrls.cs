@@ -1,0 +1,48 @@
+namespace Kvorum.Server;
+
+/// <summary>Chooses among a member's advertised client URLs by the URL at which the caller reached a node.</summary>
+internal static class CallerUrls
+{
+    /// <summary>The HTTP and HTTPS URLs among <paramref name="urls"/>.</summary>
+    public static Uri[] Parse(IEnumerable<string> urls) =>
+    [
+        .. urls.Select(text => Uri.TryCreate(text, UriKind.Absolute, out var url) ? url : null).OfType<Uri>()
+            .Where(url => url.Scheme is "http" or "https"),
+    ];
+
+    /// <summary>Whether the URLs are equal, or differ only in their name for the loopback address.</summary>
+    public static bool AreSame(Uri first, Uri second) =>
+        first.Scheme == second.Scheme && first.Port == second.Port && HostOf(first) == HostOf(second);
+
+    /// <summary>The URL of another member on the network that the caller uses.</summary>
+    /// <param name="used">Where the caller reached a node.</param>
+    /// <param name="own">What that node advertises.</param>
+    /// <param name="other">What the other member advertises.</param>
+    /// <returns>
+    /// Null if the caller came through a proxy or a forwarded port, or the member has no URL of the same kind.
+    /// </returns>
+    public static Uri? Counterpart(Uri used, Uri[] own, Uri[] other)
+    {
+        var ownAlike = Array.FindAll(own, IsAlike);
+        var position = Array.FindIndex(ownAlike, url => AreSame(url, used));
+        if (position < 0)
+        {
+            return null;
+        }
+
+        var alike = Array.FindAll(other, IsAlike);
+        var found = alike.Length == ownAlike.Length ? alike[position] : null;
+        if (Array.FindAll(alike, url => HostOf(url) == HostOf(used)) is [var onSameHost])
+        {
+            found = onSameHost;
+        }
+
+        // A URL that both advertise is a load balancer's, or each machine's own loopback address.
+        return found is null || own.Any(url => AreSame(url, found)) ? null : found;
+
+        bool IsAlike(Uri url) =>
+            url.Scheme == used.Scheme && url.IsLoopback == used.IsLoopback && url.Host is not ("0.0.0.0" or "[::]");
+    }
+
+    private static string HostOf(Uri url) => url.Host is "localhost" or "[::1]" ? "127.0.0.1" : url.IdnHost;
+}
