@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { contentsOf, find, firstPage, isPage, renderPage } from '../src/views/manual/render';
+import { contentsOf, find, indexPage, isPage, renderPage } from '../src/views/manual/render';
 
 const root = `${import.meta.dirname}/../..`;
 const served = readdirSync(`${root}/docs`, { recursive: true }).map((name) => `docs/${name}`).filter(isPage);
 
 test('every link between pages of the manual leads to a page and a section', () => {
-  const pages = new Map([firstPage, ...served].map((path) => [path, renderPage(path, readFileSync(`${root}/${path}`, 'utf8'))]));
+  const pages = new Map(['README.md', ...served].map((path) => [path, renderPage(path, readFileSync(`${root}/${path}`, 'utf8'))]));
   const links = [...[...pages.values()].join('').matchAll(/href="#\/manual\/([^"]*)\/([^"/]*)"/g)];
   expect(links.length).toBeGreaterThan(100);
   const broken = links.filter(([, path = '', section]) => !pages.get(path)?.includes(`id="manual-${section && `${section}"`}`));
@@ -14,8 +14,8 @@ test('every link between pages of the manual leads to a page and a section', () 
 });
 
 test('the sidebar lists each page of the manual once', () => {
-  const paths = contentsOf(readFileSync(`${root}/${firstPage}`, 'utf8')).map((page) => page.path);
-  expect(paths).toEqual(expect.arrayContaining(served));
+  const paths = contentsOf(readFileSync(`${root}/${indexPage}`, 'utf8')).map((page) => page.path);
+  expect(paths).toEqual(expect.arrayContaining(served.filter((path) => path !== indexPage)));
   expect(new Set(paths).size).toBe(paths.length);
 });
 

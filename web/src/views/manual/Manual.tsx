@@ -3,12 +3,12 @@ import { rootUrl } from '../../node';
 import { href } from '../../route';
 import { Empty } from '../../ui/parts';
 import './manual.css';
-import { firstPage, isPage, renderPage } from './render';
+import { indexPage, isPage, renderPage } from './render';
 import { readPage, Sidebar } from './Sidebar';
 
 /** The manual of the node's own version. The route is a page's path and a section; without one, the table of contents. */
 export function Manual({ rest }: { rest: string[] }) {
-  const route = rest.join('/') || `${firstPage}/documentation`;
+  const route = rest.join('/') || indexPage;
   const [, path = route, section] = /^(.*?\.md)\/?(.*)$/.exec(route) ?? [];
   return <div class="manual-view"><Sidebar current={path} /><Article path={path} section={section} /></div>;
 }

@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { ask, rootUrl } from '../../node';
 import { sayError } from '../../ui/toast';
-import { contentsOf, find, firstPage, type Page } from './render';
+import { contentsOf, find, indexPage, type Page } from './render';
 
 const hitsMax = 30;
 
@@ -19,7 +19,7 @@ export function Sidebar({ current }: { current: string }) {
     const stop = new AbortController();
     setTexts(null);
     // The page beside it reports a node that does not respond.
-    readPage(firstPage, stop.signal).then((readme) => setPages(contentsOf(readme)), () => {});
+    readPage(indexPage, stop.signal).then((index) => setPages(contentsOf(index)), () => {});
     return () => stop.abort();
   }, [rootUrl.value]);
   useEffect(() => {

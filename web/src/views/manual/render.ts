@@ -1,10 +1,10 @@
 import { Marked } from 'marked';
 
-export const firstPage = 'README.md';
+export const indexPage = 'docs/README.md';
 
 /** Whether the node serves this file of the source tree: the list is in Kvorum.Server.csproj. */
 export function isPage(path: string): boolean {
-  return path === firstPage || /^docs\/(guide\/)?[\w-]+\.md$/.test(path);
+  return path === 'README.md' || /^docs\/(guide\/)?[\w-]+\.md$/.test(path);
 }
 
 export interface Page {
@@ -12,10 +12,12 @@ export interface Page {
   title: string;
 }
 
-/** The pages that the first page lists under "Documentation", in its order. */
-export function contentsOf(readme: string): Page[] {
-  const links = [...readme.slice(readme.indexOf('## Documentation')).matchAll(/\[([^\]]+)\]\(([^)#]+)\)/g)];
-  const pages = links.map(([, text = '', path = '']) => ({ path, title: text.charAt(0).toUpperCase() + text.slice(1) }));
+const resolve = (link: string, page: string) => new URL(link, `file:///${page}`);
+
+/** The pages that the index links to, in its order. */
+export function contentsOf(index: string): Page[] {
+  const links = [...index.matchAll(/\[([^\]]+)\]\(([^)#]+)\)/g)];
+  const pages = links.map(([, text = '', link = '']) => ({ path: resolve(link, indexPage).pathname.slice(1), title: text.charAt(0).toUpperCase() + text.slice(1) }));
   return pages.filter(({ path }, at) => isPage(path) && pages.findIndex((other) => other.path === path) === at);
 }
 
@@ -60,7 +62,7 @@ export function renderPage(path: string, markdown: string): string {
       },
       link({ href, tokens }) {
         if (/^https?:/.test(href)) return false;
-        const url = new URL(href, `file:///${path}`);
+        const url = resolve(href, path);
         const [page, text] = [url.pathname.slice(1), this.parser.parseInline(tokens)];
         return isPage(page) ? `<a href="#/manual/${page}/${encodeURIComponent(url.hash.slice(1))}">${text}</a>` : text;
       },
