@@ -155,7 +155,8 @@ step_browser() {
   need_node
   need chromium type chromium
   local sample=(browser/{plain,oncall,tours})
-  if ((seed / 2 % 2)); then sample=(browser/{data,auth,learn}); fi # The lowest bit chooses the older release.
+  # The remainder of this division chooses the older release.
+  if ((seed / (${#releases[@]} - 1) % 2)); then sample=(browser/{data,auth,learn}); fi
   if is_long; then sample=(); fi
   cd web
   KVORUM_PROGRAM=$kvorum run_vitest --config vitest.browser.config.ts --outputFile="$RESULTS/browser.xml" "${sample[@]}"

@@ -183,14 +183,15 @@ public sealed class QueueTests(ClusterFixture nodes)
 
     [Fact]
     [Trait("Campaign", "sample")]
-    public async Task A_consumer_of_release_0_3_shares_the_queue_and_respects_delays_and_dead_letters()
+    public async Task A_released_consumer_shares_the_queue_and_respects_delays_and_dead_letters()
     {
-        Assert.SkipUnless(ReleasedBuild.Live.Contains("0.3"), "KVORUM_TEST_RELEASES leaves out 0.3.");
-        var folder = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync("0.3"));
-        var context = new AssemblyLoadContext("0.3");
+        var release = ReleasedBuild.Live.FirstOrDefault(one => one is not ("0.1" or "0.2"));
+        Assert.SkipWhen(release is null, "KVORUM_TEST_RELEASES has no release since 0.3.");
+        var folder = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync(release));
+        var context = new AssemblyLoadContext(release);
         Array.ForEach(["Protocol", "Retries"], part => context.LoadFromAssemblyPath($"{folder}/Kvorum.{part}.dll"));
         var library = context.LoadFromAssemblyPath($"{folder}/Kvorum.Client.dll");
-        Assert.Equal(new Version(0, 3, 0, 0), library.GetName().Version);
+        Assert.Equal(release, library.GetName().Version?.ToString(2));
         using var oldClient = (IDisposable)Create(
             library.GetType("Kvorum.Client.KvorumClient"),
             $"Endpoints={string.Join(',', _client.Options.Endpoints)};Timeout=30s");
@@ -205,7 +206,11 @@ public sealed class QueueTests(ClusterFixture nodes)
 
         await queue.EnqueueAsync("new");
         await old.EnqueueAsync("old");
-        await (await old.TakeAsync()).DisposeAsync(); // It does not count.
+        if (release is "0.3")
+        {
+            await (await old.TakeAsync()).DisposeAsync(); // It does not count attempts.
+        }
+
         var delayed = await FailAsync(queue, attempt: 9);
 
         var taken = await old.TakeAsync();

@@ -52,7 +52,8 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
         embedded {new string('x', run)}
         testing 2
 
-        """ + (releases.Contains("0.3") ? $"quota True 1\nalarms 0\nin-process {run}\n" : "");
+        """ + (releases.Contains("0.3") ? $"quota True 1\nalarms 0\nin-process {run}\n" : "")
+        + (releases.Contains("0.4") ? $"attempt 1 of 1\nletter order True order\ntokens again {run} False\n" : "");
 
     private void ReplaceLibraries(string output)
     {

@@ -1,3 +1,5 @@
+using System.Text.RegularExpressions;
+
 namespace Kvorum.TestSupport;
 
 /// <summary>The releases of eng/releases.txt, by name and oldest first.</summary>
@@ -19,6 +21,12 @@ public static class ReleasedBuild
     public static string[] Live { get; } = Choose(Environment.GetEnvironmentVariable("KVORUM_TEST_RELEASES"));
 
     public static string CommitOf(string release) => Listed.Single(one => one.Name == release).Commit;
+
+    /// <summary>The highest that the release supports, according to the formats page.</summary>
+    public static int ClusterVersionOf(string release) => int.Parse(
+        Regex.Match(Repository.Read("docs/formats.md"), $@"\n\| {Regex.Escape(release)} \| (?:1 to )?(\d+) \|")
+            .Groups[1].Value,
+        provider: null);
 
     /// <param name="commits">Separated by spaces; none chooses every release.</param>
     public static string[] Choose(string? commits)

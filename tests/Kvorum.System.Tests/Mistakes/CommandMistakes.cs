@@ -75,13 +75,16 @@ internal static class CommandMistakes
 
         new("upgrade: one member is rolled back after it was finalized", async s =>
         {
-            var release = ReleasedBuild.Live[^1];
+            var release = EarlierVersionRelease;
+            Assert.SkipWhen(release is null, "KVORUM_TEST_RELEASES has no release with an earlier cluster version.");
             await s.N3.StopAsync();
             s.N3.Release = (release, await ReleasedBuild.ProgramAsync(release));
             s.TryStart(s.N3);
         })
         {
-            Refusal = "needs cluster version", Finding = "^node-down: n3",
+            Setup = EarlierVersionRelease is "0.1" ? Mistake.Open : Mistake.Usual,
+            Refusal = EarlierVersionRelease is "0.1" ? "where 1 was expected" : "needs cluster version",
+            Finding = "^node-down: n3",
             Correct = s => s.N3.RestartAsync(member => member.Release = null),
         },
 
@@ -99,6 +102,9 @@ internal static class CommandMistakes
         })
         { Refusal = "--quota-backend-bytes.*node n2" },
     ];
+
+    private static string? EarlierVersionRelease =>
+        ReleasedBuild.Live.LastOrDefault(release => ReleasedBuild.ClusterVersionOf(release) < Kv.ClusterVersion.Latest);
 
     /// <returns>The last revision before the accident.</returns>
     private static async Task<long> DeleteCollectionsAsync(Scene s)

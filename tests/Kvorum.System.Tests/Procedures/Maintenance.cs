@@ -28,7 +28,9 @@ internal static class Maintenance
         var released = (release, await ReleasedBuild.ProgramAsync(release));
         await deployment.StartAsync(member => member.Release = released);
         await ReplaceProgramAsync(deployment, release: null);
-        Assert.Equal(release, (string?)(await deployment.JsonAsync("upgrade", "status"))["rollback_release"]);
+        Assert.Equal(
+            ReleasedBuild.ClusterVersionOf(release) < Kv.ClusterVersion.Latest ? release : null,
+            (string?)(await deployment.JsonAsync("upgrade", "status"))["rollback_release"]);
         await ReplaceProgramAsync(deployment, released);
     }
 

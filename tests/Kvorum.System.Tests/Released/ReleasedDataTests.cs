@@ -28,6 +28,8 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         { "0.2", "rocksdb", 2049006476u, 0x7a6f17bbd7847fe5 },
         { "0.3", "memory", 3834241287u, 0x70a7c5fcc39ab283 },
         { "0.3", "rocksdb", 1712458381u, 0x7106e447276376c3 },
+        { "0.4", "memory", 1787174903u, 0x6a981272d273bddb },
+        { "0.4", "rocksdb", 1171956684u, 0x742e013d3b5c601a },
     };
 
     public static TheoryData<string, string, uint, long> Archives =>
