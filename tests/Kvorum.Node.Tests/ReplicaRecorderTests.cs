@@ -87,6 +87,48 @@ public sealed class ReplicaRecorderTests
     }
 
     [Fact]
+    public void History_keeps_a_silent_leader_but_no_idle_follower_former_leader_or_repeated_pre_vote()
+    {
+        var recorder = Recorder();
+        Follow(new NodeId(3), term: 1);
+        Follow(Two, term: 2);
+        Assert.DoesNotContain("contact", History(), StringComparison.Ordinal);
+
+        for (var tick = 0; tick < 5_000; tick++)
+        {
+            Take(Tick.Instance);
+        }
+
+        Take(new ConnectionLost(Two));
+        Follow(Two, term: 2);
+        var filler = new string('x', Recording.EventBytesMax / 2);
+        for (var bytes = 0; bytes < Recording.BytesMax; bytes += filler.Length)
+        {
+            _recording.Add("metrics", json => json.WriteString("text", filler));
+        }
+
+        var notes = History().TrimEnd().Split('\n').Select(line => JsonElement.Parse(line)).ToArray();
+        Assert.Single(notes, Is("note", "event", "campaign"));
+        Assert.Single(notes, Is("note", "text", "is in contact with n2 again"));
+        var loss = Assert.Single(notes, Is("note", "event", "contact-lost"));
+        Assert.Equal("n2 2", $"{loss.GetProperty("peer")} {loss.GetProperty("led")}");
+        Assert.InRange(loss.GetProperty("silent").GetInt32(), 2000, 3100);
+
+        void Follow(NodeId leader, ulong term)
+        {
+            for (var tick = 0; tick < 500; tick++)
+            {
+                Take(Tick.Instance);
+                Take(new Receive(new Heartbeat(new GroupId(1), leader, One, new Term(term), EntryId.Start, 0)));
+            }
+        }
+
+        void Take(Input input) => recorder.Stepped(_raft, input, _raft.Step(input));
+
+        string History() => Encoding.UTF8.GetString(_recording.ReadHistory().Span);
+    }
+
+    [Fact]
     public void A_refusal_is_told_however_much_else_comes()
     {
         var recorder = Recorder();

@@ -1,11 +1,50 @@
 using System.Globalization;
+using System.Text.Json;
 using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
 /// <summary>A note of a recording: a sentence about this node, without its subject.</summary>
 /// <param name="Event">A stable word for programs (docs/formats.md, Recordings).</param>
-internal readonly record struct Note(string Event, string Text, bool IsWarning = false);
+internal readonly record struct Note(string Event, string Text, bool IsWarning = false)
+{
+    /// <summary>The member with which contact was lost or regained.</summary>
+    public NodeId? Peer { get; init; }
+
+    /// <summary>The term that the peer led when contact was lost.</summary>
+    public Term? LedTerm { get; init; }
+
+    /// <summary>The time since the peer's last message, if that dates the loss.</summary>
+    public TimeSpan? Silence { get; init; }
+
+    public bool IsDisconnected { get; init; }
+
+    public void Write(Utf8JsonWriter json, NodeNames names)
+    {
+        json.WriteString("event"u8, Event);
+        json.WriteString("level"u8, IsWarning ? "warning"u8 : "info"u8);
+        json.WriteString("text"u8, Text);
+        if (Peer is { } peer)
+        {
+            json.WriteString("peer"u8, names.Of(peer));
+        }
+
+        if (LedTerm is { } term)
+        {
+            json.WriteNumber("led"u8, term.Value);
+        }
+
+        if (Silence is { } silence)
+        {
+            json.WriteNumber("silent"u8, silence.Ticks / TimeSpan.TicksPerMillisecond);
+        }
+
+        if (IsDisconnected)
+        {
+            json.WriteBoolean("disconnected"u8, true);
+        }
+    }
+}
 
 /// <summary>What the core reports, in sentences for people.</summary>
 internal static class NoteWords

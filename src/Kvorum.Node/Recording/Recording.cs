@@ -30,6 +30,9 @@ public sealed class Recording
     /// <summary>Messages have a part of their own: however many come, the rest stays.</summary>
     private const int MessageBytesMax = 6 * 1024 * 1024;
 
+    /// <summary>For copies of the notes on elections and failures, which must outlast the routine events.</summary>
+    private const int HistoryBytesMax = 2 * EventBytesMax;
+
     /// <summary>Space for "t", "n", "i" and "k", beside the name of the node.</summary>
     private const int HeadBytes = 256;
 
@@ -41,6 +44,7 @@ public sealed class Recording
     private readonly Lock _lock = new();
     private readonly LineRing _messages;
     private readonly LineRing _rest;
+    private readonly LineRing _history = new(HistoryBytesMax);
     private readonly TimeProvider _time;
     private readonly DateTimeOffset _origin;
     private readonly byte[] _name;
@@ -234,7 +238,8 @@ public sealed class Recording
 
     /// <summary>Adds an event of the replica's; one that is too large is left out.</summary>
     /// <param name="fields">An object with the event's own fields.</param>
-    internal void Add(ReadOnlySpan<byte> kind, ReadOnlySpan<byte> fields)
+    /// <param name="isHistory">Also keep it for <see cref="ReadHistory"/>.</param>
+    internal void Add(ReadOnlySpan<byte> kind, ReadOnlySpan<byte> fields, bool isHistory = false)
     {
         if (!Fits(fields))
         {
@@ -251,7 +256,27 @@ public sealed class Recording
             }
 
             Append(kind, fields, now, isWhole: false);
+            if (isHistory)
+            {
+                var head = Head(kind, now, _newest, hasFields: fields.Length > 2);
+                _history.Add(_newest, now, isWhole: false, head, fields[1..], "\n"u8);
+            }
         }
+    }
+
+    /// <summary>The lines of the newest notes on elections, failures and membership, however old they are.</summary>
+    internal ReadOnlyMemory<byte> ReadHistory()
+    {
+        var lines = new ArrayBufferWriter<byte>();
+        lock (_lock)
+        {
+            for (var number = _history.Begin; number < _history.End; number++)
+            {
+                _history.CopyTo(_history[number], lines);
+            }
+        }
+
+        return lines.WrittenMemory;
     }
 
     private bool Fits(ReadOnlySpan<byte> fields) => fields.Length <= EventBytesMax - _head.Length;

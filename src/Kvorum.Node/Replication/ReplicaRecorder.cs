@@ -30,6 +30,7 @@ internal sealed class ReplicaRecorder
     private readonly Recording _recording;
     private readonly NodeNames _names;
     private readonly StateFields _state;
+    private readonly PeerContacts? _contacts;
     private readonly ArrayBufferWriter<byte> _fields = new();
     private readonly long _tickMicros;
     private readonly long _stateTicks;
@@ -40,6 +41,7 @@ internal sealed class ReplicaRecorder
     private long _skipped;
     private int _silentTicks;
     private bool _isStopped;
+    private bool _hasPreVoted;
     private EntryTimer? _timer;
     private long _readAt;
 
@@ -53,6 +55,9 @@ internal sealed class ReplicaRecorder
         _messageMicros = tellsAllMessages ? 0 : (long)MessageInterval.TotalMicroseconds;
         _credit = MessagesAtOnceMax * _messageMicros;
         _state = new StateFields(_names, options.TickInterval);
+
+        // The simulator records its faults itself.
+        _contacts = tellsAllMessages ? null : new PeerContacts(options, _names, note => Tell(note));
     }
 
     /// <summary>The replica takes its first input next.</summary>
@@ -104,14 +109,17 @@ internal sealed class ReplicaRecorder
         if (input is ConnectionLost lost)
         {
             _state.OnConnection(lost.Peer, isUp: false);
+            _contacts?.OnDisconnected(raft, lost.Peer, _ticks);
         }
         else if (input is ConnectionMade made)
         {
             _state.OnConnection(made.Peer, isUp: true);
+            _contacts?.OnHeard(raft, made.Peer, _ticks);
         }
 
         if (input is Receive received)
         {
+            _contacts?.OnHeard(raft, received.Message.From, _ticks);
             if (_credit < _messageMicros && MessageFields.IsFrequent(received.Message))
             {
                 _skipped++;
@@ -130,7 +138,7 @@ internal sealed class ReplicaRecorder
         }
         else if (input is ConnectionLost or ConnectionMade or SnapshotTaken && NoteWords.Of(input, _names) is { } note)
         {
-            Tell(note);
+            Tell(note, isHistory: false);
         }
 
         if (effects.Events.Count > 0)
@@ -140,6 +148,7 @@ internal sealed class ReplicaRecorder
 
         if (isStateDue || _state.IsUrgent(raft))
         {
+            _contacts?.Check(raft, _ticks);
             TellState(raft);
         }
 
@@ -174,7 +183,11 @@ internal sealed class ReplicaRecorder
 
             if (NoteWords.Of(events[i], _names, silence, _state.IsLeading) is { } note)
             {
-                Tell(note);
+                // A node without a majority starts and abandons pre-votes for as long as that lasts.
+                var isPreVote = events[i] is CampaignStarted { IsPreVote: true };
+                var isRepeat = _hasPreVoted && (isPreVote || events[i] is RoleChanged { Role: Role.Follower });
+                _hasPreVoted = isPreVote || isRepeat;
+                Tell(note, isHistory: !isRepeat);
             }
         }
     }
@@ -202,7 +215,7 @@ internal sealed class ReplicaRecorder
         }
     }
 
-    private void Tell(Note note)
+    private void Tell(Note note, bool isHistory = true)
     {
         lock (_lock)
         {
@@ -211,13 +224,7 @@ internal sealed class ReplicaRecorder
                 return;
             }
 
-            var fields = Compose(json =>
-            {
-                json.WriteString("event"u8, note.Event);
-                json.WriteString("level"u8, note.IsWarning ? "warning"u8 : "info"u8);
-                json.WriteString("text"u8, note.Text);
-            });
-            _recording.Add("note"u8, fields);
+            _recording.Add("note"u8, Compose(json => note.Write(json, _names)), isHistory);
         }
     }
 

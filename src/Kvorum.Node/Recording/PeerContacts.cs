@@ -1,0 +1,119 @@
+using Kvorum.Raft;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Notes when contact with a member is lost and regained. Followers send each other nothing, so silence counts only
+/// between a leader and its followers. Time is counted in ticks, so a node that was frozen blames nobody.
+/// </summary>
+internal sealed class PeerContacts(NodeOptions options, NodeNames names, Action<Note> record)
+{
+    public const string Lost = "contact-lost";
+    public const string Regained = "contact-regained";
+
+    /// <summary>Longer than the pause between two pre-votes, which are all that nodes without a leader send.</summary>
+    private readonly long _silentTicksMax =
+        Math.Max(3L * options.ElectionTicks, 2 * TimeSpan.TicksPerSecond / options.TickInterval.Ticks);
+
+    private readonly List<Contact> _contacts = [];
+
+    /// <summary>A message or a handshake has arrived.</summary>
+    public void OnHeard(RaftNode raft, NodeId peer, long now)
+    {
+        if (Find(peer) is not { } contact)
+        {
+            if (!raft.Membership.Contains(peer))
+            {
+                return;
+            }
+
+            _contacts.Add(contact = new Contact(peer));
+        }
+
+        contact.HeardAt = now;
+        contact.ExpectedSince = IsExpected(raft, peer) ? now : null;
+        contact.LedTerm = raft.Leader == peer ? raft.Term : null;
+        if (contact.IsLost)
+        {
+            contact.IsLost = false;
+            record(new Note(Regained, $"is in contact with {names.Of(peer)} again") { Peer = peer });
+        }
+    }
+
+    public void OnDisconnected(RaftNode raft, NodeId peer, long now)
+    {
+        if (Find(peer) is { IsLost: false } contact && raft.Membership.Contains(peer))
+        {
+            Lose(contact, now, isDisconnected: true);
+        }
+    }
+
+    /// <summary>Looks for members that have been silent for too long.</summary>
+    public void Check(RaftNode raft, long now)
+    {
+        for (var i = _contacts.Count - 1; i >= 0; i--)
+        {
+            var contact = _contacts[i];
+            if (raft.Leader is not null)
+            {
+                contact.ExpectedSince = IsExpected(raft, contact.Peer) ? contact.ExpectedSince ?? now : null;
+            }
+
+            if (!raft.Membership.Contains(contact.Peer) || !raft.Membership.Contains(new NodeId(options.Node)))
+            {
+                _contacts.RemoveAt(i);
+            }
+            else if (!contact.IsLost && now - contact.ExpectedSince > _silentTicksMax)
+            {
+                Lose(contact, now, isDisconnected: false);
+            }
+        }
+    }
+
+    private bool IsExpected(RaftNode raft, NodeId peer) =>
+        raft.Leader is { } leader && (leader == peer || names.IsOwn(leader));
+
+    private void Lose(Contact contact, long now, bool isDisconnected)
+    {
+        // After a time in which none was expected, the last message does not date the failure.
+        var isDated = (contact.ExpectedSince ?? now) - contact.HeardAt <= _silentTicksMax;
+        var led = isDated && contact.ExpectedSince is not null ? contact.LedTerm : null;
+        var who = names.Of(contact.Peer) + (led is null ? "" : $", the leader of term {led}");
+        var why = isDisconnected ? "the connection broke" : "it does not respond";
+        contact.IsLost = true;
+        record(new Note(Lost, $"lost contact with {who}: {why}", IsWarning: true)
+        {
+            Peer = contact.Peer,
+            LedTerm = led,
+            IsDisconnected = isDisconnected,
+            Silence = isDated ? TimeSpan.FromTicks((now - contact.HeardAt) * options.TickInterval.Ticks) : null,
+        });
+    }
+
+    private Contact? Find(NodeId peer)
+    {
+        foreach (var contact in _contacts)
+        {
+            if (contact.Peer == peer)
+            {
+                return contact;
+            }
+        }
+
+        return null;
+    }
+
+    private sealed class Contact(NodeId peer)
+    {
+        public NodeId Peer => peer;
+
+        public long HeardAt { get; set; }
+
+        /// <summary>Null while the peer has no reason to send anything.</summary>
+        public long? ExpectedSince { get; set; }
+
+        public Term? LedTerm { get; set; }
+
+        public bool IsLost { get; set; }
+    }
+}
