@@ -8,7 +8,7 @@ using Kvorum.Storage;
 namespace Kvorum.Server;
 
 /// <param name="Time">The backup holds every write that was acknowledged before this time.</param>
-internal sealed record BackupFile(string Name, DateTimeOffset Time, long Revision);
+internal sealed record BackupFile(string Name, DateTimeOffset Time, long Revision, long? SizeBytes = null);
 
 /// <summary>
 /// One node's backups in a directory that others may share. A file gets its name only once it is verified, so the
@@ -77,6 +77,7 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
         }
 
         file.Content.Write(hash.GetHashAndReset());
+        backup = backup with { SizeBytes = file.Content.Position };
         file.Publish(verify: () => SnapshotContent.Verify(file.Content, backup.Name, onProgress));
         return backup;
     }
@@ -102,6 +103,8 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
     }
 
     private static string OwnersPathOf(string directory, string prefix) => Path.Combine(directory, $".{prefix}owners");
+
+    private static long? SizeOf(string path) => new FileInfo(path) is { Exists: true } file ? file.Length : null;
 
     /// <summary>Releases up to 0.3 recorded no owner.</summary>
     private bool IsOwn(string name) =>
@@ -133,6 +136,6 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
         && DateTimeOffset.TryParseExact(
             timeText, TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)
         && long.TryParse(revisionText, NumberStyles.None, CultureInfo.InvariantCulture, out var revision)
-            ? new BackupFile(Path.GetFileName(path), time, revision)
+            ? new BackupFile(Path.GetFileName(path), time, revision, SizeOf(path))
             : null;
 }

@@ -38,7 +38,7 @@ internal sealed class BackupSchedule(
     public BackupStatus Status() => new(
         settings.Directory, (long)settings.Interval.TotalSeconds, _last?.Name, (long?)Age?.TotalSeconds, _problem,
         Volatile.Read(ref _failures))
-    { IsPostponed = _isPostponed };
+    { IsPostponed = _isPostponed, SizeBytes = _last?.SizeBytes };
 
     public async Task RunAsync(CancellationToken stop)
     {

@@ -98,7 +98,7 @@ internal sealed class ClusterWatch : IAsyncDisposable
 
             foreach (var (node, (name, url)) in others.Where(other => !_followers.ContainsKey(other.Key)))
             {
-                _followers.Add(node, NodeFollower.Start(_context, _pages, this, name, url));
+                _followers.Add(node, NodeFollower.Start(_context, _pages, this, node, name, url));
             }
         }
         while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false));

@@ -17,7 +17,8 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         new(Verbs.Read, "/dashboard/{*file}", Access.Open, GetFileAsync),
         new(Verbs.Read, "/dashboard/feed", Access.User, GetFeedAsync),
         new(Verbs.Read, "/dashboard/stream", Access.User, GetStreamAsync),
-        new(Verbs.Read, "/dashboard/recording", Access.User, GetRecordingAsync),
+        new(Verbs.Read, "/dashboard/recording", Access.User, (http, target) => GetRecordingAsync(http, target, false)),
+        new(Verbs.Read, "/dashboard/history", Access.User, (http, target) => GetRecordingAsync(http, target, true)),
         new(Verbs.Read, "/dashboard/info", Access.User, GetInfoAsync),
     ];
 
@@ -85,7 +86,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
     }
 
     /// <summary>Everything recorded, as a file: of this node, or of all that answer.</summary>
-    private async Task GetRecordingAsync(HttpContext http, RequestTarget target)
+    private async Task GetRecordingAsync(HttpContext http, RequestTarget target, bool isHistory)
     {
         var isOwnOnly = QueryOptions.Parse(target.Query, QueryFields.OwnOnly).IsOwnOnly;
         try
@@ -96,7 +97,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
             }
 
             RequestMemory.Of(http).Keep(DashboardLimits.ReaderBytes);
-            await new RecordingFile(context).SendAsync(http, isOwnOnly).ConfigureAwait(false);
+            await new RecordingFile(context, isHistory).SendAsync(http, isOwnOnly).ConfigureAwait(false);
         }
         finally
         {

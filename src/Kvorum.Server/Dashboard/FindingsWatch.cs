@@ -54,6 +54,7 @@ internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownR
         ["text"] = finding.What,
         ["advice"] = finding.ToDo,
         ["nodes"] = new JsonArray([.. finding.Nodes]),
+        ["advisory"] = finding.Severity is Severity.Advice,
     };
 
     private static string LevelOf(Severity severity) => severity is Severity.Broken ? "error" : "warning";
@@ -71,7 +72,7 @@ internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownR
         };
         try
         {
-            var root = context.Members.MemberUrlOf(node);
+            var root = MemberRoot.Of(context.Members, node);
             var clock = Stopwatch.StartNew();
             var status = await http.GetByteArrayAsync(new Uri($"{root}/"), cancel).ConfigureAwait(false);
             var report = NodeReport.Parse(known.Endpoint, status, context.Time.GetUtcNow(), clock.Elapsed);

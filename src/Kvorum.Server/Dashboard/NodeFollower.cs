@@ -4,8 +4,8 @@ using System.Net.Http.Headers;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// Reads the events of another node at its client URL, from connection to connection without a gap, and says when that
-/// node is not reached and when it is again.
+/// Reads the events of another node, from connection to connection without a gap, and says when that node is not
+/// reached and when it is again.
 /// </summary>
 internal sealed class NodeFollower : IAsyncDisposable
 {
@@ -35,10 +35,10 @@ internal sealed class NodeFollower : IAsyncDisposable
     private string Subject => $"reach {Name}";
 
     public static NodeFollower Start(
-        ServerContext context, OpenPages pages, ClusterWatch watch, string name, string url)
+        ServerContext context, OpenPages pages, ClusterWatch watch, ulong node, string name, string url)
     {
         var follower = new NodeFollower(context, pages, watch, name, url);
-        follower._following = Task.Run(() => follower.FollowAsync(url));
+        follower._following = Task.Run(() => follower.FollowAsync(node));
         return follower;
     }
 
@@ -52,12 +52,22 @@ internal sealed class NodeFollower : IAsyncDisposable
     /// <summary>It is no member any more, or has moved.</summary>
     public void Forget() => _pages.Forget(_watch, Name, Subject);
 
-    private async Task FollowAsync(string url)
+    private async Task FollowAsync(ulong node)
     {
         var stop = _stop.Token;
         while (!stop.IsCancellationRequested)
         {
-            var why = await ReadAsync(url, stop).ConfigureAwait(false);
+            var why = await ReadAsync(Url, stop).ConfigureAwait(false);
+            if (_isUp is not true && MemberRoot.Of(_context.Members, node) is var root && root != Url)
+            {
+                why = await ReadAsync(root, stop).ConfigureAwait(false);
+            }
+
+            if (_isUp is null)
+            {
+                _seen = await LastContact.FindAsync(_context, node, stop).ConfigureAwait(false);
+            }
+
             if (!stop.IsCancellationRequested)
             {
                 Tell(isUp: false, why);

@@ -6,7 +6,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>Recordings as one file (docs/formats.md): a header line, then events in the order of their times.</summary>
-internal sealed class RecordingFile(ServerContext context)
+/// <param name="isHistory">Only the notes on elections, failures and membership, which are kept longer.</param>
+internal sealed class RecordingFile(ServerContext context, bool isHistory)
 {
     private const string ContentType = "application/x-ndjson";
 
@@ -23,19 +24,41 @@ internal sealed class RecordingFile(ServerContext context)
             return;
         }
 
-        using var revocation = ClientRequest.Of(http).Caller.Revoked.Register(http.Abort);
+        var caller = ClientRequest.Of(http).Caller;
+        using var revocation = caller.Revoked.Register(http.Abort);
+        var unread = 0;
+        await ReadAsync(_ => !isOwnOnly, nodes => WriteHeader(response, nodes), WriteAsync, http.RequestAborted)
+            .ConfigureAwait(false);
+
+        async ValueTask WriteAsync(ReadOnlyMemory<byte> line)
+        {
+            response.BodyWriter.Write(KeyRedaction.Apply(line, caller, context).Span);
+            unread += line.Length;
+            if (unread >= DashboardLimits.FlushBytes)
+            {
+                await response.BodyWriter.FlushAsync(http.RequestAborted).ConfigureAwait(false);
+                unread = 0;
+            }
+        }
+    }
+
+    /// <param name="isAsked">Selects the other members.</param>
+    /// <param name="begin">Gets the names of the nodes that responded, before the first line.</param>
+    public async Task ReadAsync(
+        Func<ulong, bool> isAsked, Action<IEnumerable<string>> begin, Func<ReadOnlyMemory<byte>, ValueTask> take,
+        CancellationToken cancel)
+    {
         using var client = context.NewMemberClient();
-        List<Source> sources = [new(context.Members.Self.Name, RecordedLines.OfAsync(context.Recording), null)];
+        var own = isHistory
+            ? new[] { context.Recording.ReadHistory() }.Where(lines => !lines.IsEmpty).ToAsyncEnumerable()
+            : RecordedLines.OfAsync(context.Recording);
+        List<Source> sources = [new(context.Members.Self.Name, own, null)];
         try
         {
-            if (!isOwnOnly)
-            {
-                sources.AddRange((await Task.WhenAll(OthersOf(client, http.RequestAborted)).ConfigureAwait(false))
-                    .OfType<Source>());
-            }
-
-            WriteHeader(response, sources.Select(source => source.Node));
-            await MergeAsync(http, sources).ConfigureAwait(false);
+            sources.AddRange(
+                (await Task.WhenAll(OthersOf(client, isAsked, cancel)).ConfigureAwait(false)).OfType<Source>());
+            begin(sources.Select(source => source.Node));
+            await MergeAsync(sources, take).ConfigureAwait(false);
         }
         finally
         {
@@ -61,10 +84,8 @@ internal sealed class RecordingFile(ServerContext context)
         response.BodyWriter.Write("\n"u8);
     }
 
-    private async Task MergeAsync(HttpContext http, List<Source> sources)
+    private static async Task MergeAsync(List<Source> sources, Func<ReadOnlyMemory<byte>, ValueTask> take)
     {
-        var output = http.Response.BodyWriter;
-        var caller = ClientRequest.Of(http).Caller;
         var open = new List<RecordedLines>();
         try
         {
@@ -79,21 +100,13 @@ internal sealed class RecordingFile(ServerContext context)
                 }
             }
 
-            var unread = 0;
             while (open.MinBy(lines => lines.Time) is { } next)
             {
-                output.Write(KeyRedaction.Apply(next.Line, caller, context).Span);
-                unread += next.Line.Length;
+                await take(next.Line).ConfigureAwait(false);
                 if (!await next.MoveNextAsync().ConfigureAwait(false))
                 {
                     open.Remove(next);
                     await next.DisposeAsync().ConfigureAwait(false);
-                }
-
-                if (unread >= DashboardLimits.FlushBytes)
-                {
-                    await output.FlushAsync(http.RequestAborted).ConfigureAwait(false);
-                    unread = 0;
                 }
             }
         }
@@ -106,14 +119,15 @@ internal sealed class RecordingFile(ServerContext context)
         }
     }
 
-    private IEnumerable<Task<Source?>> OthersOf(HttpClient client, CancellationToken cancel) =>
+    private IEnumerable<Task<Source?>> OthersOf(
+        HttpClient client, Func<ulong, bool> isAsked, CancellationToken cancel) =>
         from member in context.Status.Members
-        where member.Node != context.Members.Self.Node
+        where member.Node != context.Members.Self.Node && isAsked(member.Node)
         select TryAskAsync(
-            client, context.Members.NameOf(member.Node), context.Members.MemberUrlOf(member.Node), cancel);
+            client, context.Members.NameOf(member.Node), MemberRoot.Of(context.Members, member.Node), cancel);
 
     /// <returns>Null when it does not answer.</returns>
-    private static async Task<Source?> TryAskAsync(HttpClient client, string name, string url, CancellationToken cancel)
+    private async Task<Source?> TryAskAsync(HttpClient client, string name, string url, CancellationToken cancel)
     {
         using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         patience.CancelAfter(DashboardLimits.SilenceMax);
@@ -121,8 +135,8 @@ internal sealed class RecordingFile(ServerContext context)
         try
         {
             response = await client.GetAsync(
-                new Uri($"{url}/dashboard/recording?ownOnly=true"), HttpCompletionOption.ResponseHeadersRead,
-                patience.Token).ConfigureAwait(false);
+                new Uri($"{url}/dashboard/{(isHistory ? "history" : "recording")}?ownOnly=true"),
+                HttpCompletionOption.ResponseHeadersRead, patience.Token).ConfigureAwait(false);
             response.EnsureSuccessStatusCode();
             var body = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
             await SkipHeaderAsync(body, patience.Token).ConfigureAwait(false);

@@ -16,7 +16,8 @@ internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, I
     {
         ("GET", "/v1/members") => GetMembersAsync(http),
         ("GET", "/metrics") => _metrics(http),
-        ("GET", "/" or "/dashboard/feed" or "/dashboard/recording") => _rest.Value.HandleAsync(http),
+        ("GET", "/" or "/dashboard/feed" or "/dashboard/recording" or "/dashboard/history") =>
+            _rest.Value.HandleAsync(http),
         ("POST", "/v1/members") when context.Options.JoinsAutomatically => _rest.Value.HandleAsync(http),
         _ => PortFilter.NotServedAsync(http),
     };

@@ -37,7 +37,7 @@ public sealed class AccessRuleTests
         root: Auth/RoleDelete, Auth/RoleGrantPermission, Auth/RoleRevokePermission
         root: GET /v1/migration, POST /v1/migration, POST /v1/members/x/update, POST /v1/alarms/disarm
         user: GET /v1/alarms, GET /v1/quotas, GET /v1/usage, GET /v1/usage/users, GET /v1/usage/leases
-        user: GET /v1/locks, GET /v1/queues, GET /v1/nodes, GET /dashboard/backups
+        user: GET /v1/locks, GET /v1/queues, GET /v1/nodes, GET /dashboard/backups, GET /dashboard/history
         root: PUT /v1/quotas/prefixes, PUT /v1/quotas/users, PUT /v1/quotas/default
         root: DELETE /v1/quotas/prefixes, DELETE /v1/quotas/users, DELETE /v1/quotas/default
         """;

@@ -143,13 +143,16 @@ public sealed class BackupScheduleTests : IAsyncDisposable
 
         Assert.Equal(10, (await schedule.StepAsync(Cancel)).TotalSeconds);
         Assert.Equal(20, (await schedule.StepAsync(Cancel)).TotalSeconds);
-        Assert.Equal(new BackupStatus(_path, 1800, old, 1800, "No space left", 2), schedule.Status());
+        Assert.Equal(StatusOf(old, 1800, "No space left"), schedule.Status());
         Assert.Equal((old, files), (Files[0], Files.Count));
 
         await PutAsync();
         _disk.Before = null;
         await schedule.StepAsync(Cancel);
-        Assert.Equal(new BackupStatus(_path, 1800, Assert.Single(Files), 0, null, 2), schedule.Status());
+        Assert.Equal(StatusOf(Assert.Single(Files), 0, null), schedule.Status());
+
+        BackupStatus StatusOf(string file, long age, string? problem) =>
+            new(_path, 1800, file, age, problem, 2) { SizeBytes = new FileInfo(Path.Combine(_path, file)).Length };
     }
 
     [Fact]

@@ -52,6 +52,19 @@ public sealed class DashboardStreamTests
     }
 
     [Fact]
+    public async Task A_lab_follows_a_connected_member_whose_client_url_leads_elsewhere()
+    {
+        await using var cluster = new TestCluster(2);
+        await cluster.StartAsync(cluster.Options(1) with { Lab = new() });
+        await cluster.StartAsync(cluster.Options(2) with { Lab = new(), AdvertiseClientUrls = [cluster.Url(1, "/")] });
+        await cluster.GetUntilAsync(1, "/readyz", 200);
+        using var page = await EventReader.OpenAsync(cluster.Http, cluster.Url(1, "/dashboard/stream"));
+        await page.UntilStatesAsync("n1", "n2");
+        await cluster.GetUntilAsync(
+            1, "/dashboard/backups", body => body.Contains("\"silent\":[]", StringComparison.Ordinal));
+    }
+
+    [Fact]
     public async Task Nodes_that_speak_tls_are_followed_too()
     {
         using var certificates = new Security.TestCertificates();

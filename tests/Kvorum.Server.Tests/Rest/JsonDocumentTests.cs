@@ -183,9 +183,10 @@ public sealed partial class JsonDocumentTests
 
         Assert.Contains(@"(\u0027kvorum ", text, StringComparison.Ordinal);
         Pin(Wording().Replace(text[text.IndexOf("\"k\"", StringComparison.Ordinal)..].TrimEnd(), "#"), """
-            "k":"findings","findings":[{"level":"error","code":"no-quorum","text":"#","advice":"#","nodes":["n1"]},
-            {"level":"error","code":"disk-full","text":"#","advice":"#","nodes":["n1"]},{"level":"warning",
-            "code":"no-vote","text":"#","advice":"#","nodes":["n1"]}]}
+            "k":"findings","findings":[{"level":"error","code":"no-quorum","text":"#","advice":"#","nodes":["n1"],
+            "advisory":false},{"level":"error","code":"disk-full","text":"#","advice":"#","nodes":["n1"],
+            "advisory":false},{"level":"warning","code":"no-vote","text":"#","advice":"#","nodes":["n1"],
+            "advisory":false}]}
             """);
     }
 

@@ -1,0 +1,69 @@
+using System.Text.Json;
+using Kvorum.Node;
+
+namespace Kvorum.Server.Dashboard;
+
+/// <summary>Works out from the other members' history when a member went away.</summary>
+internal sealed class LastContact(string name)
+{
+    /// <summary>TCP reports a dead link within this time, so a message that recent is the better date.</summary>
+    private const long DetectionMillisecondsMax = 2 * PeerLimits.UnacknowledgedMillisecondsMax;
+
+    private long _heardAt;
+    private long _disconnectedAt;
+
+    /// <summary>Null if no member has recorded it.</summary>
+    public DateTimeOffset? Time =>
+        (_disconnectedAt - _heardAt > DetectionMillisecondsMax ? _disconnectedAt : _heardAt) is > 0 and var time
+            ? DateTimeOffset.FromUnixTimeMilliseconds(time)
+            : null;
+
+    /// <summary>Asks all others, because only the leader notices a frozen follower.</summary>
+    public static async Task<DateTimeOffset?> FindAsync(ServerContext context, ulong node, CancellationToken cancel)
+    {
+        var contact = new LastContact(context.Members.NameOf(node));
+        await new RecordingFile(context, isHistory: true).ReadAsync(
+            other => other != node, static _ => { }, AddAsync, cancel).ConfigureAwait(false);
+        return contact.Time;
+
+        ValueTask AddAsync(ReadOnlyMemory<byte> line)
+        {
+            contact.Add(line);
+            return default;
+        }
+    }
+
+    /// <summary>Takes the next note in the order of time.</summary>
+    public void Add(ReadOnlyMemory<byte> line)
+    {
+        try
+        {
+            using var document = JsonDocument.Parse(line);
+            if (document.RootElement.TryGetProperty("peer"u8, out var peer) && peer.ValueEquals(name))
+            {
+                Add(document.RootElement);
+            }
+        }
+        catch (Exception error) when (error is JsonException or InvalidOperationException or KeyNotFoundException)
+        {
+            // Like every reader of recordings, this one skips what it does not understand.
+        }
+    }
+
+    private void Add(JsonElement note)
+    {
+        var time = (long)note.GetProperty("t"u8).GetDouble();
+        if (note.GetProperty("event"u8).ValueEquals(PeerContacts.Regained))
+        {
+            (_heardAt, _disconnectedAt) = (0, 0);
+        }
+        else if (note.TryGetProperty("silent"u8, out var silent))
+        {
+            _heardAt = Math.Max(_heardAt, time - (long)silent.GetDouble());
+        }
+        else if (note.TryGetProperty("disconnected"u8, out _))
+        {
+            _disconnectedAt = time;
+        }
+    }
+}
