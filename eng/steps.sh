@@ -154,7 +154,7 @@ step_web() {
 step_browser() {
   need_node
   need chromium type chromium
-  local sample=(browser/{plain,oncall,tours})
+  local sample=(browser/{late,plain,oncall,tours})
   # The remainder of this division chooses the older release.
   if ((seed / (${#releases[@]} - 1) % 2)); then sample=(browser/{data,auth,learn}); fi
   if is_long; then sample=(); fi

@@ -97,10 +97,11 @@ test('the commands that the page shows restore the archive and a backup', async 
   await page.getByRole('tab', { name: 'Backups' }).click();
   await page.getByText(`ago), revision ${revision}`).waitFor();
   const commands = page.locator('code', { hasText: 'snapshot restore' });
-  await until('the archive and three backups', async () => await commands.count() === 4);
+  await until('three backups', async () => await card('last backup').getByText(/^revision \d+, [\d.]+\s\w*B, .* ago/).count() === 3);
+  expect(await commands.count()).toBe(2);
   await expectUsable('backups');
 
-  for (const [index, command] of (await commands.allTextContents()).slice(0, 2).entries()) {
+  for (const [index, command] of (await commands.allTextContents()).entries()) {
     const script = `kvorum() { "$0" "$@"; }; ${command} --name restored --data-dir restored-${index}`;
     const { stdout, stderr } = await promisify(execFile)('sh', ['-c', script, program()], { cwd: directory });
     expect(stdout + stderr).toMatch(index === 0 ? `revision ${revision} ` : /revision/i);

@@ -172,7 +172,7 @@ function firstDocument(child: ChildProcess): Promise<string> {
 }
 
 /** The first of so many ports in a row that nobody uses. */
-async function freePorts(count: number): Promise<number> {
+export async function freePorts(count: number): Promise<number> {
   for (let first = 23_000 + Math.floor(Math.random() * 700); first < 32_000; first += count) {
     const free = await Promise.all(Array.from({ length: count }, (_, index) => isFree(first + index)));
     if (free.every(Boolean)) return first;

@@ -199,9 +199,10 @@ test('when no node responds, health is unknown instead of good or zero', async (
   const members = page.getByRole('table', { name: 'Members' });
   await members.getByRole('row', { name: /^n3 http.* entr.*iB$/ }).waitFor();
   for (const pid of cluster.pids) process.kill(pid, 'SIGKILL');
-  await page.getByText('Unknown since').waitFor();
+  await page.getByText('Disconnected from').waitFor();
   await until('no rates', async () => await page.locator('.card .sum').count() === 0);
-  expect(await members.getByText('unreachable').count()).toBe(3);
+  expect(await members.getByText('unreachable').count()).toBeGreaterThan(0);
+  expect(await members.getByText(/^(leader|follower)$/).count()).toBe(0);
   expect(await page.getByText('Nothing is wrong').count()).toBe(0);
   await keep(page, 'health-unknown');
 });

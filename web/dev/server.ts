@@ -68,9 +68,10 @@ function dashboard(cluster: MadeUpCluster): Record<string, Answer> {
       }, 50);
       response.on('close', () => clearInterval(timer));
     },
-    'GET /dashboard/recording': (_, response) => {
+    'GET /dashboard/(recording|history)': (request, response) => {
       response.write('{"kvorum":"recording","version":1,"source":"cluster","title":"A made-up cluster"}\n');
-      response.end(cluster.events.map((event) => `${JSON.stringify(event)}\n`).join(''));
+      const events = request.url?.endsWith('history') ? cluster.events.filter((event) => event.k === 'note') : cluster.events;
+      response.end(events.map((event) => `${JSON.stringify(event)}\n`).join(''));
     },
   };
 }

@@ -13,12 +13,16 @@ const verdict = computed((): Verdict => {
   const now = connection.value;
   if (now.is === 'open') return verdictOf(cluster.value);
   if (now.is !== 'lost') return { level: 'unknown', text: 'Connecting to the cluster' };
-  return { level: 'unknown', text: `Unknown since ${timeOfDay(now.since)}: ${info.value?.node ?? 'the node'} is not responding, and no other node was reached` };
+  return { level: 'unknown', text: `Disconnected from ${info.value?.node ?? 'the node'} since ${timeOfDay(now.since)}: the cluster's state is unknown` };
 });
 
 // The verdict is a new object ten times a second; these change only when it reads differently.
 export const verdictLevel = computed(() => verdict.value.level);
 const verdictText = computed(() => verdict.value.text);
+const detailsText = computed(() => {
+  const tips = cluster.value.findings.filter((finding) => finding.level === 'warning' && finding.advisory).length;
+  return tips === 0 ? 'Details' : tips === 1 ? '1 suggestion' : `${tips} suggestions`;
+});
 
 const icons = { ok: 'check', warning: 'warning', error: 'warning', unknown: 'clock' } as const;
 
@@ -34,7 +38,7 @@ export function VerdictBar() {
       <Icon name={icons[level]} />
       <strong title={verdictText.value}>{view === 'learn' ? 'Your cluster · ' : mayShowPast && 'Live · '}{verdictText.value}</strong>
       {isLost ? others.map((node) => <a key={node.name} href={linkTo(node.url)}>Try {node.name}</a>)
-        : view !== 'health' && <a href={href('health')}>{level === 'error' || level === 'warning' ? 'What to do' : 'Details'}</a>}
+        : view !== 'health' && <a href={href('health')}>{level === 'error' || level === 'warning' ? 'What to do' : detailsText.value}</a>}
       {!isLost && rootUrl.value !== homeUrl && (
         <a class="push" href={rootUrl.value + href(view, ...rest)} title="The node that served this page stopped responding. Use this link instead of reloading.">
           Connected through {info.value?.node}

@@ -41,6 +41,11 @@ const views: Record<string, { title: string; key: string; view: ComponentType<{ 
   manual: { title: 'Manual', key: '9', view: Manual },
 };
 
+const groups = [
+  { title: 'Running', verb: 'Run', names: ['cluster', 'health', 'data', 'on-call', 'usage', 'users'] },
+  { title: 'Learning', verb: 'Learn', names: ['learn', 'lab', 'time'] },
+] as const;
+
 const isShowingKeys = signal(false);
 const isShowingClusters = signal(false);
 
@@ -84,14 +89,10 @@ function Dashboard() {
   return (
     <div class="shell">
       <header class="top">
-        <a class="brand" href={href('cluster')} style={{ color: 'inherit', textDecoration: 'none' }}>
+        <a class="brand where-wide" href={href('cluster')} style={{ color: 'inherit', textDecoration: 'none' }}>
           <Icon name="clusters" />Kvorum
         </a>
-        <nav class="views" aria-label="Views">
-          {Object.entries(views).filter(([name]) => name !== 'manual').map(([name, one]) => (
-            <a key={name} href={href(name)} aria-current={name === view ? 'page' : undefined}>{one.title}</a>
-          ))}
-        </nav>
+        <Navigation view={view} />
         <span class="push" />
         {view !== 'lab' && <WriterMark />}
         <Button look="quiet" icon="down" label={`${ownName() ?? 'Clusters'}: list of clusters (c)`} onClick={() => { isShowingClusters.value = true; }}>
@@ -116,6 +117,26 @@ function Dashboard() {
       {isShowingClusters.value && <Clusters onClose={() => { isShowingClusters.value = false; }} />}
       <Toasts />
     </div>
+  );
+}
+
+/** A phone shows only the current group's tabs, and a switch between the groups. */
+function Navigation({ view }: { view: string }) {
+  const current = groups.find((group) => group.names.some((name) => name === view)) ?? groups[0];
+  return (
+    <>
+      <nav class="view-switch" aria-label="Groups of views">
+        {groups.map((group) => <a key={group.title} href={href(group.names[0])} aria-current={group === current || undefined}>{group.verb}</a>)}
+      </nav>
+      <nav class="views" aria-label="Views">
+        {groups.map((group) => (
+          <div key={group.title} role="group" aria-label={group.title} class={group === current ? '' : 'where-wide'}>
+            <span class="where-wide" aria-hidden="true">{group.title}</span>
+            {group.names.map((name) => <a key={name} href={href(name)} aria-current={name === view ? 'page' : undefined}>{views[name]?.title}</a>)}
+          </div>
+        ))}
+      </nav>
+    </>
   );
 }
 

@@ -16,6 +16,12 @@ export interface Info {
 /** The node in use, and where the others are. Null until it has responded. */
 export const info = signal<Info | null>(null);
 
+/** A member's client URL for this browser. The node picks it by the address under which the page reaches it. */
+export function clientUrlOf(name: string): string | undefined {
+  if (name === info.value?.node) return rootUrl.value.replace(/\/$/, '');
+  return info.value?.nodes.find((node) => node.name === name)?.url;
+}
+
 const ownTimeout = 700;
 const memberTimeout = 2000;
 

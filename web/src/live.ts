@@ -1,8 +1,8 @@
 import { signal } from '@preact/signals';
 import { isAdmitted } from './auth/session';
-import { info, type Info } from './failover';
+import { clientUrlOf, info, type Info } from './failover';
 import { labStatus, type LabFault } from './lab/actions';
-import { ask, askJson, rootUrl } from './node';
+import { ask, askJson, hasStatus, rootUrl } from './node';
 import { ClusterClock } from './recording/clock';
 import { ClusterState } from './recording/cluster';
 import { readRecording } from './recording/file';
@@ -59,6 +59,7 @@ export function startLive(onGap: (gap: Gap, since: number) => void): void {
     watchOwn(now);
     if (now.is !== 'open') return;
     void askInfo();
+    void recallHistory();
     // After a failover the new node's reports count, even if they are older than this page's own.
     for (const name of state.nodes.keys()) newest.delete(`reach ${name}`);
     gaps.begin();
@@ -112,6 +113,18 @@ export async function recall(progress?: (bytes: number) => void): Promise<string
   return reading.problems;
 }
 
+/** Adds earlier elections and failures to the story. They are few, and go back further than the recordings. */
+async function recallHistory(): Promise<void> {
+  const asked = connection.peek();
+  try {
+    const { body } = await ask('dashboard/history');
+    if (body) await readRecording(body, (events) => story.add(events));
+  } catch (error) {
+    // Releases up to 0.4 keep no history.
+    if (!hasStatus(error, 404)) setTimeout(() => { if (connection.peek() === asked) void recallHistory(); }, askAgain);
+  }
+}
+
 /** The stream begins with the newest events; a fault may be older and still last, or have ended while nobody listened. */
 async function askFaults(): Promise<void> {
   const before = state.activeFaults; // A fault that begins during the request may be missing from the response.
@@ -146,6 +159,8 @@ function take(events: RecordedEvent[]): void {
     isNews ||= isNotable(event);
     if (figures.see(event, state)) hasFigures = true;
     if (isNewer(event)) state.apply(event);
+    // The addresses of a member that joins or starts late are not known yet.
+    if (event.k === 'reach' && event.up && info.peek() && !clientUrlOf(event.n)) void askInfo();
   }
   remember(events);
   if (hasFigures) figuresVersion.value++;
@@ -177,7 +192,9 @@ function publish(): void {
   published = performance.now();
   const copy = state.copy();
   if (connection.peek().is === 'lost') {
-    for (const node of copy.nodes.values()) if (node.up) copy.nodes.set(node.name, { ...node, up: false, why: 'this page has no connection to the cluster' });
+    for (const node of copy.nodes.values()) {
+      if (node.up) copy.nodes.set(node.name, { ...node, up: false, isUnknown: true, why: 'this page has no connection to the cluster' });
+    }
   }
   cluster.value = copy;
 }

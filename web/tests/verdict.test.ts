@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { ClusterState } from '../src/recording/cluster';
 import type { Finding, RecordedEvent } from '../src/recording/format';
+import { outagesOf } from '../src/recording/outage';
 import { verdictOf } from '../src/recording/verdict';
 import { groupPreVotes } from '../src/recording/words';
 
@@ -8,6 +9,8 @@ const members = ['n1', 'n2', 'n3'].map((name) => ({ name, kind: 'voter', url: ''
 const down = (n: string) => ({ k: 'reach', n, up: false });
 const leaderless = (n: string) => ({ k: 'state', n, role: 'pre-candidate', leader: null });
 const found = (level: Finding['level'], text = '') => ({ k: 'findings', findings: [{ level, text }] });
+const advice = { level: 'warning', advisory: true, text: 'No TLS' };
+const reply = (t: number) => ({ k: 'message', m: 'HeartbeatReply', from: 'n3', t });
 
 function after(events: object[]): ClusterState {
   const state = new ClusterState();
@@ -18,6 +21,11 @@ function after(events: object[]): ClusterState {
 
 test.each<[string, string, object[]]>([
   ['ok', 'all 3 nodes are healthy', []],
+  ['ok', 'all 3 nodes are healthy', [{ k: 'findings', findings: [advice] }]],
+  ['warning', 'Slow disk', [{ k: 'findings', findings: [advice, { level: 'warning', text: 'Slow disk' }] }]],
+  ['warning', 'n3 is in contact with only some', [down('n3'), reply(5000)]],
+  ['warning', 'n3 is down', [down('n3'), reply(100)]],
+  ['warning', 'n3 is down', [down('n3'), reply(5000), { k: 'metrics', t: 9000 }]],
   ['warning', 'available, but n3 is down', [down('n3')]],
   ['warning', 'n2 is out of contact with the leader', [leaderless('n2')]],
   ['warning', 'Slow disk', [found('warning', 'Slow disk')]],
@@ -49,4 +57,15 @@ test('consecutive pre-votes share a line', () => {
   const texts = ['starts a pre-vote: a', 'starts an election: b', 'asks for votes', 'starts a pre-vote: c'];
   const groups = groupPreVotes(texts.map((text, t) => ({ k: 'note', event: 'campaign', n: 'n1', t, i: t, text })));
   expect(groups.map((group) => group.length)).toEqual([2, 1, 1]);
+});
+
+test('an outage names the election that replaced its leader, and no earlier or later one', () => {
+  const state = after([{ ...down('n1'), t: 900_000, seen: 50_000 }]);
+  const note = (t: number, text: string, more = {}): RecordedEvent => ({ k: 'note', n: 'n2', i: t, t, text, ...more });
+  const notes = [
+    note(49_000, 'follows n1, which leads term 4'), note(50_400, 'follows n3, which leads term 6'),
+    note(52_000, '', { event: 'contact-lost', peer: 'n1', led: 4 }), note(53_000, 'leads term 7'),
+  ];
+  expect(outagesOf(state, notes)).toEqual([{ node: 'n1', seen: 50_000, led: 4, election: { node: 'n3', term: 6, t: 50_400 } }]);
+  expect(outagesOf(state, [...notes, note(54_000, '', { event: 'contact-regained', peer: 'n1' })])).toEqual([{ node: 'n1', seen: 50_000 }]);
 });

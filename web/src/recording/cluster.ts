@@ -33,7 +33,11 @@ export interface NodeState {
   readonly told: number | null;
   /** False when whoever watches the cluster does not reach it. */
   readonly up: boolean;
-  /** When it was last heard of, null for never; and why it is not reached. */
+  /** When `up` became false. */
+  readonly lostAt?: number;
+  /** The page is disconnected, so `up` is false although the node may be running. */
+  readonly isUnknown?: boolean;
+  /** When it was last heard of, null if that is unknown; and why it is not reached. */
   readonly seen: number | null;
   readonly why: string;
   readonly metrics: MetricsEvent | null;
@@ -166,14 +170,14 @@ export class ClusterState {
       const isLeader = node.name === leader;
       const last = isLeader ? commit : peers?.[node.name]?.match ?? node.last;
       const known = { ...node, last, commit: Math.max(node.commit, Math.min(last, commit)) };
-      if (isLeader) this.nodes.set(node.name, { ...known, role: 'leader', term, seen: t });
+      if (isLeader) this.nodes.set(node.name, { ...known, role: 'leader', term, seen: node.up ? t : node.seen });
       else this.nodes.set(node.name, { ...known, role: leader || term > node.term ? 'follower' : node.role });
     }
   }
 
   private hear(event: MessageEvent): void {
     const sender = this.nodes.get(event.from);
-    if (sender?.told === null) this.nodes.set(event.from, { ...sender, seen: event.t });
+    if (sender && (sender.told === null || !sender.up)) this.nodes.set(event.from, { ...sender, seen: Math.max(sender.seen ?? 0, event.t) });
     const node = this.nodes.get(event.n);
     if (!node) return;
     if (fromLeader.has(event.m)) {
@@ -222,6 +226,11 @@ export function isRunning(node: NodeState, t: number): boolean {
   return node.up && node.role !== 'stopped' && (node.told !== null || (node.seen !== null && t - node.seen < silenceMax));
 }
 
+/** Whether other members still get messages from a node that the page's node cannot reach. */
+export function isHeardByOthers({ up, isUnknown, seen, lostAt = Infinity }: NodeState, t: number): boolean {
+  return !up && !isUnknown && seen !== null && seen - lostAt > silenceMax && t - seen < silenceMax;
+}
+
 /** The commit index is not stored: after a restart it reads 0 until a leader has established it. */
 export function knowsCommit(node: NodeState): boolean {
   return node.commit > 0 || (node.told !== null && node.last === 0);
@@ -261,7 +270,9 @@ function withState(node: NodeState, event: StateEvent): NodeState {
 }
 
 function withReach(node: NodeState, event: ReachEvent): NodeState {
-  return { ...node, up: event.up, seen: event.seen ?? (event.up ? event.t : node.seen), why: event.up ? '' : event.why ?? '' };
+  return event.up
+    ? { ...node, up: true, seen: event.seen ?? event.t, why: '' }
+    : { ...node, up: false, seen: event.seen ?? node.seen, why: event.why ?? '', lostAt: event.t };
 }
 
 /** Newer entries replace older ones from their first index on; what lies behind the end of the log is gone. */

@@ -62,6 +62,12 @@ export interface NoteEvent extends Base {
   text: string;
   event?: string;
   level?: 'info' | 'warning';
+  /** The member with which contact was lost or regained. */
+  peer?: string;
+  /** The term that it led. */
+  led?: number;
+  /** Milliseconds since its last message. */
+  silent?: number;
 }
 
 export interface FaultEvent extends Base {
@@ -120,6 +126,8 @@ export interface Finding {
   level: 'ok' | 'warning' | 'error';
   text: string;
   advice?: string;
+  /** Nothing is wrong yet. */
+  advisory?: boolean;
   nodes?: string[];
 }
 
@@ -215,7 +223,7 @@ const optional: Record<string, Shape> = {
   role: 'string', term: 'number', vote: 'string', leader: 'string', commit: 'number', applied: 'number', last: 'number',
   start: 'number', timeout: 'number', silent: 'number', votes: 'names', peers: 'object', members: 'array', log: 'array', unconnected: 'names',
   event: 'string', level: 'string', nodes: 'names', owner: 'string', until: 'number', seen: 'number', why: 'string',
-  client: 'string', answer: 'string', amount: 'number',
+  client: 'string', answer: 'string', amount: 'number', peer: 'string', led: 'number',
   via: 'string', proposed: 'number', synced: 'number', committed: 'number', done: 'number', acks: 'object',
   arrived: 'number', responded: 'number',
 };

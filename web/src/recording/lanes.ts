@@ -73,7 +73,9 @@ export function lanesOf(recording: Recording): Lanes {
         const up = event.k === 'reach' ? event.up : last?.up ?? true;
         if (last && last.role === role && last.term === term && last.up === up) break;
         if (last) last.to = event.t;
-        spans.push({ from: event.t, to: Infinity, role, term, up });
+        // A node that failed before the page was opened has no recording of its own.
+        const from = !last && event.k === 'reach' ? Math.max(recording.from, event.seen ?? event.t) : event.t;
+        spans.push({ from, to: Infinity, role, term, up });
         break;
       }
       case 'fault': {

@@ -1,4 +1,4 @@
-import type { ClusterState, NodeState } from './cluster';
+import { isHeardByOthers, type ClusterState, type NodeState } from './cluster';
 
 export interface Verdict {
   level: 'ok' | 'warning' | 'error' | 'unknown';
@@ -20,12 +20,13 @@ export function verdictOf(state: ClusterState): Verdict {
   // An alarm or a full disk stops writes although there is a quorum.
   if (error) return isChecked ? { level: 'error', text: error.text } : checking;
   const problems = [
-    ...clause(nodes.filter(isDown), 'down'),
+    ...clause(nodes.filter((node) => isDown(node) && !isHeardByOthers(node, state.t)), 'down'),
+    ...clause(nodes.filter((node) => isHeardByOthers(node, state.t)), 'in contact with only some members'),
     ...clause(nodes.filter((node) => !isDown(node) && !follows(node)), 'out of contact with the leader'),
   ];
   if (problems.length > 0) return { level: 'warning', text: `Writes are available, but ${problems.join(' and ')}` };
   if (!isChecked) return checking;
-  const warning = findings.find((finding) => finding.level === 'warning')?.text;
+  const warning = findings.find((finding) => finding.level === 'warning' && !finding.advisory)?.text;
   const fault = state.activeFaults[0]?.text;
   if (warning ?? fault) return { level: 'warning', text: `Writes are available. ${warning ?? `Injected fault: ${fault}`}` };
   return { level: 'ok', text: `Writes are available: ${nodes.length === 1 ? 'the only node is' : `all ${nodes.length} nodes are`} healthy` };

@@ -1,4 +1,4 @@
-import type { FaultEvent, MessageEvent, RecordedEvent } from './format';
+import type { FaultEvent, MessageEvent, NoteEvent, ReachEvent, RecordedEvent } from './format';
 
 export type Level = 'info' | 'warning' | 'error';
 
@@ -55,13 +55,21 @@ export function sentence(event: RecordedEvent, fault?: FaultEvent): Sentence | n
     case 'fault': return say(event.text, 'warning', event.owner ?? 'fault');
     case 'healed': return fault ? say(fault.text, 'info', 'ended:') : say('an injected fault that began before these events', 'info', 'ended:');
     case 'lost': return say(`→ ${event.to}: ${event.count === 1 ? 'a message is' : `${event.count} messages are`} lost`, 'warning', event.from);
-    case 'reach': return event.up ? say('is reachable again') : say(event.why ? `is unreachable: ${event.why}` : 'is unreachable', 'warning');
+    case 'reach': return event.up ? say('is reachable again') : say(unreachableText(event), 'warning');
     case 'state': return event.role ? say(`${roleWords[event.role] ?? event.role}, term ${event.term ?? '?'}`) : null;
     case 'phase': return say(event.text, 'info', 'phase');
     case 'operation': return say(event.answer === undefined ? event.text : `${event.text} → ${event.answer}`, 'info', event.client ?? event.n);
     case 'violation': return say(`${event.invariant}: ${event.text}`, 'error', event.n || 'violated');
     default: return null;
   }
+}
+
+/** Reports of one failure lie within this many milliseconds: TCP needs several seconds to give up. */
+export const detectionMax = 10_000;
+
+function unreachableText({ t, seen, why }: ReachEvent): string {
+  const text = seen && t - seen > 2000 ? `has been unreachable since ${dayAndTime(seen)}` : 'is unreachable';
+  return why ? `${text}: ${why}` : text;
 }
 
 export const roleWords: Record<string, string> = {
@@ -83,11 +91,12 @@ export const roleHints: Record<string, string> = {
   stopped: 'The process is running, but Raft is stopped.',
   mending: 'The node is fetching damaged log entries from its peers.',
   away: 'The dashboard cannot reach this node, so its state is unknown.',
+  unknown: 'This page is disconnected. The node may well be running.',
 };
 
 export const termHint = 'A term is a numbered election round. Each node has one vote per term, so a term has at most one leader.';
 
-function isPreVoteNote(event: RecordedEvent): boolean {
+export function isPreVoteNote(event: RecordedEvent): boolean {
   // Older recordings call a pre-vote an election.
   return event.k === 'note' && event.event === 'campaign' && /^starts (a pre-vote|an election)/.test(event.text);
 }
@@ -119,8 +128,15 @@ export class Story {
   private readonly away = new Set<string>();
   /** Each node that a fault concerns tells it. */
   private readonly faults = new Set<string>();
+  /** By peer. Several members report the same loss or return. */
+  private readonly contacts = new Map<string, NoteEvent>();
 
   takes(event: RecordedEvent): boolean {
+    if (event.k === 'note' && event.peer) {
+      const last = this.contacts.get(event.peer);
+      if (last && last.event === event.event && event.t - last.t < detectionMax && (last.led || !event.led)) return false;
+      this.contacts.set(event.peer, event);
+    }
     if (event.k === 'fault' || event.k === 'healed') {
       const told = `${event.k} ${event.id}`;
       return !this.faults.has(told) && !!this.faults.add(told);
@@ -151,6 +167,13 @@ export function timeOfDay(t: number): string {
   const date = new Date(t);
   const two = (value: number) => String(value).padStart(2, '0');
   return `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
+}
+
+/** "13:05:09" today, else "Mar 4 13:05:09" */
+export function dayAndTime(t: number): string {
+  const date = new Date(t);
+  const isToday = date.toDateString() === new Date().toDateString();
+  return isToday ? timeOfDay(t) : `${date.toLocaleDateString('en', { month: 'short', day: 'numeric' })} ${timeOfDay(t)}`;
 }
 
 /** "12.345 s" */

@@ -3,7 +3,7 @@ import { useKeys } from '../../keys';
 import { recent, story } from '../../live';
 import type { ClusterState } from '../../recording/cluster';
 import type { RecordedEvent } from '../../recording/format';
-import { isStory, Story, timeOfDay } from '../../recording/words';
+import { dayAndTime, isPreVoteNote, isStory, Story } from '../../recording/words';
 import { go } from '../../route';
 import { Empty } from '../../ui/parts';
 import { EventList } from './EventList';
@@ -12,6 +12,7 @@ import { byName } from './layout';
 import { LogTable } from './LogTable';
 import { LivePlayer } from './player';
 import { MessageLegend } from './MessageLegend';
+import { Outages } from './Outages';
 import { useCalm, useShown } from './shown';
 import { Stage, type Selection } from './Stage';
 import { LiveTitle, SlowNote } from './StageNotes';
@@ -36,17 +37,20 @@ export function Cluster(_: { rest: string[] }) {
   return (
     <div class="cluster">
       <section class="panel ring" aria-label="The cluster now">
-        <LiveTitle state={state} calm={calm} />
+        <div>
+          <LiveTitle state={state} calm={calm} />
+          <Outages state={state} />
+        </div>
         <SlowNote player={player} />
         <Stage state={state} player={player} selected={selection} onSelect={setSelection} />
       </section>
       <section class={`panel side${selection ? ' open' : ''}`} aria-label="Events and details">
         {selection
-          ? <Inspector selection={selection} state={state} clock={timeOfDay} onClose={() => setSelection(null)} />
+          ? <Inspector selection={selection} state={state} clock={dayAndTime} onClose={() => setSelection(null)} />
           : (
             <>
               <header><h2>Recent events</h2></header>
-              {story.length > 0 ? <EventList events={story} clock={timeOfDay} onPick={look} label="Recent events" /> : <p class="faint">Elections, faults and membership changes appear here.</p>}
+              {story.length > 0 ? <EventList events={story} clock={dayAndTime} onPick={look} label="Recent events" /> : <p class="faint">Elections, faults and membership changes appear here.</p>}
               <MessageLegend />
             </>
           )}
@@ -66,9 +70,10 @@ function useStory(player: LivePlayer, version: ClusterState): RecordedEvent[] {
   const [told, setTold] = useState<RecordedEvent[]>([]);
   useEffect(() => {
     const found: RecordedEvent[] = [];
-    for (let index = story.length - 1; index >= 0 && found.length < storyMax; index--) {
+    for (let index = story.length - 1, lines = 0; index >= 0 && lines < storyMax; index--) {
       const event = story.event(index) as RecordedEvent;
       if (isStory(event) && (event.t <= player.shown || event.k === 'reach' || event.k === 'fault')) found.push(event);
+      if (!isPreVoteNote(event)) lines++; // Repeated pre-votes share a line.
     }
     const teller = new Story();
     const next = found.reverse().filter((event) => teller.takes(event));

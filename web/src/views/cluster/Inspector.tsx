@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { isAdmin } from '../../auth/session';
 import { linkTo } from '../../clusters/Clusters';
+import { clientUrlOf } from '../../failover';
 import type { NodeAction } from '../../lab/actions';
 import { info } from '../../live';
 import { knowsCommit, type ClusterState, type NodeState } from '../../recording/cluster';
@@ -12,6 +13,7 @@ import { Terms } from '../../ui/Terms';
 import { say } from '../../ui/toast';
 import { busy, doEnd, doFault, doHandOver, doNode, doRemove } from '../lab/deeds';
 import { byName } from './layout';
+import { wordsOf } from './NodeView';
 import type { Selection } from './Stage';
 import './inspector.css';
 
@@ -35,13 +37,13 @@ export function Inspector({ selection, state, isPast = false, clock, onClose, ch
     <section class="inspector" aria-label={title}>
       <header>
         <h2 class="cut">{title}</h2>
-        {node && (node.told !== null || !node.up) && <Badge tone={node.role === 'leader' && node.up ? 'accent' : node.up ? undefined : 'bad'}>{node.up ? roleWords[node.role] : 'unreachable'}</Badge>}
+        {node && (node.told !== null || !node.up) && <Badge tone={node.role === 'leader' && node.up ? 'accent' : node.up || node.isUnknown ? undefined : 'bad'}>{node.up ? roleWords[node.role] : wordsOf(node, state)[0]}</Badge>}
         <span class="push" />
         <Button look="quiet" icon="close" label="Close (Esc)" onClick={onClose} />
       </header>
       <div class="inside" tabIndex={0} role="group" aria-label="Details">
         {'node' in selection
-          ? node && <NodeFields node={node} state={state} clock={clock} />
+          ? node && <NodeFields node={node} state={state} clock={clock} isPast={isPast} />
           : <MessageFields message={selection.message} clock={clock} />}
         {!isPast && isAdmin.value && node?.up && node.role === 'leader' && state.members.filter((one) => one.kind === 'voter').length > 1 && (
           <div class="actions">
@@ -65,11 +67,11 @@ function Fields({ fields }: { fields: [string, ComponentChildren][] }) {
   );
 }
 
-function NodeFields({ node, state, clock }: { node: NodeState; state: ClusterState; clock: (t: number) => string }) {
+function NodeFields({ node, state, clock, isPast }: { node: NodeState; state: ClusterState; clock: (t: number) => string; isPast: boolean }) {
   const member = state.members.find((one) => one.name === node.name);
   const peers = Object.entries(node.peers ?? {}).sort(([a], [b]) => byName(a, b));
   if (node.told === null && node.up) return <p class="soft">No state of this node is recorded for this moment.</p>;
-  const fields: [string, ComponentChildren][] = [
+  const fields: [string, ComponentChildren][] = node.told === null ? [] : [
     ['Term', count(node.term)],
     ['Voted for', node.vote ?? 'nobody'],
     ['Leader', node.leader ?? 'unknown'],
@@ -85,7 +87,9 @@ function NodeFields({ node, state, clock }: { node: NodeState; state: ClusterSta
   if (member) fields.push(['Member', member.kind]);
   if (node.seen !== null && !node.up) fields.push(['Last seen', clock(node.seen)]);
   if (!node.up && node.why) fields.push(['Reason', node.why]);
-  if (member?.url) fields.push(['Client address', <a key="url" href={linkTo(member.url)} rel="noreferrer">{member.url.replace(/^https?:\/\//, '')}</a>]);
+  // The past may be a file of another cluster.
+  const url = (!isPast && clientUrlOf(node.name)) || member?.url;
+  if (url) fields.push(['Client address', <a key="url" href={linkTo(url)} rel="noreferrer">{url.replace(/^https?:\/\//, '')}</a>]);
   if (member?.peerUrl) fields.push(['Peer address', member.peerUrl.replace(/^https?:\/\//, '')]);
   return (
     <>

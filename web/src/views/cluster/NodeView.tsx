@@ -1,13 +1,15 @@
 import type { TargetedKeyboardEvent, TargetedPointerEvent } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';
-import { isRunning, type ClusterState, type NodeState } from '../../recording/cluster';
+import { isHeardByOthers, isRunning, type ClusterState, type NodeState } from '../../recording/cluster';
 import { nodeFaults } from '../../recording/faults';
 import { duration, roleHints, roleWords, termHint } from '../../recording/words';
 import type { Layout, Place } from './layout';
+import { NodeName } from './NodeName';
 
-export type Shape = 'leader' | 'follower' | 'candidate' | 'pre-candidate' | 'learner' | 'stopped' | 'mending' | 'away';
+export type Shape = 'leader' | 'follower' | 'candidate' | 'pre-candidate' | 'learner' | 'stopped' | 'mending' | 'away' | 'unknown';
 
 export function shapeOf(node: NodeState, state: ClusterState): Shape {
+  if (node.isUnknown) return 'unknown';
   if (!node.up || (node.told === null && node.seen !== null && !isRunning(node, state.t))) return 'away';
   const isLearner = state.members.some((member) => member.name === node.name && member.kind === 'learner');
   return isLearner && node.role === 'follower' ? 'learner' : node.role;
@@ -70,7 +72,7 @@ function Shown({ latest, place, shape, words, isCandidate }: {
     >
       <circle class="halo" cx={place.x} cy={place.y} r={layout.radius + 13} />
       <path class="body" d={shapePath(shape, place.x, place.y, layout.radius)} />
-      <text class="name" x={place.x} y={place.y + 5}>{`${node.name} `}</text>
+      <NodeName name={node.name} place={place} radius={layout.radius} />
       {isCandidate && <Votes node={node} state={state} layout={layout} place={place} />}
       <Words place={place} radius={layout.radius} words={words} term={node.term} />
     </g>
@@ -81,8 +83,10 @@ function Shown({ latest, place, shape, words, isCandidate }: {
 export function wordsOf(node: NodeState, state: ClusterState, shape = shapeOf(node, state)): string[] {
   const faults = nodeFaults(state, node.name).filter((fault) => fault.kind !== 'stop' && fault.kind !== 'isolate');
   const fault = faults[0] ? faultWords[faults[0].kind] ?? faults[0].kind : '';
+  if (shape === 'unknown') return node.told === null ? ['unknown'] : ['unknown', `was ${roleWords[node.role] ?? node.role}`];
+  if (isHeardByOthers(node, state.t)) return ['running', 'not reached'];
   if (shape === 'away') {
-    return ['unreachable', node.seen !== null ? `seen ${duration(Math.max(0, state.t - node.seen))} ago` : 'never seen'];
+    return node.seen === null ? ['unreachable'] : ['unreachable', `seen ${age(Math.max(0, state.t - node.seen))} ago`];
   }
   if (node.told === null) {
     return node.seen === null ? ['no data yet'] : [...(node.role === 'leader' ? ['leader', `term ${node.term}`] : ['running']), 'not recorded'];
@@ -94,6 +98,11 @@ export function wordsOf(node: NodeState, state: ClusterState, shape = shapeOf(no
   const third = fault || (isCandidate ? `${node.votes.length} of ${voters} ${node.role === 'candidate' ? 'votes' : 'pre-votes'}`
     : node.vote && node.role !== 'leader' ? `voted for ${node.vote}` : '');
   return [first, `term ${node.term}`, third].filter(Boolean);
+}
+
+/** In one unit, so that it fits below a node on a phone. */
+function age(ms: number): string {
+  return duration(ms - ms % (ms >= 3_600_000 ? 3_600_000 : ms >= 60_000 ? 60_000 : 1));
 }
 
 const faultWords: Record<string, string> = {

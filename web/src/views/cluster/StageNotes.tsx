@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import { isRunning, type ClusterState } from '../../recording/cluster';
+import { isHeardByOthers, isRunning, type ClusterState } from '../../recording/cluster';
 import { count, duration, timeOfDay } from '../../recording/words';
 import { connection } from '../../stream';
 import { Terms } from '../../ui/Terms';
@@ -13,7 +13,7 @@ export function StageTitle({ state, calm = state }: { state: ClusterState; calm?
   const leader = state.leader;
   const committed = calm.committed ?? state.committed;
   const nodes = state.present;
-  const running = nodes.filter((node) => isRunning(node, state.t)).length;
+  const running = nodes.filter((node) => isRunning(node, state.t) || isHeardByOthers(node, state.t)).length;
   // Only a seeded bug gives a term several leaders.
   const leaders = nodes.filter((node) => node.up && node.role === 'leader' && node.term === leader?.term).map((node) => node.name);
   if (nodes.length === 0) return <p class="stage-title"><b>No node has reported its state yet</b></p>;

@@ -22,7 +22,8 @@ export function useShown(player: LivePlayer): ClusterState {
       for (const [name, node] of now.nodes) {
         const old = state.nodes.get(name);
         const known = old?.told == null ? node : old;
-        if (known.up !== node.up || known.seen !== node.seen) state.nodes.set(name, { ...known, up: node.up, seen: node.seen, why: node.why });
+        const { up, seen, why, lostAt, isUnknown } = node;
+        if (known.up !== up || known.seen !== seen || isUnknown) state.nodes.set(name, { ...known, up, seen, why, lostAt, isUnknown });
         else if (known !== old) state.nodes.set(name, known);
       }
       setShown(state);

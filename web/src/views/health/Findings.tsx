@@ -5,14 +5,17 @@ import { connection } from '../../stream';
 import { Icon } from '../../ui/icons';
 import { verdictLevel } from '../../VerdictBar';
 
-const order = { error: 0, warning: 1, ok: 2 } as const;
-const words = { error: 'Error: ', warning: 'Warning: ', ok: '' } as const;
+const order = { error: 0, warning: 1, advice: 2, ok: 3 } as const;
+const words = { error: 'Error: ', warning: 'Warning: ', advice: 'Advice: ', ok: '' } as const;
+const icons = { error: 'warning', warning: 'warning', advice: 'info', ok: 'check' } as const;
+
+const levelOf = ({ level, advisory }: Finding) => level === 'warning' && advisory ? 'advice' : level;
 
 /** What is wrong, and what to do, by the same rules as `kvorum doctor`. */
 export function Findings() {
   const { checkedAt, changedAt, findings: all } = cluster.value;
   const isLost = connection.value.is === 'lost';
-  const findings = all.filter((one) => one.level !== 'ok' || verdictLevel.value === 'ok').sort((a, b) => order[a.level] - order[b.level]);
+  const findings = all.filter((one) => one.level !== 'ok' || verdictLevel.value === 'ok').sort((a, b) => order[levelOf(a)] - order[levelOf(b)]);
   const note = isLost ? 'Health is unknown while no node responds.'
     : all.length === 0 || checkedAt < changedAt ? 'Checking the nodes…' : '';
   return (
@@ -24,10 +27,11 @@ export function Findings() {
 }
 
 function One({ finding }: { finding: Finding }) {
-  const { level, text, advice, nodes } = finding;
+  const { text, advice, nodes } = finding;
+  const level = levelOf(finding);
   return (
     <div class={`finding ${level}`}>
-      <Icon name={level === 'ok' ? 'check' : 'warning'} />
+      <Icon name={icons[level]} />
       <div>
         <p><span class="unseen">{words[level]}</span><strong>{text}</strong></p>
         {advice && <p class="soft">{advice}</p>}

@@ -121,11 +121,16 @@ function useFrame(length: number): Frame {
   }, [to, length, fresh]);
 }
 
+/** By its place among all nodes, with or without metrics, so that it keeps its colour when another one is missing. */
+function colorOf(frame: Frame, node: string): number {
+  return [...frame.state.nodes.keys()].sort(byName).indexOf(node) % 9;
+}
+
 /** Names and colours of all charts; pointing at one makes its lines stand out. */
 function Nodes({ frame, marked, onMark }: { frame: Frame; marked: string | null; onMark: (node: string | null) => void }) {
   return (
     <ul class="plain node-keys" aria-label="Nodes">
-      {frame.nodes.map((name, index) => {
+      {frame.nodes.map((name) => {
         const node = frame.state.nodes.get(name);
         return (
           <li key={name}>
@@ -133,8 +138,8 @@ function Nodes({ frame, marked, onMark }: { frame: Frame; marked: string | null;
               type="button" class="button quiet" aria-pressed={marked === name} title={`Highlight ${name} in all charts`}
               onClick={() => onMark(marked === name ? null : name)}
             >
-              <i class={`swatch node-${index % 9}`} />{name}
-              <span class="soft">{!node?.up ? 'unreachable' : node.role === 'leader' ? 'leader' : ''}</span>
+              <i class={`swatch node-${colorOf(frame, name)}`} />{name}
+              <span class="soft">{node?.isUnknown ? 'unknown' : !node?.up ? 'unreachable' : node.role === 'leader' ? 'leader' : ''}</span>
             </button>
           </li>
         );
@@ -175,7 +180,7 @@ function Card({ figure, frame, marked, looked, onLook }: CardProps) {
         {hasPercentiles && looked === null && <PercentileChoice />}
       </header>
       <Chart
-        points={drawn} isStacked={figure.hasSum} colors={nodes.map((_, index) => index)} unit={figure.unit} from={from} to={to} elections={frame.elections}
+        points={drawn} isStacked={figure.hasSum} colors={nodes.map((node) => colorOf(frame, node))} unit={figure.unit} from={from} to={to} elections={frame.elections}
         marked={marked === null ? -1 : nodes.indexOf(marked)} looked={looked} onLook={onLook}
         label={describe(hasPercentiles ? `${figure.title}, ${percentile.value}` : figure.title, figure.unit, nodes, points.y, frame.span)}
       />
@@ -185,7 +190,7 @@ function Card({ figure, frame, marked, looked, onLook }: CardProps) {
             const value = values[index] ?? null;
             return (
               <div key={node} class={marked !== null && marked !== node ? 'dim' : ''}>
-                <dt><i class={`swatch node-${index % 9}`} />{node}</dt>
+                <dt><i class={`swatch node-${colorOf(frame, node)}`} />{node}</dt>
                 <dd>{value === null ? <span class="faint">{looked === null ? whyNone(figure, frame, node) : '–'}</span> : say(value, figure.unit)}</dd>
               </div>
             );
@@ -208,6 +213,7 @@ function overview(figure: Figure, nodes: readonly string[], values: readonly (nu
 }
 
 export function whyNone(figure: Figure, frame: Frame, node: string): string {
+  if (frame.state.nodes.get(node)?.isUnknown) return 'unknown';
   if (frame.state.nodes.get(node)?.up === false) return 'unreachable';
   if (figure.figure === 'behind') {
     const { leader } = frame.state;

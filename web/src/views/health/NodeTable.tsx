@@ -1,4 +1,5 @@
-import { cluster, info } from '../../live';
+import { clientUrlOf } from '../../failover';
+import { cluster } from '../../live';
 import { knowsCommit, type NodeState } from '../../recording/cluster';
 import { duration, roleHints } from '../../recording/words';
 import { Badge, Table, type Column } from '../../ui/parts';
@@ -18,12 +19,12 @@ function metric(field: string, format: (value: number) => string) {
 export function NodeTable() {
   const state = cluster.value;
   const { leader, members } = state;
-  const role = (node: NodeState) => node.up
+  const role = (node: NodeState) => node.up || node.isUnknown
     ? <span title={roleHints[shapeOf(node, state)]}>{wordsOf(node, state)[0]}</span>
     : <Badge tone="bad">{wordsOf(node, state).join(', ')}</Badge>;
   const columns: Column<NodeState>[] = [
     { title: 'Node', cell: (node) => <b>{node.name}</b> },
-    { title: 'Address', cell: (node) => [...members, ...info.value?.nodes ?? []].find(({ name, url }) => name === node.name && url)?.url || unknown },
+    { title: 'Address', cell: (node) => clientUrlOf(node.name) || members.find(({ name }) => name === node.name)?.url || unknown },
     { title: 'Role', cell: role },
     { title: 'Version', cell: (node) => typeof node.metrics?.version === 'string' ? node.metrics.version : unknown },
     { title: 'Uptime', isNumber: true, cell: metric('uptime_seconds', (seconds) => duration(seconds * 1000)) },

@@ -6,7 +6,8 @@ import { Panel, useReader } from '../../ui/reader';
 import { CopyButton } from '../../ui/toast';
 import { keyOfText } from '../data/bytes';
 import { KeyName } from '../data/KeyName';
-import { readOften, type Archive, type Backup, type Backups } from './api';
+import { say } from '../health/figures';
+import { bestBackup, readOften, revisionOf, type Archive, type Backup, type Backups } from './api';
 import { span, When } from './When';
 
 /** What can be restored, and how, as far as the running nodes know. */
@@ -21,7 +22,7 @@ export function BackupPanels() {
           : <p role="status">No archive. With <code>--archive</code>, the cluster can be restored to any second.</p>}
       </Panel>
       <Panel title="Scheduled backups" result={result}>
-        {({ backups }) => backups.length > 0 ? backups.map((one) => <BackupFacts key={one.node} backup={one} />)
+        {({ backups }) => backups.length > 0 ? <ScheduledBackups backups={backups} />
           : <p role="status">No node takes backups. <code>--backup-dir</code> schedules them.</p>}
       </Panel>
       {(result.found?.archive || Boolean(result.found?.backups.length)) && (
@@ -72,18 +73,39 @@ function ArchiveFacts({ archive, now }: { archive: Archive; now: string }) {
   );
 }
 
-function BackupFacts({ backup }: { backup: Backup }) {
-  const { node, directory, interval_seconds: interval, age_seconds: age, problem, restore } = backup;
+function ScheduledBackups({ backups }: { backups: Backup[] }) {
+  const best = bestBackup(backups);
   return (
-    <article>
-      <h3>{node}</h3>
-      <dl>
-        <dt>Schedule</dt>
-        <dd>every {span(interval)} into <KeyName name={keyOfText(directory)} /></dd>
-        <dt>Newest</dt>
-        <dd>{age === null ? 'none yet' : `${span(age)} ago`}{problem && <> <Badge tone="bad">failing</Badge> {problem}</>}</dd>
-        <Command title="Restore" text={restore} />
-      </dl>
-    </article>
+    <>
+      {best && (
+        <dl>
+          <dt>Newest</dt>
+          <dd>{summaryOf(best)}, on {best.node}. <span class="soft">Every node restores from this one file, so copy it to the others.</span></dd>
+          <Command title="Restore" text={best.restore} />
+        </dl>
+      )}
+      <article>
+        <h3>Each node’s last backup</h3>
+        <dl>{backups.map((one) => <BackupFacts key={one.node} backup={one} />)}</dl>
+      </article>
+    </>
   );
+}
+
+function BackupFacts({ backup }: { backup: Backup }) {
+  const { node, directory, interval_seconds: interval, file, problem } = backup;
+  return (
+    <>
+      <dt>{node}</dt>
+      <dd>
+        {file === null ? 'none yet' : summaryOf(backup)}{problem && <> <Badge tone="bad">failing</Badge> {problem}</>}
+        <p class="soft">every {span(interval)} into <KeyName name={keyOfText(directory)} /></p>
+      </dd>
+    </>
+  );
+}
+
+function summaryOf(backup: Backup): string {
+  const { size_bytes: size, age_seconds: age } = backup;
+  return [`revision ${count(revisionOf(backup))}`, size && say(size, 'bytes'), age !== null && `${span(age)} ago`].filter(Boolean).join(', ');
 }

@@ -69,6 +69,8 @@ export interface Backup {
   directory: string;
   interval_seconds: number;
   file: string | null;
+  /** Releases up to 0.4 do not report it. */
+  size_bytes?: number;
   age_seconds: number | null;
   problem: string | null;
   restore: string | null;
@@ -80,6 +82,17 @@ export interface Backups {
   backups: Backup[];
   silent: string[];
 }
+
+/** Every release puts the revision into the file's name. */
+export const revisionOf = ({ file }: Backup): number => Number(/-r(\d+)\.db$/.exec(file ?? '')?.[1] ?? 0);
+
+/** The backup with the most writes. A node that was cut off or wiped may have a younger one with fewer. */
+export function bestBackup(backups: readonly Backup[]): Backup | undefined {
+  return backups.filter((one) => one.file !== null)
+    .sort((a, b) => revisionOf(b) - revisionOf(a) || timeOf(b).localeCompare(timeOf(a)))[0];
+}
+
+const timeOf = ({ file }: Backup): string => file?.split('-').at(-2) ?? '';
 
 export const decode = ({ text, encoding }: EncodedBytes): Key => encoding === 'base64' ? fromBase64(text) : keyOfText(text);
 

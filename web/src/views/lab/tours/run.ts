@@ -402,7 +402,7 @@ async function fill(node: string, entriesMax: number, isEnough: (entries: number
 
 /** The command that starts one more node beside those of this machine. */
 export function joinLine(state: ClusterState): string {
-  const urls = [...state.members, ...info.peek()?.nodes ?? []].map((member) => member.url).filter(Boolean).map((url) => new URL(url));
+  const urls = [...info.peek()?.nodes ?? [], ...state.members].map((member) => member.url).filter(Boolean).map((url) => new URL(url));
   const port = Math.max(...urls.map((url) => Number(url.port))) + 10;
   const name = `n${Math.max(0, ...state.members.map((member) => Number(/\d+$/.exec(member.name)?.[0] ?? 0))) + 1}`;
   return `kvorum serve --lab --name ${name} --data-dir ./${name} --listen-client-urls http://127.0.0.1:${port} --listen-peer-urls http://127.0.0.1:${port + 1} --join ${urls[0]?.origin ?? ''}`;
