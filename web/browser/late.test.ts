@@ -62,7 +62,7 @@ test('a late page shows when the leader died and who took over, and charts keep 
   await ready(1);
   const opened = Date.now();
   const { page, errors } = await openPage(browser, 'about:blank');
-  // The stream starts half a minute back. Without its notes, the page is as if opened much later.
+  // The stream starts half a minute back. Hiding its notes, but not the history's, makes the page much later.
   await page.addInitScript(() => {
     const { parse } = JSON;
     const read = window.fetch;
@@ -109,6 +109,7 @@ test('a small phone reaches every view through two groups, and advice is no warn
   const running = await tabs.allTextContents();
   for (const tab of await tabs.all()) expect((await tab.boundingBox())?.width).toBeGreaterThan(38);
   await keep(page, 'phone-advice');
+  expect(await outOfReach(page)).toEqual([]);
   await page.getByRole('link', { name: 'Learn' }).click();
   await page.locator(loaded.Learn).first().waitFor();
   expect([...running, ...await tabs.allTextContents()].sort()).toEqual(Object.keys(loaded).sort());

@@ -28,7 +28,7 @@ export function LogTable({ state, recording, isCompact = false, onSelect, before
     const element = box.current;
     if (!element) return;
     const observer = new ResizeObserver(() => {
-      const head = element.clientWidth < 520 ? 62 : 170;
+      const head = element.clientWidth < 520 ? 92 : 170;
       setColumns(Math.max(3, Math.floor((element.clientWidth - head) / columnWidth)));
     });
     observer.observe(element);
@@ -114,7 +114,7 @@ function Row({ row, former, onSelect, onFollow }: {
       <th scope="row">
         <button type="button" onClick={() => onSelect?.(node.name)}>
           <span class={`dot ${node.up ? node.role : 'away'}`} />
-          <span class="who">{node.name}</span>
+          <span class="who cut" title={node.name}>{node.name}</span>
           {knowsCommit(node)
             ? <span class="upto" title="Commit index, plus uncommitted entries">{count(node.commit)}{node.last > node.commit && <i> +{count(node.last - node.commit)}</i>}</span>
             : <span class="upto" title="Its commit index is not known yet">?</span>}
