@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes a release: a native archive and a Debian package for this machine's architecture, archives for other platforms,
-# all NuGet packages and SHA256SUMS.
+# all NuGet packages, the manual as a site, and SHA256SUMS.
 # Usage: eng/release.sh [DIRECTORY [PLATFORM...]]    default: out/release/VERSION win-x64 linux-arm64 osx-arm64
 # Needs the .NET SDK, gcc or clang, binutils, dpkg-deb and zip.
 set -euo pipefail
@@ -24,6 +24,15 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/release"
 
+# make_tar NAME
+make_tar() { tar --directory "$work" --sort=name --owner=0 --group=0 --numeric-owner -czf "$work/release/$1.tar.gz" "$1"; }
+
+make_site() {
+  dotnet run -p:RunAnalyzers=false eng/site.cs "$work/release"
+  cp -r out/site "$work/kvorum-$version-site"
+  make_tar "kvorum-$version-site"
+}
+
 # make_archive PLATFORM FOLDER
 make_archive() {
   local name=kvorum-$version-$1
@@ -33,7 +42,7 @@ make_archive() {
   if [[ $1 == win-* ]]; then
     (cd "$work" && zip -qr "release/$name.zip" "$name")
   else
-    tar --directory "$work" --sort=name --owner=0 --group=0 --numeric-owner -czf "$work/release/$name.tar.gz" "$name"
+    make_tar "$name"
   fi
 }
 
@@ -57,6 +66,7 @@ make_deb() {
 }
 
 dotnet pack -v quiet -p:PackageOutputPath="$work/release"
+make_site
 dotnet publish src/Kvorum.Cli -c Release -v quiet -o "$work/program"
 [[ ! -e $work/program/kvorum.dll ]] || fail "the program is not native: install gcc and libc6-dev."
 [[ $("$work/program/kvorum" version) == "$version" ]] || fail "the sources changed during the build."
