@@ -11,6 +11,16 @@ public sealed partial class MarkdownTests
     [GeneratedRegex(@"[^\w\- ]")]
     private static partial Regex NotInAnchor();
 
+    /// <summary>A package's README is read outside the repository, so it links to a local node's manual.</summary>
+    [GeneratedRegex(@"^http://localhost:2379/#/manual/(.+\.md)/(.*)$")]
+    private static partial Regex ServedPage();
+
+    [Fact]
+    public void Every_package_readme_links_to_the_manual() => Assert.All(
+        Repository.Files("README.md").Where(path => path.StartsWith("src/", StringComparison.Ordinal)),
+        path => Assert.Contains(
+            Link().Matches(Repository.Read(path)), link => ServedPage().IsMatch(link.Groups[1].Value)));
+
     [Fact]
     public void Every_document_has_exactly_one_title_and_begins_with_it()
     {
@@ -37,6 +47,7 @@ public sealed partial class MarkdownTests
         {
             var prose = string.Join('\n', ProseLines(Repository.Read(path)));
             findings.AddRange(Link().Matches(prose).Select(match => match.Groups[1].Value)
+                .Select(target => ServedPage().Replace(target, "../../$1#$2").TrimEnd('#'))
                 .Where(target => !target.Contains("://", StringComparison.Ordinal)
                     && !target.StartsWith("mailto:", StringComparison.Ordinal))
                 .Select(target => Broken(path, target)).OfType<string>());
