@@ -37,8 +37,9 @@ public sealed class DeploymentTests(PackageFeed feed) : IDisposable
 
     public void Dispose() => Array.ForEach(_shops, shop => shop.Dispose());
 
-    private static string GuideBlock(string language) => Assert.Single(
-        Regex.Matches(Repository.Read("docs/guide/embedding.md"), $"(?ms)^```{language}\n(.*?)^```")).Groups[1].Value;
+    private static string GuideBlock(string language) => Assert.Single(Regex.Matches(
+        Repository.Read("docs/guide/embedding.md").Split("\n## Three machines\n")[1],
+        $"(?ms)^```{language}\n(.*?)^```")).Groups[1].Value;
 
     private static async Task<T> ReadAsync<T>(ShopMachine shop, string path) =>
         JsonSerializer.Deserialize<T>(await shop.GetAsync(path), JsonSerializerOptions.Web)

@@ -2,15 +2,14 @@ using System.Diagnostics;
 
 namespace Kvorum.Package.Tests;
 
-/// <summary>The README's embedded program under the tools that run an application's startup code.</summary>
+/// <summary>The embedding guide's program under the tools that run an application's startup code.</summary>
 [Collection(PackageCollection.Name)]
 [Trait("Campaign", "long")]
 public sealed class DevelopmentToolTests(PackageFeed feed)
 {
     private const string Version = "10.0.14";
 
-    private static readonly string Program =
-        UserPages.Examples("README.md").Single(example => example.Contains("AddKvorum"));
+    private static readonly string Program = UserPages.EmbeddedProgram;
 
     [Fact]
     public async Task OpenAPI_generation_and_EF_Cores_tool_need_no_peers_and_leave_no_data()
