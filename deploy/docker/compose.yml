@@ -3,13 +3,7 @@ name: kvorum
 
 x-node: &node
   image: kvorum
-  build:
-    context: ../..
-    dockerfile: deploy/docker/Dockerfile
-    target: node
-    args:
-      SDK_IMAGE: ${SDK_IMAGE:-mcr.microsoft.com/dotnet/sdk:10.0}
-      BASE_IMAGE: ${BASE_IMAGE:-mcr.microsoft.com/dotnet/runtime-deps:10.0}
+  pull_policy: never # node1 builds the image for all nodes. Several builds would race for its tag.
   restart: unless-stopped
   stop_grace_period: 20s
 
@@ -18,11 +12,17 @@ x-cluster: &cluster
   # Clear text: the network is the nodes' own, and the ports below are open to this machine alone.
   KVORUM_ALLOW_INSECURE: "true"
 
-# A node has the same client port inside and outside. It advertises two addresses: nodes hear of each other's first one,
-# at which the dashboard and the lab ask them; the second one is right on this machine.
+# Each node advertises one URL for other containers and one for this machine.
 services:
   node1:
     <<: *node
+    build:
+      context: ../..
+      dockerfile: deploy/docker/Dockerfile
+      target: node
+      args:
+        SDK_IMAGE: ${SDK_IMAGE:-mcr.microsoft.com/dotnet/sdk:10.0}
+        BASE_IMAGE: ${BASE_IMAGE:-mcr.microsoft.com/dotnet/runtime-deps:10.0}
     hostname: node1
     ports: ["127.0.0.1:8080:8080"]
     volumes: ["node1:/var/lib/kvorum"]

@@ -6,6 +6,8 @@ public sealed class ContainerImage : IDisposable
     /// <summary>Where image.sh has left them already; made here when it is not set.</summary>
     private const string FolderVariable = "KVORUM_TEST_IMAGES";
 
+    private const string ApiSocket = "/run/docker-api.sock";
+
     /// <summary>The program is compiled anew, from nothing, on what may be a busy machine.</summary>
     private static readonly TimeSpan BuildLimit = TimeSpan.FromMinutes(20);
 
@@ -21,7 +23,7 @@ public sealed class ContainerImage : IDisposable
     {
         foreach (var (program, package) in new[]
         {
-            ("podman", "podman"), ("runc", "runc"), ("podman-compose", "podman-compose"), ("nft", "nftables"),
+            ("podman", "podman"), ("runc", "runc"), ("nft", "nftables"),
         })
         {
             Tool.Require(program, $"Debian package {package}");
@@ -40,10 +42,25 @@ public sealed class ContainerImage : IDisposable
         {
             ["CONTAINERS_CONF"] = Path.Combine(_folder, "containers.conf"),
             ["CONTAINERS_STORAGE_CONF"] = Path.Combine(_folder, "storage.conf"),
+            ["PATH"] = $"{_folder}:{Environment.GetEnvironmentVariable("PATH")}",
+            ["DOCKER_HOST"] = $"unix://{ApiSocket}",
+            ["DOCKER_BUILDKIT"] = "0", // Podman has only the classic builder's API.
+            ["SDK_IMAGE"] = "localhost/kvorum-test-published",
+            ["BASE_IMAGE"] = "localhost/kvorum-test-base",
         });
         // What a test that failed has left.
         var (cleaned, text) = await sandbox.RunAsync("podman rm --all --force && podman volume prune --force");
         Assert.True(cleaned == 0, text);
+        return sandbox;
+    }
+
+    /// <summary>The same, with the API that Docker Compose calls.</summary>
+    internal async Task<Sandbox> StartForComposeAsync()
+    {
+        Tool.Require("docker-compose", "conda-forge package docker-compose");
+        var sandbox = await StartAsync();
+        await sandbox.RunAsync("setsid --fork tests/Kvorum.Deploy.Tests/engine.sh < /dev/null &> /run/engine.log");
+        await Wait.UntilAsync("podman's API", Wait.Usual, () => File.Exists(sandbox.Outside(ApiSocket)));
         return sandbox;
     }
 

@@ -1,3 +1,5 @@
+using System.Text.Json.Nodes;
+
 namespace Kvorum.Deploy.Tests;
 
 /// <summary>The compose files and their scripts at work, with podman, as the guide says.</summary>
@@ -5,10 +7,38 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
 {
     [Fact]
     [Trait("Campaign", "sample")]
-    public async Task The_guide_is_right_about_three_nodes()
+    public async Task The_guide_and_the_readme_are_right_about_three_nodes_from_the_host()
+    {
+        using var sandbox = await image.StartForComposeAsync();
+        var guide = GuidePage.Lines(GuidePage.Page, "Three nodes");
+
+        // As on a new machine, no image has the tag yet.
+        await GuidePage.RunAsync(
+            sandbox, ["docker untag kvorum", guide[0], .. OnEveryNode(3), .. guide[1..]], WithPodman);
+        await GuidePage.RunAsync(sandbox, GuidePage.Lines("README.md", "Run it with Compose"), WithPodman);
+    }
+
+    [Theory]
+    [InlineData("deploy/docker/compose.yml")]
+    [InlineData("deploy/docker/partition/compose.yml")]
+    [Trait("Campaign", "sample")]
+    public async Task One_service_builds_the_image_and_none_pulls_it(string file)
+    {
+        Tool.Require("docker-compose", "conda-forge package docker-compose");
+        var (code, output) = await Tool.TryRunAsync(
+            Wait.Usual, "docker-compose", ["--file", Repository.At(file), "config", "--format", "json"]);
+        Assert.True(code == 0, output);
+        var services = Assert.IsType<JsonObject>(JsonNode.Parse(output)?["services"]);
+        Assert.Single(services, service => service.Value?["build"] is not null);
+        Assert.All(services, service => Assert.Equal("never", $"{service.Value?["pull_policy"]}"));
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task The_guide_is_right_about_one_node()
     {
         using var sandbox = await image.StartAsync();
-        await GuidePage.RunAsync(sandbox, "Three nodes", WithPodman);
+        await GuidePage.RunAsync(sandbox, "One node", WithPodman);
     }
 
     [Fact]
@@ -26,11 +56,14 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
     }
 
     [Fact]
-    [Trait("Campaign", "long")]
+    [Trait("Campaign", "sample")]
     public async Task The_guide_is_right_about_a_cluster_that_breaks_in_two()
     {
-        using var sandbox = await image.StartAsync();
-        await GuidePage.RunAsync(sandbox, "Break it in two", WithPodman);
+        using var sandbox = await image.StartForComposeAsync();
+        var guide = GuidePage.Lines(GuidePage.Page, "Break it in two");
+        await GuidePage.RunAsync(
+            sandbox, [guide[0], .. OnEveryNode(5), .. guide[1..]],
+            line => WithPodman(Campaign.IsLong ? line.Replace("--only 11", "") : line).Replace(" out/", " /run/"));
         var (code, output) = await sandbox.RunAsync("deploy/docker/partition/partition.sh node1 node2");
         Assert.Equal(1, code);
         Assert.Contains("partition.sh: no node runs under", output, StringComparison.Ordinal);
@@ -50,5 +83,14 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
         Assert.True(code == 0 && output.Contains("The checklist works.", StringComparison.Ordinal), output);
     }
 
-    private static string WithPodman(string line) => line.Replace("docker compose", "podman-compose");
+    private static IEnumerable<string> OnEveryNode(int count) => Enumerable.Range(8080, count).SelectMany(port => new[]
+    {
+        $"curl -L --data value={port} localhost:{port}/colour  # {{\"ok\":true,…}}",
+        $"curl -L 127.0.0.1:{port}/colour  # …\"value\":\"{port}\"}}",
+        $"curl localhost:{port}/  # …\"node1\":[\"node1\",2380,\"localhost\",8080]…",
+        $"kvorum status --endpoints localhost:{port}",
+    });
+
+    private static string WithPodman(string line) =>
+        line.Replace("docker compose ", "docker-compose ").Replace("docker ", "podman ");
 }

@@ -6,7 +6,7 @@ namespace Kvorum.Deploy.Tests;
 /// <summary>A page whose examples are true: a line, and behind a # what it prints.</summary>
 internal static partial class GuidePage
 {
-    private const string Page = "docs/guide/containers.md";
+    public const string Page = "docs/guide/containers.md";
 
     private const string Request = "curl ";
 
@@ -20,14 +20,30 @@ internal static partial class GuidePage
 
     /// <summary>Runs all lines below a heading, one after the other.</summary>
     /// <param name="translate">What else a reader is told to type.</param>
-    public static async Task RunAsync(Sandbox sandbox, string heading, Func<string, string> translate)
+    public static Task RunAsync(Sandbox sandbox, string heading, Func<string, string> translate) =>
+        RunAsync(sandbox, Lines(Page, heading), translate);
+
+    public static async Task RunAsync(Sandbox sandbox, string[] lines, Func<string, string> translate)
     {
-        var lines = Lines(heading).ToArray();
         Assert.NotEmpty(lines);
         foreach (var line in lines)
         {
             await PlayAsync(sandbox, line, translate);
         }
+    }
+
+    /// <summary>The commands between a heading and the next one.</summary>
+    public static string[] Lines(string page, string heading)
+    {
+        var text = File.ReadAllText(Repository.At(page)).Replace("\\\n", "");
+        var from = text.IndexOf($"## {heading}\n", StringComparison.Ordinal);
+        Assert.True(from >= 0, $"{page} has no heading '{heading}'.");
+        var to = text.IndexOf("\n##", from + 1, StringComparison.Ordinal);
+        return
+        [
+            .. Examples().Matches(text[from..(to < 0 ? text.Length : to)])
+                .SelectMany(match => match.Groups[1].Value.Split('\n', StringSplitOptions.RemoveEmptyEntries)),
+        ];
     }
 
     private static async Task PlayAsync(Sandbox sandbox, string line, Func<string, string> translate)
@@ -36,13 +52,13 @@ internal static partial class GuidePage
         var isRequest = line.StartsWith(Request, StringComparison.Ordinal);
         // Without a terminal curl would show its progress.
         var command = translate(parts[0].Trim()).Replace(Request, $"{Request}--silent --show-error ");
-        var isRead = (isRequest && !line.Contains(" -X ", StringComparison.Ordinal))
-            || line.Contains(" kvorum status", StringComparison.Ordinal);
+        var isRead = (isRequest && !line.Contains(" --data"))
+            || line.Contains("kvorum status") || line.StartsWith("echo dump", StringComparison.Ordinal);
         var clock = Stopwatch.StartNew();
         while (true)
         {
             var (code, output) = await sandbox.RunAsync(command);
-            var expected = parts.Length == 2 ? parts[1].Trim() : isRequest ? "" : $"{Rest}";
+            var expected = parts.Length == 2 ? parts[1].Trim() : isRequest && !line.Contains(" -L ") ? "" : $"{Rest}";
             if (code == 0 && Pattern(expected).IsMatch(output))
             {
                 return;
@@ -52,16 +68,6 @@ internal static partial class GuidePage
                 isRead && clock.Elapsed < Patience, $"Expected: {expected}\n{command}\nexit code {code}\n{output}");
             await Task.Delay(PollInterval);
         }
-    }
-
-    private static IEnumerable<string> Lines(string heading)
-    {
-        var text = File.ReadAllText(Repository.At(Page));
-        var from = text.IndexOf($"\n## {heading}\n", StringComparison.Ordinal);
-        Assert.True(from >= 0, $"{Page} has no heading '{heading}'.");
-        var to = text.IndexOf("\n## ", from + 1, StringComparison.Ordinal);
-        return Examples().Matches(text[from..(to < 0 ? text.Length : to)])
-            .SelectMany(match => match.Groups[1].Value.Split('\n', StringSplitOptions.RemoveEmptyEntries));
     }
 
     private static Regex Pattern(string expected)

@@ -66,6 +66,21 @@ make_base_image() {
   import_image kvorum-test-base "$root"
 }
 
+# Compose cannot mount this machine's SDK while it builds. In this image, 'dotnet publish' copies the finished program.
+make_compose_sdk_image() {
+  local root="$folder/sdk" program file
+  for program in sh cp ln mkdir; do
+    file=$(command -v "$program")
+    install -D "$file" "$root/bin/$program"
+    ldd "$file" | grep -o '/[^ :)]*' | while read -r file; do install -D "$file" "$root$file"; done
+  done
+  install -D -t "$root/published" "$folder"/{kvorum,librocksdb.so,THIRD-PARTY-NOTICES.txt}
+  printf '#!/bin/sh\ncp -r /published /program\n' > "$root/bin/dotnet"
+  touch "$root/bin/gcc"
+  chmod +x "$root"/bin/*
+  import_image kvorum-test-published "$root"
+}
+
 # build TARGET IMAGE
 build() {
   podman build --quiet --network host ${KVORUM_TEST_NATIVE:+--build-context "program=$KVORUM_TEST_NATIVE"} \
@@ -77,9 +92,9 @@ build() {
 make_sdk_image
 make_base_image
 build node kvorum
-build lab kvorum-lab
 container=$(podman create --network none kvorum)
 podman cp "$container:/usr/local/bin/kvorum" "$folder/kvorum"
 podman cp "$container:/usr/local/bin/librocksdb.so" "$folder/librocksdb.so"
 podman cp "$container:/usr/share/doc/kvorum/THIRD-PARTY-NOTICES.txt" "$folder" # Fails if it is missing.
 podman rm "$container" > /dev/null
+make_compose_sdk_image

@@ -4,13 +4,7 @@ name: kvorum-partition
 
 x-node: &node
   image: kvorum-lab
-  build:
-    context: ../../..
-    dockerfile: deploy/docker/Dockerfile
-    target: lab
-    args:
-      SDK_IMAGE: ${SDK_IMAGE:-mcr.microsoft.com/dotnet/sdk:10.0}
-      BASE_IMAGE: ${BASE_IMAGE:-mcr.microsoft.com/dotnet/runtime-deps:10.0}
+  pull_policy: never # node1 builds the image for all nodes. Several builds would race for its tag.
   cap_add: [NET_ADMIN] # For the packet filter; the node itself runs without it.
   stop_grace_period: 20s
 
@@ -22,11 +16,17 @@ x-cluster: &cluster
   KVORUM_LAB: "true"
   KVORUM_LAB_REMOTE: "true"
 
-# A node has the same client port inside and outside. It advertises two addresses: nodes hear of each other's first one,
-# at which the dashboard and the lab ask them; the second one is right on this machine.
+# Each node advertises one URL for other containers and one for this machine.
 services:
   node1:
     <<: *node
+    build:
+      context: ../../..
+      dockerfile: deploy/docker/Dockerfile
+      target: lab
+      args:
+        SDK_IMAGE: ${SDK_IMAGE:-mcr.microsoft.com/dotnet/sdk:10.0}
+        BASE_IMAGE: ${BASE_IMAGE:-mcr.microsoft.com/dotnet/runtime-deps:10.0}
     hostname: node1
     labels: { kvorum.node: node1 }
     ports: ["127.0.0.1:8080:8080"]

@@ -18,7 +18,7 @@ find_engine() {
   for candidate in docker podman; do
     command -v "$candidate" > /dev/null || continue
     found+=" $candidate"
-    if [[ -n $("$candidate" ps --quiet --filter label=kvorum.node 2> /dev/null) ]]; then
+    if [[ -n $("$candidate" ps --all --quiet --filter label=kvorum.node 2> /dev/null) ]]; then
       echo "$candidate"
       return
     fi
@@ -32,10 +32,23 @@ engine=$(find_engine)
 # The running nodes, one a line, in their order.
 nodes() {
   "$engine" ps --quiet --filter label=kvorum.node \
-    | xargs "$engine" inspect --format '{{index .Config.Labels "kvorum.node"}}' | sort
+    | xargs -r "$engine" inspect --format '{{index .Config.Labels "kvorum.node"}}' | sort
 }
 
-container_of() { "$engine" ps --quiet --filter "label=kvorum.node=$1"; }
+container_of() { "$engine" ps --all --quiet --filter "label=kvorum.node=$1"; }
+
+# on_containers COMMAND NODE...    Runs a command of the engine, unless one of the nodes is unknown.
+on_containers() {
+  local command node container containers=()
+  read -ra command <<< "$1"
+  (($# > 1)) || fail "expected the name of a node, found nothing."
+  for node in "${@:2}"; do
+    container=$(container_of "$node")
+    [[ -n $node && -n $container ]] || fail "expected the name of a node, such as node1, found '$node'."
+    containers+=("$container")
+  done
+  "$engine" "${command[@]}" "${containers[@]}" > /dev/null
+}
 
 address_of() {
   "$engine" inspect --format '{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}' "$(container_of "$1")"
